@@ -50,6 +50,8 @@ export function parseEtcdConfig(text: string, file: string): GivenEntry[] {
     return Object.entries(value).map(([inner, item]) => {
       const entry = toEntry(prefix + inner.toLowerCase(), `${key}.${inner}`, item);
       if (entry.flag !== undefined || entry.text === '' || prefix === 'socket-') return entry;
+      // etcd ignores this common mistake too. The section's CA makes certificates mandatory anyway.
+      if (inner.toLowerCase() === 'peer-client-cert-auth') return entry;
       throw badUsageError(`cannot honour ${entry.label}, which may affect security or membership`);
     });
   });

@@ -1,7 +1,8 @@
 // The node keeps its files inside `member`, because scripts test, delete and replace that directory
 // to find, wipe and restore a member of etcd.
-import { existsSync, mkdirSync, renameSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { formatShellCommand } from '../../base/index.ts';
 import {
   EtcdSnapshotReader,
   type KeyValue,
@@ -13,6 +14,7 @@ import { unusableOptionError } from '../doozerd/setting.ts';
 import { checkLimits, toChunks } from '../etcd/import.ts';
 import { toImportedAuth } from '../etcd/import-auth.ts';
 import { SnapshotFile } from '../etcd/snapshot-file.ts';
+import { isBarrier } from './etcd-barrier.ts';
 
 const firstLogName = '0000000000000000-0000000000000000.wal';
 /** Far more than the records that a restore writes. */
@@ -21,6 +23,9 @@ const logHeadBytes = 256 * 1024;
 const hasNodeFiles = (path: string): boolean =>
   ['node', 'rejoin'].some((name) => existsSync(join(path, name)));
 
+const hasLogFiles = (path: string): boolean =>
+  existsSync(path) && readdirSync(path).some((name) => name.endsWith('.wal'));
+
 /** The directory of `--data-dir`. */
 export class EtcdDataDirectory {
   /** The node's own data directory. */
@@ -28,25 +33,31 @@ export class EtcdDataDirectory {
   readonly hasDoozerData: boolean;
   /** The URLs of each member, if `etcdutl snapshot restore` has created the directory. */
   readonly restoredPeerUrls: readonly (readonly string[])[] | undefined;
+  readonly memberDirectory: string;
+  /** Where etcd keeps its database. */
+  readonly databasePath: string;
   readonly #path: string;
-  readonly #memberDirectory: string;
+  readonly #walDirectory: string;
   #database: SnapshotFile | null = null;
 
   /** @throws CliError if etcd has run in the directory. */
-  constructor(path: string) {
+  constructor(path: string, walDirectory?: string) {
     this.#path = path;
-    this.#memberDirectory = join(path, 'member');
-    this.doozerDataPath = hasNodeFiles(path) ? path : join(this.#memberDirectory, 'doozer');
+    this.memberDirectory = join(path, 'member');
+    this.doozerDataPath = hasNodeFiles(path) ? path : join(this.memberDirectory, 'doozer');
     this.hasDoozerData = hasNodeFiles(this.doozerDataPath);
+    this.databasePath = join(this.memberDirectory, 'snap', 'db');
+    const ownWal = join(this.memberDirectory, 'wal');
+    this.#walDirectory = hasLogFiles(ownWal) ? ownWal : (walDirectory ?? ownWal);
     const hasEtcdFiles =
-      existsSync(join(this.#memberDirectory, 'wal')) ||
-      (!this.hasDoozerData && existsSync(join(this.#memberDirectory, 'snap')));
+      hasLogFiles(this.#walDirectory) ||
+      (!this.hasDoozerData && existsSync(this.databasePath) && !isBarrier(this.databasePath));
     this.restoredPeerUrls = hasEtcdFiles ? this.#readRestoredPeerUrls() : undefined;
   }
 
   /** Reads and checks the restored database. @throws CliError */
   readRestoredData(canIdentifyPeers: boolean): InitialEtcdData {
-    const path = join(this.#memberDirectory, 'snap', 'db');
+    const path = this.databasePath;
     return explainFailure(path, () => {
       const file = new SnapshotFile(path);
       this.#database = file;
@@ -77,20 +88,32 @@ export class EtcdDataDirectory {
   /** Moves etcd's files to `member/imported`, so that they are never imported again. */
   setRestoredFilesAside(): void {
     this.#database?.close();
-    const aside = join(this.#memberDirectory, 'imported');
+    const aside = join(this.memberDirectory, 'imported');
     mkdirSync(aside, { recursive: true });
-    for (const name of ['wal', 'snap'])
-      renameSync(join(this.#memberDirectory, name), join(aside, name));
+    // A directory from --wal-dir may be a mount point, which cannot be moved.
+    const log = join(this.#walDirectory, firstLogName);
+    if (this.#walDirectory === join(this.memberDirectory, 'wal'))
+      renameSync(this.#walDirectory, join(aside, 'wal'));
+    else renameSync(log, `${log}.imported`);
+    renameSync(join(this.memberDirectory, 'snap'), join(aside, 'snap'));
   }
 
   #readRestoredPeerUrls(): string[][] {
-    const path = join(this.#memberDirectory, 'wal', firstLogName);
+    const path = join(this.#walDirectory, firstLogName);
     const members = existsSync(path)
       ? explainFailure(path, () => readRestoredMembers(readHead(path)))
       : null;
     if (members !== null) return members;
+    if (this.hasDoozerData) {
+      const moves = [this.#walDirectory, join(this.memberDirectory, 'snap')].map((from) =>
+        formatShellCommand(['mv', resolve(from), `${resolve(from)}.etcd`]),
+      );
+      throw unusableOptionError(
+        `cannot use "${this.#path}": both etcd and doozer have run in it, and each has its own data. Keep "${this.doozerDataPath}". To continue with doozer's data, without the writes that etcd accepted, stop etcd and run: ${moves.join(' && ')}`,
+      );
+    }
     throw unusableOptionError(
-      `cannot use "${this.#path}": etcd has run in it, so its database may lack the last writes. Stop the clients, run "etcdctl snapshot save etcd.db" against etcd, and stop all members. Then move each data directory aside, and create a new one with "etcdutl snapshot restore etcd.db"`,
+      `cannot use "${this.#path}": etcd has run in it, so its database may lack the last writes. Stop the clients, run "etcdctl snapshot save etcd.db" against etcd, and stop all members. Then move each data directory and any --wal-dir aside, and create a new one with "etcdutl snapshot restore etcd.db"`,
     );
   }
 }

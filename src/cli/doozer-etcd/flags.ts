@@ -7,8 +7,11 @@ export type EtcdFlag = { readonly name: string; readonly isSwitch: boolean } & (
       /** The option of `doozerd` that takes the same value. Other flags need translation. */
       readonly sameAs?: string;
     }
-  | { readonly treatment: 'ignored'; readonly reason: string }
-  | { readonly treatment: 'refused'; readonly reason: string; readonly harmlessValue: string }
+  | {
+      readonly treatment: 'ignored' | 'refused';
+      readonly reason: string;
+      readonly harmlessValue: string;
+    }
 );
 
 /** Splits a list of names, in which a switch ends with `?`. */
@@ -19,8 +22,8 @@ const translated = (names: string): EtcdFlag[] =>
   parseNames(names).map((flag) => ({ ...flag, treatment: 'honoured' }));
 const same = (name: string, sameAs: string): EtcdFlag[] =>
   parseNames(name).map((flag) => ({ ...flag, treatment: 'honoured', sameAs }));
-const ignored = (names: string, reason: string): EtcdFlag[] =>
-  parseNames(names).map((flag) => ({ ...flag, treatment: 'ignored', reason }));
+const ignored = (names: string, reason: string, harmlessValue = ''): EtcdFlag[] =>
+  parseNames(names).map((flag) => ({ ...flag, treatment: 'ignored', reason, harmlessValue }));
 const refused = (names: string, harmlessValue: string, reason: string): EtcdFlag[] =>
   parseNames(names).map((flag) => ({ ...flag, treatment: 'refused', reason, harmlessValue }));
 
@@ -30,7 +33,7 @@ export const etcdFlags: readonly EtcdFlag[] = [
     'listen-client-urls listen-client-http-urls listen-metrics-urls advertise-client-urls',
   ),
   translated('listen-peer-urls initial-advertise-peer-urls'),
-  translated('initial-cluster initial-cluster-state initial-cluster-token'),
+  translated('initial-cluster initial-cluster-state initial-cluster-token force-new-cluster?'),
   translated('max-request-bytes max-txn-ops'),
   translated('auto-compaction-mode auto-compaction-retention watch-progress-notify-interval'),
   translated('log-level debug? log-outputs log-output log-format cors host-whitelist'),
@@ -103,22 +106,20 @@ export const etcdFlags: readonly EtcdFlag[] = [
      discovery-cacert discovery-user discovery-password`,
     'it tunes a feature that doozer does not have',
   ),
-
-  refused('wal-dir', '', 'the log is part of the data directory; put --data-dir on that disk'),
-  refused(
-    'force-new-cluster?',
-    'false',
-    'run "doozerd new-epoch DATA_DIR/member/doozer" once, and start without it',
+  ignored('wal-dir', 'the log is part of the data directory; put --data-dir on the fast disk'),
+  ignored('enable-v2? enable-v2v3', 'doozer serves only version 3 of the API', 'false'),
+  ignored(
+    'enable-grpc-gateway?',
+    'the JSON gateway is always on, and needs the same credentials as gRPC',
+    'true',
   ),
+
   refused(
     'discovery discovery-srv discovery-token discovery-endpoints',
     '',
     'list the members in --initial-cluster',
   ),
-  refused('enable-v2?', 'false', 'doozer serves only version 3 of the API'),
-  refused('enable-v2v3', '', 'doozer serves only version 3 of the API'),
   refused('proxy', 'off', 'run "doozerd --replica --etcd" instead'),
-  refused('enable-grpc-gateway?', 'true', 'the JSON gateway cannot be turned off'),
   refused(
     'peer-client-cert-file peer-client-key-file',
     '',

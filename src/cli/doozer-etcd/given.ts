@@ -36,7 +36,8 @@ export async function collectFlags(
     if (text === undefined) throw invalidValueError(value, 'true or false');
     if (flag.treatment === 'refused' && text !== flag.harmlessValue)
       throw unusableOptionError(`cannot honour ${label}: ${flag.reason}`);
-    if (flag.treatment === 'ignored') warn(`ignoring ${label}: ${flag.reason}`);
+    if (flag.treatment === 'ignored' && text !== flag.harmlessValue)
+      warn(`ignoring ${label}: ${flag.reason}`);
     given.set(flag.name, { label, text });
   }
   return given;

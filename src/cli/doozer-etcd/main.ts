@@ -11,7 +11,9 @@ import { badUsageError, settingValue } from '../doozerd/setting.ts';
 import type { Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
 import { EtcdDataDirectory } from './data-directory.ts';
+import { createBarrier, isBarrier } from './etcd-barrier.ts';
 import { etcdFlags } from './flags.ts';
+import { allowForcingAgain, forceNewCluster } from './force-new-cluster.ts';
 import { collectFlags } from './given.ts';
 import { formatUsage, formatVersion } from './help.ts';
 import { openLogOutputs } from './log-outputs.ts';
@@ -51,7 +53,7 @@ export async function doozerEtcd(
   const t = new Translation(given, await loadSettings({ given: [] }, terminal), warn);
   const name = t.flagValue('name') ?? 'default';
   const path = t.flagValue('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
-  const directory = new EtcdDataDirectory(path);
+  const directory = new EtcdDataDirectory(path, t.flagValue('wal-dir'));
   const peer = translate(t, name, directory);
   const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
   const logFormat = t.validatedFlagValue('log-format', /^(json|console)$/, 'json or console');
@@ -63,12 +65,15 @@ export async function doozerEtcd(
     peer.isSoleMember || options.secrets.rw !== '' || t.settings.has('tls-ca');
   const initialEtcdData =
     directory.restoredPeerUrls && directory.readRestoredData(canIdentifyPeers);
-  if (!initialEtcdData && !directory.hasDoozerData) await rejectMistakenDirectory(path);
+  if (!initialEtcdData && !directory.hasDoozerData && !isBarrier(directory.databasePath))
+    await rejectMistakenDirectory(path);
+  if (t.isOn('force-new-cluster')) await forceNewCluster(directory, options, warn);
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
   const extended: DaemonOptions = {
     ...options,
     // etcd reads the cluster token only when it bootstraps.
     adoptsClusterName: true,
+    needsVacantAddress: options.silenceMs === 0,
     etcdPeerUrls: [peer.url],
     ignoresUserCertificates:
       t.flagValue('trusted-ca-file') !== undefined && !t.isOn('client-cert-auth'),
@@ -78,8 +83,13 @@ export async function doozerEtcd(
     ...(initialEtcdData && { initialEtcdData }),
   };
   await run(extended, async (daemon) => {
+    if (!t.isOn('force-new-cluster')) await allowForcingAgain(directory);
+    if (!initialEtcdData) await createBarrier(directory.databasePath, warn);
     if (!(await daemon.waitForEtcd())) return;
-    if (initialEtcdData) directory.setRestoredFilesAside();
+    if (initialEtcdData) {
+      directory.setRestoredFilesAside();
+      await createBarrier(directory.databasePath, warn);
+    }
     const socket = terminal.env['NOTIFY_SOCKET'];
     if (socket) await notifyReady(socket, warn);
   });

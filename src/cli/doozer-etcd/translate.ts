@@ -9,9 +9,6 @@ import { type PeerPort, translateMembers } from './translate-members.ts';
 import { translateTls } from './translate-tls.ts';
 import { type Translation, toGoListenUrl } from './translation.ts';
 
-const knownGate =
-  /^(InitialCorruptCheck|CompactHashCheck|LeaseCheckpoint(Persist)?|StopGRPCServiceOnDefrag|TxnModeWriteWithSharedBuffer|AllAlpha|AllBeta)\s*=|=\s*false$/;
-
 /** Converts all flags to settings of `doozerd`. @throws CliError */
 export function translate(t: Translation, name: string, directory: EtcdDataDirectory): PeerPort {
   t.setOption('data-dir', directory.doozerDataPath, 'data-dir');
@@ -34,10 +31,6 @@ export function translate(t: Translation, name: string, directory: EtcdDataDirec
   );
   if (t.isOn('debug')) t.setOption('log-level', 'debug', 'debug');
   else t.setOption('log-level', level?.replace(/warn|d?panic|fatal/i, 'error'), 'log-level');
-
-  const gate = t.flagList('feature-gates').find((item) => !knownGate.test(item));
-  if (gate !== undefined)
-    throw t.unsupportedFlagError('feature-gates', `doozer does not have ${gate}`);
   return peer;
 }
 

@@ -366,7 +366,7 @@ class RunningDaemon implements Daemon {
         }),
     };
     // A removed node must rejoin its cluster, not bootstrap another one.
-    const { founders: _, ...rejoinOptions } = this.#options;
+    const { founders: _, initialEtcdData: __, ...rejoinOptions } = this.#options;
     const loading = new LoadingListener({
       addresses,
       clock: systemClock(),

@@ -12,6 +12,7 @@ import {
 import type { Health, Members } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { NodeQuotas } from '../node/index.ts';
+import { checkMayJoin, OccupiedAddressError } from './join-checks.ts';
 import { queryWithLeader } from './query.ts';
 import { PermanentRemovalError } from './removal.ts';
 import type { InstanceDeps } from './types.ts';
@@ -77,6 +78,7 @@ export async function attach(
       const timeoutMs = Math.max(attemptTimeoutMsMin, Math.min(attemptTimeoutMsMax, leftMs));
       return await join(deps, plan, timeoutMs, signal);
     } catch (cause) {
+      if (cause instanceof OccupiedAddressError) throw cause;
       const lastError = errorMessage(cause);
       if (parseMembershipRefusal(lastError) === 'removed')
         throw new PermanentRemovalError(deps.address);
@@ -109,6 +111,7 @@ const join = (
   return queryWithLeader(deps, nodeId, target, async (client) => {
     const { address, options } = deps;
     const { clusterName } = options;
+    await checkMayJoin(deps, nodeId, client, { timeoutMs, signal });
     // Send the observed membership index, so that a delayed request cannot add the node again after
     // it has been removed.
     const { membershipAt } = await client.members({ timeoutMs, signal });

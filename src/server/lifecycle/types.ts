@@ -89,6 +89,8 @@ export type InstanceOptions = ComponentOptions &
     readonly etcdBcryptCost?: number | undefined;
     /** The data with which the cluster starts if this node bootstraps it. */
     readonly initialEtcdData?: InitialEtcdData;
+    /** If true, a new node does not join while another member has its address. */
+    readonly needsVacantAddress?: boolean;
     /** Overrides for the log's segment sizes. */
     readonly wal?: Partial<WalOptions>;
   };

@@ -7,6 +7,8 @@ import type { Clock, Logger } from '../../io/interfaces/index.ts';
  */
 const logIntervalMsMin = 1000;
 const logIntervalMsMax = 60_000;
+/** After about this time, the reason is logged at every log level. */
+const longWaitMs = 15_000;
 
 /**
  * Logs what the node is waiting for: immediately at first, whenever the wait starts to need an
@@ -33,6 +35,6 @@ export class WaitLogger {
     this.#loggedAtMs = nowMs;
     this.#neededOperator = needsOperator;
     if (needsOperator) this.#logger.error({ why: reason }, 'waiting; operator action required');
-    else this.#logger.info({ why: reason }, 'waiting');
+    else this.#logger[this.#intervalMs < longWaitMs ? 'info' : 'error']({ why: reason }, 'waiting');
   }
 }

@@ -79,9 +79,7 @@ test.each([
 });
 
 test.each([
-  ['--force-new-cluster', 'new-epoch'],
   ['--discovery-srv example.com', 'cannot honour --discovery-srv'],
-  ['--feature-gates Unknown=true', 'Unknown=true'],
   ['--initial-cluster-state existing', 'no other member'],
   ['--initial-cluster b=http://b:1', 'an entry for the name "default"'],
   [`${two},c=https://c:1`, 'the same scheme'],
@@ -220,3 +218,24 @@ test.each([
     expect((await run(line, env)).options.servesOnlyLocalClients).toBe(isClosed);
   },
 );
+
+test.each([
+  '--wal-dir=wal',
+  '--enable-v2=true',
+  '--enable-grpc-gateway=false',
+  '--feature-gates=SetMemberLocalAddr=true',
+])('starts with a warning for %s', async (flag) => {
+  expect(await run(flag)).toMatchObject({
+    status: 0,
+    errors: expect.stringContaining(`ignoring ${flag.split('=')[0]}`),
+  });
+});
+
+test('requires peer certificates although their switch is misnamed in the file', async () => {
+  const file = `listen-peer-urls: https://127.0.0.1:2380
+peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a, peer-client-cert-auth: true}`;
+  expect(await withFile(file)).toMatchObject({
+    errors: expect.stringContaining('ignoring'),
+    options: { tls: { clientsCertified: true } },
+  });
+});

@@ -5,7 +5,9 @@ import { afterEach, expect, test } from 'vitest';
 import { Authority, readCredentials } from '../../../firedrills/support/authority.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
+import { slots } from '../../server/daemon/support/test-nodes.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
+import { eventually, until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 import { grpc, lacks, nodes, start, startPair, statusOf, stopAll } from './support.ts';
 
@@ -141,7 +143,7 @@ test.each([{ allowedNames: ['doozer test node'] }, { allowedHosts: ['localhost']
   },
 );
 
-test('starts from restored directories at the same revision, and rejects a cluster without the snapshot', async ({
+test('starts from restored directories at the same revision, and never joins the cluster that it replaces', async ({
   skip,
 }) => {
   skip(lacks('etcdctl'), 'needs etcdctl');
@@ -151,7 +153,7 @@ test('starts from restored directories at the same revision, and rejects a clust
   await grpc(source).put('k', value);
   await run('etcdctl', '--endpoints', source.etcdAddress, 'snapshot', 'save', 'db');
   const restore = (indexes: number[]) => async (cluster, urls) => {
-    await run('rm', '-rf', 'a', 'b');
+    await run('rm', '-rf', ...indexes.map((i) => 'ab'[i]));
     for (const i of indexes)
       await run(
         lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
@@ -172,16 +174,34 @@ test('starts from restored directories at the same revision, and rejects a clust
   for (const node of pair) expect(await grpc(node).get('k')).toBe(value);
   expect(readdirSync(nodes.data('a/member/doozer/values'))).not.toEqual([]);
   expect(existsSync(nodes.data('b/member/wal'))).toBe(false);
-  await Promise.all(pair.map((node) => node.stop(true)));
 
+  // A third voter keeps the old cluster's quorum.
+  await (await nodes.client(...pair)).set('/ctl/cal/2', '', 0);
+  const third = await nodes.start('c', { clusterName: 'etcd-cluster', attach: [pair[0].address] });
+  const old = await nodes.client(third);
+  await until(async () => !(await slots(old)).includes(''));
+  await grpc(pair[0]).put('k', 'later');
   const urls = pair.map(({ address }) => `http://${address}`);
-  await restore([1])(`a=${urls[0]},b=${urls[1]}`, urls);
-  const failure = start('b', { 'listen-peer-urls': urls[1] }).catch(String);
-  const waiting = await nodes.client(pair[1]);
-  expect(await waiting.home()).toMatchObject({ etcdSnapshot: 'revision 2, 1 keys' });
-  const empty = await nodes.client(await start('a', { 'listen-peer-urls': urls[0] }));
-  await empty.set('/ctl/cal/1', '', 0);
-  expect(await failure).toContain('did not start from the restored snapshot');
+  const rollBack = async (i: number) => {
+    await pair[i].stop();
+    await restore([i])(`a=${urls[0]},b=${urls[1]}`, urls);
+    return start('ab'[i], {
+      'listen-peer-urls': urls[i],
+      'log-level': 'info',
+      'log-outputs': nodes.data('log'),
+    });
+  };
+  const waiting = rollBack(1);
+  await eventually(() =>
+    expect(readFileSync(nodes.data('log'), 'utf8')).toContain(
+      'did not start from the restored snapshot',
+    ),
+  );
+  expect((await old.members()).membership.learners).toEqual([]);
+  await old.close();
+  await third.stop();
+  for (const node of await Promise.all([rollBack(0), waiting]))
+    expect(await grpc(node).get('k')).toBe(value);
 });
 
 test('a self-signed certificate is replaced only before it expires, or for a new host', async () => {
@@ -235,4 +255,13 @@ test('a certificate with any common name can be given permissions, and save a sn
   expect(await save()).toBe('saved');
   await access('change', 'job', '--read=/etcd/**', '--common-name=');
   expect(await save()).toContain('user name is empty');
+});
+
+test('the status reports the quota that is closest to rejecting writes', async () => {
+  const quotaBytes = 2 ** 22;
+  const client = grpc(
+    await nodes.start('a', { etcd: '127.0.0.1:0', quotaBytes, diskQuotaBytes: 2 ** 33 }),
+  );
+  await client.put('k', 'v');
+  expect(await client.call('status')).toMatchObject({ dbSizeQuota: quotaBytes });
 });

@@ -1,0 +1,52 @@
+// `--force-new-cluster` starts a new epoch. etcd repeats that at every start, which splits a cluster
+// that has grown again. Here the flag acts once, until the node has started without it.
+import { existsSync } from 'node:fs';
+import { open, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { createDirectories } from '../../io/directories/index.ts';
+import type { DaemonOptions } from '../../server/daemon/index.ts';
+import type { EtcdDataDirectory } from './data-directory.ts';
+import type { Warn } from './given.ts';
+
+const getMarkerPath = ({ memberDirectory }: EtcdDataDirectory): string =>
+  join(memberDirectory, 'forced');
+
+/** @throws ClusterError if another member responds, or the backup has later data. */
+export async function forceNewCluster(
+  directory: EtcdDataDirectory,
+  { backup, secrets, tls }: DaemonOptions,
+  warn: Warn,
+): Promise<void> {
+  const marker = getMarkerPath(directory);
+  if (existsSync(marker))
+    return warn(
+      `ignoring --force-new-cluster, which the previous start also had; remove the flag, or delete "${marker}" to force a new cluster again`,
+    );
+  if (directory.hasDoozerData && directory.restoredPeerUrls === undefined) {
+    const { newEpoch } = await import('../../server/daemon/index.ts');
+    const { plan } = await newEpoch(directory.doozerDataPath, {
+      isConfirmed: true,
+      secret: secrets.rw,
+      tls: tls !== null && 'certFile' in tls ? tls : null,
+      backup: backup ?? null,
+    });
+    const loss = plan.hasAllAcknowledgedWrites
+      ? ''
+      : ', and lacks any writes that only the others had';
+    warn(
+      `this node is now the only member${loss}; add others with "etcdctl member add" and empty data directories`,
+    );
+  }
+  // The node does not run yet, so a crash before this only repeats the step for a sole member.
+  createDirectories(dirname(marker), 0o700);
+  await sync(marker, 'w');
+  if (process.platform !== 'win32') await sync(dirname(marker), 'r');
+}
+
+export const allowForcingAgain = (directory: EtcdDataDirectory): Promise<void> =>
+  rm(getMarkerPath(directory), { force: true });
+
+async function sync(path: string, flags: 'r' | 'w'): Promise<void> {
+  const file = await open(path, flags);
+  await file.sync().finally(() => file.close());
+}

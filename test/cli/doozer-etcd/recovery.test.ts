@@ -1,0 +1,116 @@
+import { execFile, execSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { afterEach, expect, test } from 'vitest';
+import { freePorts } from '../../../firedrills/support/processes.ts';
+import { etcdVersion } from '../../support/etcd-process.ts';
+import { eventually } from '../../support/until.ts';
+import { grpc, lacks, nodes, start, startPair, stopAll } from './support.ts';
+
+afterEach(stopAll);
+
+const run = (program, ...words) =>
+  promisify(execFile)(program, words, { cwd: nodes.folder, timeout: 45_000 });
+const listMembers = async (node) =>
+  (await grpc(node).call('memberList', { linearizable: true })).members;
+const expectVoters = (node, count: number) =>
+  expect
+    .poll(async () =>
+      (await listMembers(node)).map(({ isLearner, name }) => name !== '' && !isLearner),
+    )
+    .toEqual(Array(count).fill(true));
+
+test('etcd does not start in the directory, and a copy of its database fails', async ({ skip }) => {
+  skip(etcdVersion === null, 'needs etcd');
+  const node = await start('a');
+  await grpc(node).put('k', 'v');
+  await node.stop();
+  const urls = ['listen-peer', 'listen-client', 'advertise-client'].map(
+    (kind) => `--${kind}-urls=http://127.0.0.1:0`,
+  );
+  await expect(run('etcd', '--data-dir=a', ...urls)).rejects.toThrow('is a directory');
+  expect(() => copyFileSync(nodes.data('a/member/snap/db'), nodes.data('copy'))).toThrow();
+  expect(await grpc(await start('a')).get('k')).toBe('v');
+});
+
+test('the advice for a directory in which both servers have run keeps the data', async () => {
+  const node = await start('a b');
+  await grpc(node).put('k', 'v');
+  await node.stop();
+  mkdirSync(nodes.data('a b/member/wal'));
+  writeFileSync(nodes.data('a b/member/wal/0000000000000001-0000000000000009.wal'), '');
+  execSync(/stop etcd and run: (.*)/.exec(await start('a b').catch(String))[1]);
+  expect(await grpc(await start('a b')).get('k')).toBe('v');
+});
+
+test('a wiped member exits with the commands that bring it back', async () => {
+  const urls = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
+  const startMember = (i: number, state = 'new') =>
+    start(`m${i}`, {
+      'listen-peer-urls': urls[i],
+      'initial-cluster': urls.map((url, n) => `m${n}=${url}`).join(),
+      'initial-cluster-state': state,
+    });
+  const [a, , c] = await Promise.all([0, 1, 2].map((i) => startMember(i)));
+  await expectVoters(a, 3);
+  const { id } = (await listMembers(a)).find(({ name }) => name === 'm2');
+  await c.stop();
+  rmSync(nodes.data('m2'), { recursive: true });
+  for (const state of ['new', 'existing'])
+    await expect(startMember(2, state)).rejects.toThrow(
+      `"etcdctl member remove ${id.toString(16)}" and "etcdctl member add m2 --peer-urls ${urls[2]}"`,
+    );
+  await eventually(() => grpc(a).call('memberRemove', { id }));
+  await grpc(a).call('memberAdd', { peerUrls: [urls[2]] });
+  await expectVoters(await startMember(2, 'existing'), 3);
+});
+
+test('--force-new-cluster needs the others to be stopped, and acts once while it stays in place', async () => {
+  let [a, b] = await startPair('http');
+  await grpc(a).put('k', 'v');
+  const [urlA, urlB] = [a, b].map(({ address }) => `http://${address}`);
+  const restart = async (isForced: boolean) => {
+    await a.stop(true);
+    a = await start('a', { 'listen-peer-urls': urlA, 'force-new-cluster': `${isForced}` });
+  };
+  await expect(restart(true)).rejects.toThrow('other members are running');
+  await b.stop(true);
+  await restart(true);
+  await expectVoters(a, 1);
+  await grpc(a).call('memberAdd', { peerUrls: [urlB] });
+  b = await start('c', {
+    'listen-peer-urls': urlB,
+    'initial-cluster': `a=${urlA},c=${urlB}`,
+    'initial-cluster-state': 'existing',
+  });
+  await expectVoters(a, 2);
+  await restart(true);
+  await expectVoters(a, 2);
+  await restart(false);
+  await b.stop(true);
+  await restart(true);
+  await expectVoters(a, 1);
+  expect(await grpc(a).get('k')).toBe('v');
+});
+
+test('saves a snapshot without a quorum, and starts from it with --wal-dir', async ({ skip }) => {
+  skip(lacks('etcdctl'), 'needs etcdctl');
+  const [a, b] = await startPair('http');
+  await grpc(a).put('k', 'v');
+  await b.stop(true);
+  await eventually(() => run('etcdctl', '--endpoints', a.etcdAddress, 'snapshot', 'save', 'db'));
+  await run(
+    lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+    'snapshot',
+    'restore',
+    'db',
+    '--data-dir=c',
+    '--wal-dir=wal',
+  );
+  for (const expected of ['v', 'later']) {
+    const node = await start('c', { 'wal-dir': nodes.data('wal') });
+    expect(await grpc(node).get('k')).toBe(expected);
+    await grpc(node).put('k', 'later');
+    await node.stop();
+  }
+});
