@@ -56,6 +56,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'patroni',
   'registry-down',
   'replicas',
+  'runbooks',
   'sizes',
   'stand-in',
   'systemd',
