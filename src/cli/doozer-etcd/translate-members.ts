@@ -37,7 +37,12 @@ export function translateMembers(
   const own = advertised ?? listen;
   const address = toDialAddress(own);
   t.setOption('listen', toGoListenUrl(listen).address, 'listen-peer-urls');
-  t.setOption('advertise', address, 'initial-advertise-peer-urls');
+  // Without a port, the node advertises the one that it has bound.
+  t.setOption(
+    'advertise',
+    cluster.size > 1 ? address : address.replace(/:0$/, ''),
+    'initial-advertise-peer-urls',
+  );
   t.setOption('etcd-name', name, 'name');
   t.setOption(
     'cluster',

@@ -265,3 +265,12 @@ test('the status reports the quota that is closest to rejecting writes', async (
   await client.put('k', 'v');
   expect(await client.call('status')).toMatchObject({ dbSizeQuota: quotaBytes });
 });
+
+test('a sole member starts and restarts with peer port 0', async () => {
+  for (const expected of [null, 'v']) {
+    const node = await start('a', { 'listen-peer-urls': 'http://127.0.0.1:0' });
+    expect(await grpc(node).get('k')).toBe(expected);
+    await grpc(node).put('k', 'v');
+    await node.stop();
+  }
+});
