@@ -115,10 +115,18 @@ another client writes an affected file meanwhile.`,
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
     const client = await context.connect();
-    const { changes, mergedLists } = await planImport(client, path, contents, { isDryRun, prunes });
+    const { changes, mergedLists, replacedLists } = await planImport(client, path, contents, {
+      isDryRun,
+      prunes,
+    });
     if (mergedLists.length > 0) {
       printNotice(
         `doozer: warning: the input has a list for ${formatNames(mergedLists)}, whose files may not be a list: their names are not 0 to n, or item 0 is newer than others; only --prune deletes the other files there`,
+      );
+    }
+    if (replacedLists.length > 0) {
+      printNotice(
+        `doozer: the input has a list for ${formatNames(replacedLists)}, whose names are 0 to n; it replaces those items, even without --prune`,
       );
     }
     const steps = changes.map(toStep);

@@ -37,6 +37,8 @@ type ImportPlan = {
   readonly changes: readonly ImportChange[];
   /** The directories that keep numbered files which the input's list does not have. */
   readonly mergedLists: readonly string[];
+  /** The directories that lose such files. */
+  readonly replacedLists: readonly string[];
 };
 
 /** A list replaces the previous list, and is merged into any other directory. */
@@ -77,10 +79,14 @@ export async function planImport(
     else writes.set(path, change);
   }
   const mergedLists: string[] = [];
+  const replacedLists: string[] = [];
   for (const [list, surplus] of surplusByList) {
     const paths = surplus.map(({ path }) => path);
     if (!lists.isEarlierList(list, paths)) mergedLists.push(list);
-    else for (const change of surplus) deletions.set(change.path, change);
+    else {
+      replacedLists.push(list);
+      for (const change of surplus) deletions.set(change.path, change);
+    }
   }
   const obstacles = findObstacles(others, new Set(writes.keys()));
   for (const path of obstacles) {
@@ -93,5 +99,9 @@ export async function planImport(
   // Other deletions come last, so that an import that stops halfway has removed as little as possible.
   const deleted = (isFirst: boolean) =>
     [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
-  return { changes: [...deleted(true), ...writes.values(), ...deleted(false)], mergedLists };
+  return {
+    changes: [...deleted(true), ...writes.values(), ...deleted(false)],
+    mergedLists,
+    replacedLists,
+  };
 }

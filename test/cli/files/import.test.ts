@@ -276,7 +276,8 @@ describe('doozer export and import', () => {
     const list = (length, key) => JSON.stringify({ a: Array(length).fill({ [key]: 'x' }) });
     await run('import /long', list(12, 'old'));
     await run('cp -r /long /longer');
-    for (const input of [list(11, 'new'), list(1, 'new')]) await run('import /longer', input);
+    for (const input of [list(11, 'new'), list(1, 'new')])
+      expect((await run('import /longer', input)).errors).toContain('even without --prune');
     expect(await read('/longer')).toEqual({ 'a/0/new': 'x' });
   });
 
