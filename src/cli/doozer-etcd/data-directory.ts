@@ -1,6 +1,6 @@
 // The node keeps its files inside `member`, because scripts test, delete and replace that directory
 // to find, wipe and restore a member of etcd.
-import { existsSync, mkdirSync, readdirSync, renameSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { formatShellCommand } from '../../base/index.ts';
 import {
@@ -48,10 +48,11 @@ export class EtcdDataDirectory {
     this.hasDoozerData = hasNodeFiles(this.doozerDataPath);
     this.databasePath = join(this.memberDirectory, 'snap', 'db');
     const ownWal = join(this.memberDirectory, 'wal');
-    this.#walDirectory = hasLogFiles(ownWal) ? ownWal : (walDirectory ?? ownWal);
-    const hasEtcdFiles =
-      hasLogFiles(this.#walDirectory) ||
-      (!this.hasDoozerData && existsSync(this.databasePath) && !isBarrier(this.databasePath));
+    const hasDatabase = existsSync(this.databasePath) && !isBarrier(this.databasePath);
+    // The log of the etcd that this node has replaced may still be in --wal-dir.
+    const usesOwnWal = hasLogFiles(ownWal) || (this.hasDoozerData && !hasDatabase);
+    this.#walDirectory = usesOwnWal ? ownWal : (walDirectory ?? ownWal);
+    const hasEtcdFiles = hasLogFiles(this.#walDirectory) || (!this.hasDoozerData && hasDatabase);
     this.restoredPeerUrls = hasEtcdFiles ? this.#readRestoredPeerUrls() : undefined;
   }
 
@@ -85,10 +86,26 @@ export class EtcdDataDirectory {
     });
   }
 
+  /**
+   * Marks the restored files, to tell an interrupted import from files that were put beside older data.
+   *
+   * @throws CliError in the second case.
+   */
+  beginImport(): void {
+    const marker = join(this.memberDirectory, 'snap', 'importing');
+    if (existsSync(marker)) return;
+    if (this.hasDoozerData)
+      throw unusableOptionError(
+        `cannot import "${this.databasePath}": "${this.doozerDataPath}" already has a node's data. Restore the snapshot into a new directory, or, to keep the node's data, run: ${this.#formatMovesAside()}`,
+      );
+    writeFileSync(marker, '', { flush: true });
+  }
+
   /** Moves etcd's files to `member/imported`, so that they are never imported again. */
   setRestoredFilesAside(): void {
     this.#database?.close();
-    const aside = join(this.memberDirectory, 'imported');
+    let aside = join(this.memberDirectory, 'imported');
+    for (let n = 2; existsSync(aside); n++) aside = join(this.memberDirectory, `imported-${n}`);
     mkdirSync(aside, { recursive: true });
     // A directory from --wal-dir may be a mount point, which cannot be moved.
     const log = join(this.#walDirectory, firstLogName);
@@ -98,6 +115,13 @@ export class EtcdDataDirectory {
     renameSync(join(this.memberDirectory, 'snap'), join(aside, 'snap'));
   }
 
+  #formatMovesAside(): string {
+    const paths = ['wal', 'snap']
+      .map((name) => resolve(this.memberDirectory, name))
+      .filter(existsSync);
+    return paths.map((path) => formatShellCommand(['mv', path, `${path}.etcd`])).join(' && ');
+  }
+
   #readRestoredPeerUrls(): string[][] {
     const path = join(this.#walDirectory, firstLogName);
     const members = existsSync(path)
@@ -105,13 +129,14 @@ export class EtcdDataDirectory {
       : null;
     if (members !== null) return members;
     if (this.hasDoozerData) {
-      const moves = [this.#walDirectory, join(this.memberDirectory, 'snap')].map((from) =>
-        formatShellCommand(['mv', resolve(from), `${resolve(from)}.etcd`]),
-      );
       throw unusableOptionError(
-        `cannot use "${this.#path}": both etcd and doozer have run in it, and each has its own data. Keep "${this.doozerDataPath}". To continue with doozer's data, without the writes that etcd accepted, stop etcd and run: ${moves.join(' && ')}`,
+        `cannot use "${this.#path}": both etcd and doozer have run in it, and each has its own data. Keep "${this.doozerDataPath}". To continue with doozer's data, without the writes that etcd accepted, stop etcd and run: ${this.#formatMovesAside()}`,
       );
     }
+    if (!hasLogFiles(this.#walDirectory))
+      throw unusableOptionError(
+        `cannot use "${this.databasePath}" without a log in "${this.#walDirectory}": set --wal-dir if the log is elsewhere, or load the file into a new directory with "etcdutl snapshot restore"`,
+      );
     throw unusableOptionError(
       `cannot use "${this.#path}": etcd has run in it, so its database may lack the last writes. Stop the clients, run "etcdctl snapshot save etcd.db" against etcd, and stop all members. Then move each data directory and any --wal-dir aside, and create a new one with "etcdutl snapshot restore etcd.db"`,
     );

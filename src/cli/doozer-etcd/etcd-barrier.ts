@@ -5,6 +5,7 @@ import { existsSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { errorMessage } from '../../base/index.ts';
 import { createDirectories, inheritOwner } from '../../io/directories/index.ts';
+import { unusableOptionError } from '../doozerd/setting.ts';
 import type { Warn } from './given.ts';
 
 const noteName = 'NOT-A-BACKUP.txt';
@@ -17,14 +18,31 @@ This directory stops etcd from starting with an empty database. Do not delete it
 export const isBarrier = (databasePath: string): boolean =>
   existsSync(databasePath) && statSync(databasePath).isDirectory();
 
+/**
+ * Rejects attempts to restore a member by copying files to or from the barrier.
+ *
+ * @param mayStartEmpty True if the node has no data, and neither joins a cluster nor has a backup.
+ * @throws CliError
+ */
+export function checkBarrier(databasePath: string, mayStartEmpty: boolean): void {
+  const stray = readdirSync(databasePath).find(
+    (name) => name !== noteName && !name.startsWith('.'),
+  );
+  if (stray !== undefined)
+    throw unusableOptionError(
+      `cannot use "${join(databasePath, stray)}": load it into a new directory with "etcdutl snapshot restore", or move it away`,
+    );
+  if (mayStartEmpty)
+    throw unusableOptionError(
+      `cannot start from "${databasePath}": it only marks a directory of doozer-etcd, whose data in member/doozer is missing. Put that back or restore a snapshot; to start empty, delete "${dirname(databasePath)}"`,
+    );
+}
+
 /** Only warns on failure, because the node must also run on a full disk. */
 export async function createBarrier(databasePath: string, warn: Warn): Promise<void> {
   const notePath = join(databasePath, noteName);
   try {
-    const hasDatabase = isBarrier(databasePath)
-      ? readdirSync(databasePath).some((name) => name !== noteName)
-      : existsSync(databasePath);
-    if (hasDatabase)
+    if (existsSync(databasePath) && !isBarrier(databasePath))
       return warn(
         `ignoring the data at "${databasePath}": load it into a new directory with "etcdutl snapshot restore", or move it away`,
       );

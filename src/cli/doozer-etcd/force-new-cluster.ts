@@ -22,6 +22,10 @@ export async function forceNewCluster(
     return warn(
       `ignoring --force-new-cluster, which the previous start also had; remove the flag, or delete "${marker}" to force a new cluster again`,
     );
+  if ((directory.restoredPeerUrls?.length ?? 0) > 1)
+    warn(
+      'ignoring --force-new-cluster: the snapshot was restored for several members; to run alone, restore it with only this member in --initial-cluster',
+    );
   if (directory.hasDoozerData && directory.restoredPeerUrls === undefined) {
     const { newEpoch } = await import('../../server/daemon/index.ts');
     const { plan } = await newEpoch(directory.doozerDataPath, {

@@ -11,7 +11,7 @@ import { badUsageError, settingValue } from '../doozerd/setting.ts';
 import type { Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
 import { EtcdDataDirectory } from './data-directory.ts';
-import { createBarrier, isBarrier } from './etcd-barrier.ts';
+import { checkBarrier, createBarrier, isBarrier } from './etcd-barrier.ts';
 import { etcdFlags } from './flags.ts';
 import { allowForcingAgain, forceNewCluster } from './force-new-cluster.ts';
 import { collectFlags } from './given.ts';
@@ -65,8 +65,11 @@ export async function doozerEtcd(
     peer.isSoleMember || options.secrets.rw !== '' || t.settings.has('tls-ca');
   const initialEtcdData =
     directory.restoredPeerUrls && directory.readRestoredData(canIdentifyPeers);
-  if (!initialEtcdData && !directory.hasDoozerData && !isBarrier(directory.databasePath))
-    await rejectMistakenDirectory(path);
+  const { databasePath, hasDoozerData } = directory;
+  if (initialEtcdData) directory.beginImport();
+  else if (isBarrier(databasePath))
+    checkBarrier(databasePath, !hasDoozerData && options.attach.length === 0 && !options.backup);
+  else if (!hasDoozerData) await rejectMistakenDirectory(path);
   if (t.isOn('force-new-cluster')) await forceNewCluster(directory, options, warn);
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
   const extended: DaemonOptions = {
@@ -84,11 +87,11 @@ export async function doozerEtcd(
   };
   await run(extended, async (daemon) => {
     if (!t.isOn('force-new-cluster')) await allowForcingAgain(directory);
-    if (!initialEtcdData) await createBarrier(directory.databasePath, warn);
+    if (!initialEtcdData) await createBarrier(databasePath, warn);
     if (!(await daemon.waitForEtcd())) return;
     if (initialEtcdData) {
       directory.setRestoredFilesAside();
-      await createBarrier(directory.databasePath, warn);
+      await createBarrier(databasePath, warn);
     }
     const socket = terminal.env['NOTIFY_SOCKET'];
     if (socket) await notifyReady(socket, warn);

@@ -55,10 +55,7 @@ export function translateMembers(
   const restored = directory.restoredPeerUrls?.map((urls) =>
     urls.map((url) => t.parseUrl('data-dir', url)),
   );
-  const isForcedAlone = restored !== undefined && t.isOn('force-new-cluster');
-  const members = (isForcedAlone ? [] : (restored ?? [...cluster.values()])).flatMap(
-    (urls) => chooseUrl(urls) ?? [],
-  );
+  const members = (restored ?? [...cluster.values()]).flatMap((urls) => chooseUrl(urls) ?? []);
   const state = t.validatedFlagValue(
     'initial-cluster-state',
     /^(new|existing)$/,

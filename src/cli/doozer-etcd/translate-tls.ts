@@ -50,7 +50,7 @@ export function translateTls(t: Translation, peer: PeerPort, hasTlsClients: bool
   const listenUrls = t.flagList('listen-peer-urls');
   if (!verifiesPeers && listenUrls.some((url) => !loopbackUrl.test(url)))
     t.warn(
-      'unless DOOZERD_SECRET is set or authentication is enabled, anyone who can reach the peer port can pose as a member, and read and write all data; restrict it with --peer-trusted-ca-file or a firewall',
+      'unless DOOZERD_SECRET is set or authentication is enabled, anyone who can reach the peer port may be able to read and write all data; restrict it with --peer-trusted-ca-file or a firewall',
     );
 }
 

@@ -66,6 +66,6 @@ export async function checkMayJoin(
   if (source !== null && decodeUtf8(source.body) === initialEtcdData.description) return;
   throw new ClusterError(
     'ERR_UNREACHABLE',
-    `the running cluster did not start from the restored snapshot "${initialEtcdData.path}". To roll it back, restore that snapshot on every member, and give any backup an empty store. To replace only this member, use "etcdctl member remove", "etcdctl member add" and an empty data directory`,
+    `the running cluster did not start from this restore of "${initialEtcdData.path}". To roll it back, restore that snapshot on every member, and give any backup an empty store. To replace only this member, use "etcdctl member remove", "etcdctl member add" and an empty data directory`,
   );
 }

@@ -166,7 +166,11 @@ test('starts from restored directories at the same revision, and never joins the
         `--initial-advertise-peer-urls=${urls[i]}`,
       );
   };
-  const pair = await startPair('http', { 'initial-cluster-state': 'existing' }, restore([0, 1]));
+  const pair = await startPair(
+    'http',
+    { 'initial-cluster-state': 'existing', 'force-new-cluster': 'true' },
+    restore([0, 1]),
+  );
   expect(await grpc(pair[1]).call('range', { key: 'k' })).toMatchObject({
     header: { revision: 2 },
     count: 1,
@@ -193,9 +197,7 @@ test('starts from restored directories at the same revision, and never joins the
   };
   const waiting = rollBack(1);
   await eventually(() =>
-    expect(readFileSync(nodes.data('log'), 'utf8')).toContain(
-      'did not start from the restored snapshot',
-    ),
+    expect(readFileSync(nodes.data('log'), 'utf8')).toContain('did not start from this restore'),
   );
   expect((await old.members()).membership.learners).toEqual([]);
   await old.close();

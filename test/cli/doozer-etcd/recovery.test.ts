@@ -112,5 +112,29 @@ test('saves a snapshot without a quorum, and starts from it with --wal-dir', asy
     expect(await grpc(node).get('k')).toBe(expected);
     await grpc(node).put('k', 'later');
     await node.stop();
+    writeFileSync(nodes.data('wal/0000000000000001-0000000000000009.wal'), '');
+  }
+});
+
+test('refuses a restore by copying files, which would serve old data or none', async ({ skip }) => {
+  skip(lacks('etcdctl'), 'needs etcdctl');
+  const node = await start('a');
+  await run('etcdctl', '--endpoints', node.etcdAddress, 'snapshot', 'save', 'saved');
+  await node.stop();
+  await run(
+    lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+    'snapshot',
+    'restore',
+    'saved',
+    '--data-dir=restored',
+  );
+  for (const [script, advice] of [
+    ['rm -r doozer', 'member/doozer is missing'],
+    ['cp ../../saved snap/db', 'etcdutl snapshot restore'],
+    ['rm -r doozer snap/db && cp ../../saved snap/db', 'without a log'],
+    ['rm -r snap && cp -R ../../restored/member/* .', "already has a node's data"],
+  ]) {
+    await run('sh', '-c', `rm -rf b && cp -R a b && cd b/member && ${script}`);
+    await expect(start('b')).rejects.toThrow(advice);
   }
 });
