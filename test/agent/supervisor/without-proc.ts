@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { launcher } from '../../cli/program.ts';
 
@@ -33,7 +33,12 @@ export function startWithoutProc(words: readonly string[], { env = {} } = {}) {
   writeFileSync(join(bin, 'ps'), ps, { mode: 0o755 });
   const preload = join(bin, 'darwin.cjs');
   writeFileSync(preload, "Object.defineProperty(process, 'platform', { value: 'darwin' });");
-  const system = { PATH: `${bin}:${process.env['PATH']}`, NODE_OPTIONS: `--require ${preload}` };
+  const system = {
+    PATH: `${bin}:${process.env['PATH']}`,
+    NODE_OPTIONS: `--require ${preload}`,
+    // Without /proc, the loader cannot find the libraries of a relocatable Node.
+    LD_ORIGIN_PATH: dirname(process.execPath),
+  };
   const line = [...unshare, hide, join(bin, 'proc'), process.execPath, launcher, ...words];
   const child = spawn('unshare', line, { env: { ...process.env, ...system, ...env } });
   onTestFinished(() => {

@@ -319,7 +319,9 @@ test.each([
   'sends no error that could be mistaken for the response to a pending write if the next request %s',
   async (_, next) => {
     const served = await ServedNode.open();
-    expect(await sendRaw(served, `PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\n\r\n${next}`)).toBe('');
+    const output = await sendRaw(served, `PUT /v1/tree/a HTTP/1.1\r\nhost: x\r\n\r\n${next}`);
+    // Newer versions of Node can decline an upgrade, and then respond to both requests in order.
+    expect(output).toMatch(/^($|HTTP\/1\.1 201 )/);
   },
 );
 
