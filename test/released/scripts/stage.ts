@@ -121,7 +121,8 @@ export class Stage {
       status: code ?? signal,
       output: normalise(readFileSync(join(cwd, '.output'), 'latin1')),
       errors: readFileSync(join(cwd, '.errors'), 'utf8'),
-      tree: normalise(files.join('')),
+      // A program that crashes leaves the entry of its lock, which is named after a revision.
+      tree: normalise(files.join('').replace(/\/\d{16} \(leased\)/g, '/REVISION (leased)')),
     };
   }
 
