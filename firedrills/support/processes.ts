@@ -174,16 +174,19 @@ const firstPort = lowestPort + portsEach * (rangeNumber % 22);
 /** The ports handed out most recently, so that concurrent clusters in this process never share one. */
 const allocated = new Set<number>();
 
-/** Returns ports on 127.0.0.1 that were just free. No port is returned twice within 800. */
+/** The stored data of the releases names its nodes' ports, so its tests cannot use others. */
+const isRecordedInSamples = (port: number): boolean => [151, 291].includes(Math.floor(port / 100));
+
+/** Returns ports on 127.0.0.1 that were just free. No port is returned twice within 500. */
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let tries = 0; ports.length < count; tries++) {
     if (tries > 100 * count) throw new Error('found no free ports');
     const port = randomInt(firstPort, firstPort + portsEach);
-    if (allocated.has(port)) continue;
+    if (allocated.has(port) || isRecordedInSamples(port)) continue;
     allocated.add(port);
     const [oldest = port] = allocated;
-    if (allocated.size > 0.8 * portsEach) allocated.delete(oldest);
+    if (allocated.size > portsEach / 2) allocated.delete(oldest);
     if (await isFree(port)) ports.push(port);
   }
   return ports;
