@@ -18,6 +18,12 @@ export class MeteredResponse<
   memory: SocketMemory | null = null;
 
   override write(chunk: unknown, ...rest: unknown[]): boolean {
+    const { socket } = this;
+    // Unless the socket is corked, Node 26 collects the chunks of a tick where they are not counted.
+    if (socket?.writableCorked === 0) {
+      socket.cork();
+      process.nextTick(() => socket.uncork());
+    }
     const hasCapacity = super.write(toCountable(chunk), ...(rest as []));
     this.memory?.onWrite();
     return hasCapacity;
