@@ -15,6 +15,9 @@ Use "etcdctl snapshot save" for backups, and to return to etcd.
 This directory stops etcd from starting with an empty database. Do not delete it.
 `;
 
+/** This empty file is outside `snap`, so a copy of only that directory lacks it. */
+const getUsedPath = (databasePath: string): string => join(databasePath, '..', '..', 'used');
+
 export const isBarrier = (databasePath: string): boolean =>
   existsSync(databasePath) && statSync(databasePath).isDirectory();
 
@@ -32,7 +35,8 @@ export function checkBarrier(databasePath: string, mayStartEmpty: boolean): void
     throw unusableOptionError(
       `cannot use "${join(databasePath, stray)}": load it into a new directory with "etcdutl snapshot restore", or move it away`,
     );
-  if (mayStartEmpty)
+  // Scripts may reset a member by deleting only member/doozer.
+  if (mayStartEmpty && !existsSync(getUsedPath(databasePath)))
     throw unusableOptionError(
       `cannot start from "${databasePath}": it only marks a directory of doozer-etcd, whose data in member/doozer is missing. Put that back or restore a snapshot; to start empty, delete "${dirname(databasePath)}"`,
     );
@@ -52,6 +56,7 @@ export async function createBarrier(databasePath: string, warn: Warn): Promise<v
       createDirectories(path, 0o700);
       await inheritOwner(path);
     }
+    writeFileSync(getUsedPath(databasePath), '');
     writeFileSync(notePath, note);
   } catch (error) {
     warn(

@@ -129,7 +129,7 @@ test('refuses a restore by copying files, which would serve old data or none', a
     '--data-dir=restored',
   );
   for (const [script, advice] of [
-    ['rm -r doozer', 'member/doozer is missing'],
+    ['rm -r * && cp -R ../../a/member/snap .', 'member/doozer is missing'],
     ['cp ../../saved snap/db', 'etcdutl snapshot restore'],
     ['rm -r doozer snap/db && cp ../../saved snap/db', 'without a log'],
     ['rm -r snap && cp -R ../../restored/member/* .', "already has a node's data"],
@@ -137,4 +137,6 @@ test('refuses a restore by copying files, which would serve old data or none', a
     await run('sh', '-c', `rm -rf b && cp -R a b && cd b/member && ${script}`);
     await expect(start('b')).rejects.toThrow(advice);
   }
+  rmSync(nodes.data('a/member/doozer'), { recursive: true });
+  await expectVoters(await start('a'), 1);
 });
