@@ -32,6 +32,7 @@ export const etcdRequests: { readonly [Name in MethodName]: Variants<Init<Reques
     [{ ...many, sortOrder: 'DESCEND', sortTarget: 'MOD', limit: 1 }, { label: 'sorted' }],
     [large, { label: 'list', mayHaveNoResult: true }],
   ],
+  rangeStream: [[large, { mayHaveNoResult: true }]],
   put: [
     [{ key: 'small', value: smallValue }],
     [{ key: 'written', value: largeValue, prevKv: true }, { label: 'large' }],

@@ -165,6 +165,11 @@ const encoder = <T>(
 
 export const hotEncoders: ReadonlyMap<MessageType, Encoder> = new Map([
   encoder(messages.rangeResponse, writeRange, ({ kvs }) => keyValuesBytesMax(kvs)),
+  encoder(
+    messages.rangeStreamResponse,
+    ({ rangeResponse }) => writeNested(1, writeRange, rangeResponse),
+    ({ rangeResponse }) => overheadBytesMax + keyValuesBytesMax(rangeResponse?.kvs),
+  ),
   encoder(messages.putResponse, writePut, ({ prevKv }) => keyValueBytesMax(prevKv)),
   encoder(messages.deleteRangeResponse, writeDeleteRange, (r) => keyValuesBytesMax(r.prevKvs)),
   encoder(messages.txnResponse, writeTxn, txnBytesMax),

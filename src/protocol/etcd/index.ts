@@ -10,7 +10,7 @@ export { decodeJson } from './json-decoder.ts';
 export { encodeJson, encodeJsonError, encodeJsonStreamError } from './json-encoder.ts';
 export { JsonObjectScanner, JsonSplitter } from './json-splitter.ts';
 export type { ResponsePart } from './large-responses.ts';
-export { splitJson, splitProtobuf } from './large-responses.ts';
+export { splitJson, splitProtobuf, splitRange } from './large-responses.ts';
 export type { Method, MethodName, RequestOf, ResponseOf } from './methods.ts';
 export { findJsonMethod, findMethod, methods } from './methods.ts';
 export { decodeProtobuf } from './protobuf-decoder.ts';
@@ -65,6 +65,7 @@ export type {
   PutResponse,
   RangeRequest,
   RangeResponse,
+  RangeStreamResponse,
   RequestOp,
   ResignRequest,
   ResponseHeader,

@@ -16,7 +16,7 @@ import {
   type ResponseKeyValue,
 } from './response-size.ts';
 import type { Field, MessageType } from './schema.ts';
-import type { Init, WatchEvent } from './types.ts';
+import type { Init, RangeResponse, RangeStreamResponse, WatchEvent } from './types.ts';
 
 /** The concatenation of all parts is the message. */
 export type ResponsePart = {
@@ -41,6 +41,20 @@ export function* splitProtobuf(
 export function* splitJson(type: MessageType, message: unknown): Scan<Iterable<ResponsePart>> {
   yield 1;
   return mergeSmallParts(jsonParts(type, message));
+}
+
+/**
+ * Yields the messages of a RangeStream. Only the last has the header, `more` and `count`. It also has
+ * keys, because Kubernetes stops reading at its limit, and rejects `more` without keys.
+ */
+export function* splitRange(response: Init<RangeResponse>): Generator<Init<RangeStreamResponse>> {
+  const { kvs: all = [] } = response;
+  let remaining = all.length;
+  if (remaining === 0) yield { rangeResponse: response };
+  for (const kvs of splitByWeight(all, keyValueBytesMax)) {
+    remaining -= kvs.length;
+    yield { rangeResponse: remaining > 0 ? { kvs } : { ...response, kvs } };
+  }
 }
 
 /** Returns the length of `message`, and records it and those of its nested messages. */
@@ -191,8 +205,9 @@ function splitFields(type: MessageType, message: unknown) {
 const contains = (field: Field, type: MessageType): boolean =>
   field.kind === 'message' && field.type() === type;
 
-/** Returns true for the results of a transaction, each of which may need splitting itself. */
-const isNested = (field: Field): boolean => field.name === 'responses' || field.isOneof;
+/** Returns true for a response within a response, which may need splitting itself. */
+const isNested = (field: Field): boolean =>
+  field.name === 'responses' || field.name === 'rangeResponse' || field.isOneof;
 
 const toMessage = (field: Field, batch: readonly unknown[]): Fields => ({
   [field.name]: field.isRepeated ? batch : batch[0],
@@ -207,11 +222,16 @@ function chooseWeight(field: Field): (item: never) => number {
 /** Bounds the time and the heap for a part with small items. */
 const batchItemsMax = 2560;
 
-function* toBatches(field: Field, items: readonly unknown[]): Generator<readonly unknown[]> {
-  const weigh = chooseWeight(field);
+const toBatches = (field: Field, items: readonly unknown[]): Generator<readonly unknown[]> =>
+  splitByWeight(items as readonly never[], chooseWeight(field));
+
+function* splitByWeight<T>(
+  items: readonly T[],
+  weigh: (item: T) => number,
+): Generator<readonly T[]> {
   let [start, bytes] = [0, 0];
   for (let i = 0; i < items.length; i++) {
-    bytes += weigh(items[i] as never);
+    bytes += weigh(items[i] as T);
     const isFull = bytes >= limits.etcdResponsePartBytes || i + 1 - start === batchItemsMax;
     if (!isFull && i < items.length - 1) continue;
     yield items.slice(start, i + 1);

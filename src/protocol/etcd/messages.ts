@@ -51,6 +51,10 @@ export const rangeResponse = message<etcd.RangeResponse>('RangeResponse', {
   count: [4, 'int64'],
 });
 
+export const rangeStreamResponse = message<etcd.RangeStreamResponse>('RangeStreamResponse', {
+  rangeResponse: [1, rangeResponse],
+});
+
 export const putRequest = message<etcd.PutRequest>('PutRequest', {
   key: [1, 'key'],
   value: [2, 'bytes'],

@@ -36,6 +36,7 @@ const define = <Name extends string, Request, Response>(
 // biome-ignore format: one method per line is easier to read.
 export const methods = {
   range: define('range', 'etcdserverpb.KV/Range', ['kv/range'], m.rangeRequest, m.rangeResponse),
+  rangeStream: define('rangeStream', 'etcdserverpb.KV/RangeStream', [], m.rangeRequest, m.rangeStreamResponse, 'responses'),
   put: define('put', 'etcdserverpb.KV/Put', ['kv/put'], m.putRequest, m.putResponse),
   deleteRange: define('deleteRange', 'etcdserverpb.KV/DeleteRange', ['kv/deleterange'], m.deleteRangeRequest, m.deleteRangeResponse),
   txn: define('txn', 'etcdserverpb.KV/Txn', ['kv/txn'], m.txnRequest, m.txnResponse),
@@ -92,7 +93,6 @@ export type ResponseOf<Name extends MethodName> = (typeof methods)[Name]['respon
 
 /** The gRPC method, its JSON path, and what to do instead. */
 const unsupported = [
-  ['KV/RangeStream', 'kv/rangestream', 'use Range with a limit'],
   ['Maintenance/Downgrade', 'maintenance/downgrade', 'see "doozer help finish-upgrade"'],
 ] as const;
 

@@ -16,6 +16,7 @@ type LargeFields = {
   readonly prevKvs?: readonly ResponseKeyValue[];
   readonly events?: readonly LargeFields[];
   readonly responses?: readonly Init<ResponseOp>[];
+  readonly rangeResponse?: LargeFields | null;
   readonly keys?: readonly string[];
   readonly leases?: readonly unknown[];
   readonly users?: readonly string[];
@@ -88,7 +89,8 @@ export class ResponseContents {
     if (list) for (let i = 0; i < list.length && !this.exceedsMax; i++) this.#addKeyValue(list[i]);
     if (events) this.#addEvents(events);
     if (responses) this.#addOperations(responses);
-    const { users, roles, perm } = message as LargeFields;
+    const { rangeResponse, users, roles, perm } = message as LargeFields;
+    if (rangeResponse) this.add(rangeResponse);
     const names = keys ?? users ?? roles ?? perm?.map(({ key, rangeEnd }) => key + rangeEnd);
     if (names) for (const name of names) this.bytes += overheadBytesMax + name.length;
     return this;

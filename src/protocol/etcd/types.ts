@@ -56,6 +56,10 @@ export interface RangeResponse extends HeaderResponse {
   readonly count: number;
 }
 
+export interface RangeStreamResponse {
+  readonly rangeResponse: RangeResponse | null;
+}
+
 export interface PutRequest {
   readonly key: string;
   readonly value: Uint8Array;

@@ -194,8 +194,8 @@ test('finds methods by path, and names the replacement of an unsupported one', (
   expect(findJsonMethod('/v3alpha/kv/lease/revoke')).toBe(methods.leaseRevoke);
   expect(findJsonMethod('/v2/kv/put')).toBeNull();
   expect(findMethod('/a/b')).toEqual({ code: 12, message: 'unknown method /a/b' });
-  expect(findMethod('/etcdserverpb.KV/RangeStream')).toEqual({
+  expect(findMethod('/etcdserverpb.Maintenance/Downgrade')).toEqual({
     code: 12,
-    message: 'doozer does not support RangeStream: use Range with a limit',
+    message: 'doozer does not support Downgrade: see "doozer help finish-upgrade"',
   });
 });

@@ -51,6 +51,7 @@ test('a list leaves the cache as it was', async () => {
   };
   await until(async () => !(await isCached()));
   expect(texts((await client.call('range', all)).kvs)).toEqual(values);
+  expect(texts((await client.call('rangeStream', all)).rangeResponse.kvs)).toEqual(values);
   expect(await isCached()).toBe(true);
 });
 

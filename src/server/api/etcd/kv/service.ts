@@ -10,8 +10,8 @@ import type { EtcdCall, MethodHandler } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { type ServiceFactory, unary } from '../handler.ts';
 import { findLease } from '../lease/lookup.ts';
-import { executeRange } from './range.ts';
-import { isSerializable, toDeleteRange, toPut, toRange, toSingleTxn, toTxn } from './requests.ts';
+import { executeRange, executeRangeStream } from './range.ts';
+import { isSerializable, toDeleteRange, toPut, toSingleTxn, toTxn } from './requests.ts';
 import { toDeleteRangeResponse, toPutResponse, toTxnResponse } from './responses.ts';
 import { proposeTxn, TxnExecution } from './txn.ts';
 
@@ -23,7 +23,7 @@ export const kvService: ServiceFactory = (context) =>
 function restrictOnLearner({ ownMember }: ServiceContext, handler: MethodHandler): MethodHandler {
   if (handler.kind !== 'unary') return handler;
   const isLocalRead = (request: unknown): boolean =>
-    handler.method === methods.range && (request as RangeRequest).serializable;
+    handler.method.request === methods.range.request && (request as RangeRequest).serializable;
   return {
     ...handler,
     handle: (call, request) => {
@@ -35,9 +35,9 @@ function restrictOnLearner({ ownMember }: ServiceContext, handler: MethodHandler
 }
 
 const createHandlers: ServiceFactory = (context) => [
-  unary(methods.range, (call, request) =>
-    executeRange(context, call, toRange(request), request.serializable),
-  ),
+  unary(methods.range, (call, request) => executeRange(context, call, request)),
+
+  unary(methods.rangeStream, (call, request) => executeRangeStream(context, call, request)),
 
   unary(methods.put, (call, request) => {
     const txn = toSingleTxn(toPut(request));
