@@ -1,10 +1,10 @@
-import { isLoopback } from '../../base/index.ts';
+import { getAdvice, isLoopback } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
 import { loadSettings } from '../doozerd/load-settings.ts';
 import { reportMistakes } from '../doozerd/mistakes.ts';
-import { doozerdFlagTable } from '../doozerd/names.ts';
+import { doozerdFlagTable, settingSpecs } from '../doozerd/names.ts';
 import { daemonOptions } from '../doozerd/options.ts';
 import { formatSettings } from '../doozerd/print-config.ts';
 import { badUsageError, settingValue } from '../doozerd/setting.ts';
@@ -74,6 +74,7 @@ export async function doozerEtcd(
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
   const extended: DaemonOptions = {
     ...options,
+    program: 'doozer-etcd',
     // etcd reads the cluster token only when it bootstraps.
     adoptsClusterName: true,
     needsVacantAddress: options.silenceMs === 0,
@@ -106,7 +107,8 @@ function hasOnlyLocalClientPorts({ etcdListenUrls = [], listen, web }: DaemonOpt
 
 function parseFlags(argv: readonly string[]): ParsedFlags {
   const flags = parseGnuFlags(argv, flagTable, 'leading');
-  if (flags.kind === 'bad') throw badUsageError(flags.reason);
+  if (flags.kind === 'bad')
+    throw badUsageError(explainDoozerdFlag(flags.unknownName) ?? flags.reason);
   const [stray] = flags.positionals;
   if (stray === undefined) return flags;
   const isProxy = stray === 'gateway' || stray === 'grpc-proxy';
@@ -115,6 +117,13 @@ function parseFlags(argv: readonly string[]): ParsedFlags {
       ? `there is no ${stray}; run etcd's own, or "doozerd --replica --etcd"`
       : `unexpected argument "${stray}"`,
   );
+}
+
+/** The manual, and the messages about backups and replicas, name the flags of `doozerd`. */
+function explainDoozerdFlag(name = ''): string | null {
+  if (!settingSpecs.some((spec) => spec.name === name)) return null;
+  const flag = findEtcdName(name);
+  return `--${name} is an option of doozerd; set ${flag === name ? getAdvice('doozer-etcd').option(name) : `--${flag}`} instead`;
 }
 
 const findEtcdName = (option: string): string =>

@@ -1,4 +1,4 @@
-import { limits } from '../../base/index.ts';
+import { type Advice, getAdvice, limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
@@ -132,6 +132,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
       return { ...member, trouble: problem, silentMs: problem === null ? 0 : null, behindMs: null };
     }),
   };
+  const advice = getAdvice(view.program);
   const evaluation = evaluateCluster(view);
   const reported = evaluation.alarms.flatMap(({ name }) => listVotersInAlarm(name, view));
   const { writes, failureTolerance } = evaluation;
@@ -146,7 +147,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   const problems = [
     ...foreignNodeProblems(freshestHealth, strangers),
     ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
-    ...unresponsiveMemberProblems(members, reported, strangers),
+    ...unresponsiveMemberProblems(members, reported, strangers, advice),
     ...catchingUpProblems(hasLeader, members, reported),
     ...members.flatMap((one) => alarmProblems(one.address, listOwnAlarms(one, hasLeader))),
     ...unresponsiveReplicaProblems(replicas),
@@ -259,18 +260,19 @@ function adviceIfReplaced(
   one: MemberStatus,
   members: readonly MemberStatus[],
   strangers: readonly ForeignNode[],
+  advice: Advice,
 ): string | null {
   if (strangers.some(({ address }) => address === one.address)) {
-    return `start ${one.node} with its data directory at another address; ${kickAdvice(one)}`;
+    return `start ${one.node} with its data directory at another address; ${kickAdvice(one, advice)}`;
   }
   const hasSuccessor = members.some(
     ({ address, node, reason }) => reason === null && address === one.address && node !== one.node,
   );
-  return hasSuccessor ? kickAdvice(one) : null;
+  return hasSuccessor ? kickAdvice(one, advice) : null;
 }
 
-const kickAdvice = ({ node }: MemberStatus): string =>
-  `if it is permanently lost, run \`doozer kick ${node}\``;
+const kickAdvice = ({ node }: MemberStatus, { removeMember }: Advice): string =>
+  `if it is permanently lost, run ${removeMember(node)}`;
 
 function adviceForAlarm(
   { name, next }: ClusterAlarm,
@@ -281,7 +283,9 @@ function adviceForAlarm(
   if (name !== 'voter-silent') return next;
   const named = listVotersInAlarm(name, view);
   const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
-  const replaced = silent.flatMap((one) => adviceIfReplaced(one, members, strangers) ?? []);
+  const replaced = silent.flatMap(
+    (one) => adviceIfReplaced(one, members, strangers, getAdvice(view.program)) ?? [],
+  );
   // Keep the alarm's own advice unless all unresponsive voters were replaced. Both lists are empty
   // if the voter responds to this command and only the leader cannot reach it.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
@@ -296,26 +300,27 @@ function unresponsiveMemberProblems(
   members: readonly MemberStatus[],
   reported: readonly string[],
   strangers: readonly ForeignNode[],
+  advice: Advice,
 ): readonly StatusProblem[] {
   const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({
     name: 'no-answer',
     cause: `${one.node} at ${one.address} does not respond: ${one.reason}`,
-    next: adviceIfReplaced(one, members, strangers) ?? adviceForMember(one),
+    next: adviceIfReplaced(one, members, strangers, advice) ?? adviceForMember(one, advice),
     forMs: null,
     at: null,
   }));
 }
 
-function adviceForMember(one: MemberStatus): string {
+function adviceForMember(one: MemberStatus, advice: Advice): string {
   const { address, part, silentMs } = one;
   if (silentMs !== null && silentMs < limits.memberAvailableMs) {
     return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
   const isVoter = part === 'leader' || part === 'voter';
   return isVoter
-    ? formatRestartAdvice(address)
-    : `${kickAdvice(one)}; otherwise, ${formatRestartAdvice(address)}`;
+    ? formatRestartAdvice(advice, address)
+    : `${kickAdvice(one, advice)}; otherwise, ${formatRestartAdvice(advice, address)}`;
 }
 
 /**
@@ -352,7 +357,7 @@ const unresponsiveReplicaProblems = (
     .map(({ address, reason }) => ({
       name: 'no-answer',
       cause: `the replica at ${address} does not respond: ${reason}`,
-      next: formatRestartAdvice(address),
+      next: formatRestartAdvice(getAdvice('doozerd'), address),
       forMs: null,
       at: null,
     }));

@@ -1,3 +1,4 @@
+import { getAdvice } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import type { ClusterAlarm } from '../../core/health/index.ts';
 import type { ClusterSurvey } from './survey.ts';
@@ -28,6 +29,7 @@ export function foreignNodeProblems(
   best: Health,
   strangers: readonly ForeignNode[],
 ): readonly (ClusterAlarm & { readonly at: null })[] {
+  const { joinOptions, peerOptions } = getAdvice(best.program);
   const names = new Set(strangers.map(({ clusterName }) => clusterName));
   // That cluster is probably the successor, and the alarm says how to choose between the two.
   if (best.alarms.some(({ name }) => name === 'superseded')) names.delete(best.clusterName);
@@ -36,13 +38,13 @@ export function foreignNodeProblems(
       .filter(({ clusterName }) => clusterName === name)
       .map(({ address }) => address)
       .join(', ');
-    const remove = `remove ${addresses} from the clients' addresses, and from --join and --seed`;
+    const remove = `remove ${addresses} from the clients' addresses, and from ${peerOptions.join(' and ')}`;
     const problem =
       name === best.clusterName
         ? {
             name: 'two-clusters',
             cause: `this cluster is at ${best.address}, and another one called "${name}" responds at ${addresses}, so clients may write to either`,
-            next: `if the other cluster is in use, leave it running, and ${remove}; if it was started by mistake, stop its nodes, move their data directories aside, and start them with --join ${best.address}`,
+            next: `if the other cluster is in use, leave it running, and ${remove}; if it was started by mistake, stop its nodes, move their data directories aside, and start them with ${joinOptions(best.address)}`,
           }
         : {
             name: 'other-cluster',

@@ -1,4 +1,4 @@
-import { formatShellCommand, limits, majority } from '../../base/index.ts';
+import { type Advice, getAdvice, limits, majority } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
@@ -26,6 +26,8 @@ export type MemberHealth = {
 /** The input to the health evaluation. A leader's health report has this shape. */
 export type ClusterView = {
   readonly clusterName: string;
+  /** The program that runs the reporting node. */
+  readonly program?: string | null;
   /** `null` if there is no leader. */
   readonly leaderAddress: string | null;
   readonly members: readonly MemberHealth[];
@@ -94,7 +96,7 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
     failureTolerance: isServing && !isDiskFull ? Math.max(0, healthy.length - needed) : 0,
     alarms: [
       ...checkUnresponsiveVoters(view, voters),
-      ...checkLaggingVoters(voters),
+      ...checkLaggingVoters(view, voters),
       ...emptySlots(view, voters.length),
       ...checkVoterCount(view, voters.length),
     ],
@@ -135,8 +137,8 @@ const formatMissingMembers = (members: readonly MemberHealth[]): string =>
  * Returns advice for recovering an unresponsive node. It suggests "restart" because "start" does
  * not affect a hung process, and points to the log of a node that cannot run.
  */
-export const formatRestartAdvice = (addresses: string): string =>
-  `at ${addresses}: \`systemctl restart doozerd\`; if that does not help, check its log: \`journalctl -u doozerd -n 20\``;
+export const formatRestartAdvice = ({ restart, showLog }: Advice, addresses: string): string =>
+  `at ${addresses}: ${restart}; if that does not help, check its log: ${showLog}`;
 
 const formatAddresses = (members: readonly MemberHealth[]): string =>
   members.map(({ address }) => address).join(', ');
@@ -152,11 +154,12 @@ function createBlockedAlarm(
   voters: readonly MemberHealth[],
   needed: number,
 ): ClusterAlarm {
+  const advice = getAdvice(view.program);
   if (voters.length === 0) {
     return {
       name: 'no-leader',
       cause: 'these nodes have not joined a cluster yet',
-      next: "check each node's log to see what it is waiting for: `journalctl -u doozerd -n 20`",
+      next: `check each node's log to see what it is waiting for: ${advice.showLog}`,
       forMs: null,
     };
   }
@@ -169,10 +172,8 @@ function createBlockedAlarm(
     ...(behind.length === 0 ? [] : [`behind: ${formatMembers(behind)}`]),
   ].join('; ');
   const next = [
-    ...(missing.length === 0 ? [] : [formatRestartAdvice(formatAddresses(missing))]),
-    ...(behind.length === 0
-      ? []
-      : [`at ${formatAddresses(behind)}: \`systemctl restart doozerd\``]),
+    ...(missing.length === 0 ? [] : [formatRestartAdvice(advice, formatAddresses(missing))]),
+    ...(behind.length === 0 ? [] : [`at ${formatAddresses(behind)}: ${advice.restart}`]),
   ].join('; ');
   if (view.leaderAddress !== null) {
     return {
@@ -187,15 +188,15 @@ function createBlockedAlarm(
   const spares = view.members.filter((member) => member.part !== 'voter' && isResponsive(member));
   const moved =
     missing.length === voters.length && spares.length > 0
-      ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`--join HOST:PORT\`; otherwise `
+      ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`${advice.joinOptions('HOST:PORT')}\`; otherwise `
       : '';
   return {
     name: 'no-leader',
     cause: `the cluster has no leader: ${cause}`,
     next:
       count < needed
-        ? `${moved}${next}; if their data directories are permanently lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`
-        : 'an election takes about a second; check again: `doozer status`',
+        ? `${moved}${next}; if their data directories are permanently lost, ${advice.recoverQuorum}`
+        : `an election takes about a second; check again: ${advice.showStatus}`,
     forMs: null,
   };
 }
@@ -206,17 +207,21 @@ function checkUnresponsiveVoters(
 ): readonly ClusterAlarm[] {
   const silent = voters.filter(isUnresponsive);
   if (silent.length === 0) return [];
+  const advice = getAdvice(view.program);
   return [
     {
       name: 'voter-silent',
       cause: `voter ${formatMissingMembers(silent)} ${isOrAre(silent.length)} unresponsive`,
-      next: `${formatRestartAdvice(formatAddresses(silent))}; if a machine is permanently lost, ${formatNewNodeAdvice(view)}`,
+      next: `${formatRestartAdvice(advice, formatAddresses(silent))}; if a machine is permanently lost, ${advice.replaceMember(view)}`,
       forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
     },
   ];
 }
 
-function checkLaggingVoters(voters: readonly MemberHealth[]): readonly ClusterAlarm[] {
+function checkLaggingVoters(
+  view: ClusterView,
+  voters: readonly MemberHealth[],
+): readonly ClusterAlarm[] {
   const behind = voters.filter((voter) => isResponsive(voter) && isBehind(voter));
   if (behind.length === 0) return [];
   const isReceivingSnapshot = behind.every(({ flow }) => flow === 'snapshot');
@@ -229,7 +234,7 @@ function checkLaggingVoters(voters: readonly MemberHealth[]): readonly ClusterAl
       cause: `voter ${formatMembers(behind)} ${isOrAre(behind.length)} reachable but missing committed entries: ${reason}`,
       next: isReceivingSnapshot
         ? 'wait; if the transfer does not finish, check the network'
-        : `wait if the lag is shrinking; otherwise, at ${formatAddresses(behind)}: \`systemctl restart doozerd\``,
+        : `wait if the lag is shrinking; otherwise, at ${formatAddresses(behind)}: ${getAdvice(view.program).restart}`,
       forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
     },
   ];
@@ -241,8 +246,8 @@ function emptySlots(view: ClusterView, voters: number): readonly ClusterAlarm[] 
   if (slot === undefined) return [];
   const spares = members.filter((member) => member.part === 'spare' && isResponsive(member));
   const parked = members.find(({ part }) => part === 'parked');
-  const take =
-    parked === undefined ? formatNewNodeAdvice(view) : `\`doozer promote ${parked.address}\``;
+  const advice = getAdvice(view.program);
+  const take = parked === undefined ? advice.fillSlot(view) : advice.promote(parked.address);
   return [
     {
       name: 'slot-empty',
@@ -262,10 +267,9 @@ function checkVoterCount(view: ClusterView, voters: number): readonly ClusterAla
   if (voters >= recommendedVoters || members.length < 2 || empty.length > 0) return [];
   const missingVoters = recommendedVoters - voters;
   const spares = members.filter((member) => member.part !== 'voter' && isResponsive(member));
-  const promote = spares
-    .slice(0, missingVoters)
-    .map(({ address }) => `\`doozer promote ${address}\``);
-  const start = `${formatNewNodeAdvice(view)}, and then \`doozer promote HOST:8046\``;
+  const advice = getAdvice(view.program);
+  const promote = spares.slice(0, missingVoters).map(({ address }) => advice.promote(address));
+  const start = advice.addVoter(view);
   return [
     {
       name: 'few-voters',
@@ -274,19 +278,4 @@ function checkVoterCount(view: ClusterView, voters: number): readonly ClusterAla
       forMs: null,
     },
   ];
-}
-
-function formatNewNodeAdvice({ backup, clusterName, leaderAddress }: ClusterView): string {
-  const store = backup?.store ? ['--backup', backup.store] : [];
-  const key = store.length > 0 && backup?.keyFingerprint ? ['--backup-key', 'FILE'] : [];
-  const at = ['--listen', 'HOST:8046', '--join', leaderAddress ?? 'HOST:8046'];
-  const command = formatShellCommand([
-    'doozerd',
-    '--cluster',
-    clusterName,
-    ...at,
-    ...store,
-    ...key,
-  ]);
-  return `on a new machine with the same secrets and TLS options: \`${command}\``;
 }

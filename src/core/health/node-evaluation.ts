@@ -1,8 +1,9 @@
-import { limits } from '../../base/index.ts';
+import { type Advice, getAdvice, limits, type ServerProgram } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 
 /** The input to the evaluation of one node, which may be a member or a replica. */
 export type NodeFacts = {
+  readonly program?: ServerProgram | undefined;
   readonly life: 'joining' | 'ready' | 'draining' | 'stopped';
   readonly isDiverged: boolean;
   readonly isSuperseded: boolean;
@@ -37,9 +38,14 @@ export type BlockedScope = 'all' | 'cluster' | 'freshness' | 'new-clients' | 'et
 /** A reason why a node cannot serve. Where an alarm reports the same state, the names are equal. */
 export type Obstacle = Alarm & { readonly blocks: BlockedScope };
 
-type ObstacleRule = Obstacle & { readonly applies: (facts: NodeFacts) => boolean };
+type ObstacleRule = Omit<Obstacle, 'next'> & {
+  readonly applies: (facts: NodeFacts) => boolean;
+  readonly next: (advice: Advice) => string;
+};
 
-const checkLog = "check the node's log: `journalctl -u doozerd -n 20`";
+const checkLog = ({ showLog }: Advice): string => `check the node's log: ${showLog}`;
+const freeQuota = ({ deleteData }: Advice): string =>
+  `${deleteData}; or raise the quota (docs/operations/memory.md)`;
 const staleSeconds = limits.memberUnresponsiveMs / 1000;
 
 /** Causes come before their symptoms, because probes report only the first condition that holds. */
@@ -56,49 +62,50 @@ const conditions: readonly ObstacleRule[] = [
     blocks: 'new-clients',
     applies: ({ life }) => life === 'draining',
     cause: 'this node is shutting down',
-    next: 'use another node',
+    next: () => 'use another node',
   },
   {
     name: 'joining',
     blocks: 'cluster',
     applies: ({ life }) => life === 'joining',
     cause: 'this node has not joined the cluster yet, so its data may be stale',
-    next: `wait; if this persists, ${checkLog}`,
+    next: (advice) => `wait; if this persists, ${checkLog(advice)}`,
   },
   {
     name: 'condemned',
     blocks: 'all',
     applies: ({ isDiverged }) => isDiverged,
     cause: "this node's state differs from the majority's, or is an outdated copy",
-    next: `wait while the node replaces its state; if this persists, ${checkLog}`,
+    next: (advice) =>
+      `wait while the node replaces its state; if this persists, ${checkLog(advice)}`,
   },
   {
     name: 'superseded',
     blocks: 'cluster',
     applies: ({ isSuperseded }) => isSuperseded,
     cause: 'this cluster accepts no writes: another cluster was restored from its backup',
-    next: 'stop these nodes, unless this is the cluster that you want to keep',
+    next: () => 'stop these nodes, unless this is the cluster that you want to keep',
   },
   {
     name: 'certificate-expired',
     blocks: 'new-clients',
     applies: ({ isCertificateExpired }) => isCertificateExpired,
     cause: "this node's certificate, or a CA certificate that it depends on, has expired",
-    next: "replace the file that the node's log names",
+    next: () => "replace the file that the node's log names",
   },
   {
     name: 'disk-stalled',
     blocks: 'cluster',
     applies: ({ diskWaitMs }) => diskWaitMs >= limits.memberUnresponsiveMs,
     cause: `a write to this node's log has not completed within ${staleSeconds} s`,
-    next: 'check the disk of the data directory: `dmesg | tail`',
+    next: () => 'check the disk of the data directory: `dmesg | tail`',
   },
   {
     name: 'no-leader',
     blocks: 'cluster',
     applies: ({ hasLeader }) => !hasLeader,
     cause: 'this node knows no leader',
-    next: 'wait for the election; if this persists, check that the node can reach the voters',
+    next: () => 'wait for the election; if this persists, check that the node can reach the voters',
   },
   {
     name: 'awaiting-seeds',
@@ -106,7 +113,7 @@ const conditions: readonly ObstacleRule[] = [
     applies: ({ isAwaitingSeeds }) => isAwaitingSeeds,
     cause:
       'this new or restored cluster accepts no writes until a majority of its seeds are voters',
-    next: 'start the other seeds; if they are gone for good, restart this node without --seed',
+    next: ({ startInitialMembers }) => startInitialMembers,
   },
   {
     name: 'catching-up',
@@ -114,7 +121,7 @@ const conditions: readonly ObstacleRule[] = [
     applies: ({ stalenessMs, hasLeader, isSuperseded }) =>
       stalenessMs === null && hasLeader && !isSuperseded,
     cause: 'this node has not caught up with the leader',
-    next: `wait; if this persists, ${checkLog}`,
+    next: (advice) => `wait; if this persists, ${checkLog(advice)}`,
   },
   {
     name: 'behind',
@@ -122,42 +129,42 @@ const conditions: readonly ObstacleRule[] = [
     applies: ({ stalenessMs }) =>
       stalenessMs !== null && stalenessMs >= limits.memberUnresponsiveMs,
     cause: `the cluster has not confirmed this node's state as current for ${staleSeconds} s`,
-    next: "check the node's disk and network; for a replica, also check its source",
+    next: () => "check the node's disk and network; for a replica, also check its source",
   },
   {
     name: 'etcd-importing',
     blocks: 'etcd',
     applies: ({ isImporting }) => isImporting,
     cause: 'the etcd API rejects all calls while an import is in progress',
-    next: 'wait; if the import was interrupted, repeat it: `doozer etcd import FILE`',
+    next: () => 'wait; if the import was interrupted, repeat it: `doozer etcd import FILE`',
   },
   {
     name: 'etcd-starting',
     blocks: 'etcd',
     applies: ({ isEtcdStarting }) => isEtcdStarting,
     cause: 'this node is still catching up, or the etcd API is not enabled yet',
-    next: `wait; if this persists, ${checkLog}`,
+    next: (advice) => `wait; if this persists, ${checkLog(advice)}`,
   },
   {
     name: 'disk-full',
     blocks: 'new-data',
     applies: ({ isDiskFull }) => isDiskFull,
     cause: "this node's disk is full",
-    next: 'free up space on the disk of the data directory',
+    next: () => 'free up space on the disk of the data directory',
   },
   {
     name: 'memory-full',
     blocks: 'new-data',
     applies: ({ isQuotaFull }) => isQuotaFull,
     cause: 'the data has reached the memory quota: writes that add data are rejected',
-    next: 'delete files, or raise the quota (docs/operations/memory.md)',
+    next: freeQuota,
   },
   {
     name: 'disk-quota-full',
     blocks: 'new-data',
     applies: ({ isDiskQuotaFull }) => isDiskQuotaFull,
     cause: 'the data has reached the disk quota: writes that add data are rejected',
-    next: 'delete files, or raise the quota (docs/operations/memory.md)',
+    next: freeQuota,
   },
 ];
 
@@ -166,7 +173,14 @@ const conditions: readonly ObstacleRule[] = [
  * `doozer status`, the web view and the streams that require a leader all use this result.
  */
 export const evaluateNode = (facts: NodeFacts): readonly Obstacle[] =>
-  conditions.filter(({ applies }) => applies(facts)).map(({ applies: _, ...obstacle }) => obstacle);
+  conditions
+    .filter(({ applies }) => applies(facts))
+    .map(({ name, blocks, cause, next }) => ({
+      name,
+      blocks,
+      cause,
+      next: next(getAdvice(facts.program)),
+    }));
 
 /** Recovers the result of `evaluateNode` from the alarms in a node's health report. */
 export const findObstacles = (alarms: readonly Alarm[]): readonly Obstacle[] =>

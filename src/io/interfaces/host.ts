@@ -1,4 +1,4 @@
-import type { LogLevel } from '../../base/index.ts';
+import type { LogLevel, ServerProgram } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 
@@ -15,6 +15,8 @@ type LimitUsage = {
  * instances of a process.
  */
 export type Host = {
+  /** Selects the advice in messages. Default: `doozerd`. */
+  readonly program?: ServerProgram | undefined;
   /** Returns the time since the process started. */
   readonly uptimeMs: () => number;
   /** Returns disk usage as of a few seconds ago. Unknown values are `null`. */

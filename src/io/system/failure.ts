@@ -11,7 +11,7 @@ export function systemErrorCode(error: unknown): string {
   return isQuota ? 'EDQUOT' : getErrorCode(error);
 }
 
-const ownershipAdvice = 'the whole data directory must be owned by the user that runs doozerd';
+const ownershipAdvice = 'the whole data directory must be owned by the user that runs the node';
 
 const advice: Readonly<Record<string, string>> = {
   // Typical for a directory created by another user, or by doozerd when it was run manually as

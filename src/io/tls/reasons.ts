@@ -52,7 +52,7 @@ export function describeHandshakeError(error: NodeJS.ErrnoException): string | n
   if (reason === untrustedReason) return `its certificate is ${untrustedReason}: check the CA file`;
   if (reason !== undefined) return `its certificate is ${reason}`;
   if (/wrong version number|packet length too long|unknown protocol|http request/i.test(message)) {
-    return 'it does not speak TLS (a doozer: URI, or a node without --tls-cert?)';
+    return 'it does not speak TLS (a doozer: URI, or a node without a certificate?)';
   }
   if (/alert (bad|unknown|unsupported|expired|revoked|certificate|access)/i.test(message)) {
     return 'it rejected the client certificate, or requires one';
@@ -61,7 +61,7 @@ export function describeHandshakeError(error: NodeJS.ErrnoException): string | n
     return 'it does not support TLS 1.2 or newer';
   }
   if (/before secure TLS connection was established/i.test(message)) {
-    return 'it closed the connection during the TLS handshake: does it speak TLS (--tls-cert)?';
+    return 'it closed the connection during the TLS handshake: does it speak TLS?';
   }
   return null;
 }

@@ -410,6 +410,8 @@ export type NodeHealth = {
    * number of revisions.
    */
   readonly historyCapacity?: { readonly bytes: number; readonly changes: number | null } | null;
+  /** The program that runs the node: `doozerd` or `doozer-etcd`. */
+  readonly program?: string | null;
 };
 
 /** The data's estimated usage of memory or disk space, and its quota. */

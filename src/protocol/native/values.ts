@@ -359,6 +359,7 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   disk: sinceVersion(12, quota),
   etcdHistoryCutoffMs: sinceVersion(12, whole),
   historyCapacity: sinceVersion(13, record({ bytes: whole, changes: orNull(whole) })),
+  program: sinceVersion(13, text),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -371,6 +372,7 @@ export const health: MsgpackCodec<NodeHealth> = {
       disk: null,
       etcdHistoryCutoffMs: null,
       historyCapacity: null,
+      program: null,
       ...value,
     }),
 };

@@ -1,5 +1,5 @@
 import { createServer, type Server } from 'node:net';
-import { ClusterError, type NodeId } from '../../base/index.ts';
+import { type Advice, ClusterError, type NodeId } from '../../base/index.ts';
 import { defaultWebPort, parseAddress } from '../../client/discovery/index.ts';
 import {
   formatHostPort,
@@ -109,6 +109,7 @@ export function explainUnreachable(
   address: string,
   configured: string,
   members: readonly string[],
+  { listenOptions }: Advice,
   own: readonly string[] = listLocalAddresses(),
 ): string | null {
   const isLocal = (host: string): boolean =>
@@ -125,10 +126,10 @@ export function explainUnreachable(
     : `${other} is on another machine, but this is the loopback address`;
   const port = getAddressPort(address);
   const [only] = own;
-  const flags =
-    only !== undefined && own.length === 1
-      ? `--listen ${formatHostPort(only, port)}`
-      : `--listen 0.0.0.0:${port} --advertise HOST`;
+  const flags = listenOptions(
+    only !== undefined && own.length === 1 ? formatHostPort(only, port) : null,
+    port,
+  );
   return `${reason}; use ${flags}, and --data-dir with the current data directory`;
 }
 

@@ -1,5 +1,5 @@
 // Decides where a node serves the etcd API, and which URLs it advertises for it.
-import { must } from '../../base/index.ts';
+import { type Advice, must } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { getAddressHost, isLoopback, isWildcard } from '../../io/system/index.ts';
 import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
@@ -30,6 +30,7 @@ export function deriveClientUrls(
   ports: readonly BoundEtcdPort[],
   node: { readonly listen: string; readonly address: string },
   logger: Logger,
+  { option }: Advice,
 ): string[] {
   const api = ports.filter(({ servesApi }) => servesApi);
   const all = api.map((port) =>
@@ -42,7 +43,7 @@ export function deriveClientUrls(
   if (remote.length === 0 && api.some((port) => isWildcard(getAddressHost(port.boundAddress))))
     logger.error(
       { urls },
-      'etcd clients on other machines cannot reach the advertised URL; set --etcd-advertise',
+      `etcd clients on other machines cannot reach the advertised URL; set ${option('etcd-advertise')}`,
     );
   return urls;
 }

@@ -1,5 +1,6 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { getAdvice, type ServerProgram } from '../../base/index.ts';
 import { Alarms } from '../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
 import { createFreeSpaceReader, type ProcessLogger } from '../../io/system/index.ts';
@@ -11,6 +12,7 @@ const measureEveryMs = 5000;
 const filesMax = 1000;
 
 export type HostDeps = {
+  readonly program?: ServerProgram | undefined;
   readonly clock: Clock;
   readonly logger: ProcessLogger;
   /** `null` for an in-memory node. */
@@ -19,6 +21,7 @@ export type HostDeps = {
 
 /** Process-wide state that outlives individual node instances. */
 export class ProcessHost implements Host {
+  readonly program: ServerProgram;
   readonly alarms: Alarms;
   readonly logWriteTimes: LogWriteTimes;
   /** From the copier's latest report. */
@@ -37,9 +40,12 @@ export class ProcessHost implements Host {
     this.#startedAtMs = deps.clock.now();
     this.logWriteTimes = new LogWriteTimes(deps.clock);
     this.#diskUsage = { freeBytes: null, dataBytes: null };
-    const { logger } = deps;
+    const { logger, program = 'doozerd' } = deps;
+    this.program = program;
     this.alarms = new Alarms(({ name, cause, next }, state) => {
-      if (state === 'raised') logger.error({ alarm: name, cause, next }, 'alarm');
+      const hint = next.includes('`doozer ') ? getAdvice(program).commandHint : null;
+      if (state === 'raised')
+        logger.error({ alarm: name, cause, next, ...(hint && { hint }) }, 'alarm');
       else logger.info({ alarm: name }, 'alarm cleared');
     });
     logger.output.onFailureChanged = (cause) => this.#onLogFailureChanged(cause);

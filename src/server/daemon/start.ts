@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { ClusterError, diagnoseSecret, must } from '../../base/index.ts';
+import { ClusterError, diagnoseSecret, getAdvice, must } from '../../base/index.ts';
 import {
   getAddressHost,
   getAddressPort,
@@ -79,7 +79,8 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
       );
     await rejectMistakenDirectory(dataDirectory);
   }
-  const { web } = options;
+  const { program, web } = options;
+  const advice = getAdvice(program);
   const webAddresses = web === null || web === 'default' ? [] : [web];
   const etcdPorts = listEtcdPorts(options);
   const etcdAddresses = etcdPorts.map((port) => port.address);
@@ -92,12 +93,12 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     configured === undefined
       ? chooseAdvertisedAddress(listen, members)
       : resolveAdvertisedAddress(configured, listen);
-  const reason = explainUnreachable(address, configured ?? options.listen, members);
+  const reason = explainUnreachable(address, configured ?? options.listen, members, advice);
   if (reason !== null)
     logger.error({ address, why: reason }, 'other machines cannot reach this node');
-  const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory });
+  const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory, program });
   const etcdAdvertisedUrls =
-    options.etcdAdvertisedUrls ?? deriveClientUrls(boundPorts, { listen, address }, logger);
+    options.etcdAdvertisedUrls ?? deriveClientUrls(boundPorts, { listen, address }, logger, advice);
   const etcdHosts = listUrlHosts(etcdAdvertisedUrls);
   const tls = await NodeCertificates.open({
     options,
@@ -112,6 +113,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     connectionsMax: budgeted.memory.connectionsMax,
     openFilesMax: openFilesMax(),
     alarms: host.alarms,
+    program,
     perAddressMax: options.clientsPerAddress,
   });
   const clusterName = options.adoptsClusterName
@@ -326,11 +328,11 @@ class RunningDaemon implements Daemon {
 
   /** Allows the web view's pages to call this node, whichever port the web view uses. */
   get #browserRules(): BrowserRules {
-    const { browsers = { origins: [], hosts: [] } } = this.#options;
+    const { browsers = { origins: [], hosts: [] }, program } = this.#options;
     const webPort = () => (this.webAddress === null ? null : getAddressPort(this.webAddress));
     // etcd clients dial the advertised URL from the member list, often without credentials.
     const advertised = listUrlHosts(this.#options.etcdAdvertisedUrls ?? []);
-    return { ...browsers, hosts: [...browsers.hosts, ...advertised], webPort };
+    return { ...browsers, hosts: [...browsers.hosts, ...advertised], program, webPort };
   }
 
   async #startInstance(

@@ -1,10 +1,12 @@
 // The joining node's side of the request `join`. The client library follows redirects to the leader.
 
 import {
+  type Advice,
   backoffMs,
   ClusterError,
   errorMessage,
   formatByteSize,
+  getAdvice,
   type Lineage,
   type NodeId,
   parseMembershipRefusal,
@@ -116,7 +118,11 @@ const join = (
     // it has been removed.
     const { membershipAt } = await client.members({ timeoutMs, signal });
     if (lineage === null && options.memory && Number.isFinite(options.memory.quotaBytes)) {
-      checkQuotas(options.memory, await client.health({ timeoutMs, signal }));
+      checkQuotas(
+        options.memory,
+        await client.health({ timeoutMs, signal }),
+        getAdvice(options.program),
+      );
     }
     const joiner = { nodeId, address, clusterName, lineage, seenAt: membershipAt.index };
     return client.join(joiner, { timeoutMs, signal });
@@ -124,7 +130,11 @@ const join = (
 };
 
 /** The smallest quota of all members applies, so a new member that is too small would stop the cluster's writes. */
-function checkQuotas({ quotaBytes, diskQuotaBytes }: NodeQuotas, { memory, disk }: Health): void {
+function checkQuotas(
+  { quotaBytes, diskQuotaBytes }: NodeQuotas,
+  { memory, disk }: Health,
+  { option }: Advice,
+): void {
   const check = (used: Health['memory'], bytes: number, resource: string, remedy: string): void => {
     if (!used || bytes >= used.quotaBytes || bytes > used.usedBytes) return;
     throw new ClusterError(
@@ -137,7 +147,8 @@ function checkQuotas({ quotaBytes, diskQuotaBytes }: NodeQuotas, { memory, disk 
     diskQuotaBytes === null ? allData : memory,
     quotaBytes,
     'memory',
-    'more memory or a larger --quota',
+    `more memory or a larger ${option('quota')}`,
   );
-  if (diskQuotaBytes !== null) check(allData, diskQuotaBytes, 'disk', 'a larger --disk-quota');
+  if (diskQuotaBytes !== null)
+    check(allData, diskQuotaBytes, 'disk', `a larger ${option('disk-quota')}`);
 }

@@ -4,6 +4,7 @@ import {
   clusterId,
   encodeBase32,
   firstMembership,
+  getAdvice,
   limits,
   logIndex,
   type Membership,
@@ -105,7 +106,7 @@ async function restoreAlone(deps: InstanceDeps, backup: BackupSearch): Promise<T
     if (result.kind === 'wait') waitLogger.report(result.reason, result.needsOperator);
     else
       waitLogger.report(
-        `to be started with --join ${result.addresses[0]}, where its cluster is running`,
+        `to be started with ${getAdvice(deps.options.program).joinOptions(`${result.addresses[0]}`)}, where its cluster is running`,
         true,
       );
     await pause(clock, limits.backupStandbyPollMs, deps.shutdownSignal);

@@ -1,6 +1,6 @@
 // Checks that a restarted node's data still belongs to the right cluster: the one that the operator
 // named, and not one that a restore has replaced.
-import { ClusterError, type Lineage, quoteForShell } from '../../base/index.ts';
+import { ClusterError, getAdvice, type Lineage, quoteForShell } from '../../base/index.ts';
 import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
 import type { NodeStore } from './node-store.ts';
@@ -54,20 +54,21 @@ export async function checkSameCluster(
     error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER';
   const other = errors.find(isWrongCluster);
   if (other === undefined) return;
+  const { joinOtherCluster, peerOptions } = getAdvice(options.program);
   const isAlone = node.status().raft.membership.addresses.size === 1;
   if (!isAlone || !errors.every(isWrongCluster)) {
     // Continue anyway: another cluster may have reused an old address, and the other members need
     // this node.
     logger.error(
       { error: other.message },
-      'an address given with --join or --seed belongs to another cluster',
+      `an address given with ${peerOptions.join(' or ')} belongs to another cluster`,
     );
     return;
   }
   const move = `mv ${quoteForShell(`${dataDirectory}`)} ${quoteForShell(`${dataDirectory}.old`)}`;
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot continue: data directory "${dataDirectory}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, move this directory away and start again: ${move}. To keep this cluster, start without --join and --seed`,
+    `Cannot continue: data directory "${dataDirectory}" belongs to cluster "${clusterName}" with the id ${lineage.clusterId}, but ${other.message}. To join that cluster, ${joinOtherCluster(move)}. To keep this cluster, start without ${peerOptions.join(' and ')}`,
     { cause: other },
   );
 }

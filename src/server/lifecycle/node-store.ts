@@ -1,11 +1,12 @@
 import {
+  type Advice,
   anyIndex,
   assert,
   ClusterError,
   encodeBase32,
   errorMessage,
   formatEpoch,
-  formatShellCommand,
+  getAdvice,
   type Lineage,
   type NodeId,
   sameLineage,
@@ -113,7 +114,7 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
       clock: env.clock,
       options: { valueCacheBytes, ...options.wal },
     });
-    await checkRole(wal, options.isReplica === true);
+    await checkRole(wal, options);
     return { ...(await recoverOrReset(wal, deps)), historyStore: new HistoryFile(disk) };
   } catch (error) {
     await wal?.stop();
@@ -132,12 +133,12 @@ const withDirectoryName = (
     : new ClusterError(cause.code, `Data directory "${directory}": ${cause.message}`, { cause });
 
 /** Checks that the directory is used in the same role, member or replica, as on its first start. */
-async function checkRole(wal: Wal, isReplica: boolean): Promise<void> {
+async function checkRole(wal: Wal, { isReplica = false, program }: InstanceOptions): Promise<void> {
   if (wal.identity === null) return wal.setReplica(isReplica);
   if (isReplica === (await wal.isReplica())) return;
   const reason = isReplica
     ? 'it belongs to a member: give the replica its own directory with --data-dir'
-    : 'it belongs to a replica: start with --replica, or choose another directory with --data-dir';
+    : `it belongs to a replica: start with ${getAdvice(program).option('replica')}, or choose another directory with --data-dir`;
   throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot start: ${reason}`);
 }
 
@@ -153,7 +154,11 @@ function checkClusterName(stored: string, requested: string): void {
  * Refuses to start a sole voter whose log may lack acknowledged entries. No other node could
  * restore them, and serving without them could lose acknowledged writes.
  */
-function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: RecoveredState): void {
+function checkSoleVoterIntact(
+  id: NodeId,
+  { suspect, snapshot, entries }: RecoveredState,
+  advice: Advice,
+): void {
   // `anyIndex` means that the node resumed from an outdated copy of its data directory. Other nodes
   // detected that, so this node is not alone.
   if (suspect === null || suspect.index === anyIndex) return;
@@ -164,7 +169,7 @@ function checkSoleVoterIntact(id: NodeId, { suspect, snapshot, entries }: Recove
   const last = entries.at(-1) ?? snapshot;
   throw new ClusterError(
     'ERR_DISK_CORRUPT',
-    `Cannot start: this node is the only voter, and it acknowledged entries up to index ${suspect.index} of term ${suspect.term} but its log ends at index ${last.index} of term ${last.term}; restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)`,
+    `Cannot start: this node is the only voter, and it acknowledged entries up to index ${suspect.index} of term ${suspect.term} but its log ends at index ${last.index} of term ${last.term}; ${advice.recoverSoleVoter}`,
   );
 }
 
@@ -206,7 +211,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
   const { onLoadProgress } = deps.env;
   onLoadProgress?.({ nodeId: identity.nodeId, step: 'reading the log' });
   const found = await wal.recover().finally(() => onLoadProgress?.(null));
-  checkSoleVoterIntact(identity.nodeId, found);
+  checkSoleVoterIntact(identity.nodeId, found, getAdvice(deps.options.program));
   return {
     nodeId: identity.nodeId,
     lineage: identity.lineage,
@@ -309,6 +314,6 @@ const cannotRejoinError = (
 ): ClusterError =>
   new ClusterError(
     'ERR_DISK_CORRUPT',
-    `${cause.message}. The node rejoins automatically once it is given the address of the cluster (${reason}): ${formatShellCommand(['doozerd', '--cluster', options.clusterName, '--data-dir', `${options.dataDirectory}`, '--join', 'HOST:PORT'])}`,
+    `${cause.message}. ${getAdvice(options.program).recoverDamagedNode(reason, options.clusterName, `${options.dataDirectory}`)}`,
     { cause },
   );

@@ -1,7 +1,7 @@
 // Handles a data directory that is an outdated copy, such as a restored volume or a VM snapshot.
 // The node stays passive until it has left the cluster under its old id. If the others need it for
 // a quorum, it continues instead and assumes that its log may lack acknowledged entries.
-import { type Lineage, limits } from '../../base/index.ts';
+import { getAdvice, type Lineage, limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Node, OlderCopyPlan } from '../node/index.ts';
 import { queryWithLeader } from './query.ts';
@@ -68,7 +68,7 @@ export async function resolveOlderCopy(
       case 'wait':
         if (plan.awaitedMembers === null) {
           waitLogger.report(
-            'no other node is a voter, and this data directory is older than the state that the other nodes have seen: restore the newer directory, or run "doozerd new-epoch" to continue with this one',
+            `no other node is a voter, and this data directory is older than the state that the other nodes have seen: restore the newer directory, or use ${getAdvice(deps.options.program).newEpoch} to continue with this one`,
             true,
           );
         } else if (plan.awaitedMembers.length > 0)

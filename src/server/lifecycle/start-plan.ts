@@ -1,4 +1,4 @@
-import { ClusterError, type NodeId } from '../../base/index.ts';
+import { ClusterError, getAdvice, type NodeId } from '../../base/index.ts';
 import { type BootCluster, parseBootCluster } from './boot-cluster.ts';
 import { isLogEmpty } from './bootstrap.ts';
 import type { NodeStore } from './node-store.ts';
@@ -41,7 +41,7 @@ export function planStart(deps: InstanceDeps, store: NodeStore): StartPlan {
   if (wasAdded) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',
-      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with --join and the address of a member`,
+      `Cannot start from "${options.dataDirectory}": the node started to join cluster "${options.clusterName}" but has no data yet; start it with ${getAdvice(options.program).option('join')} and the address of a member`,
     );
   }
   return { kind: 'bootstrapAlone' };

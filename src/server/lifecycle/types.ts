@@ -32,6 +32,7 @@ type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
       | 'prefersLogToSnapshot'
       | 'memory'
       | 'packedEntries'
+      | 'program'
       | 'timing'
     >
   > &

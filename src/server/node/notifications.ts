@@ -1,4 +1,5 @@
 import {
+  getAdvice,
   isMember,
   type Lineage,
   type LogIndex,
@@ -42,7 +43,7 @@ export class Notifications {
   }
 
   onRaftNotice(notice: Notice): void {
-    const { logger, rollbackDetector } = this.#components;
+    const { logger, options, rollbackDetector } = this.#components;
     switch (notice.kind) {
       case 'role':
         return this.#onRoleChanged(notice);
@@ -57,7 +58,7 @@ export class Notifications {
       case 'soleVoterSuspect':
         return logger.error(
           { suspectIndex: notice.suspect.index, suspectTerm: notice.suspect.term },
-          'not serving: this node is the only voter it knows, and its log is damaged. Start the other voters if there are any; otherwise accept the data loss with `doozerd new-epoch` (docs/operations/troubleshooting.md, "Loss of the quorum")',
+          `not serving: this node is the only voter it knows, and its log is damaged. Start the other voters if there are any; otherwise accept the data loss with ${getAdvice(options.program).newEpoch} (docs/operations/troubleshooting.md, "Loss of the quorum")`,
         );
     }
   }

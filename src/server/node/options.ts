@@ -1,4 +1,10 @@
-import { type Lineage, limits, type MemoryBudget, type NodeId } from '../../base/index.ts';
+import {
+  type Lineage,
+  limits,
+  type MemoryBudget,
+  type NodeId,
+  type ServerProgram,
+} from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import type { SavedHistory } from '../../core/watch/index.ts';
@@ -45,6 +51,8 @@ export type NodeOptions = {
   readonly id: NodeId;
   /** The cluster's name. A node joins only a cluster with this name. */
   readonly clusterName: string;
+  /** Selects the advice in messages. Default: `doozerd`. */
+  readonly program?: ServerProgram | undefined;
   /** How many past revisions stay readable. */
   readonly historyRevisions: number;
   /** How long past revisions stay readable. Unlimited if omitted. */

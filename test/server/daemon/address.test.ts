@@ -1,5 +1,6 @@
 import { connect, createServer, Server } from 'node:net';
 import { describe, expect, it, vi } from 'vitest';
+import { getAdvice } from '../../../src/base/index.ts';
 import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
 import {
   advertisedSecondAddress,
@@ -73,7 +74,9 @@ describe('explainUnreachable()', () => {
   ])(
     'warns about %s, configured as %s, with members at %j',
     (address, configured, members, hosts, reason) => {
-      expect(explainUnreachable(address, configured, members, hosts)).toMatch(reason);
+      expect(explainUnreachable(address, configured, members, getAdvice('doozerd'), hosts)).toMatch(
+        reason,
+      );
     },
   );
 
@@ -83,7 +86,7 @@ describe('explainUnreachable()', () => {
     ['10.0.0.1:8046', 'db1:8046', ['10.0.0.2:8046']],
     ['db1:8046', 'db1', ['10.0.0.2:8046']],
   ])('accepts %s, configured as %s, with members at %j', (address, configured, members) => {
-    expect(explainUnreachable(address, configured, members, own)).toBe(null);
+    expect(explainUnreachable(address, configured, members, getAdvice('doozerd'), own)).toBe(null);
   });
 });
 

@@ -1,4 +1,11 @@
-import { assert, ClusterError, errorCodes, internalError, limits } from '../../../base/index.ts';
+import {
+  type Advice,
+  assert,
+  ClusterError,
+  errorCodes,
+  internalError,
+  limits,
+} from '../../../base/index.ts';
 import type {
   EtcdAction,
   EtcdOutcome,
@@ -65,6 +72,7 @@ export type MethodHandler = Required<HandlerOptions> & { readonly method: Method
 export type CallOwner = {
   readonly context: ScanEnvironment & {
     readonly getRequestLimits: () => EtcdRequestLimits;
+    readonly advice: Advice;
     readonly clock: Clock;
     readonly stats: EtcdStats;
     readonly limitLog: LimitLog;
@@ -393,7 +401,8 @@ export class EtcdCall<Response> implements CallInput {
   /** Fails a call whose request the state machine has rejected or would reject. */
   reject(reason: EtcdReason): void {
     const error = reason === 'permissionDenied' ? this.permissionError : errorsByReason[reason];
-    if (error === undefined) this.logExceededLimit(describeLimit(reason, this.requestLimits));
+    if (error === undefined)
+      this.logExceededLimit(describeLimit(reason, this.requestLimits, this.#owner.context.advice));
     this.fail(error ?? etcdErrors.requestTooLarge);
   }
 

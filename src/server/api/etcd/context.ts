@@ -1,4 +1,11 @@
-import { type Lineage, limits, must, type NodeId } from '../../../base/index.ts';
+import {
+  type Advice,
+  getAdvice,
+  type Lineage,
+  limits,
+  must,
+  type NodeId,
+} from '../../../base/index.ts';
 import type { Obstacle } from '../../../core/health/index.ts';
 import { getMemberId, readRoster, toEtcdId } from '../../../core/roster/index.ts';
 import {
@@ -25,6 +32,7 @@ export class ServiceContext {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly stats = new EtcdStats();
+  readonly advice: Advice;
   readonly limitLog: LimitLog;
   readonly watchHub: EtcdWatchHub;
   readonly startupGate: StartupGate;
@@ -39,6 +47,7 @@ export class ServiceContext {
     this.server = server;
     this.node = server.node;
     this.clock = clock;
+    this.advice = getAdvice(server.host?.program);
     this.limitLog = new LimitLog(clock, logger);
     this.watchHub = new EtcdWatchHub(server);
     this.startupGate = new StartupGate(this.node, clock);

@@ -1,5 +1,5 @@
 // Explains the state machine's rejections: to the client as an error, and to the operator in the log.
-import { assert, limits } from '../../../base/index.ts';
+import { type Advice, assert, limits } from '../../../base/index.ts';
 import {
   type EtcdReason,
   type EtcdRequestLimits,
@@ -55,11 +55,11 @@ export const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
   },
 };
 
-const describeLimits = ({
-  bytesMax,
-  itemsMax,
-}: EtcdRequestLimits): Record<(typeof etcdLimitReasons)[number], string> => ({
-  requestTooLarge: `a request may have ${bytesMax} bytes of keys and values (see --etcd-max-request-size), and rewrite ${limits.etcdReusedBytesMax} bytes with ignore_value`,
+const describeLimits = (
+  { bytesMax, itemsMax }: EtcdRequestLimits,
+  { option }: Advice,
+): Record<(typeof etcdLimitReasons)[number], string> => ({
+  requestTooLarge: `a request may have ${bytesMax} bytes of keys and values (see ${option('etcd-max-request-size')}), and rewrite ${limits.etcdReusedBytesMax} bytes with ignore_value`,
   keyTooLong: `the path of a key may have ${limits.pathBytesMax} bytes`,
   tooManyNestedOperations: `a transaction may have ${itemsMax} compares and operations at all levels`,
   compareTooLarge: `the compares of a transaction may examine ${limits.etcdCompareWorkMax} keys`,
@@ -69,10 +69,14 @@ const describeLimits = ({
 });
 
 /** Describes the limit behind a reason that has no error of its own. */
-export function describeLimit(reason: EtcdReason, requestLimits: EtcdRequestLimits): string {
+export function describeLimit(
+  reason: EtcdReason,
+  requestLimits: EtcdRequestLimits,
+  advice: Advice,
+): string {
   const limit = etcdLimitReasons.find((each) => each === reason);
   assert(limit !== undefined, `a client's request cannot be rejected as ${reason}`);
-  return describeLimits(requestLimits)[limit];
+  return describeLimits(requestLimits, advice)[limit];
 }
 
 /** Logs the limits that requests exceed, which etcd's error texts cannot name. Repeats are throttled. */

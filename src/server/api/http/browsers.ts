@@ -1,10 +1,11 @@
 import type { IncomingMessage } from 'node:http';
-import { isLocalHostName } from '../../../base/index.ts';
+import { getAdvice, isLocalHostName, type ServerProgram } from '../../../base/index.ts';
 import { Problem } from './problem.ts';
 import { authChallengeHeaders } from './session.ts';
 
 /** The origins and host names that the operator allows in addition to the safe defaults. */
 export type BrowserRules = {
+  readonly program?: ServerProgram | undefined;
   /** Origins whose pages may send requests, such as `https://app.example`. */
   readonly origins: readonly string[];
   /** Host names of this node. */
@@ -25,7 +26,7 @@ export function checkOrigin(
   { headers }: Pick<IncomingMessage, 'headers'>,
   response: { setHeader(name: string, value: string): void },
   host: string,
-  { origins, webPort }: BrowserRules,
+  { origins, program, webPort }: BrowserRules,
 ): void {
   const { origin } = headers;
   if (origin === undefined) return;
@@ -36,7 +37,7 @@ export function checkOrigin(
     from?.hostname === stripPort(own) && from.port !== '' && Number(from.port) === webPort();
   if (!isWebView && !origins.includes(origin)) {
     const reason = `origin ${origin.slice(0, 200)} may not access ${own || 'this node'}`;
-    const hint = 'to allow it, start the nodes with --allow-origin';
+    const hint = `to allow it, start the nodes with ${getAdvice(program).option('allow-origin')}`;
     throw new Problem('ERR_ACCESS_DENIED', `Refused: ${reason}; ${hint}`);
   }
   response.setHeader('access-control-allow-origin', origin);
@@ -48,11 +49,15 @@ export function checkOrigin(
 const stripPort = (host: string): string => host.replace(/:[0-9]*$/, '');
 
 /** Returns why a request without a secret may not use `host`, or `null` if it may. This prevents DNS rebinding. */
-export function getHostRefusal(host: string, allowed: readonly string[]): string | null {
+export function getHostRefusal(
+  host: string,
+  allowed: readonly string[],
+  option = '--allow-host',
+): string | null {
   const name = stripPort(host.toLowerCase()).replace(/\.$/, '');
   if (isLocalHostName(host) || allowed.includes(name) || allowed.includes('*')) return null;
   const reason = `host name "${name.slice(0, 200)}" is not allowed without a secret`;
-  return `Refused: ${reason}; to allow it, start the nodes with --allow-host`;
+  return `Refused: ${reason}; to allow it, start the nodes with ${option}`;
 }
 
 /**

@@ -1,11 +1,12 @@
 import type { Socket } from 'node:net';
-import { limits, unmapIpv4Address } from '../../../base/index.ts';
+import { getAdvice, limits, type ServerProgram, unmapIpv4Address } from '../../../base/index.ts';
 import type { Alarms } from '../../../core/health/index.ts';
 
 export type ConnectionLimiterDeps = {
   /** The process's open-file limit, or `null` if it is unlimited. */
   readonly openFilesMax?: number | null;
   readonly alarms?: Pick<Alarms, 'raise' | 'clear'>;
+  readonly program?: ServerProgram | undefined;
   /** Defaults to `limits.connectionsMax`. */
   readonly connectionsMax?: number;
   /**
@@ -247,7 +248,7 @@ export class ConnectionLimiter {
     alarms.raise({
       name: addressAlarm,
       cause: `${address} has reached the per-address limit of ${this.perAddressMax} connections: new connections are rejected`,
-      next: `list the connections with \`doozer clients ${address}\`; stop programs that leak connections, or start the nodes with a higher --clients-per-ip`,
+      next: `list the connections with \`doozer clients ${address}\`; stop programs that leak connections, or start the nodes with a higher ${getAdvice(this.#deps.program).option('clients-per-ip')}`,
     });
   }
 }

@@ -4,6 +4,7 @@ import {
   ClusterError,
   fileLeaseWindow,
   formatByteSize,
+  getAdvice,
   limits,
   noSession,
 } from '../../../base/index.ts';
@@ -22,6 +23,7 @@ import type { QuotaStatus } from '../types.ts';
 import { type ClusterQuota, findClusterQuotas, quotaUsage } from './cluster-quotas.ts';
 
 export type QuotaDeps = Pick<CommonDeps, 'id' | 'memory'> & {
+  readonly options?: Pick<CommonDeps['options'], 'program'>;
   readonly applier: { readonly state: TreeState };
 };
 
@@ -119,8 +121,11 @@ export class Quota {
         ? 'the leader rejected the write'
         : `the data uses ${formatByteSize(quotaUsage(state, quota))} and the node at ${state.membership.addresses.get(quota.limitedBy) ?? quota.limitedBy} allows ${formatByteSize(quota.quotaBytes)}`;
     const resource = quota?.resource ?? 'memory';
+    const { option } = getAdvice(this.#deps.options?.program);
     const remedy =
-      resource === 'disk' ? 'a larger --disk-quota' : 'more memory or a larger --quota';
+      resource === 'disk'
+        ? `a larger ${option('disk-quota')}`
+        : `more memory or a larger ${option('quota')}`;
     return new ClusterError(
       'ERR_QUOTA_EXCEEDED',
       `${resource} quota exceeded: ${figures}; delete files, or restart each node with ${remedy}`,

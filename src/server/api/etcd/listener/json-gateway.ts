@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { truncateForMessage } from '../../../../base/index.ts';
+import { getAdvice, truncateForMessage } from '../../../../base/index.ts';
 import type { HttpRequestHead, TextResponse } from '../../../../io/system/index.ts';
 import {
   type EtcdError,
@@ -71,7 +71,11 @@ export class JsonGateway {
     if (request.method !== 'POST') return void sendAllowed(request, response);
     const refusal = this.#hasCredentials(request, found)
       ? null
-      : getHostRefusal(host, this.#deps.browsers.hosts);
+      : getHostRefusal(
+          host,
+          this.#deps.browsers.hosts,
+          getAdvice(this.#deps.browsers.program).etcdHostOption,
+        );
     if (refusal !== null) return void sendJsonError(response, denied(refusal));
     const coding = request.headers['content-encoding'] ?? 'identity';
     if (coding.toLowerCase() === 'identity') return found;

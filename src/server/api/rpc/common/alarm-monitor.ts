@@ -1,4 +1,4 @@
-import { anyIndex, limits } from '../../../../base/index.ts';
+import { type Advice, anyIndex, getAdvice, limits } from '../../../../base/index.ts';
 import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
@@ -79,7 +79,7 @@ export class AlarmMonitor {
     const status = node.status();
     const state = node.view();
     const limitAlarms = [
-      ...checkQuotas(status),
+      ...checkQuotas(status, getAdvice(host.program)),
       ...checkCapacities(state, host, this.#serviceFileCounter.continueCounting(state)),
     ];
     const conditions = [
@@ -185,10 +185,10 @@ function formatPeerErrors({ peers }: NodeStatus): string {
  * Advises on a cluster whose nodes have changed address. They announce their new addresses only to
  * current members, so a node that was removed in the meantime cannot find them.
  */
-function movedAdvice({ peers }: NodeStatus): string {
+function movedAdvice({ peers }: NodeStatus, { joinOptions }: Advice): string {
   const reachesNoPeer = peers.length > 0 && peers.every(({ trouble }) => trouble !== null);
   return reachesNoPeer
-    ? 'if the cluster has moved, restart this node with the new address of a voter: `--join HOST:PORT`. Otherwise '
+    ? `if the cluster has moved, restart this node with the new address of a voter: \`${joinOptions('HOST:PORT')}\`. Otherwise `
     : '';
 }
 
@@ -196,20 +196,21 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
   const { raft, isDiskFull, isDataDirectoryOutdated, replica, awaitedConfirmers } = status;
   const { suspect, leader } = raft;
   const syncMs = host.sustainedSyncMs();
-  const startVoters = `${movedAdvice(status)}start the missing voters: \`doozer status\` lists them`;
+  const advice = getAdvice(host.program);
+  const startVoters = `${movedAdvice(status, advice)}start the missing voters: ${advice.showStatus} lists them`;
   return [
     ...(isDiskFull
       ? createCondition(
           'disk-full',
           `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment, snapshot or value file`,
-          'free up space on the disk of the data directory, or delete files: `doozer del PATH -1`',
+          `free up space on the disk of the data directory, or ${advice.deleteData}`,
         )
       : []),
     ...(syncMs >= limits.slowSyncMs
       ? createCondition(
           'disk-slow',
           `syncs of the log repeatedly take ${limits.slowSyncMs} ms or more`,
-          'check what else writes to the disk of the data directory: `iostat -x 5`; if this node is the leader, run `doozer transfer`',
+          `check what else writes to the disk of the data directory: \`iostat -x 5\`; if this node is the leader, run ${advice.transferLeadership}`,
           slowMs,
         )
       : []),
@@ -218,7 +219,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
       : createCondition(
           'suspect',
           `acknowledged log data ${suspect.index === anyIndex ? '' : `up to index ${suspect.index} `}of term ${suspect.term} can no longer be read`,
-          'start the other voters, which will bring this node up to date. Then check this disk: `doozerd check DIR`',
+          `start the other voters, which will bring this node up to date. Then check this disk: ${advice.checkDirectory}`,
         )),
     ...(isDataDirectoryOutdated
       ? createCondition(
@@ -251,7 +252,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
       ? createCondition(
           'no-leader',
           `this node has no leader: a majority of voters is down, or this node is cut off${formatPeerErrors(status)}`,
-          `${startVoters}. If their data directories are lost, see docs/operations/troubleshooting.md, "Loss of the quorum"`,
+          `${startVoters}. If their data directories are lost, ${advice.recoverQuorum}`,
           leaderlessMs,
         )
       : []),

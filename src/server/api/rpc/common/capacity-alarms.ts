@@ -1,5 +1,11 @@
 // Alarms for the limits that a cluster or a node can fill: NAME-low near the limit, and NAME-full at it.
-import { formatByteSize, limits, listMembers } from '../../../../base/index.ts';
+import {
+  type Advice,
+  formatByteSize,
+  getAdvice,
+  limits,
+  listMembers,
+} from '../../../../base/index.ts';
 import type { Alarm } from '../../../../core/health/index.ts';
 import { keysDirectory, slotsDirectory } from '../../../../core/paths/index.ts';
 import { routesDirectory, servicesDirectory } from '../../../../core/services/index.ts';
@@ -101,7 +107,11 @@ function listLeaseCapacities(state: TreeState): Capacity[] {
   ];
 }
 
-function listTreeCapacities(state: TreeState, serviceFiles: number): Capacity[] {
+function listTreeCapacities(
+  state: TreeState,
+  serviceFiles: number,
+  { removeMember, option }: Advice,
+): Capacity[] {
   const { directories, membership } = state;
   const scope = 'the cluster';
   // Without services, /route may be an ordinary directory.
@@ -126,8 +136,7 @@ function listTreeCapacities(state: TreeState, serviceFiles: number): Capacity[] 
       scope,
       itemsLabel: 'members',
       effectAtLimit: 'no node can join',
-      advice:
-        'remove spares: `doozer kick NODE`; a node that only serves clients can run with --replica',
+      advice: `remove spares: ${removeMember('NODE')}; a node that only serves clients can run with ${option('replica')}`,
     },
     {
       lowAlarm: 'slots-low',
@@ -204,7 +213,7 @@ function checkDiskSpace(host: Host): Alarm[] {
     {
       name: 'disk-low',
       cause: `less than ${formatByteSize(limits.diskAlarmBytes)} is free, or the data directory uses over ${limits.capacityAlarmPercent} % of the space available to it`,
-      next: 'free up space on the disk of the data directory, or find files to delete: `doozer du /`',
+      next: `free up space on the disk of the data directory, or ${getAdvice(host.program).deleteData}`,
     },
   ];
 }
@@ -213,7 +222,7 @@ function checkDiskSpace(host: Host): Alarm[] {
 export const checkCapacities = (state: TreeState, host: Host, serviceFiles: number): Alarm[] => [
   ...[
     ...listLeaseCapacities(state),
-    ...listTreeCapacities(state, serviceFiles),
+    ...listTreeCapacities(state, serviceFiles, getAdvice(host.program)),
     ...listNodeCapacities(host),
   ].flatMap(toAlarms),
   ...checkDiskSpace(host),

@@ -68,6 +68,7 @@ export function getNodeHealth(
     disk: status.disk,
     etcdHistoryCutoffMs: status.etcdHistoryCutoffMs,
     historyCapacity: status.historyCapacity,
+    program: host?.program ?? null,
     etcd: etcd && {
       revision: etcd.revision,
       compactRevision: etcd.compactRevision,

@@ -32,6 +32,7 @@ export function listObstacles(
   const memory = getClusterMemory(status);
   const alarms = host?.alarms.active ?? [];
   return evaluateNode({
+    program: host?.program,
     life: status.phase,
     isDiverged: !node.isServing(),
     isSuperseded: status.isSuperseded,

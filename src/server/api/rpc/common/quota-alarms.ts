@@ -1,4 +1,4 @@
-import { formatByteSize, limits } from '../../../../base/index.ts';
+import { type Advice, formatByteSize, limits } from '../../../../base/index.ts';
 import type { Alarm } from '../../../../core/health/index.ts';
 import type { NodeStatus } from '../../../node/index.ts';
 import { isQuotaReached } from './obstacles.ts';
@@ -12,9 +12,9 @@ export const quotaAlarmNames = [
 ] as const;
 
 /** The `cause` texts omit the current usage, because every change of that text is logged. */
-export const checkQuotas = (status: NodeStatus): Alarm[] => [
-  ...checkMemory(status),
-  ...checkDisk(status),
+export const checkQuotas = (status: NodeStatus, advice: Advice): Alarm[] => [
+  ...checkMemory(status, advice),
+  ...checkDisk(status, advice),
 ];
 
 const alarm = (name: (typeof quotaAlarmNames)[number], cause: string, next: string): Alarm[] => [
@@ -22,10 +22,12 @@ const alarm = (name: (typeof quotaAlarmNames)[number], cause: string, next: stri
 ];
 
 const over = `the data uses over ${limits.capacityAlarmPercent} % of`;
-const enlarge =
-  'restart this node with more memory (`NODE_OPTIONS=--max-old-space-size=MIB`) or a larger --quota';
 
-function checkMemory({ isSnapshotTooLarge, membership, memory, replica }: NodeStatus): Alarm[] {
+function checkMemory(
+  { isSnapshotTooLarge, membership, memory, replica }: NodeStatus,
+  { deleteData, option }: Advice,
+): Alarm[] {
+  const enlarge = `restart this node with more memory (\`NODE_OPTIONS=--max-old-space-size=MIB\`) or a larger ${option('quota')}`;
   const tooSmall = (cause: string) =>
     alarm('memory-too-small', cause, `${enlarge}, or delete files`);
   if (isSnapshotTooLarge) {
@@ -48,20 +50,21 @@ function checkMemory({ isSnapshotTooLarge, membership, memory, replica }: NodeSt
   }
   const address = membership.addresses.get(memory.limitedBy) ?? memory.limitedBy;
   const quota = `the memory quota of ${size}, set by the node at ${address}`;
-  const next =
-    'find what uses the memory: `doozer du /`; delete files: `doozer del -recursive PATH`; or restart each node with more memory or a larger --quota (docs/operations/memory.md)';
+  const next = `${deleteData}; or restart each node with more memory or a larger ${option('quota')} (docs/operations/memory.md)`;
   return isQuotaReached(memory)
     ? alarm('memory-full', `the data has reached ${quota}: writes that add data are rejected`, next)
     : alarm('memory-low', `${over} ${quota}`, next);
 }
 
-function checkDisk({ disk, membership, replica }: NodeStatus): Alarm[] {
+function checkDisk(
+  { disk, membership, replica }: NodeStatus,
+  { deleteData, option }: Advice,
+): Alarm[] {
   if (disk === null || replica !== null) return [];
   if (100 * disk.usedBytes < limits.capacityAlarmPercent * disk.quotaBytes) return [];
   const address = membership.addresses.get(disk.limitedBy) ?? disk.limitedBy;
   const quota = `the disk quota of ${formatByteSize(disk.quotaBytes)}, set by the node at ${address}`;
-  const next =
-    'find the largest directories: `doozer du /`; delete files: `doozer rm -r PATH`; or restart each node with a larger --disk-quota (docs/operations/memory.md)';
+  const next = `${deleteData}; or restart each node with a larger ${option('disk-quota')} (docs/operations/memory.md)`;
   return isQuotaReached(disk)
     ? alarm(
         'disk-quota-full',

@@ -1,0 +1,44 @@
+import { formatShellCommand } from '../text.ts';
+import type { Advice } from './types.ts';
+
+const startNewNode: Advice['fillSlot'] = ({ backup, clusterName, leaderAddress }) => {
+  const store = backup?.store ? ['--backup', backup.store] : [];
+  const key = store.length > 0 && backup?.keyFingerprint ? ['--backup-key', 'FILE'] : [];
+  const at = ['--listen', 'HOST:8046', '--join', leaderAddress ?? 'HOST:8046'];
+  const words = ['doozerd', '--cluster', clusterName, ...at, ...store, ...key];
+  return `on a new machine with the same secrets and TLS options: \`${formatShellCommand(words)}\``;
+};
+
+export const doozerdAdvice: Advice = {
+  option: (name) => `--${name}`,
+  etcdHostOption: '--allow-host',
+  peerOptions: ['--join', '--seed'],
+  joinOptions: (address) => `--join ${address}`,
+  listenOptions: (address, port) =>
+    address === null ? `--listen 0.0.0.0:${port} --advertise HOST` : `--listen ${address}`,
+  commandHint: null,
+
+  restart: '`systemctl restart doozerd`',
+  showLog: '`journalctl -u doozerd -n 20`',
+  showStatus: '`doozer status`',
+  transferLeadership: '`doozer transfer`',
+  checkDirectory: '`doozerd check DIR`',
+
+  replaceMember: startNewNode,
+  fillSlot: startNewNode,
+  addVoter: (cluster) => `${startNewNode(cluster)}, and then \`doozer promote HOST:8046\``,
+  promote: (address) => `\`doozer promote ${address}\``,
+  removeMember: (nodeId) => `\`doozer kick ${nodeId}\``,
+  startInitialMembers:
+    'start the other seeds; if they are gone for good, restart this node without --seed',
+
+  recoverQuorum: 'see docs/operations/troubleshooting.md, "Loss of the quorum"',
+  newEpoch: '`doozerd new-epoch`',
+  recoverSoleVoter:
+    'restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)',
+  recoverDamagedNode: (reason, clusterName, directory) =>
+    `The node rejoins automatically once it is given the address of the cluster (${reason}): ${formatShellCommand(['doozerd', '--cluster', clusterName, '--data-dir', directory, '--join', 'HOST:PORT'])}`,
+  joinOtherCluster: (moveCommand) => `move this directory away and start again: ${moveCommand}`,
+
+  deleteData: 'find the largest directories: `doozer du /`; delete files: `doozer rm -r PATH`',
+};
