@@ -51,6 +51,8 @@ export const doozerEtcdAdvice: Advice = {
   joinOtherCluster: (moveCommand) =>
     `move this directory away: ${moveCommand}. Then, against that cluster, ${addMember}`,
 
+  importEtcd: (databasePath) =>
+    `Create a new --data-dir with "etcdutl snapshot restore etcd.db". If etcd can no longer run, restore "${databasePath}" with --skip-hash-check, which may lack the last writes`,
   deleteData:
     'delete keys: `etcdctl del --prefix KEY`; then compact at the revision from `etcdctl endpoint status -w json`: `etcdctl compact REVISION`',
 };

@@ -40,5 +40,7 @@ export const doozerdAdvice: Advice = {
     `The node rejoins automatically once it is given the address of the cluster (${reason}): ${formatShellCommand(['doozerd', '--cluster', clusterName, '--data-dir', directory, '--join', 'HOST:PORT'])}`,
   joinOtherCluster: (moveCommand) => `move this directory away and start again: ${moveCommand}`,
 
+  importEtcd: (databasePath) =>
+    `Start doozerd with --etcd and an empty --data-dir, set DOOZER_URI to its address, and run "doozer etcd import etcd.db" before any client starts. If etcd can no longer run, use "${formatShellCommand(['doozer', 'etcd', 'import', '--skip-hash-check', databasePath])}", which may lack the last writes`,
   deleteData: 'find the largest directories: `doozer du /`; delete files: `doozer rm -r PATH`',
 };

@@ -43,5 +43,7 @@ export type Advice = {
   readonly recoverDamagedNode: (reason: string, clusterName: string, directory: string) => string;
   readonly joinOtherCluster: (moveCommand: string) => string;
 
+  /** Continues after the operator has saved etcd.db. */
+  readonly importEtcd: (databasePath: string) => string;
   readonly deleteData: string;
 };

@@ -1,6 +1,6 @@
 // The node keeps its files inside `member`, because scripts test, delete and replace that directory
 // to find, wipe and restore a member of etcd.
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { formatShellCommand } from '../../base/index.ts';
 import {
@@ -25,6 +25,11 @@ const hasNodeFiles = (path: string): boolean =>
 
 const hasLogFiles = (path: string): boolean =>
   existsSync(path) && readdirSync(path).some((name) => name.endsWith('.wal'));
+
+function rejectFile(flag: string, path: string): void {
+  if (existsSync(path) && !statSync(path).isDirectory())
+    throw unusableOptionError(`cannot use "${path}" for ${flag}: it is not a directory`);
+}
 
 /** The directory of `--data-dir`. */
 export class EtcdDataDirectory {
@@ -52,6 +57,8 @@ export class EtcdDataDirectory {
     // The log of the etcd that this node has replaced may still be in --wal-dir.
     const usesOwnWal = hasLogFiles(ownWal) || (this.hasDoozerData && !hasDatabase);
     this.#walDirectory = usesOwnWal ? ownWal : (walDirectory ?? ownWal);
+    rejectFile('--data-dir', path);
+    rejectFile('--wal-dir', this.#walDirectory);
     const hasEtcdFiles = hasLogFiles(this.#walDirectory) || (!this.hasDoozerData && hasDatabase);
     this.restoredPeerUrls = hasEtcdFiles ? this.#readRestoredPeerUrls() : undefined;
   }

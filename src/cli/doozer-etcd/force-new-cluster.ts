@@ -30,6 +30,7 @@ export async function forceNewCluster(
     const { newEpoch } = await import('../../server/daemon/index.ts');
     const { plan } = await newEpoch(directory.doozerDataPath, {
       isConfirmed: true,
+      logFormat: 'etcd-json',
       secret: secrets.rw,
       tls: tls !== null && 'certFile' in tls ? tls : null,
       backup: backup ?? null,

@@ -16,7 +16,9 @@ import { etcdFlags } from './flags.ts';
 import { allowForcingAgain, forceNewCluster } from './force-new-cluster.ts';
 import { collectFlags } from './given.ts';
 import { formatUsage, formatVersion } from './help.ts';
+import { linkFixtures, markInitialised } from './installer-paths.ts';
 import { openLogOutputs } from './log-outputs.ts';
+import type { MessageLog } from './message-log.ts';
 import { notifyReady } from './systemd.ts';
 import { translate } from './translate.ts';
 import { Translation } from './translation.ts';
@@ -43,12 +45,13 @@ export async function doozerEtcd(
   argv: readonly string[],
   terminal: Terminal,
   run: RunNode,
+  messages: MessageLog,
 ): Promise<void> {
   const flags = parseFlags(argv);
   if (isFlagOn(flags, 'help')) return terminal.write(formatUsage());
   if (isFlagOn(flags, 'version')) return terminal.write(formatVersion());
 
-  const warn = (message: string): void => terminal.printError(`doozer-etcd: ${message}`);
+  const { warn } = messages;
   const given = await collectFlags(flags, terminal.env, warn);
   const t = new Translation(given, await loadSettings({ given: [] }, terminal), warn);
   const name = t.flagValue('name') ?? 'default';
@@ -57,7 +60,7 @@ export async function doozerEtcd(
   const peer = translate(t, name, directory);
   const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
   const logFormat = t.validatedFlagValue('log-format', /^(json|console)$/, 'json or console');
-  reportMistakes(t.settings, options.dataDirectory, terminal);
+  reportMistakes(t.settings, options.dataDirectory, { env: terminal.env, printError: warn });
   if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
   const { rejectMistakenDirectory } = await import('../../server/daemon/index.ts');
@@ -69,7 +72,7 @@ export async function doozerEtcd(
   if (initialEtcdData) directory.beginImport();
   else if (isBarrier(databasePath))
     checkBarrier(databasePath, !hasDoozerData && options.attach.length === 0 && !options.backup);
-  else if (!hasDoozerData) await rejectMistakenDirectory(path);
+  else if (!hasDoozerData) await rejectMistakenDirectory(path, 'doozer-etcd');
   if (t.isOn('force-new-cluster')) await forceNewCluster(directory, options, warn);
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
   const extended: DaemonOptions = {
@@ -82,17 +85,23 @@ export async function doozerEtcd(
     ignoresUserCertificates:
       t.flagValue('trusted-ca-file') !== undefined && !t.isOn('client-cert-auth'),
     servesOnlyLocalClients: !options.tls?.clientsCertified && hasOnlyLocalClientPorts(options),
-    logFormat: logFormat === 'console' ? 'pretty' : 'json',
+    logFormat: logFormat === 'console' ? 'pretty' : 'etcd-json',
     ...(outputs.length > 0 && { writeLog: openLogOutputs(outputs) }),
     ...(initialEtcdData && { initialEtcdData }),
   };
+  messages.selectFormat(logFormat === 'console' ? 'text' : 'json');
+  const markDirectory = async (): Promise<void> => {
+    await createBarrier(databasePath, warn);
+    await markInitialised(directory, warn);
+  };
   await run(extended, async (daemon) => {
+    await linkFixtures(directory, warn);
     if (!t.isOn('force-new-cluster')) await allowForcingAgain(directory);
-    if (!initialEtcdData) await createBarrier(databasePath, warn);
+    if (!initialEtcdData) await markDirectory();
     if (!(await daemon.waitForEtcd())) return;
     if (initialEtcdData) {
       directory.setRestoredFilesAside();
-      await createBarrier(databasePath, warn);
+      await markDirectory();
     }
     const socket = terminal.env['NOTIFY_SOCKET'];
     if (socket) await notifyReady(socket, warn);

@@ -6,11 +6,12 @@ import { isFlagOn } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
 import { suggestName } from '../arguments/suggest-name.ts';
 import type { RunNode } from '../doozer-etcd/main.ts';
+import { MessageLog } from '../doozer-etcd/message-log.ts';
 import { CliError } from '../output/cli-error.ts';
 import { oneLine } from '../output/errors.ts';
 import { withEscapedOutput } from '../output/escaping.ts';
 import { ignoreDebugSignal } from '../process/debug-signal.ts';
-import { hideSecrets, nameProcess } from '../process/process-name.ts';
+import { hideSecrets, nameProcess, setCommandLine } from '../process/process-name.ts';
 import { noSignals } from '../process/signals.ts';
 import { processTerminal, type Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
@@ -33,19 +34,32 @@ const etcdCommand = 'as-etcd';
  */
 export async function runDoozerd(argv: readonly string[], onStarted = () => {}): Promise<void> {
   ignoreDebugSignal();
+  const isEtcdNode = argv[0] === etcdCommand && argv[1] !== 'copier';
   // This must come first, because setting the title also renames the process.
-  hideSecrets();
-  nameProcess(argv[0] === etcdCommand && argv[1] !== 'copier' ? 'etcd' : 'doozerd');
+  if (isEtcdNode) setCommandLine('etcd');
+  else hideSecrets();
+  nameProcess(isEtcdNode ? 'etcd' : 'doozerd');
   const terminal = processTerminal(noSignals);
+  const etcdMessages = new MessageLog(terminal.printError);
+  const printFatal = isEtcdNode ? etcdMessages.fatal : terminal.printError;
   process.on('uncaughtException', (error) => {
-    terminal.printError(formatFatalError(error));
+    printFatal(formatFatalError(error));
     process.exit(1);
   });
   // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
   // process alive.
   const alive = setInterval(() => {}, 60_000);
-  const status = await doozerd(argv, terminal, (options, afterStart) =>
-    runDaemon(options, onStarted, afterStart),
+  const status = await doozerd(
+    argv,
+    terminal,
+    (options, afterStart) =>
+      runDaemon(
+        options,
+        onStarted,
+        isEtcdNode ? etcdMessages.warn : terminal.printError,
+        afterStart,
+      ),
+    etcdMessages,
   );
   clearInterval(alive);
   process.exitCode = status;
@@ -58,9 +72,11 @@ export async function doozerd(
   argv: readonly string[],
   raw: Terminal,
   run: RunNode,
+  etcdMessages = new MessageLog((line) => raw.printError(line)),
 ): Promise<number> {
   const isEtcd = argv[0] === etcdCommand;
-  const terminal = withEscapedOutput(isEtcd ? withEtcdName(raw) : raw);
+  const terminal = withEscapedOutput(raw);
+  const printFatal = isEtcd ? etcdMessages.fatal : terminal.printError;
   try {
     // `doozerd copier` is an internal command: a node starts it to write the backup.
     if (argv[isEtcd ? 1 : 0] === 'copier') {
@@ -70,7 +86,8 @@ export async function doozerd(
     }
     if (isEtcd) {
       const { doozerEtcd } = await import('../doozer-etcd/main.ts');
-      await doozerEtcd(argv.slice(1), terminal, run);
+      await doozerEtcd(argv.slice(1), terminal, run, etcdMessages);
+      etcdMessages.selectFormat('text');
       return 0;
     }
     if (argv[0] === 'restore') return await runRestore(argv.slice(1), terminal);
@@ -102,19 +119,13 @@ export async function doozerd(
     return 0;
   } catch (error) {
     if (error instanceof CliError) {
-      terminal.printError(error.message);
+      printFatal(error.message);
       return error.status;
     }
-    terminal.printError(formatFatalError(error));
+    printFatal(formatFatalError(error));
     return 1;
   }
 }
-
-const withEtcdName = (terminal: Terminal): Terminal => ({
-  ...terminal,
-  printError: (line) =>
-    terminal.printError(line.replaceAll(/^doozerd|doozerd(?= --help)/g, 'doozer-etcd')),
-});
 
 function explainSecretFlag(unknown: string | undefined): string | null {
   const spec = settingSpecs.find(({ name }) => name === unknown);
@@ -126,11 +137,12 @@ function explainSecretFlag(unknown: string | undefined): string | null {
 async function runDaemon(
   options: DaemonOptions,
   onStarted: () => void,
+  printStopError: (line: string) => void,
   afterStart?: (daemon: Daemon) => Promise<void>,
 ): Promise<void> {
   // Imported lazily, so that help and usage errors print immediately.
   const { startDaemon, tuneGarbageCollection } = await import('../../server/daemon/index.ts');
-  const signals = new DaemonSignals((options.etcdTls ?? options.tls) !== null);
+  const signals = new DaemonSignals((options.etcdTls ?? options.tls) !== null, printStopError);
   const logFormat = process.stderr.isTTY ? 'pretty' : 'json';
   const daemon = await startDaemon({ logFormat, ...options });
   signals.attachDaemon(daemon);
@@ -146,12 +158,14 @@ async function runDaemon(
  * node only if it was started on a terminal.
  */
 class DaemonSignals {
+  readonly #printStopError: (line: string) => void;
   #daemon: Daemon | null = null;
   #isStopping = false;
   /** Toggled by each SIGUSR2 that arrives before the node has started. */
   #isDebugRequested = false;
 
-  constructor(hasCertificates: boolean) {
+  constructor(hasCertificates: boolean, printStopError: (line: string) => void) {
+    this.#printStopError = printStopError;
     // Check now, because `isatty` returns false once the terminal has been closed.
     const terminals = [0, 1, 2].filter((fd) => isatty(fd));
     // Node 20 aborts at exit if it cannot reset a terminal that is gone, but it skips closed
@@ -190,12 +204,12 @@ class DaemonSignals {
     this.#isStopping = true;
     const shutdownTimer = setTimeout(() => {
       const words = `shutdown did not finish within ${limits.stopMs / 1000} s; exiting immediately, which is safe`;
-      process.stderr.write(`doozerd: ${words}\n`);
+      this.#printStopError(`doozerd: ${words}`);
       process.exit(1);
     }, limits.stopMs);
     shutdownTimer.unref();
     this.#daemon.stop().catch((error: unknown) => {
-      process.stderr.write(`${formatFatalError(error)}\n`);
+      this.#printStopError(formatFatalError(error));
       process.exit(1);
     });
   }

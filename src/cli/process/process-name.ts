@@ -34,9 +34,14 @@ export const maskArguments = (words: readonly string[]): string[] =>
  * start of the process until this call, so passing them in the environment is safer.
  */
 export function hideSecrets(): void {
-  const shown = [...process.execArgv, ...process.argv.slice(1)];
-  const masked = maskArguments(shown);
-  if (masked.every((word, i) => word === shown[i])) return;
-  // A title longer than the original arguments is truncated, and a shorter one wipes the remainder.
-  process.title = [process.argv0, ...masked].join(' ');
+  const shown = listShownArguments();
+  if (maskArguments(shown).some((word, i) => word !== shown[i])) setCommandLine(process.argv0);
 }
+
+/** Makes `ps` and `pgrep -f` see `program` in the place of `node`, followed by the masked arguments. */
+export function setCommandLine(program: string): void {
+  // A title longer than the original arguments is truncated, and a shorter one wipes the remainder.
+  process.title = [program, ...maskArguments(listShownArguments())].join(' ');
+}
+
+const listShownArguments = (): string[] => [...process.execArgv, ...process.argv.slice(1)];

@@ -13,7 +13,13 @@ export type ProcessLogger = Logger & {
   readonly output: LogOutput;
 };
 
-export type LogFormat = 'json' | 'pretty';
+/** `etcd-json` repeats the time as `ts`, which readers of etcd's log require. */
+export type LogFormat = 'json' | 'etcd-json' | 'pretty';
+
+function formatEtcdTimeFields(): string {
+  const time = new Date().toISOString();
+  return `,"ts":"${time}","time":"${time}"`;
+}
 
 /**
  * Creates a logger that writes one line per message, with level, time and fields, as JSON or in a
@@ -31,13 +37,14 @@ export function pinoLogger(
       // filtering.
       level: 'debug',
       base: { ...fields },
-      timestamp: pino.stdTimeFunctions.isoTime,
+      timestamp: format === 'etcd-json' ? formatEtcdTimeFields : pino.stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
     // Avoid pino's own destinations. They tolerate no error but EPIPE, and never write again after
     // that.
     {
-      write: (line: string) => output.writeLine(format === 'json' ? line : formatPrettyLine(line)),
+      write: (line: string) =>
+        output.writeLine(format === 'pretty' ? formatPrettyLine(line) : line),
     },
   );
   const sharedLevel: SharedLevel = { level };

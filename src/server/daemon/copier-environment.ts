@@ -29,7 +29,7 @@ export async function createCopierEnvironment(
     ...(await openBackupStore(backup.url, backup.keyFile, process.env, orders.dataDirectory)),
     node: createNodeLog(orders, tls),
     clock: systemClock(),
-    logger: pinoLogger(parseLogLevel(logLevel) ?? 'info', { copier: true }),
+    logger: pinoLogger(parseLogLevel(logLevel) ?? 'info', { copier: true }, orders.logFormat),
     wallMs: Date.now,
   };
 }

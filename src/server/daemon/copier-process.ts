@@ -24,6 +24,8 @@ export type CopierConfig = {
   readonly clusterName: string;
   readonly secret: string;
   readonly logLevel: string;
+  /** Default: `json`. */
+  readonly logFormat?: 'etcd-json';
   /** `null` for plain TCP. */
   readonly tls: TlsTexts | null;
 };

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { ClusterError, diagnoseSecret } from '../../base/index.ts';
+import { ClusterError, diagnoseSecret, getAdvice, type ServerProgram } from '../../base/index.ts';
 import { describeOtherOwner, findOtherOwner } from '../../io/directories/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openDisk, systemErrorCode } from '../../io/system/index.ts';
@@ -93,8 +93,11 @@ async function exists(directory: string): Promise<boolean> {
  *
  * @throws ERR_BAD_ARGUMENT with the remedy.
  */
-export async function rejectMistakenDirectory(directory: string): Promise<void> {
-  const reason = await explainMistakenDirectory(directory);
+export async function rejectMistakenDirectory(
+  directory: string,
+  program?: ServerProgram,
+): Promise<void> {
+  const reason = await explainMistakenDirectory(directory, getAdvice(program));
   if (reason !== null) throw badDirectoryError(directory, reason);
 }
 

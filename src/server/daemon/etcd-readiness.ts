@@ -2,6 +2,7 @@ import { isVoter, limits } from '../../base/index.ts';
 import { firstObstacle } from '../../core/health/index.ts';
 import { nodeFile } from '../../core/paths/index.ts';
 import { pause } from '../../io/async/index.ts';
+import type { Logger } from '../../io/interfaces/index.ts';
 import { systemClock } from '../../io/system/index.ts';
 import type { NodeInstance, ReplicaInstance } from '../lifecycle/index.ts';
 
@@ -33,4 +34,21 @@ export async function waitForEtcd(
     await pause(clock, pollMs, signal).catch(() => {});
   }
   return null;
+}
+
+/**
+ * Logs the lines of etcd that scripts wait for. They take a connected peer as proof of membership, so
+ * that line is not logged with each link, which a removed node can open too.
+ */
+export function logEtcdReady(
+  logger: Logger,
+  { node }: NodeInstance | ReplicaInstance,
+  urls: readonly string[],
+): void {
+  const { peers, raft } = node.status();
+  for (const { id, address, trouble } of peers) {
+    if (id === raft.leader || (raft.role === 'leader' && trouble === null))
+      logger.info({ peer: id, address }, 'established TCP streaming connection with remote peer');
+  }
+  logger.info({ urls }, 'ready to serve client requests');
 }

@@ -2,7 +2,7 @@
 // start empty and pass every probe.
 import { readdir } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import { formatShellCommand } from '../../base/index.ts';
+import { type Advice, formatShellCommand } from '../../base/index.ts';
 import { systemErrorCode } from '../../io/system/index.ts';
 
 const list = (directory: string): Promise<string[]> => readdir(directory).catch(() => []);
@@ -16,13 +16,16 @@ const chooseEmpty = 'choose an empty directory';
  * Explains why a new node must not start in `directory`, or returns `null`. A directory that a node
  * has already used is always accepted.
  */
-export async function explainMistakenDirectory(directory: string): Promise<string | null> {
+export async function explainMistakenDirectory(
+  directory: string,
+  advice: Advice,
+): Promise<string | null> {
   const names = await list(directory);
   if (names.some(isNodeFile)) return null;
   if ((await list(join(directory, 'member/doozer'))).some(isNodeFile))
     return `it belongs to doozer-etcd; choose "${join(directory, 'member/doozer')}"`;
-  const own = await explainEtcd(directory, names);
-  if (own !== null) return own;
+  const own = await findEtcdDatabase(directory, names);
+  if (own !== null) return describeMigration(own, advice);
 
   const nodes: string[] = [];
   let inside: string | null = null;
@@ -33,45 +36,44 @@ export async function explainMistakenDirectory(directory: string): Promise<strin
     if (children.includes('member') && (await list(join(path, 'member'))).includes('doozer'))
       nodes.push(name);
     // Debian's package uses /var/lib/etcd/default, and etcd's own default is NAME.etcd.
-    inside ??= await explainEtcd(path, children);
+    inside ??= await findEtcdDatabase(path, children);
   }
   if (nodes.length > 0)
     return `it contains the data directories ${nodes.join(', ')}: choose one of them, or an empty directory`;
-  return inside ?? (await explainOtherData(directory, names));
+  return inside === null ? explainOtherData(directory, names) : describeMigration(inside, advice);
 }
 
-async function explainEtcd(directory: string, names: readonly string[]): Promise<string | null> {
+async function findEtcdDatabase(
+  directory: string,
+  names: readonly string[],
+): Promise<string | null> {
   if (names.includes('member') && (await isEtcdMember(join(directory, 'member'))))
-    return describeMigration(join(directory, 'member/snap/db'));
+    return join(directory, 'member/snap/db');
   if (names.includes('snap') && (await list(join(directory, 'snap'))).includes('db'))
-    return describeMigration(join(directory, 'snap/db'));
+    return join(directory, 'snap/db');
   if (names.includes('db') && resolve(directory).endsWith(join('member', 'snap')))
-    return describeMigration(join(directory, 'db'));
+    return join(directory, 'db');
   // The WAL may be on a disk of its own, and does not record where the database is.
   if (names.some((name) => /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/.test(name))) {
     const snap = join(dirname(resolve(directory)), 'snap');
     const isBeside = (await list(snap)).includes('db');
-    return describeMigration(isBeside ? join(snap, 'db') : 'ETCD_DATA_DIR/member/snap/db');
+    return isBeside ? join(snap, 'db') : 'ETCD_DATA_DIR/member/snap/db';
   }
   return null;
 }
 
-/** etcd makes `member` private, so a node that runs as another user sees only its name. */
+/**
+ * etcd makes `member` private, so a node that runs as another user sees only its name. doozer-etcd
+ * leaves an empty `wal`.
+ */
 const isEtcdMember = (directory: string): Promise<boolean> =>
   readdir(directory).then(
-    (names) => names.includes('snap') || names.includes('wal'),
+    async (names) => names.includes('snap') || (await list(join(directory, 'wal'))).length > 0,
     (error: unknown) => systemErrorCode(error) === 'EACCES',
   );
 
-function describeMigration(database: string): string {
-  const offline = formatShellCommand(['doozer', 'etcd', 'import', '--skip-hash-check', database]);
-  return [
-    'it contains the data of etcd, which must be imported.',
-    'Stop the clients of etcd, run "etcdctl snapshot save etcd.db" against etcd, and stop it.',
-    'Start doozerd with --etcd and an empty --data-dir, set DOOZER_URI to its address, and run "doozer etcd import etcd.db" before any client starts.',
-    `If etcd can no longer run, use "${offline}", which may lack the last writes`,
-  ].join(' ');
-}
+const describeMigration = (database: string, { importEtcd }: Advice): string =>
+  `it contains the data of etcd, which must be imported. Stop the clients of etcd, run "etcdctl snapshot save etcd.db" against etcd, and stop it. ${importEtcd(database)}`;
 
 async function explainOtherData(
   directory: string,

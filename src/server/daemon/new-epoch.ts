@@ -41,6 +41,8 @@ export type MemberProbe = {
 export type NewEpochRequest = {
   /** False for a dry run. */
   readonly isConfirmed: boolean;
+  /** Default: `json`. */
+  readonly logFormat?: 'etcd-json';
   /** Used to probe the other members' addresses. */
   readonly secret: string;
   /** `null` for plain TCP. */
@@ -63,7 +65,7 @@ export async function newEpoch(
 ): Promise<{ readonly plan: EpochPlan; readonly otherMembers: readonly MemberProbe[] }> {
   await requireDirectoryOwner(directory);
   const disk = await openExistingDirectory(directory);
-  const logger = pinoLogger('error', {});
+  const logger = pinoLogger('error', {}, request.logFormat);
   let others: readonly MemberProbe[] = [];
   const { backup } = request;
   const known = backup && {

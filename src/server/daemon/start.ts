@@ -38,7 +38,7 @@ import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
-import { waitForEtcd } from './etcd-readiness.ts';
+import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
@@ -241,8 +241,7 @@ class RunningDaemon implements Daemon {
     if (instance === null) return false;
     const { etcdAdvertisedUrls: urls = [], initialEtcdData } = this.#options;
     if (initialEtcdData) checkEtcdSource(instance.node.view(), initialEtcdData);
-    // Scripts wait for these words of etcd.
-    this.#logger.info({ urls }, 'ready to serve client requests');
+    logEtcdReady(this.#logger, instance, urls);
     return true;
   }
 
@@ -272,7 +271,7 @@ class RunningDaemon implements Daemon {
     this.#supervising = this.#supervise(this.#instance);
   }
 
-  #createCopier({ backup, clusterName, secrets }: DaemonOptions): CopierProcess | null {
+  #createCopier({ backup, clusterName, logFormat, secrets }: DaemonOptions): CopierProcess | null {
     if (backup === undefined) return null;
     this.#host.backupHealth = initialBackupHealth;
     const { address } = this;
@@ -286,6 +285,7 @@ class RunningDaemon implements Daemon {
         dataDirectory: getRealDirectory(this.#options),
         secret: secrets.rw || (secrets.copier ?? ''),
         logLevel: this.#logger.level,
+        ...(logFormat === 'etcd-json' && { logFormat }),
         tls: certificates?.getDialCertificates() ?? null,
       }),
       alarms: this.#host.alarms,

@@ -55,6 +55,12 @@ export async function checkSameCluster(
   const other = errors.find(isWrongCluster);
   if (other === undefined) return;
   const { joinOtherCluster, peerOptions } = getAdvice(options.program);
+  // Scripts replace a member when they find this field of etcd.
+  if (options.program === 'doozer-etcd' && errors.every(isWrongCluster))
+    logger.error(
+      { error: 'cluster ID mismatch' },
+      'all other initial members belong to another cluster',
+    );
   const isAlone = node.status().raft.membership.addresses.size === 1;
   if (!isAlone || !errors.every(isWrongCluster)) {
     // Continue anyway: another cluster may have reused an old address, and the other members need

@@ -22,7 +22,8 @@ export class PermanentRemovalError extends ClusterError {
   constructor(address: string) {
     super(
       'ERR_MEMBERSHIP_REFUSED',
-      `The member at ${address} has been permanently removed from the cluster; to bring it back, run "etcdctl member add" and start it with an empty data directory`,
+      // Scripts search for these words of etcd.
+      `Cannot run at ${address}: the member has been permanently removed from the cluster; to bring it back, run "etcdctl member add" and start it with an empty data directory`,
     );
   }
 }

@@ -177,7 +177,7 @@ test('starts from restored directories at the same revision, and never joins the
   });
   for (const node of pair) expect(await grpc(node).get('k')).toBe(value);
   expect(readdirSync(nodes.data('a/member/doozer/values'))).not.toEqual([]);
-  expect(existsSync(nodes.data('b/member/wal'))).toBe(false);
+  expect(readdirSync(nodes.data('b/member/wal'))).toEqual([]);
 
   // A third voter keeps the old cluster's quorum.
   await (await nodes.client(...pair)).set('/ctl/cal/2', '', 0);

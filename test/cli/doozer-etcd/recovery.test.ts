@@ -37,7 +37,6 @@ test('the advice for a directory in which both servers have run keeps the data',
   const node = await start('a b');
   await grpc(node).put('k', 'v');
   await node.stop();
-  mkdirSync(nodes.data('a b/member/wal'));
   writeFileSync(nodes.data('a b/member/wal/0000000000000001-0000000000000009.wal'), '');
   execSync(/stop etcd and run: (.*)/.exec(await start('a b').catch(String))[1]);
   expect(await grpc(await start('a b')).get('k')).toBe('v');

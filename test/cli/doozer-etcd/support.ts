@@ -39,7 +39,8 @@ export async function start(name: string, flags: Record<string, string> = {}) {
     daemon = await nodes.start(name, { ...options, wal: { valueCacheBytes: 10_000 } });
     await afterStart(daemon);
   });
-  if (status !== 0) throw new Error(terminal.errors);
+  if (status !== 0)
+    throw new Error(terminal.errors.replace(/^\{.*/gm, (line) => JSON.parse(line).msg));
   return daemon;
 }
 
