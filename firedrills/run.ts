@@ -29,6 +29,8 @@ const roundMsMax = 180_000;
 const killMsMax = 10_000;
 /** The time allowed for `overload`, whose `--seconds` apply to each of its hundreds of cases. */
 const overloadMsMax = 60 * 60_000;
+/** The time allowed for the named scenarios of `runbooks`, if they run one at a time. */
+const runbooksMsMax = 60 * 60_000;
 /** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
 const skippedStatus = 77;
 
@@ -89,6 +91,7 @@ function drillTimeoutMs(drill: string, argv: readonly string[]): number {
   };
   if (drill === 'overload') return overloadMsMax * Math.max(1, given('--seconds'));
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
+  if (drill === 'runbooks') return runbooksMsMax + own;
   return drillMsMax + given('--seconds') * 2000 + own;
 }
 

@@ -1,99 +1,63 @@
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { createPrng, errorMessage, must } from '../../src/base/index.ts';
 import type { Drill } from '../run.ts';
-import { parseIntegerOptions } from '../support/options.ts';
-import { type Scratch, top } from '../support/processes.ts';
+import type { Scratch } from '../support/processes.ts';
 import { findProgram } from '../support/programs.ts';
 import { expect } from '../support/wait.ts';
-import { Cluster, type Member } from './cluster.ts';
-import { procedures } from './procedures.ts';
+import {
+  type Comparison,
+  compareScenario,
+  compareSequence,
+  isFailure,
+  results,
+} from './comparison.ts';
+import { type Options, parseOptions } from './options.ts';
+import { scenarios } from './scenarios/index.ts';
+import { generateSequence } from './sequence.ts';
 
-/** A procedure, and the index of the member that it starts with. */
-type Step = { readonly name: string; readonly first: number };
-
-const doozerCommand = [process.execPath, join(top, 'bin', 'doozer-etcd.js')];
-const stepsPerSequence = 3;
+type Job = { readonly name: string; readonly title?: string; run(): Promise<Comparison> };
 
 export const drill: Drill = async (scratch, reporter, argv) => {
+  const options = parseOptions(argv);
   for (const name of ['etcd', 'etcdctl', 'etcdutl']) findProgram(name, 'etcd 3.5');
-  const { rounds, seed } = parseIntegerOptions(argv, { rounds: 0, seed: 1 });
-  reporter.seed = seed;
-  const scenarios =
-    rounds === 0
-      ? Object.keys(procedures).map((name) => [{ name, first: 0 }])
-      : Array.from({ length: rounds }, (_, i) => chooseSequence(seed + i));
-  const failures: string[] = [];
-  for (const [i, steps] of scenarios.entries()) {
-    const title = `${i}: ${steps.map(({ name }) => name).join(', ')}`;
-    const [etcd, doozer] = await Promise.allSettled([
-      runScenario(scratch, `${i}-etcd`, ['etcd'], steps),
-      runScenario(scratch, `${i}-doozer`, doozerCommand, steps),
-    ]);
-    if (doozer.status === 'rejected') failures.push(`${title}: ${errorMessage(doozer.reason)}`);
-    else if (etcd.status === 'rejected') {
-      const text = `${title}: not compared, because etcd failed: ${errorMessage(etcd.reason)}`;
-      if (rounds === 0) failures.push(text);
-      else reporter.result(text);
-    } else if (etcd.value === doozer.value) reporter.result(`${title}: as on etcd`);
-    else failures.push(`${title}: etcd has\n${etcd.value}\nbut doozer has\n${doozer.value}`);
-  }
-  expect(failures.length === 0, `every scenario ends as on etcd\n${failures.join('\n')}`);
+  if (options.scenarioNames.length > 0)
+    for (const name of ['openssl', 'strace']) findProgram(name, name);
+  const jobs = planJobs(scratch, options);
+  const queue = jobs.values();
+  const finished: { name: string; result: Comparison['result'] }[] = [];
+  const work = async (): Promise<void> => {
+    for (const { name, title, run } of queue) {
+      const { result, transcript } = await run();
+      finished.push({ name, result });
+      writeFileSync(join(scratch.folder, name, 'transcript.txt'), `${transcript}\n`);
+      const isShown = jobs.length === 1 || isFailure(result) || result === 'worse only once';
+      reporter.log(
+        `${name}: ${result}${title ? ` (${title})` : ''}${isShown ? `\n${transcript}` : ''}`,
+      );
+    }
+  };
+  await Promise.all(Array.from({ length: options.jobs }, work));
+  const counts = results.map(
+    (each) => `${finished.filter(({ result }) => result === each).length} ${each}`,
+  );
+  reporter.result(counts.join(', '));
+  const failed = finished.filter(({ result }) => isFailure(result)).map(({ name }) => name);
+  expect(failed.length === 0, `doozer ends no worse than etcd in ${failed.join(', ')}`);
 };
 
-function chooseSequence(seed: number): Step[] {
-  const prng = createPrng(seed);
-  const names = Object.keys(procedures);
-  return Array.from({ length: stepsPerSequence }, () => ({
-    name: names[prng.below(names.length)] ?? '',
-    first: prng.below(3),
-  }));
-}
-
-/** Returns the cluster's state after the steps, after the loss of a member, and after a full restart. */
-async function runScenario(
-  scratch: Scratch,
-  label: string,
-  command: readonly string[],
-  steps: readonly Step[],
-): Promise<string> {
-  const cluster = await Cluster.plan(scratch, label, command);
-  const { members } = cluster;
-  const at = (i: number): Member => must(members[i % members.length], 'the index is in range');
-  try {
-    await cluster.startAndWait(...members);
-    for (const { first, name } of steps) {
-      await cluster.write();
-      await must(procedures[name], 'a step names a procedure')(
-        cluster,
-        at(first),
-        at(first + 1),
-        at(first + 2),
-      );
-      await cluster.waitUntilHealthy();
-    }
-    const states = [await describe(cluster)];
-    await cluster.kill(at(1));
-    states.push(await describe(cluster));
-    await cluster.kill(...members);
-    await cluster.startAndWait(...members);
-    return [...states, await describe(cluster)].join('\n');
-  } finally {
-    await cluster.kill(...members);
-  }
-}
-
-async function describe(cluster: Cluster): Promise<string> {
-  await cluster.write();
-  const lines: string[] = [];
-  for (const member of cluster.running) {
-    for (const path of ['/health', '/livez', '/readyz'])
-      await cluster.waitFor(`${path} of ${member.name}`, () => cluster.passesProbe(member, path));
-    const data = await cluster.etcdctl(['get', '--prefix', ''], [member]);
-    const listed = (await cluster.listMembers([member])).map(({ isVoter, name, peerUrl }) => {
-      const owner = cluster.members.find((other) => other.peerUrl === peerUrl)?.name ?? peerUrl;
-      return `${isVoter ? 'voter' : 'learner'} ${name} at ${owner}`;
+function planJobs(scratch: Scratch, { scenarioNames, seeds, steps }: Options): Job[] {
+  if (steps !== null)
+    return [{ name: 'steps', run: () => compareSequence(scratch, 'steps', steps) }];
+  if (seeds.length > 0)
+    return seeds.map((seed) => {
+      const [name, sequence] = [`seed-${seed}`, generateSequence(seed)];
+      return {
+        name,
+        title: sequence.title,
+        run: () => compareSequence(scratch, name, sequence.steps),
+      };
     });
-    lines.push(JSON.stringify({ member: member.name, listed: listed.sort(), data }));
-  }
-  return lines.join('\n');
+  return Object.entries(scenarios)
+    .filter(([name]) => scenarioNames.includes(name))
+    .map(([name, scenario]) => ({ name, run: () => compareScenario(scratch, name, scenario) }));
 }

@@ -38,6 +38,10 @@ export class Program {
     scratch.atEnd(() => this.stop('SIGKILL'));
   }
 
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
   get output(): string {
     return readFileSync(this.#logFile, 'utf8');
   }
@@ -47,6 +51,10 @@ export class Program {
     const status = await this.ended;
     if (status === 0) return this.output;
     throw new Error(`${this.#child.spawnfile} exited with status ${status}: ${this.output}`);
+  }
+
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#child.kill(signal);
   }
 
   async stop(signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {

@@ -1,0 +1,121 @@
+// Runs one scenario or sequence on both servers, and compares the results.
+import { join } from 'node:path';
+import { errorMessage } from '../../src/base/index.ts';
+import { type Scratch, top } from '../support/processes.ts';
+import { slowMachineFactor } from '../support/wait.ts';
+import { Cluster } from './cluster.ts';
+import { examine, formatObservation, type Observation } from './examine.ts';
+import { Operator } from './operator.ts';
+import { harmfulToEtcd } from './scenarios/index.ts';
+import type { Scenario } from './scenarios/procedures.ts';
+import { formatStep, type Step } from './sequence.ts';
+import { compare, type Defect, harmsMoreData, stages, verdicts } from './verdict.ts';
+
+export const results = [...verdicts, 'worse only once', 'not compared'] as const;
+export type Comparison = { readonly result: (typeof results)[number]; readonly transcript: string };
+
+type Run = { outcomes: string[]; observations: Observation[]; error: string | null };
+
+const commands = { etcd: ['etcd'], doozer: [process.execPath, join(top, 'bin', 'doozer-etcd.js')] };
+/** The time that a cluster gets to recover at each stage. */
+const sequenceSettleMs = 8000;
+const scenarioSettleMs = 45_000;
+
+const listDefects = (run: Run): Defect[] => run.observations.flatMap(({ defects }) => defects);
+
+/** A scenario must end without a defect, and in the same state on both servers. */
+export async function compareScenario(
+  scratch: Scratch,
+  name: string,
+  scenario: Scenario,
+): Promise<Comparison> {
+  const [etcd, doozer] = await runOnBoth(scratch, name, async (cluster) => {
+    await scenario(cluster, ...cluster.machines);
+    await cluster.startAndWait();
+    await cluster.write();
+    return examine(cluster, cluster.enabled[1] ?? cluster.machines[0], scenarioSettleMs);
+  });
+  const transcript = formatTranscript([], etcd, doozer);
+  if (etcd.error !== null) return { result: 'not compared', transcript };
+  if (doozer.error !== null || listDefects(doozer).length > 0)
+    return { result: 'worse', transcript };
+  if (listDefects(etcd).length > 0)
+    return { result: harmfulToEtcd.has(name) ? 'better' : 'not compared', transcript };
+  const summarise = (run: Run): string => run.observations.map(formatObservation).join('\n');
+  return { result: summarise(etcd) === summarise(doozer) ? 'equal' : 'worse', transcript };
+}
+
+/** Repeats a failed sequence with longer waits, unless it has harmed data, to rule out slowness. */
+export async function compareSequence(
+  scratch: Scratch,
+  name: string,
+  steps: readonly Step[],
+): Promise<Comparison> {
+  const first = await runSequence(scratch, name, steps, 1);
+  if (first.isFinal) return first;
+  const second = await runSequence(scratch, join(name, 'again'), steps, slowMachineFactor);
+  return {
+    result:
+      first.result === 'worse' && !isFailure(second.result) ? 'worse only once' : second.result,
+    transcript: `${first.transcript}\n  again, with longer waits:\n${second.transcript}`,
+  };
+}
+
+export const isFailure = (result: Comparison['result']): boolean =>
+  result === 'worse' || result === 'not compared';
+
+async function runSequence(
+  scratch: Scratch,
+  name: string,
+  steps: readonly Step[],
+  patience: number,
+): Promise<Comparison & { isFinal: boolean }> {
+  const [etcd, doozer] = await runOnBoth(scratch, name, async (cluster, outcomes) => {
+    await cluster.startAndWait(...cluster.founders);
+    await cluster.write();
+    const operator = new Operator(cluster, patience);
+    for (const step of steps) outcomes.push(await operator.perform(step));
+    return examine(cluster, cluster.machines[1], sequenceSettleMs * patience);
+  });
+  const transcript = formatTranscript(steps, etcd, doozer);
+  if (etcd.error !== null) return { result: 'not compared', transcript, isFinal: false };
+  const defects = [listDefects(etcd), listDefects(doozer)] as const;
+  const result = doozer.error === null ? compare(...defects) : 'worse';
+  return { result, transcript, isFinal: result !== 'worse' || harmsMoreData(...defects) };
+}
+
+function runOnBoth(
+  scratch: Scratch,
+  name: string,
+  act: (cluster: Cluster, outcomes: string[]) => Promise<Observation[]>,
+): Promise<[Run, Run]> {
+  const runOn = async (server: keyof typeof commands): Promise<Run> => {
+    const cluster = await Cluster.plan(scratch, join(name, server), commands[server]);
+    const outcomes: string[] = [];
+    try {
+      return { outcomes, observations: await act(cluster, outcomes), error: null };
+    } catch (error) {
+      return { outcomes, observations: [], error: errorMessage(error) };
+    } finally {
+      await cluster.close();
+    }
+  };
+  return Promise.all([runOn('etcd'), runOn('doozer')]);
+}
+
+function formatTranscript(steps: readonly Step[], etcd: Run, doozer: Run): string {
+  const formatRow = (title: string, select: (run: Run) => string | undefined): string => {
+    const [left = 'not reached', right = 'not reached'] = [select(etcd), select(doozer)];
+    const head = `    ${title.padEnd(22)}`;
+    return left === right
+      ? `${head}both:   ${left}`
+      : `${head}etcd:   ${left}\n${' '.repeat(head.length)}doozer: ${right}`;
+  };
+  const rows = steps.map((step, i) => formatRow(formatStep(step), (run) => run.outcomes[i]));
+  if (etcd.error !== null || doozer.error !== null)
+    rows.push(formatRow('error', (run) => run.error ?? 'none'));
+  for (const [i, stage] of stages.entries())
+    rows.push(formatRow(stage, (run) => run.observations.map(formatObservation)[i]));
+  if (steps.length > 0) rows.push(`    replay: --steps '${steps.map(formatStep).join(', ')}'`);
+  return rows.join('\n');
+}

@@ -1,0 +1,102 @@
+import { rmSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import type { Scratch } from '../support/processes.ts';
+import { Program } from '../support/programs.ts';
+
+export type Flags = Record<string, string>;
+
+export const toArguments = (flags: Flags): string[] =>
+  Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+
+const probeMs = 2000;
+/** As systemd does, the drill kills a server that does not stop in time. */
+const stopMs = 15_000;
+
+/** One machine. As in a unit file, its settings stay until a step changes them. */
+export class Member {
+  readonly name: string;
+  directory: string;
+  clientUrl = '';
+  peerUrl = '';
+  /** Serves the probes without TLS, as in kubeadm's manifest. */
+  metricsUrl = '';
+  initialFlags: Flags = {};
+  flags: Flags = {};
+  /** `null` unless the server runs. */
+  program: Program | null = null;
+  /** True from a start until the operator stops the server, even if it exits by itself. */
+  isEnabled = false;
+  /** The keys that this data directory is known to contain. */
+  received = new Set<string>();
+  /** The keys that a restore of this data directory should have discarded. */
+  rolledBack: readonly string[] = [];
+  readonly #scratch: Scratch;
+  readonly #logName: string;
+  readonly #command: readonly string[];
+
+  constructor(scratch: Scratch, label: string, name: string, command: readonly string[]) {
+    this.name = name;
+    this.directory = join(scratch.folder, label, name);
+    this.#scratch = scratch;
+    this.#logName = join(label, name);
+    this.#command = command;
+  }
+
+  start(command: readonly string[] = this.#command): Program {
+    if (this.program !== null) return this.program;
+    const args = toArguments({
+      name: this.name,
+      'data-dir': this.directory,
+      'listen-client-urls': this.clientUrl,
+      'advertise-client-urls': this.clientUrl,
+      'listen-peer-urls': this.peerUrl,
+      'listen-metrics-urls': this.metricsUrl,
+      ...this.initialFlags,
+      ...this.flags,
+    });
+    const program = new Program(this.#scratch, this.#logName, [...command, ...args]);
+    this.program = program;
+    this.isEnabled = true;
+    void program.ended.then(() => {
+      this.program = null;
+    });
+    return program;
+  }
+
+  async stop(signal: 'SIGKILL' | 'SIGTERM' = 'SIGTERM'): Promise<void> {
+    const { program } = this;
+    this.isEnabled = false;
+    const timer = setTimeout(() => void program?.stop('SIGKILL'), stopMs);
+    program?.signal('SIGCONT');
+    await program?.stop(signal);
+    clearTimeout(timer);
+  }
+
+  deleteData(): void {
+    rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
+    this.received = new Set();
+    this.rolledBack = [];
+  }
+
+  async passesProbe(path = '/health'): Promise<boolean> {
+    if (this.program === null) return false;
+    try {
+      const response = await fetch(this.metricsUrl + path, {
+        signal: AbortSignal.timeout(probeMs),
+      });
+      await response.arrayBuffer();
+      return response.ok;
+    } catch {
+      return false;
+    }
+  }
+
+  isListening(): Promise<boolean> {
+    const { hostname, port } = new URL(this.peerUrl);
+    const socket = connect(Number(port), hostname);
+    return new Promise<boolean>((resolve) => {
+      socket.on('connect', () => resolve(true)).on('error', () => resolve(false));
+    }).finally(() => socket.destroy());
+  }
+}

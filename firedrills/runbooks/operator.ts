@@ -1,0 +1,177 @@
+// Performs the single steps of a sequence. Any step may fail, and the operator then continues.
+import { errorMessage } from '../../src/base/index.ts';
+import { nowMs, pause } from '../support/wait.ts';
+import { type Cluster, findListed, parseInitialFlags, type Snapshot } from './cluster.ts';
+import { settle, waitUntilLoaded } from './examine.ts';
+import type { Member } from './member.ts';
+import type { Action, Step } from './sequence.ts';
+
+/** The time that the operator watches a member start, or waits for an election. */
+const watchMs = 3000;
+/** etcd rejects changes of members until all have been connected for 5 s. */
+const retryMs = 7000;
+const transientError = /unhealthy cluster|in sync with leader|leader changed|no leader/;
+/** etcd commits its database every 100 ms, and a person is never faster than that. */
+const typingMs = 200;
+
+export class Operator {
+  readonly #cluster: Cluster;
+  /** Multiplies every wait. */
+  readonly #patience: number;
+  readonly #newUrls = new Map<Member, string>();
+  #snapshot: Snapshot | null = null;
+
+  readonly #actions: Record<Action, (member: Member) => unknown> = {
+    start: (member) => this.#start(member),
+    stop: (member) => member.stop(),
+    kill: (member) => member.stop('SIGKILL'),
+    pause: async (member) => {
+      member.program?.signal('SIGSTOP');
+      await pause(watchMs);
+    },
+    resume: (member) => member.program?.signal('SIGCONT'),
+    wipe: (member) => member.deleteData(),
+    put: (member) => this.#put(member),
+    add: (member) => this.#add(member),
+    'add-learner': (member) => this.#add(member, '--learner'),
+    promote: (member) => this.#change(member, 'promote'),
+    remove: (member) => this.#change(member, 'remove'),
+    update: async (member) =>
+      this.#change(member, 'update', `--peer-urls=${await this.#getNewUrl(member)}`),
+    'edit-url': async (member) => {
+      member.peerUrl = await this.#getNewUrl(member);
+      member.initialFlags['initial-advertise-peer-urls'] = member.peerUrl;
+    },
+    'drop-initial': (member) => {
+      member.initialFlags = {};
+    },
+    force: (member) => {
+      member.flags['force-new-cluster'] = 'true';
+    },
+    unforce: (member) => {
+      delete member.flags['force-new-cluster'];
+    },
+    lead: async (member) => {
+      const healthy = await this.#findHealthy();
+      await this.#cluster.etcdctlOnce(
+        ['move-leader', await this.#findId(member, healthy)],
+        healthy,
+      );
+    },
+    defrag: async (member) => void (await this.#cluster.etcdctlOnce(['defrag'], [member])),
+    save: async (member) => {
+      if (member.program === null) throw new Error('it does not run');
+      this.#snapshot = await this.#cluster.saveSnapshot(member);
+    },
+    restore: async (member) => {
+      if (this.#snapshot === null) throw new Error('no snapshot was saved');
+      const flags = { 'initial-cluster-token': `restored-${this.#snapshot.writeCount}` };
+      await this.#cluster.restore(member, this.#snapshot, this.#cluster.founders, flags);
+    },
+  };
+
+  constructor(cluster: Cluster, patience: number) {
+    this.#cluster = cluster;
+    this.#patience = patience;
+  }
+
+  /** Returns the outcome of the step. */
+  async perform({ action, machine }: Step): Promise<string> {
+    await pause(typingMs);
+    try {
+      return String((await this.#actions[action](this.#cluster.machines[machine])) ?? 'ok');
+    } catch (error) {
+      return `failed: ${errorMessage(error).replaceAll(`${this.#cluster.directory}/`, '').split('\n')[0]}`;
+    }
+  }
+
+  async #start(member: Member): Promise<string> {
+    if (member.program !== null) return 'already runs';
+    if ('force-new-cluster' in member.flags && member.received.size > 0)
+      this.#cluster.requireOnly(member.received);
+    const program = member.start();
+    await waitUntilLoaded(this.#cluster, member);
+    await settle([member], watchMs * this.#patience);
+    if (await member.passesProbe()) return 'healthy';
+    return member.program === null ? `exits with ${await program.ended}` : 'not healthy yet';
+  }
+
+  async #put(preferred: Member): Promise<string> {
+    const key = this.#cluster.createKey();
+    const healthy = await this.#findHealthy();
+    await this.#run(
+      ['put', key, key],
+      healthy.includes(preferred) ? [preferred] : healthy.slice(0, 1),
+    );
+    this.#cluster.requiredKeys.add(key);
+    await Promise.allSettled(
+      healthy.map(async (member) => {
+        member.received = new Set((await this.#cluster.read(member)).keys());
+      }),
+    );
+    return `wrote ${key}`;
+  }
+
+  async #add(member: Member, ...options: readonly string[]): Promise<void> {
+    const args = ['member', 'add', member.name, `--peer-urls=${member.peerUrl}`, ...options];
+    member.initialFlags = parseInitialFlags(
+      await this.#run(args, await this.#findEndpoint(member)),
+    );
+  }
+
+  async #change(member: Member, command: string, ...options: readonly string[]): Promise<void> {
+    const at = await this.#findEndpoint(member);
+    await this.#run(['member', command, await this.#findId(member, at), ...options], at);
+  }
+
+  async #findId(member: Member, at: readonly Member[]): Promise<string> {
+    const row = findListed(await this.#cluster.listMembers(at), member);
+    if (row === undefined) throw new Error('it is not listed');
+    return row.id;
+  }
+
+  async #getNewUrl(member: Member): Promise<string> {
+    const url = this.#newUrls.get(member) ?? (await this.#cluster.allocateUrl());
+    this.#newUrls.set(member, url);
+    return url;
+  }
+
+  /** Chooses one endpoint, because `etcdctl` would choose a side of a split cluster at random. */
+  async #findEndpoint(subject: Member): Promise<Member[]> {
+    return [(await this.#findHealthy()).find((member) => member !== subject) ?? subject];
+  }
+
+  /** Returns the healthy members other than learners. @throws if there is none. */
+  async #findHealthy(): Promise<Member[]> {
+    const endMs = nowMs() + watchMs * this.#patience;
+    for (;;) {
+      const isLast = nowMs() > endMs;
+      const { running } = this.#cluster;
+      const results = await Promise.allSettled(
+        running.map(
+          async (member) =>
+            (await member.passesProbe()) &&
+            this.#cluster.read(member, `--command-timeout=${2 * this.#patience}s`),
+        ),
+      );
+      const healthy = running.filter(
+        (_, i) => results[i]?.status === 'fulfilled' && results[i].value,
+      );
+      if (healthy.length > 0) return healthy;
+      if (isLast || running.length === 0) throw new Error('no member is healthy');
+      await pause(400);
+    }
+  }
+
+  async #run(args: readonly string[], at: readonly Member[]): Promise<string> {
+    const endMs = nowMs() + retryMs * this.#patience;
+    for (;;) {
+      try {
+        return await this.#cluster.etcdctlOnce(args, at);
+      } catch (error) {
+        if (nowMs() > endMs || !transientError.test(errorMessage(error))) throw error;
+        await pause(1000);
+      }
+    }
+  }
+}

@@ -1,0 +1,54 @@
+export const stages = ['after the steps', 'after a further loss', 'after a full restart'] as const;
+
+export type Defect = {
+  readonly stage: (typeof stages)[number];
+  readonly kind:
+    | 'split'
+    | 'lost'
+    | 'not rolled back'
+    | 'wrong probe'
+    | 'outage'
+    | 'not serving'
+    | 'not voting'
+    | 'dead voter';
+  /** A member or a key, or empty for the whole cluster. */
+  readonly subject: string;
+};
+
+export const verdicts = ['equal', 'equally degraded', 'better', 'broken on both', 'worse'] as const;
+export type Verdict = (typeof verdicts)[number];
+
+const harmsData = ({ kind }: Defect): boolean =>
+  kind === 'split' || kind === 'lost' || kind === 'not rolled back';
+
+/** A cluster that only fails to survive a further loss is degraded, not broken. */
+const breaksCluster = (defect: Defect): boolean =>
+  harmsData(defect) || (defect.kind === 'outage' && defect.stage !== 'after a further loss');
+
+/** Returns the defects of one server for which the other has nothing as bad. */
+function findUnmatched(defects: readonly Defect[], others: readonly Defect[]): Defect[] {
+  return defects.filter((defect) => !others.some((other) => isAsBad(other, defect)));
+}
+
+function isAsBad(other: Defect, defect: Defect): boolean {
+  const isSame = other.kind === defect.kind && other.subject === defect.subject;
+  // Each side of a split lacks the other's writes.
+  if (harmsData(defect)) return isSame || (other.kind === 'split' && defect.kind === 'lost');
+  if (defect.kind === 'wrong probe') return isSame;
+  // Refusing to serve is no worse than serving the wrong data.
+  if (harmsData(other)) return true;
+  if (other.stage !== defect.stage) return false;
+  const isAbsent = other.kind === 'not serving' && other.subject === defect.subject;
+  return isSame || other.kind === 'outage' || (defect.kind === 'not voting' && isAbsent);
+}
+
+export function compare(etcd: readonly Defect[], doozer: readonly Defect[]): Verdict {
+  if (findUnmatched(doozer, etcd).length > 0) return 'worse';
+  if (doozer.some(breaksCluster)) return 'broken on both';
+  if (findUnmatched(etcd, doozer).length > 0) return 'better';
+  return doozer.length === 0 ? 'equal' : 'equally degraded';
+}
+
+/** Returns true if doozer is worse in a way that a slow machine cannot explain. */
+export const harmsMoreData = (etcd: readonly Defect[], doozer: readonly Defect[]): boolean =>
+  findUnmatched(doozer, etcd).some(harmsData);
