@@ -183,12 +183,18 @@ export class Admin {
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
-    const { belongs, etcdSnapshot, nodeId, seeds } = await this.#send(
+    const { belongs, etcdSnapshot, nodeId, seeds, seedVote } = await this.#send(
       action,
       { kind: 'home' },
       options,
     );
-    return { nodeId, belongs, seeds, ...(etcdSnapshot && { etcdSnapshot }) };
+    return {
+      nodeId,
+      belongs,
+      seeds,
+      ...(etcdSnapshot && { etcdSnapshot }),
+      ...(seedVote !== null && { seedVote }),
+    };
   }
 
   /** Returns the cluster's members, as known to the connected node. */

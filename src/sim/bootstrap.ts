@@ -1,5 +1,6 @@
 import { slotPath } from '../core/paths/index.ts';
 import type { SimCluster } from './cluster.ts';
+import { startInitialMembers } from './etcd/initial-members.ts';
 import { until } from './until.ts';
 
 const bootstrapTimeoutMs = 20_000;
@@ -10,7 +11,8 @@ const bootstrapTimeoutMs = 20_000;
 export async function bootstrap(cluster: SimCluster): Promise<void> {
   const { checkers, machines, plan, world } = cluster;
   const { voters } = plan.shape;
-  if (cluster.backupStore === null) await bootstrapFromFirst(cluster);
+  if (plan.hasInitialMembers) await startInitialMembers(cluster);
+  else if (cluster.backupStore === null) await bootstrapFromFirst(cluster);
   else startAll(cluster);
   const isFull = (): boolean => checkers.membership.voters.length === voters;
   await until(world, isFull, 'all slots are filled', bootstrapTimeoutMs);

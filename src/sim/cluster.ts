@@ -12,7 +12,13 @@ import { Machine, type MachineDeps } from './machine.ts';
 import { createSimDial } from './net/dial.ts';
 import { SimNet } from './net/net.ts';
 import type { PartitionShape } from './net/shapes.ts';
-import { firstAddresses, getNodeOptions, machineLetters, toAddress } from './options.ts';
+import {
+  firstAddresses,
+  getInitialMemberOptions,
+  getNodeOptions,
+  machineLetters,
+  toAddress,
+} from './options.ts';
 import { machinesMax, type Plan } from './plan.ts';
 import { SimProcess } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
@@ -223,6 +229,7 @@ export class SimCluster {
       store: backupStore,
       disk: new SimDisk(world, name, shape.disks[i] ?? { slowMs: 0, tailMs: 0 }),
       options: getNodeOptions(plan),
+      ...(plan.hasInitialMembers && { seedOptions: getInitialMemberOptions(plan) }),
       getClockPace: () => (this.haveFaultsStopped ? { ...pace, pollMs: 0 } : pace),
       onExit: (ended, error) => this.#onProcessEnded(ended, error),
       onViolation: this.onViolation,

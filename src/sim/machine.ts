@@ -41,6 +41,8 @@ export type MachineDeps = {
   readonly disk: SimDisk;
   readonly observer: NodeObserver;
   readonly options: InstanceOptions;
+  /** Further options for a start without attach addresses. */
+  readonly seedOptions?: Partial<InstanceOptions>;
   /** Returns the clock behaviour for a new process. Called at each start. */
   readonly getClockPace: () => ClockPace;
   /** Called when the process exits on its own. `error` is `null` after a requested shutdown. */
@@ -260,7 +262,12 @@ export class Machine {
       for (;;) {
         const deps: InstanceDeps = {
           env: { ...this.#createEnvironment(process), ...(sidecar && { backup: sidecar.backup }) },
-          options: { ...this.#deps.options, attach, memory: this.memoryBudget },
+          options: {
+            ...this.#deps.options,
+            ...(attach.length === 0 && this.#deps.seedOptions),
+            attach,
+            memory: this.memoryBudget,
+          },
           address: this.address,
           logger: this.#createLogger(process),
           joinAddresses,

@@ -36,6 +36,13 @@ const tightBudget = {
 /** How long an automatic restore waits. It covers the restart of a simulated machine. */
 export const restoreWaitMs = 8000;
 
+/** Returns the options of an initial member of `doozer-etcd`. */
+export function getInitialMemberOptions({ shape }: Plan): Partial<InstanceOptions> {
+  const seeds = firstAddresses.slice(0, shape.voters);
+  const seedUrls = new Map(seeds.map((seed) => [seed, `http://${seed}`]));
+  return { seeds, seedUrls, needsVacantAddress: shape.silenceMs === 0 };
+}
+
 /**
  * Returns the node options for a plan. With a backup, every node gets the addresses of the first
  * voters as seeds.

@@ -100,6 +100,8 @@ export type Plan = {
   readonly etcd?: EtcdPlan;
   /** If true, operators change the members through the etcd API. */
   readonly hasMemberCalls?: boolean;
+  /** If true, the cluster starts as those of `doozer-etcd` do. */
+  readonly hasInitialMembers?: boolean;
 };
 
 /** Optional features of a run. */
@@ -168,6 +170,7 @@ export function drawPlan(
     ...plan,
     ...(hasReplicas && { replicas: drawReplicaPlan(seed, shape.lengthMs) }),
     ...(etcd && (members || seed % 11 < 4) && { hasMemberCalls: true }),
+    ...(members && shape.voters >= 3 && shape.spares === 0 && { hasInitialMembers: true }),
   };
 }
 

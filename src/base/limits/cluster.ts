@@ -162,6 +162,12 @@ export const clusterLimits = {
   linkHintTicksMax: 3,
   /** A learner is promoted after staying caught up for this long. */
   promoteAfterMs: 1000,
+  /** A new member of `doozer-etcd` waits this long for all initial members, before a majority suffices. */
+  seedStartWaitMs: 5000,
+  /** The seeds of a new or restored cluster become voters together, unless one attaches this much later. */
+  seedAttachWaitMs: 10_000,
+  /** The same wait for a seed that has attached, but is still catching up. */
+  seedCatchUpWaitMs: 60_000,
   /** The default and minimum of `--member-timeout`, after which an unresponsive member is removed. */
   silenceMs: 60_000,
   silenceMinMs: 1000,

@@ -82,6 +82,7 @@ export async function doozerEtcd(
     adoptsClusterName: true,
     needsVacantAddress: options.silenceMs === 0,
     etcdPeerUrls: [peer.url],
+    ...(peer.seedUrls.size > 1 && { seedUrls: peer.seedUrls }),
     ignoresUserCertificates:
       t.flagValue('trusted-ca-file') !== undefined && !t.isOn('client-cert-auth'),
     servesOnlyLocalClients: !options.tls?.clientsCertified && hasOnlyLocalClientPorts(options),

@@ -11,6 +11,8 @@ export type PeerPort = {
   readonly address: string;
   readonly usesTls: boolean;
   readonly isSoleMember: boolean;
+  /** The URL of each initial member, by address. */
+  readonly seedUrls: ReadonlyMap<string, string>;
 };
 
 const wildcard = /^(0\.0\.0\.0|\[::\]):/;
@@ -86,7 +88,14 @@ export function translateMembers(
   if (isJoining)
     t.setOption('join', addresses.filter((other) => other !== address).join(), 'initial-cluster');
   else t.setOption('seed', addresses.join(), restored ? 'data-dir' : 'initial-cluster');
-  return { url: formatEndpointUrl(listed), address, usesTls: listen.usesTls, isSoleMember };
+  const seedUrls = new Map(members.map((url) => [toDialAddress(url), formatEndpointUrl(url)]));
+  return {
+    url: formatEndpointUrl(listed),
+    address,
+    usesTls: listen.usesTls,
+    isSoleMember,
+    seedUrls,
+  };
 }
 
 function parseInitialCluster(t: Translation): Map<string, EndpointUrl[]> {

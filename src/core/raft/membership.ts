@@ -134,18 +134,20 @@ function planPromote(
   raft: RaftState,
   leader: Leader,
   m: Membership,
-  { id }: ChangeOf<'promote'>,
+  { id, along = [] }: ChangeOf<'promote'>,
 ): ChangePlan {
-  if (isVoter(m, id)) return done;
-  if (!isLearner(m, id)) return notAMember(id);
+  const ids = [...new Set([id, ...along])].filter((each) => !isVoter(m, each));
+  if (ids.length === 0) return done;
+  const stranger = ids.find((each) => !isLearner(m, each));
+  if (stranger !== undefined) return notAMember(stranger);
   const { votersMax } = raft.options;
-  if (m.voters.length >= votersMax)
+  if (m.voters.length + ids.length > votersMax)
     return refused('tooMany', `a cluster can have at most ${votersMax} voters`);
   return planVoters(raft, leader, m, {
-    voters: [...m.voters, id],
-    learners: without(m.learners, id),
+    voters: [...m.voters, ...ids],
+    learners: without(m.learners, ...ids),
     learnersNext: [],
-    parked: without(m.parked, id),
+    parked: without(m.parked, ...ids),
   });
 }
 
@@ -255,8 +257,8 @@ function isReady(raft: RaftState, leader: Leader, id: NodeId): boolean {
 
 const notAMember = (id: NodeId): ChangePlan =>
   refused('notAMember', `${id} is not a member, or does not have the required role`);
-const without = (ids: readonly NodeId[], id: NodeId): NodeId[] =>
-  ids.filter((other) => other !== id);
+const without = (ids: readonly NodeId[], ...excluded: readonly NodeId[]): NodeId[] =>
+  ids.filter((id) => !excluded.includes(id));
 
 // --- appending changes ---
 

@@ -159,7 +159,8 @@ export type Envelope = { readonly to: NodeId; readonly message: Message };
 /** A change requested by an operator or the autopilot. */
 export type MembershipChange =
   | { readonly kind: 'add'; readonly id: NodeId; readonly address: string }
-  | { readonly kind: 'promote'; readonly id: NodeId }
+  /** The learners in `along` become voters in the same joint change. */
+  | { readonly kind: 'promote'; readonly id: NodeId; readonly along?: readonly NodeId[] }
   /**
    * Turns a voter into a learner. With `park`, the learner is promoted again only by an explicit
    * request.

@@ -13,6 +13,12 @@ export {
   listEtcdMembers,
 } from './members.ts';
 export { listPeerAddresses, normalisePeerUrls } from './peer-urls.ts';
-export { createRosterWrite, getAddress, type Roster, readRoster } from './roster.ts';
+export {
+  createReservation,
+  createRosterWrite,
+  getAddress,
+  type Roster,
+  readRoster,
+} from './roster.ts';
 export { assignSlot, deleteSlot, type SlotWrite } from './slots.ts';
-export { parseRoster, type RosterContents, type RosterEntry } from './stored.ts';
+export { formatRoster, parseRoster, type RosterContents, type RosterEntry } from './stored.ts';

@@ -1,6 +1,7 @@
-import { assert, decodeText, isMember, type NodeId } from '../../base/index.ts';
+import { assert, decodeText, encodeBase32, isMember, type NodeId } from '../../base/index.ts';
 import { nodeFile, rosterFile } from '../paths/index.ts';
 import type { Command, TreeState } from '../tree/index.ts';
+import { toEtcdId } from './ids.ts';
 import { listPeerAddresses } from './peer-urls.ts';
 import type { SlotWrite } from './slots.ts';
 import { formatRoster, parseRoster, type RosterContents, type RosterEntry } from './stored.ts';
@@ -39,16 +40,31 @@ export function readRoster(state: TreeState): Roster {
   return { entries, removedNodeIds, removedAddresses, hasUnsavedJoins };
 }
 
+export const createReservation = (
+  randomBytes: Uint8Array,
+  peerUrls: readonly string[],
+  addedAs: 'voter' | 'learner',
+): RosterEntry => ({
+  memberId: toEtcdId(encodeBase32(randomBytes)),
+  peerUrls,
+  addedAs,
+  nodeId: null,
+  addressWhenListed: '',
+});
+
 const isSameMember = (a: RosterEntry, b: RosterEntry): boolean =>
   a.memberId === b.memberId || (a.nodeId !== null && a.nodeId === b.nodeId);
 
 function findJoiner(
   state: TreeState,
-  { peerUrls }: RosterEntry,
+  { addressWhenListed, peerUrls }: RosterEntry,
   excluded: ReadonlySet<NodeId | null>,
 ): NodeId | undefined {
   const reserved = listPeerAddresses(peerUrls);
-  return state.membership.learners.findLast((id) => {
+  const { learners, voters } = state.membership;
+  // A late seed can be promoted before the cluster accepts the write that records its arrival.
+  const seeds = voters.filter((id) => getAddress(state, id) === addressWhenListed);
+  return [...seeds, ...learners].findLast((id) => {
     if (excluded.has(id)) return false;
     const published = listPeerAddresses(readPublishedLines(state, id, 'etcd-peer-urls'));
     return [getAddress(state, id), ...published].some((address) => reserved.includes(address));

@@ -18,7 +18,10 @@ export type RosterEntry = {
   readonly addedAs: 'voter' | 'learner' | null;
   /** `null` while the entry is a reservation. */
   readonly nodeId: NodeId | null;
-  /** The node's address when it got `peerUrls`, which are outdated once it moves elsewhere. */
+  /**
+   * The node's address when it got `peerUrls`, which are outdated once it moves elsewhere. A
+   * reservation has one only if it is for a seed.
+   */
   readonly addressWhenListed: string;
 };
 

@@ -182,6 +182,7 @@ const kinds = {
     belongs: flag,
     seeds: list(text, limits.votersMax),
     etcdSnapshot: sinceVersion(12, text),
+    seedVote: sinceVersion(13, text),
   }),
   /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {

@@ -13,6 +13,7 @@ import {
   slotPath,
   slotsDirectory,
 } from '../../core/paths/index.ts';
+import { readRoster } from '../../core/roster/index.ts';
 import {
   type Command,
   children,
@@ -23,8 +24,9 @@ import {
 } from '../../core/tree/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { defaultTiming, type NodeHandle, type NodeStatus } from '../node/index.ts';
-import { decideMembershipStep } from './policy.ts';
+import { decideMembershipStep, removeUnresponsiveLearner } from './policy.ts';
 import { decideRosterStep } from './roster-policy.ts';
+import { decideSeedPromotion } from './seed-policy.ts';
 import type {
   ControllerOptions,
   MembershipDecision,
@@ -109,12 +111,25 @@ export class MembershipController {
     this.#trackCaughtUp(status, clock.now());
     if (this.#isStepInFlight || status.phase !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
-    const members = this.#createView(status, view, clock.now());
-    const decision =
-      decideRosterStep(members, view) ?? decideMembershipStep(members, this.#options);
+    const decision = this.#decide(status, view);
     if (decision === null) return;
     if (decision.kind === 'transfer' && !this.#hasTransferBackoffElapsed()) return;
     void this.#act(decision, status);
+  }
+
+  #decide(status: NodeStatus, state: TreeState): MembershipDecision | null {
+    const options = this.#options;
+    const view = this.#createView(status, state, this.#deps.clock.now());
+    if (status.missingVoterCount > 0) {
+      // Most other steps need a write, which the cluster does not accept yet.
+      const absent = readRoster(state).entries.filter(({ nodeId }) => nodeId === null);
+      const expectedCount = (options.seeds?.length ?? 0) - absent.length;
+      const awaited = { expectedCount, requiredCount: status.missingVoterCount };
+      return (
+        decideSeedPromotion(view, options, awaited) ?? removeUnresponsiveLearner(view, options)
+      );
+    }
+    return decideRosterStep(view, state) ?? decideMembershipStep(view, options);
   }
 
   /**

@@ -40,7 +40,7 @@ const holders = (view: MembershipView): ReadonlySet<NodeId> =>
 const acknowledges = (view: MembershipView, id: NodeId): boolean =>
   view.otherMembers.get(id)?.isResponsive === true;
 
-const isCaughtUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
+export const isCaughtUp = (view: MembershipView, id: NodeId, options: ControllerOptions): boolean =>
   acknowledges(view, id) &&
   (view.otherMembers.get(id)?.caughtUpForMs ?? 0) >= options.promoteAfterMs;
 
@@ -219,7 +219,7 @@ function unmark(view: MembershipView, options: ControllerOptions): MembershipDec
  * Removes an unresponsive learner, which would otherwise count towards the member limit and delay
  * log compaction.
  */
-function removeUnresponsiveLearner(
+export function removeUnresponsiveLearner(
   view: MembershipView,
   options: ControllerOptions,
 ): MembershipDecision | null {

@@ -48,6 +48,7 @@ export type ControllerOptions = {
   readonly minVoters: number;
   /** How long a learner must stay caught up before it is promoted. */
   readonly promoteAfterMs: number;
+  readonly seeds?: readonly string[];
   /** The cluster's timing, if it differs from the default. */
   readonly timing?: Timing;
 };

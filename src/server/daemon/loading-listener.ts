@@ -7,7 +7,7 @@ import { listenOn, sendText } from '../../io/system/index.ts';
 import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import { parseTarget } from '../api/http/index.ts';
 import type { ListenerTls } from '../api/listeners/index.ts';
-import type { Environment, LoadProgress } from '../lifecycle/index.ts';
+import { type Environment, type LoadProgress, loadingReason } from '../lifecycle/index.ts';
 import { loadingHeader, peerUrlPath } from '../peer/websocket/index.ts';
 
 /** The addresses to listen on. `etcd` is empty if the node does not serve that API. */
@@ -23,7 +23,6 @@ type LoadingListenerDeps = {
 /** After a quicker start, the ports open only when the node can serve. */
 const listenAfterMs = 2000;
 const connectionsMax = 256;
-const reason = 'the node is loading its data';
 
 /**
  * Stands in for a node's listeners during a slow start, so that neither an orchestrator nor the
@@ -130,12 +129,17 @@ export class LoadingListener {
       return sendText(response, 200, 'ok\n');
     if (path === '/livez') return sendText(response, 200, 'live\n');
     // WebSocket clients report only the status line.
-    response.statusMessage = reason;
+    response.statusMessage = loadingReason;
     response.setHeader('retry-after', 1);
     if (path === peerUrlPath && this.#progress !== null)
       response.setHeader(loadingHeader, this.#progress.nodeId);
     if (port === 'etcd' && path === '/health')
-      sendText(response, 503, JSON.stringify({ health: 'false', reason }), 'application/json');
-    else sendText(response, 503, `${reason}\n`);
+      sendText(
+        response,
+        503,
+        JSON.stringify({ health: 'false', loadingReason }),
+        'application/json',
+      );
+    else sendText(response, 503, `${loadingReason}\n`);
   }
 }

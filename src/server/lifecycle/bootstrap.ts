@@ -20,8 +20,10 @@ import {
   clusterNameFile,
   nameServiceFile,
   nodeFile,
+  rosterFile,
   slotPath,
 } from '../../core/paths/index.ts';
+import { createReservation, formatRoster } from '../../core/roster/index.ts';
 import {
   type Command,
   defaultTreeLimits,
@@ -29,13 +31,12 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
-import type { RecoveredState } from '../../io/interfaces/index.ts';
 import type { NodeHandle } from '../node/index.ts';
 import { BackupSearch } from './auto-restore.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
 import { saveState } from './epoch.ts';
 import { buildStateFromEtcd } from './etcd-bootstrap.ts';
-import type { NodeStore } from './node-store.ts';
+import { isLogEmpty, type NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
@@ -43,10 +44,6 @@ import { WaitLogger } from './wait-logger.ts';
 const behaviourVersion = newestVersion;
 const idBytes = 10;
 const bootstrapRetryMs = 50;
-
-/** Returns true if the log has never had an entry. */
-export const isLogEmpty = ({ snapshot, entries }: RecoveredState): boolean =>
-  snapshot.index === 0 && entries.length === 0;
 
 /**
  * Fills the empty log of a node that knows no other nodes: from its cluster's backup if there is
@@ -74,21 +71,25 @@ export const bootstrapWithFounders = (
  * if the permission to bootstrap has expired.
  */
 export async function bootstrapIfPermitted(
-  { isValid, restoredState }: BootstrapPermission,
+  { absentSeeds, isValid, restoredState }: BootstrapPermission,
   deps: InstanceDeps,
   store: NodeStore,
 ): Promise<NodeStore | null> {
   // The backup store has decided which node restores, because the permission to bootstrap may
   // expire during a long restore.
   if (restoredState !== undefined) return saveRestored(restoredState, store);
-  return isValid() ? saveNewCluster(deps, store) : null;
+  return isValid() ? saveNewCluster(deps, store, absentSeeds) : null;
 }
 
-async function saveNewCluster(deps: InstanceDeps, store: NodeStore): Promise<NodeStore> {
+async function saveNewCluster(
+  deps: InstanceDeps,
+  store: NodeStore,
+  absentSeeds: readonly string[] = [],
+): Promise<NodeStore> {
   const { initialEtcdData } = deps.options;
   const membership = soleMembership(store.nodeId, deps.address);
   if (initialEtcdData === undefined) return saveFirstEntry(membership, store);
-  const first = { membership, command: createBootstrapCommand(store.nodeId, deps) };
+  const first = { membership, command: createBootstrapCommand(store.nodeId, deps, absentSeeds) };
   return saveRestored(await buildStateFromEtcd(initialEtcdData, first, deps, store), store);
 }
 
@@ -140,8 +141,9 @@ export function proposeBootstrap(
   node: NodeHandle,
   deps: InstanceDeps,
   isOver: () => boolean,
+  absentSeeds: readonly string[] = [],
 ): void {
-  const command = createBootstrapCommand(node.id, deps);
+  const command = createBootstrapCommand(node.id, deps, absentSeeds);
   const propose = (): void => {
     if (isOver() || node.view().lineage !== null) return;
     // Retry after a delay. A failed node rejects proposals synchronously, so an immediate retry
@@ -156,7 +158,11 @@ export function proposeBootstrap(
  * Builds the tree's first command: revisions 1 to 6 as the legacy doozerd wrote them, plus any
  * additional voter slots.
  */
-function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceDeps): Command {
+function createBootstrapCommand(
+  id: NodeId,
+  { env, options, address }: InstanceDeps,
+  absentSeeds: readonly string[],
+): Command {
   const { clusterName, founders, seeds = [], bootUri, version } = options;
   const files = [
     { path: clusterNameFile, body: utf8(clusterName) },
@@ -170,6 +176,15 @@ function createBootstrapCommand(id: NodeId, { env, options, address }: InstanceD
     if (slot > 0) files.push({ path: slotPath(String(slot)), body: utf8(holder) });
   }
   if (seeds.length > 1) files.push({ path: nodeFile(id, awaitsSeedsName), body: noBytes });
+  // etcd's operators expect to find, update or remove a member that has never started.
+  const entries = absentSeeds.map((seed) => ({
+    ...createReservation(env.random.bytes(idBytes), [options.seedUrls?.get(seed) ?? ''], 'voter'),
+    addressWhenListed: seed,
+  }));
+  if (entries.length > 0) {
+    const body = formatRoster({ entries, removedNodeIds: [], removedAddresses: [] }, 1);
+    files.push({ path: rosterFile, body });
+  }
   // With a separate boot cluster, the cluster is not announced in its own tree.
   if (bootUri === null) files.push({ path: nameServiceFile(clusterName, id), body: utf8(address) });
   return {

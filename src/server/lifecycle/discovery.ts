@@ -3,6 +3,7 @@
 import { ClusterError, limits, type NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
+import type { SeedVote } from '../wal/index.ts';
 import { queryNode } from './query.ts';
 import type { BootClusterLease, InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
@@ -17,6 +18,8 @@ export type BootstrapPermission = {
   readonly bootClusterLease?: BootClusterLease;
   /** Set if the cluster was restored from its backup: the first state of the new epoch. */
   readonly restoredState?: TreeState;
+  /** The seeds without which the cluster starts. */
+  readonly absentSeeds?: readonly string[];
 };
 
 export type DiscoveryContext = {
@@ -30,6 +33,7 @@ export type DiscoveryContext = {
    */
   readonly belongsToCluster: () => boolean;
   readonly mayBootstrap: () => boolean;
+  readonly seedVote: SeedVote | undefined;
   /** Both methods resolve to `null` if the backup store has no record of the cluster. */
   readonly backup: {
     readonly restore: () => Promise<TreeState | DiscoveryDecision | null>;
@@ -48,6 +52,7 @@ export type DiscoveryResponse =
       readonly belongsToCluster: boolean;
       readonly seeds: readonly string[];
       readonly etcdSnapshot?: string;
+      readonly seedVote?: string;
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 

@@ -55,4 +55,4 @@ export type {
   LoadProgress,
   NodeClientOptions,
 } from './types.ts';
-export { configuredAddresses } from './types.ts';
+export { configuredAddresses, loadingReason } from './types.ts';

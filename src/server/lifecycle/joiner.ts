@@ -6,7 +6,7 @@ import { discoverByBootCluster } from './boot-cluster.ts';
 import { type BootstrapPermission, type DiscoveryContext, tryAttach } from './discovery.ts';
 import type { NodeStore } from './node-store.ts';
 import { PermanentRemovalError } from './removal.ts';
-import { discoverBySeeds } from './seeds.ts';
+import { discoverBySeeds } from './seeds/discover.ts';
 import type { JoinPlan } from './start-plan.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
@@ -128,6 +128,7 @@ export class Joiner {
       // A non-zero term means that another node treats this one as a member and will replicate to
       // it.
       mayBootstrap: () => node.status().raft.term === 0,
+      seedVote: store.seedVote,
       backup,
     }).finally(() => backup.close());
   }

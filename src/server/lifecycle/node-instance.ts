@@ -343,7 +343,8 @@ export class NodeInstance {
   #describeForDiscovery() {
     const { initialEtcdData, seeds = [] } = this.#deps.options;
     const etcdSnapshot = initialEtcdData?.description ?? null;
-    return { belongs: this.#belongsToCluster(), seeds, etcdSnapshot };
+    const seedVote = this.#store.seedVote?.candidate ?? null;
+    return { belongs: this.#belongsToCluster(), seeds, etcdSnapshot, seedVote };
   }
 
   /**
@@ -375,7 +376,8 @@ export class NodeInstance {
       this.#onLineageKnown = resolve;
     });
     this.#node.start();
-    proposeBootstrap(this.#node, this.#deps, () => this.#stopping !== null);
+    const absentSeeds = this.#bootstrapPermission?.absentSeeds;
+    proposeBootstrap(this.#node, this.#deps, () => this.#stopping !== null, absentSeeds);
     await Promise.race([applied, this.ended]);
     const clusterId = this.#lineage?.clusterId ?? null;
     logger.info({ cluster: options.clusterName, clusterId }, 'cluster bootstrapped');

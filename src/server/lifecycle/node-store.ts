@@ -30,6 +30,7 @@ import {
   isUnrecoverableError,
   openWal,
   type RejoinNote,
+  SeedVote,
   type Wal,
 } from '../wal/index.ts';
 import { queryCluster } from './query.ts';
@@ -48,6 +49,8 @@ export type NodeStore = {
   /** Absent without a data directory. */
   readonly historyStore?: HistoryStore;
   readonly bootHistoryStore: BootHistoryStore;
+  /** Present if the node is empty, and a majority of its seeds may bootstrap the cluster. */
+  readonly seedVote?: SeedVote;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
    * only to the cluster that it names.
@@ -64,6 +67,10 @@ export type NodeStore = {
   readonly resumeOutdatedCopy: (term: Term, known: KnownStarts) => Promise<void>;
   readonly stop: () => Promise<void>;
 };
+
+/** Returns true if the log has never had an entry. */
+export const isLogEmpty = ({ snapshot, entries }: RecoveredState): boolean =>
+  snapshot.index === 0 && entries.length === 0;
 
 /** @throws ERR_LOCKED, ERR_DISK_CORRUPT or ERR_DISK_FAILED, naming the directory or file. */
 export async function openStore(deps: InstanceDeps): Promise<NodeStore> {
@@ -115,7 +122,11 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
       options: { valueCacheBytes, ...options.wal },
     });
     await checkRole(wal, options);
-    return { ...(await recoverOrReset(wal, deps)), historyStore: new HistoryFile(disk) };
+    const store = { ...(await recoverOrReset(wal, deps)), historyStore: new HistoryFile(disk) };
+    // A restore from the backup would replace a silent seed that may have later writes.
+    const mayVote =
+      options.seedUrls && !env.backup && store.lineage === null && isLogEmpty(store.recovered);
+    return mayVote ? { ...store, seedVote: await SeedVote.open(disk, options.seeds ?? []) } : store;
   } catch (error) {
     await wal?.stop();
     throw error instanceof ClusterError ? withDirectoryName(directory, disk.name, error) : error;

@@ -1,7 +1,6 @@
 import { ClusterError, getAdvice, type NodeId } from '../../base/index.ts';
 import { type BootCluster, parseBootCluster } from './boot-cluster.ts';
-import { isLogEmpty } from './bootstrap.ts';
-import type { NodeStore } from './node-store.ts';
+import { isLogEmpty, type NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 
 /** How an empty node finds its cluster. Only the two kinds of discovery can end in a bootstrap. */

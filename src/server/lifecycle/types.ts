@@ -51,6 +51,8 @@ export type InstanceOptions = ComponentOptions &
      * Optional.
      */
     readonly seeds?: readonly string[];
+    /** The etcd peer URL of each seed. If set, a majority of the seeds can bootstrap the cluster. */
+    readonly seedUrls?: ReadonlyMap<string, string>;
     /**
      * All members of a new in-memory cluster, including this node, with their addresses. Each is a
      * voter from the start, and the first bootstraps the cluster. If absent, members join one at a
@@ -150,6 +152,9 @@ export type InstanceBackup = {
   readonly flush: () => Promise<void>;
   readonly copier: LocalCopier;
 };
+
+/** The reason with which a node rejects connections during a slow start. */
+export const loadingReason = 'the node is loading its data';
 
 export type LoadProgress = { readonly nodeId: NodeId; readonly step: string };
 

@@ -15,5 +15,6 @@ export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/c
 export { checkDataDir } from './recovery/check.ts';
 export { isUnrecoverableError } from './recovery/corrupt.ts';
 export type { RejoinNote } from './rejoin.ts';
+export { SeedVote } from './seed-vote.ts';
 export type { WalDeps, WalOptions } from './wal.ts';
 export { openWal, Wal, walDefaults } from './wal.ts';

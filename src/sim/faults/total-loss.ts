@@ -1,7 +1,7 @@
 // The scenario in which all machines are lost at once and the cluster is restored from backup on
 // new ones.
 
-import { ClusterError, keyForms, type Lineage, majority, must, utf8 } from '../../base/index.ts';
+import { ClusterError, keyForms, type Lineage, must, utf8 } from '../../base/index.ts';
 import type { Lock } from '../../client/index.ts';
 import { slotsDirectory } from '../../core/paths/index.ts';
 import { initStore } from '../../server/backup/index.ts';
@@ -434,11 +434,11 @@ export class TotalLoss {
     await checkIssuesKeys(this.#cluster, net, first, this.#wasBootstrappedAfresh);
   }
 
-  /** Checks that the restored cluster had a majority of its seeds as voters at its first write. */
+  /** Checks that the restored cluster had all its seeds as voters at its first write. */
   #checkEnoughVoters(): void {
     const { plan } = this.#cluster;
     const slots = this.#restoreChecker.firstRestoredState?.directories.get(slotsDirectory) ?? 0;
-    const required = Math.min(majority(plan.shape.voters), slots);
+    const required = Math.min(plan.shape.voters, slots);
     const voters = this.#restoreChecker.peakVoterCount;
     if (voters >= required) return;
     throw new Violation('return', `a restored cluster acknowledged a write with ${voters} voters`);

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { ClusterError, type NodeId, nodeId } from '../../../src/base/index.ts';
 import { type DiscoveryResponse, discover } from '../../../src/server/lifecycle/discovery.ts';
-import { discoverBySeeds, evaluateSeeds } from '../../../src/server/lifecycle/seeds.ts';
+import { discoverBySeeds } from '../../../src/server/lifecycle/seeds/discover.ts';
+import { evaluateSeeds } from '../../../src/server/lifecycle/seeds/unanimous.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 

@@ -68,6 +68,18 @@ const bugs = [
 
 const memberBugs = [
   {
+    id: 'etcd-seeds-need-no-votes',
+    bug: 'the lowest of any majority of the initial members bootstraps',
+    file: 'src/server/lifecycle/seeds/majority.js',
+    edits: [['if (present.size - undecided.length < quorum)', 'if (false)']],
+  },
+  {
+    id: 'etcd-wiped-member-joins',
+    bug: 'a wiped member joins as a spare beside its former self',
+    file: 'src/server/lifecycle/join-checks.js',
+    edits: [['if (occupant === undefined)', 'if (true)']],
+  },
+  {
     id: 'etcd-roster-is-overwritten',
     bug: 'a member call overwrites a concurrent change of the roster',
     file: 'src/core/roster/roster.js',

@@ -19,6 +19,7 @@ export const dataDirNames = {
   /** Copies of corrupt files, retained for diagnosis. */
   damaged: 'damaged',
   rejoin: 'rejoin',
+  seedVote: 'seed-vote',
   /** An empty file that marks a replica's directory. */
   replica: 'replica',
   /** Earlier contents of this directory, in numbered subdirectories. */

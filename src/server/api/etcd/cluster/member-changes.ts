@@ -2,7 +2,6 @@
 // rest, so a change that has been committed completes even if this node or the leader fails.
 import {
   ClusterError,
-  encodeBase32,
   isMember,
   isVoter,
   limits,
@@ -11,6 +10,7 @@ import {
 } from '../../../../base/index.ts';
 import {
   assignSlot,
+  createReservation,
   createRosterWrite,
   deleteSlot,
   describeUnstarted,
@@ -23,7 +23,6 @@ import {
   type RosterContents,
   type RosterEntry,
   readRoster,
-  toEtcdId,
 } from '../../../../core/roster/index.ts';
 import { type Command, rosterVersion, type TreeState } from '../../../../core/tree/index.ts';
 import {
@@ -49,13 +48,11 @@ export async function addMember(
   call: OperatorCall,
   request: RequestOf<'memberAdd'>,
 ): Promise<ListedMember> {
-  const entry: RosterEntry = {
-    memberId: toEtcdId(encodeBase32(call.context.server.environment.random.bytes(idBytes))),
-    peerUrls: normalisePeerUrls(request.peerUrls) ?? fail(etcdErrors.memberBadUrls),
-    addedAs: request.isLearner ? 'learner' : 'voter',
-    nodeId: null,
-    addressWhenListed: '',
-  };
+  const entry = createReservation(
+    call.context.server.environment.random.bytes(idBytes),
+    normalisePeerUrls(request.peerUrls) ?? fail(etcdErrors.memberBadUrls),
+    request.isLearner ? 'learner' : 'voter',
+  );
   await changeRoster(call, (state, roster) => {
     const reservations = roster.entries.filter(({ nodeId }) => nodeId === null);
     if (state.membership.addresses.size + reservations.length >= limits.membersMax)

@@ -38,6 +38,7 @@ export type NodeInfo = {
     readonly belongs: boolean;
     readonly seeds: readonly string[];
     readonly etcdSnapshot?: string | null;
+    readonly seedVote?: string | null;
   };
 };
 
@@ -209,6 +210,7 @@ export const homeReply = (
   tag,
   nodeId: node.id,
   etcdSnapshot: null,
+  seedVote: null,
   ...(getBootstrapState?.() ?? { belongs: true, seeds: [] }),
 });
 

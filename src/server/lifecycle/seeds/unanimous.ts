@@ -1,17 +1,8 @@
-// Discovery through seeds: nodes that share one seed list bootstrap exactly one cluster.
-import type { NodeId } from '../../base/index.ts';
-import {
-  type BootstrapPermission,
-  type DiscoveryContext,
-  type DiscoveryDecision,
-  type DiscoveryResponse,
-  discover,
-  probeNodes,
-  throwIfAborted,
-  waitDecision,
-} from './discovery.ts';
+// The rule by which nodes that share one seed list, and all run, bootstrap exactly one cluster.
+import type { NodeId } from '../../../base/index.ts';
+import { type DiscoveryDecision, type DiscoveryResponse, waitDecision } from '../discovery.ts';
 
-type SeedPlan = {
+export type SeedPlan = {
   readonly nodeId: NodeId;
   /** The advertised address (host:port). */
   readonly address: string;
@@ -21,39 +12,9 @@ type SeedPlan = {
   readonly etcdSnapshot: string | undefined;
 };
 
-/**
- * Responses older than this may be stale, because the process can be paused between receiving them
- * and acting on them.
- */
-const responseAgeMsMax = 5000;
-
-/**
- * Polls the seeds until this node has joined a cluster, or all of them allow it to bootstrap one.
- */
-export function discoverBySeeds(
-  context: DiscoveryContext,
-  signal: AbortSignal,
-): Promise<BootstrapPermission | null> {
-  const { deps, nodeId, belongsToCluster, mayBootstrap } = context;
-  const { env, address, options } = deps;
-  const { seeds = [] } = options;
-  const hasBackup = env.backup !== undefined;
-  const etcdSnapshot = options.initialEtcdData?.description;
-  const others = seeds.filter((seed) => seed !== address.toLowerCase());
-  const poll = async () => {
-    const startMs = env.clock.now();
-    const responses = await probeNodes(context, others, signal);
-    throwIfAborted(signal);
-    if (belongsToCluster()) return { kind: 'joined' } as const;
-    const decision = evaluateSeeds({ nodeId, address, seeds, hasBackup, etcdSnapshot }, responses);
-    if (decision.kind !== 'bootstrap') return decision;
-    if (!mayBootstrap())
-      return waitDecision('for the cluster that has already contacted this node');
-    const isValid = () => env.clock.now() < startMs + responseAgeMsMax;
-    return { kind: 'bootstrap', permission: { isValid } } as const;
-  };
-  return discover(context, poll, signal);
-}
+export type SeedDecision =
+  | DiscoveryDecision
+  | { readonly kind: 'bootstrap'; readonly absentSeeds?: readonly string[] };
 
 /**
  * Decides what an empty node does, given the responses of its seeds. Pure.
@@ -66,7 +27,7 @@ export function discoverBySeeds(
 export function evaluateSeeds(
   plan: SeedPlan,
   responses: ReadonlyMap<string, DiscoveryResponse>,
-): DiscoveryDecision | { readonly kind: 'bootstrap' } {
+): SeedDecision {
   const { seeds } = plan;
   const members = seeds.filter((address) => isOtherMember(responses.get(address), plan.nodeId));
   if (members.length > 0) return { kind: 'attach', addresses: members };
@@ -105,7 +66,7 @@ export function evaluateSeeds(
 }
 
 /** Prevents a bootstrap that would serve clients without the data that another seed has restored. */
-function waitForMissingSnapshot(
+export function waitForMissingSnapshot(
   plan: SeedPlan,
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): DiscoveryDecision | null {
@@ -127,7 +88,7 @@ const isOtherMember = (response: DiscoveryResponse | undefined, self: NodeId): b
  * Returns this node's entry in the seed list: its advertised address, or an address at which it
  * reached itself.
  */
-function findOwnEntry(
+export function findOwnEntry(
   plan: SeedPlan,
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): string | null {
@@ -162,7 +123,9 @@ function findMisconfiguration(
  * Detects two addresses that reach the same node. Another node may then be missing from the
  * responses.
  */
-function findDuplicateNode(responses: ReadonlyMap<string, DiscoveryResponse>): string | null {
+export function findDuplicateNode(
+  responses: ReadonlyMap<string, DiscoveryResponse>,
+): string | null {
   const at = new Map<NodeId, string>();
   for (const [address, response] of responses) {
     if (response.kind !== 'responded') continue;
