@@ -54,5 +54,5 @@ export const doozerEtcdAdvice: Advice = {
   importEtcd: (databasePath) =>
     `Create a new --data-dir with "etcdutl snapshot restore etcd.db". If etcd can no longer run, restore "${databasePath}" with --skip-hash-check, which may lack the last writes`,
   deleteData:
-    'delete keys: `etcdctl del --prefix KEY`; then compact at the revision from `etcdctl endpoint status -w json`: `etcdctl compact REVISION`',
+    'delete keys: `etcdctl del --prefix KEY`; if their history still takes the space: `etcdctl compact REVISION`',
 };

@@ -17,8 +17,6 @@ export const dataLimits = {
   watchersMax: 1_000_000,
   /** The share of the memory quota, or of another limit that can fill up, at which an alarm is raised. */
   capacityAlarmPercent: 80,
-  /** Tests of etcd's clients provoke NOSPACE with a quota of a few pages. */
-  diskQuotaBytesMin: 16 * 1024,
   /** The range of `--quota`. */
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,

@@ -86,11 +86,15 @@ function translateStorage(t: Translation): void {
   const quota = Number(
     t.validatedFlagValue('quota-backend-bytes', /^-?\d+$/, 'a number of bytes') ?? 0,
   );
+  if (quota > 0 && quota < limits.quotaBytesMin)
+    t.warn(
+      `raising ${t.flagLabel('quota-backend-bytes')} to ${limits.quotaBytesMin}, the least that doozer allows`,
+    );
   // In etcd, a negative quota is unlimited.
   if (quota !== 0)
     t.setOption(
       'disk-quota',
-      String(quota < 0 ? limits.quotaBytesMax : quota),
+      String(quota < 0 ? limits.quotaBytesMax : Math.max(quota, limits.quotaBytesMin)),
       'quota-backend-bytes',
     );
 

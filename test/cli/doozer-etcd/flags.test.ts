@@ -239,3 +239,10 @@ peer-transport-security: {cert-file: c, key-file: k, trusted-ca-file: a, peer-cl
     options: { tls: { clientsCertified: true } },
   });
 });
+
+test('raises a tiny quota instead of refusing to start', async () => {
+  expect(await run('--quota-backend-bytes 53248')).toMatchObject({
+    errors: expect.stringContaining('raising --quota-backend-bytes'),
+    options: { diskQuotaBytes: 2 ** 20 },
+  });
+});

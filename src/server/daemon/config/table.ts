@@ -294,7 +294,7 @@ export const nodeOptions = {
     flag: 'disk-quota',
     placeholder: 'size',
     help: 'reject writes that add data once all data, including the values on disk, has this size (default: 8G, or a quarter of the disk if that is less)',
-    min: limits.diskQuotaBytesMin,
+    min: limits.quotaBytesMin,
     max: limits.quotaBytesMax,
   },
   'backup.store': {

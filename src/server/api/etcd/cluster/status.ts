@@ -15,7 +15,7 @@ import { type ServiceFactory, unary } from '../handler.ts';
 
 const alarmActivationError: EtcdError = {
   code: grpcCodes.unimplemented,
-  message: 'doozer raises and clears alarms itself: use "doozer status"',
+  message: 'doozer raises and clears alarms itself: an alarm lasts as long as its cause',
 };
 
 /** Maintenance.Status, Alarm and Defragment. */
