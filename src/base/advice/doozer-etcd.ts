@@ -48,6 +48,7 @@ export const doozerEtcdAdvice: Advice = {
   recoverSoleVoter: `${restoreSnapshot}, or discard the missing entries permanently with --force-new-cluster`,
   recoverDamagedNode: (reason) =>
     `This member cannot recover by itself (${reason}). If the others can form a quorum, start them and replace it: ${replaceMember}. Otherwise start an intact member with --force-new-cluster, or ${restoreSnapshot}`,
+  otherClusterMessage: 'an address given with --initial-cluster belongs to another cluster',
   joinOtherCluster: (moveCommand) =>
     `move this directory away: ${moveCommand}. Then, against that cluster, ${addMember}`,
 

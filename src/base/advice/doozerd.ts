@@ -38,6 +38,7 @@ export const doozerdAdvice: Advice = {
     'restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)',
   recoverDamagedNode: (reason, clusterName, directory) =>
     `The node rejoins automatically once it is given the address of the cluster (${reason}): ${formatShellCommand(['doozerd', '--cluster', clusterName, '--data-dir', directory, '--join', 'HOST:PORT'])}`,
+  otherClusterMessage: 'an address given with --join or --seed belongs to another cluster',
   joinOtherCluster: (moveCommand) => `move this directory away and start again: ${moveCommand}`,
 
   importEtcd: (databasePath) =>

@@ -41,6 +41,8 @@ export type Advice = {
   readonly newEpoch: string;
   readonly recoverSoleVoter: string;
   readonly recoverDamagedNode: (reason: string, clusterName: string, directory: string) => string;
+  /** A whole log message, so that operators can search the manual and the source for it. */
+  readonly otherClusterMessage: string;
   readonly joinOtherCluster: (moveCommand: string) => string;
 
   /** Continues after the operator has saved etcd.db. */

@@ -54,7 +54,7 @@ export async function checkSameCluster(
     error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER';
   const other = errors.find(isWrongCluster);
   if (other === undefined) return;
-  const { joinOtherCluster, peerOptions } = getAdvice(options.program);
+  const { joinOtherCluster, otherClusterMessage, peerOptions } = getAdvice(options.program);
   // Scripts replace a member when they find this field of etcd.
   if (options.program === 'doozer-etcd' && errors.every(isWrongCluster))
     logger.error(
@@ -65,10 +65,7 @@ export async function checkSameCluster(
   if (!isAlone || !errors.every(isWrongCluster)) {
     // Continue anyway: another cluster may have reused an old address, and the other members need
     // this node.
-    logger.error(
-      { error: other.message },
-      `an address given with ${peerOptions.join(' or ')} belongs to another cluster`,
-    );
+    logger.error({ error: other.message }, otherClusterMessage);
     return;
   }
   const move = `mv ${quoteForShell(`${dataDirectory}`)} ${quoteForShell(`${dataDirectory}.old`)}`;

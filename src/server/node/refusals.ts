@@ -1,4 +1,4 @@
-import { ClusterError, formatMembershipRefusal, limits } from '../../base/index.ts';
+import { type Advice, ClusterError, formatMembershipRefusal, limits } from '../../base/index.ts';
 import { isSlot, rosterFile } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import {
@@ -35,10 +35,10 @@ const noLeaderReasons = {
 } as const;
 
 /** Creates the error for a write that timed out while a new cluster had too few voters. */
-export const awaitingSeedsError = (missingVoters: number): ClusterError =>
+export const awaitingSeedsError = (missingVoters: number, { option }: Advice): ClusterError =>
   new ClusterError(
     'ERR_NO_LEADER',
-    `No quorum: this new or restored cluster accepts no writes until ${missingVoters} more of its seeds have joined; start them, or restart this node without --seed`,
+    `No quorum: this new or restored cluster accepts no writes until ${missingVoters} more of its seeds have joined; start them, or restart this node without ${option('seed')}`,
   );
 
 /** Creates the error for a node whose state has diverged. The client should use another node. */

@@ -2,6 +2,7 @@ import {
   type BootNumber,
   type ClusterError,
   errorMessage,
+  getAdvice,
   internalError,
   isMember,
   limits,
@@ -432,7 +433,8 @@ export class Writes {
 
   /** Creates the error for a command that timed out before any leader accepted it. */
   #createUnsentError(isBusy: boolean, waitedMs: number): ClusterError {
-    if (this.missingSeedVoterCount > 0) return awaitingSeedsError(this.missingSeedVoterCount);
+    if (this.missingSeedVoterCount > 0)
+      return awaitingSeedsError(this.missingSeedVoterCount, getAdvice(this.#deps.options.program));
     return isBusy && this.#deps.raft.leader !== null
       ? waitedTooLongError(waitedMs)
       : proposalTimeoutError(false, waitedMs);
