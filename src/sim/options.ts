@@ -40,7 +40,7 @@ export const restoreWaitMs = 8000;
 export function getInitialMemberOptions({ shape }: Plan): Partial<InstanceOptions> {
   const seeds = firstAddresses.slice(0, shape.voters);
   const seedUrls = new Map(seeds.map((seed) => [seed, `http://${seed}`]));
-  return { seeds, seedUrls, needsVacantAddress: shape.silenceMs === 0 };
+  return { seeds, seedUrls, followsMemberList: true, needsVacantAddress: shape.silenceMs === 0 };
 }
 
 /**

@@ -81,6 +81,7 @@ export async function doozerEtcd(
     // etcd reads the cluster token only when it bootstraps.
     adoptsClusterName: true,
     needsVacantAddress: options.silenceMs === 0,
+    followsMemberList: true,
     etcdPeerUrls: [peer.url],
     ...(peer.seedUrls.size > 1 && { seedUrls: peer.seedUrls }),
     ignoresUserCertificates:

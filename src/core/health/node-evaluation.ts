@@ -14,6 +14,8 @@ export type NodeFacts = {
   readonly stalenessMs: number | null;
   /** How long the current log write has taken, or 0 if there is none. */
   readonly diskWaitMs: number;
+  /** The staleness or disk wait at which the node no longer serves. */
+  readonly unresponsiveMs: number;
   readonly isCertificateExpired: boolean;
   readonly isImporting: boolean;
   /** True if the etcd port does not admit calls yet. */
@@ -96,7 +98,7 @@ const conditions: readonly ObstacleRule[] = [
   {
     name: 'disk-stalled',
     blocks: 'cluster',
-    applies: ({ diskWaitMs }) => diskWaitMs >= limits.memberUnresponsiveMs,
+    applies: ({ diskWaitMs, unresponsiveMs }) => diskWaitMs >= unresponsiveMs,
     cause: `a write to this node's log has not completed within ${staleSeconds} s`,
     next: () => 'check the disk of the data directory: `dmesg | tail`',
   },
@@ -126,8 +128,8 @@ const conditions: readonly ObstacleRule[] = [
   {
     name: 'behind',
     blocks: 'cluster',
-    applies: ({ stalenessMs }) =>
-      stalenessMs !== null && stalenessMs >= limits.memberUnresponsiveMs,
+    applies: ({ stalenessMs, unresponsiveMs }) =>
+      stalenessMs !== null && stalenessMs >= unresponsiveMs,
     cause: `the cluster has not confirmed this node's state as current for ${staleSeconds} s`,
     next: () => "check the node's disk and network; for a replica, also check its source",
   },

@@ -12,6 +12,8 @@ export type EtcdListing = {
   readonly etcdName?: string | undefined;
   /** Default: the node's address, with the scheme of its first client URL. */
   readonly etcdPeerUrls?: readonly string[] | undefined;
+  /** If true, the address in the member list takes precedence over the configured one. */
+  readonly followsMemberList?: boolean;
 };
 
 /** Returns the text of each file, which is empty if the file must not exist. */
@@ -92,6 +94,14 @@ export class NodeFilePublisher {
     this.#timer?.cancel();
   }
 
+  /** The configured address may be outdated. */
+  get #address(): string {
+    const { address, etcdListing, node } = this.#deps;
+    return (
+      (etcdListing?.followsMemberList && node.view().membership.addresses.get(node.id)) || address
+    );
+  }
+
   #publish(): void {
     const { node, clock, heartbeatIntervalMs } = this.#deps;
     const status = node.status();
@@ -140,11 +150,10 @@ export class NodeFilePublisher {
    * node writes so that clients can find the cluster by name.
    */
   #updateNameServiceAddress({ id }: NodeStatus): boolean {
-    const { node, address } = this.#deps;
-    const view = node.view();
+    const view = this.#deps.node.view();
     const path = nameServiceFile(view.name, id);
     const file = fileAt(view, path);
-    const body = utf8(address);
+    const body = utf8(this.#address);
     // An entry with a lease is maintained by the client that owns the lease.
     if (file === null || file.lease !== noLease || sameBytes(file.body, body)) return false;
     this.#propose({ kind: 'set', path, body, guard: file.changed });
@@ -153,7 +162,11 @@ export class NodeFilePublisher {
 
   /** Returns the files that are missing or have different contents. */
   #findOutdatedFiles(status: NodeStatus): NamedBody[] {
-    const { address, hostname, version, node, memory, etcdListing } = this.#deps;
+    const { address: configured, hostname, version, node, memory } = this.#deps;
+    const address = this.#address;
+    const etcdPeerUrls = this.#deps.etcdListing?.etcdPeerUrls?.map((url) =>
+      address === configured ? url : `${url.split('://')[0]}://${address}`,
+    );
     const expected: NamedBody[] = [
       { name: 'addr', body: utf8(address) },
       { name: 'hostname', body: utf8(hostname) },
@@ -164,7 +177,7 @@ export class NodeFilePublisher {
       expected.push({ name: 'quota', body: utf8(String(quotaBytes)) });
     if (memory?.diskQuotaBytes)
       expected.push({ name: 'disk-quota', body: utf8(String(memory.diskQuotaBytes)) });
-    for (const [name, text] of listEtcdFiles(etcdListing))
+    for (const [name, text] of listEtcdFiles({ ...this.#deps.etcdListing, etcdPeerUrls }))
       if (text !== '') expected.push({ name, body: utf8(text) });
     if (isVoter(status.raft.membership, status.id)) {
       expected.push({ name: 'writable', body: utf8('true') });

@@ -1,4 +1,5 @@
 import { limits, type NodeId } from '../../base/index.ts';
+import { getTimeoutScale } from '../node/index.ts';
 import { change, isCaughtUp } from './policy.ts';
 import type { ControllerOptions, MembershipDecision, MembershipView } from './types.ts';
 
@@ -30,7 +31,7 @@ export function decideSeedPromotion(
   const wanted = Math.min(vacancies, Math.max(spares.length, expectedCount - voters.length));
   const waitMs = spares.length > ready.length ? limits.seedCatchUpWaitMs : limits.seedAttachWaitMs;
   const hasWaited = (spare: NodeId): boolean =>
-    (otherMembers.get(spare)?.caughtUpForMs ?? 0) >= waitMs;
+    (otherMembers.get(spare)?.caughtUpForMs ?? 0) >= waitMs * getTimeoutScale(options.timing);
   if (ready.length < wanted && !ready.some(hasWaited)) return null;
   return change({ kind: 'promote', id, along }, 'the seeds have joined');
 }

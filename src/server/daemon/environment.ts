@@ -1,9 +1,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-
 import { createPrng, type HistogramView, limits } from '../../base/index.ts';
-
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import { BcryptThread, openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
 import type { EtcdListener } from '../api/etcd/listener/index.ts';
@@ -15,6 +13,7 @@ import {
   type Metrics,
 } from '../api/listeners/index.ts';
 import type { Environment, NodeClientOptions } from '../lifecycle/index.ts';
+import { getTimeoutScale } from '../node/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import type { ListenAddresses } from './loading-listener.ts';
@@ -70,6 +69,7 @@ export function createSystemEnvironment(
         clock,
         prng: createPrng(random.seed()),
         tls: tls?.certificates ?? null,
+        peerHelloTimeoutMs: limits.peerHelloTimeoutMs * getTimeoutScale(timing),
         // A lost link starts an election early, so a silent one must outlast the election timeout.
         ...(timing && {
           peerIdleMs: Math.max(

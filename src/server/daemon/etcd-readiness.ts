@@ -29,7 +29,8 @@ export async function waitForEtcd(
       servingSinceMs ??= clock.now();
       const hasFinalRole = isVoter(membership, node.id) || membership.parked.includes(node.id);
       const isListed = hasFinalRole && files.has(nodeFile(node.id, 'etcd'));
-      if (isListed || clock.now() - servingSinceMs > promotionWaitMs) return instance;
+      if (isListed || clock.now() - servingSinceMs > promotionWaitMs * node.timeoutScale)
+        return instance;
     }
     await pause(clock, pollMs, signal).catch(() => {});
   }

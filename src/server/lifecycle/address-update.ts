@@ -1,36 +1,45 @@
 import type { Node } from '../node/index.ts';
+import { ListedAddress } from './listed-address.ts';
 import { queryCluster } from './query.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
 const checkIntervalMs = 500;
 
-/**
- * Updates this node's address in the membership whenever it differs from the listening address,
- * until `isOver` returns true.
- */
+/** Keeps this node's address in the membership correct, until `isOver` returns true. */
 export async function keepAddressCurrent(
   node: Node,
   deps: InstanceDeps,
   isOver: () => boolean,
 ): Promise<void> {
-  if (isOver()) return;
-  const { env, address, options, logger } = deps;
-  const { addresses: members } = node.status().raft.membership;
-  const before = members.get(node.id);
-  if (before !== undefined && before !== address && mayUpdateAddress(node)) {
-    // Include the configured addresses, because all known members may be gone.
-    const addresses = [...new Set([...members.values(), ...configuredAddresses(options), address])];
+  const listed = deps.options.followsMemberList ? new ListedAddress(deps, node) : null;
+  while (!isOver()) {
+    const before = node.status().raft.membership.addresses.get(node.id);
     try {
-      await queryCluster(deps, node.id, { addresses }, async (client) => {
-        if (!mayUpdateAddress(node)) return;
-        await client.changeMembership({ kind: 'setAddress', id: node.id, address }, null);
-        logger.info({ address, before }, 'address changed');
-      });
+      if (before !== undefined && mayUpdateAddress(node)) {
+        const address = listed ? await listed.choose(before) : deps.address;
+        if (address !== before && !isOver()) await setAddress(node, deps, address, before);
+      }
     } catch (error) {
-      logger.debug({ error: String(error) }, 'failed to update the address, will retry');
+      deps.logger.debug({ error: String(error) }, 'failed to update the address, will retry');
     }
+    await new Promise<void>((resolve) => deps.env.clock.after(checkIntervalMs, resolve));
   }
-  env.clock.after(checkIntervalMs, () => void keepAddressCurrent(node, deps, isOver));
+}
+
+async function setAddress(
+  node: Node,
+  deps: InstanceDeps,
+  address: string,
+  before: string,
+): Promise<void> {
+  const members = node.status().raft.membership.addresses.values();
+  // Include the configured addresses, because all known members may be gone.
+  const addresses = [...new Set([...members, ...configuredAddresses(deps.options), address])];
+  await queryCluster(deps, node.id, { addresses }, async (client) => {
+    if (!mayUpdateAddress(node)) return;
+    await client.changeMembership({ kind: 'setAddress', id: node.id, address }, null);
+    deps.logger.info({ address, before }, 'address changed');
+  });
 }
 
 /**

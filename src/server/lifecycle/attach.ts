@@ -7,6 +7,7 @@ import {
   errorMessage,
   formatByteSize,
   getAdvice,
+  getErrorCode,
   type Lineage,
   type NodeId,
   parseMembershipRefusal,
@@ -15,7 +16,7 @@ import type { Health, Members } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { NodeQuotas } from '../node/index.ts';
 import { checkMayJoin, OccupiedAddressError } from './join-checks.ts';
-import { queryWithLeader } from './query.ts';
+import { queryWithLeader, scaleTimeout } from './query.ts';
 import { PermanentRemovalError } from './removal.ts';
 import type { InstanceDeps } from './types.ts';
 
@@ -66,7 +67,8 @@ export async function attach(
   signal: AbortSignal,
 ): Promise<Members> {
   const { env, options, logger } = deps;
-  const { addresses, retryForMs } = plan;
+  const { addresses } = plan;
+  const retryForMs = scaleTimeout(deps, plan.retryForMs);
   const { clock } = env;
   const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${addresses.join(', ')}`;
   const deadlineMs = clock.now() + retryForMs;
@@ -77,7 +79,10 @@ export async function attach(
       if (plan.isDataDirectoryOutdated())
         throw new Error("this node's data directory is an outdated copy");
       const leftMs = Math.ceil(deadlineMs - clock.now());
-      const timeoutMs = Math.max(attemptTimeoutMsMin, Math.min(attemptTimeoutMsMax, leftMs));
+      const timeoutMs = Math.max(
+        attemptTimeoutMsMin,
+        Math.min(scaleTimeout(deps, attemptTimeoutMsMax), leftMs),
+      );
       return await join(deps, plan, timeoutMs, signal);
     } catch (cause) {
       if (cause instanceof OccupiedAddressError) throw cause;
@@ -93,7 +98,12 @@ export async function attach(
       }
       if (signal.aborted) throw cause;
       if (clock.now() + pauseMs >= deadlineMs) {
-        const message = `${errorPrefix} within ${retryForMs / 1000} s: ${lastError}`;
+        // A restored node waits for the others to be restored instead.
+        const hint =
+          getErrorCode(cause) === 'ERR_NO_LEADER' && !options.initialEtcdData
+            ? `; an empty node cannot vote, so start the other voters. If their data is lost, ${getAdvice(options.program).recoverQuorum}`
+            : '';
+        const message = `${errorPrefix} within ${retryForMs / 1000} s: ${lastError}${hint}`;
         throw new ClusterError('ERR_UNREACHABLE', message, { cause });
       }
       if (!isLogged) logger.info({ through: addresses, error: lastError }, 'not attached yet');

@@ -4,7 +4,7 @@ import { ClusterError, getAdvice, type Lineage, quoteForShell } from '../../base
 import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
 import type { NodeStore } from './node-store.ts';
-import { queryNode } from './query.ts';
+import { queryNode, scaleTimeout } from './query.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
 const queryTimeoutMs = 2000;
@@ -26,7 +26,7 @@ export async function checkSameCluster(
 ): Promise<void> {
   const { options, address, logger } = deps;
   const { clusterName, dataDirectory } = options;
-  const timeoutMs = queryTimeoutMs;
+  const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
   const checkAddress = async (at: string): Promise<void> => {
     const { lineage: theirs, membership } = await queryNode(
       deps,

@@ -4,7 +4,7 @@ import { ClusterError, limits, type NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { SeedVote } from '../wal/index.ts';
-import { queryNode } from './query.ts';
+import { queryNode, scaleTimeout } from './query.ts';
 import type { BootClusterLease, InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
@@ -175,7 +175,7 @@ export async function probeNodes(
   addresses: Iterable<string>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, DiscoveryResponse>> {
-  const timeoutMs = queryTimeoutMs;
+  const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
   const queries = [...new Set(addresses)].map(
     async (address): Promise<[string, DiscoveryResponse]> => {
       try {

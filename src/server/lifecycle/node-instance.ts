@@ -19,6 +19,7 @@ import { handOver } from './hand-over.ts';
 import { Joiner } from './joiner.ts';
 import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
+import { scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
 import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './removal.ts';
 import type { JoinPlan } from './start-plan.ts';
@@ -230,6 +231,7 @@ export class NodeInstance {
         ...defaultNodeOptions,
         ...options,
         id: nodeId,
+        requestTimeoutMs: scaleTimeout(this.#deps, limits.requestTimeoutMs),
         wasStartedWithPeers,
         seedCount: options.seeds?.length ?? 0,
       },
@@ -314,7 +316,11 @@ export class NodeInstance {
     const cluster = { cluster: options.clusterName, clusterId };
     logger.info({ address, ...cluster, data, voters, learners }, 'listening');
     const isOver = () => this.#isClosed || this.#lifetime.signal.aborted;
-    void keepAddressCurrent(this.#node, this.#deps, isOver);
+    void keepAddressCurrent(
+      this.#node,
+      { ...this.#deps, shutdownSignal: this.#lifetime.signal },
+      isOver,
+    );
     return membership;
   }
 

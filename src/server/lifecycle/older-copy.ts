@@ -4,7 +4,7 @@
 import { getAdvice, type Lineage, limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Node, OlderCopyPlan } from '../node/index.ts';
-import { queryWithLeader } from './query.ts';
+import { queryWithLeader, scaleTimeout } from './query.ts';
 import { confirmRemoved, PermanentRemovalError } from './removal.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
@@ -91,7 +91,10 @@ async function leave(
   const removed = await confirmRemoved(deps, id, known, addresses, signal);
   if (removed !== null) return removed;
   await queryWithLeader(deps, id, { addresses, signal }, (client) =>
-    client.changeMembership({ kind: 'remove', id }, null, { timeoutMs: removeTimeoutMs, signal }),
+    client.changeMembership({ kind: 'remove', id }, null, {
+      timeoutMs: scaleTimeout(deps, removeTimeoutMs),
+      signal,
+    }),
   );
   const lineage = await confirmRemoved(deps, id, known, addresses, signal);
   if (lineage === null) throw new Error('this node is still a member');

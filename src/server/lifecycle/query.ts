@@ -2,6 +2,7 @@
 // closes it afterwards.
 import { ClusterError, type NodeId } from '../../base/index.ts';
 import type { Client, Health } from '../../client/index.ts';
+import { getTimeoutScale } from '../node/index.ts';
 import type { InstanceDeps, NodeClientOptions } from './types.ts';
 
 /** The addresses to query, and the timeouts. */
@@ -10,6 +11,10 @@ type QueryDeps = Pick<InstanceDeps, 'env' | 'options'>;
 
 /** Timeout for a node to report whether it knows a leader. */
 const leaderProbeTimeoutMs = 1500;
+
+/** Stretches a timeout for a cluster whose disks or links are slow. */
+export const scaleTimeout = ({ options }: Pick<InstanceDeps, 'options'>, ms: number): number =>
+  ms * getTimeoutScale(options.timing);
 
 const connect = (deps: QueryDeps, self: NodeId, target: QueryTarget): Promise<Client> =>
   connectAs(`doozerd ${self}`, deps, target);
@@ -73,7 +78,7 @@ export async function queryLeaderHealth(
   address: string,
   signal: AbortSignal,
 ): Promise<Health | null> {
-  const timeoutMs = leaderProbeTimeoutMs;
+  const timeoutMs = scaleTimeout(deps, leaderProbeTimeoutMs);
   try {
     const health = await queryNode(deps, self, address, timeoutMs, signal, (client) =>
       client.health({ timeoutMs }),
@@ -117,8 +122,8 @@ async function connectIfLeaderKnown(
   self: NodeId,
   target: QueryTarget,
 ): Promise<Client> {
-  const { signal, openTimeoutMs = leaderProbeTimeoutMs } = target;
-  const timeoutMs = Math.min(leaderProbeTimeoutMs, openTimeoutMs);
+  const { signal, openTimeoutMs = Number.POSITIVE_INFINITY } = target;
+  const timeoutMs = Math.min(scaleTimeout(deps, leaderProbeTimeoutMs), openTimeoutMs);
   const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs };
   const client = await connect(deps, self, { ...target, ...timeouts });
   try {

@@ -12,7 +12,7 @@ import { rosterFile } from '../../core/paths/index.ts';
 import { parseRoster } from '../../core/roster/index.ts';
 import type { Random } from '../../io/interfaces/index.ts';
 import type { RejoinNote } from '../wal/index.ts';
-import { queryWithLeader } from './query.ts';
+import { queryWithLeader, scaleTimeout } from './query.ts';
 import type { InstanceDeps } from './types.ts';
 
 const idBytes = 10;
@@ -47,7 +47,7 @@ export const confirmRemoved = (
   signal: AbortSignal,
 ): Promise<Lineage | null> =>
   queryWithLeader(deps, self, { addresses, signal }, async (client) => {
-    const timeoutMs = queryTimeoutMs;
+    const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
     // A linearizable read proves that the responding node is in the majority and up to date.
     await client.rev({ timeoutMs });
     const { membership, lineage } = await client.members({ timeoutMs });

@@ -6,7 +6,7 @@ import { EtcdEnabler } from '../autopilot/index.ts';
 import { defaultNodeOptions, Replica } from '../node/index.ts';
 import { createServer } from './create-server.ts';
 import { type NodeStore, openStore } from './node-store.ts';
-import { connectAs, type QueryTarget } from './query.ts';
+import { connectAs, type QueryTarget, scaleTimeout } from './query.ts';
 import { type LoadedState, loadStateAtStart } from './recovery.ts';
 import { createRejoinNote } from './removal.ts';
 import { ReplicaFeed } from './replica-feed.ts';
@@ -86,7 +86,12 @@ export class ReplicaInstance {
     });
     const { log, nodeId: id, recovered, snapshots: snapshotStore } = store;
     this.node = new Replica(
-      { ...defaultNodeOptions, ...options, id },
+      {
+        ...defaultNodeOptions,
+        ...options,
+        id,
+        requestTimeoutMs: scaleTimeout(deps, defaultNodeOptions.requestTimeoutMs),
+      },
       {
         clock,
         random,

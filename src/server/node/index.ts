@@ -19,7 +19,7 @@ export type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
 export { createMemoryStartsStore } from './integrity/rollback-detector.ts';
 export { Node, type NodeHandle } from './node.ts';
 export type { LocalCopier, NodeDeps, NodeEvents, NodeOptions, Timing } from './options.ts';
-export { defaultNodeOptions, defaultTiming } from './options.ts';
+export { defaultNodeOptions, defaultTiming, getTimeoutScale } from './options.ts';
 export type { FeedChunk, FeedPosition, LogFeed } from './reads/feed.ts';
 export { type Lane, runScan, Scheduler, Slice, type Task } from './reads/scheduler.ts';
 export { Replica, type SourceStatus, type Upstream } from './replica.ts';

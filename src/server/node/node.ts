@@ -32,7 +32,7 @@ import type { NodeCounts } from './counters.ts';
 import type { OlderCopyPlan } from './integrity/older-copy-plan.ts';
 import { Loop } from './loop.ts';
 import { Notifications } from './notifications.ts';
-import type { NodeDeps, NodeEvents, NodeOptions } from './options.ts';
+import { getTimeoutScale, type NodeDeps, type NodeEvents, type NodeOptions } from './options.ts';
 import type { Peers } from './peers/peers.ts';
 import type { LogFeed } from './reads/feed.ts';
 import {
@@ -70,6 +70,8 @@ type LifecycleMethod =
  */
 export class Node {
   readonly id: NodeId;
+  /** See `getTimeoutScale`. */
+  readonly timeoutScale: number;
   /** The log and the snapshots, for readers outside the cluster. */
   readonly feed: LogFeed;
   readonly snapshotReaders: Pick<SnapshotReaders, 'open'>;
@@ -93,6 +95,7 @@ export class Node {
 
   constructor(options: NodeOptions, deps: NodeDeps) {
     this.id = options.id;
+    this.timeoutScale = getTimeoutScale(options.timing);
     this.#events = deps.events;
     this.#components = new Components(options, deps, {
       propose: (command, waiter) => this.propose(command, waiter),
@@ -183,7 +186,7 @@ export class Node {
   /**
    * Appends `command` to the log through the current leader, and replies once it is applied on this
    * node. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
-   * `limits.requestTimeoutMs` it fails with ERR_OUTCOME_UNKNOWN, or with ERR_NO_LEADER if the
+   * `requestTimeoutMs` it fails with ERR_OUTCOME_UNKNOWN, or with ERR_NO_LEADER if the
    * command was certainly not appended.
    *
    * @param author  the requesting client. Omit it for the cluster's own commands.

@@ -47,6 +47,10 @@ export const defaultTiming: Timing = {
   electionTimeoutTicks: limits.electionTimeoutTicks,
 };
 
+/** Returns the factor by which a long election timeout stretches the other timeouts of a node. */
+export const getTimeoutScale = ({ electionTimeoutTicks, tickMs }: Timing = defaultTiming): number =>
+  Math.ceil((electionTimeoutTicks * tickMs) / 1000);
+
 export type NodeOptions = {
   readonly id: NodeId;
   /** The cluster's name. A node joins only a cluster with this name. */

@@ -29,7 +29,8 @@ export class LeaderMonitor {
   /** True if the node has not followed the cluster for `limits.etcdLeaderlessMs`, until now. */
   isLost(): boolean {
     return (
-      this.#leaderlessPollCount * pollMs > limits.etcdLeaderlessMs &&
+      this.#leaderlessPollCount * pollMs >
+        limits.etcdLeaderlessMs * this.#context.node.timeoutScale &&
       !this.#isReceivingClusterChanges()
     );
   }

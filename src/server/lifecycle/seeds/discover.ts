@@ -8,6 +8,7 @@ import {
   throwIfAborted,
   waitDecision,
 } from '../discovery.ts';
+import { scaleTimeout } from '../query.ts';
 import { evaluateMajority } from './majority.ts';
 import { evaluateSeeds } from './unanimous.ts';
 
@@ -27,7 +28,7 @@ export function discoverBySeeds(
   const { seeds = [] } = options;
   const hasBackup = env.backup !== undefined;
   const etcdSnapshot = options.initialEtcdData?.description;
-  const plan = { nodeId, address, seeds, hasBackup, etcdSnapshot };
+  const plan = { nodeId, address, seeds, hasBackup, etcdSnapshot, program: options.program };
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
   const waitsForAllUntilMs = env.clock.now() + limits.seedStartWaitMs;
   const poll = async (): Promise<DiscoveryResult> => {
@@ -48,7 +49,7 @@ export function discoverBySeeds(
     if (decision.kind !== 'bootstrap') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
-    const isValid = () => env.clock.now() < startMs + responseAgeMsMax;
+    const isValid = () => env.clock.now() < startMs + scaleTimeout(deps, responseAgeMsMax);
     return { kind: 'bootstrap', permission: { isValid, absentSeeds: decision.absentSeeds ?? [] } };
   };
   return discover(context, poll, signal);

@@ -31,7 +31,7 @@ export function evaluateMajority(
   const fallback = evaluateSeeds(plan, responses);
   const own = findOwnEntry(plan, responses);
   const errors = [...responses.values()].flatMap((it) => (it.kind === 'failed' ? it.error : []));
-  if (own === null || findDuplicateNode(responses) || (plan.waitsForAll && errors.length > 0))
+  if (own === null || findDuplicateNode(plan, responses) || (plan.waitsForAll && errors.length > 0))
     return fallback;
   const mayHaveCluster =
     fallback.kind === 'attach' ||

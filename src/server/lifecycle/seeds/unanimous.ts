@@ -1,5 +1,5 @@
 // The rule by which nodes that share one seed list, and all run, bootstrap exactly one cluster.
-import type { NodeId } from '../../../base/index.ts';
+import { getAdvice, type NodeId, type ServerProgram } from '../../../base/index.ts';
 import { type DiscoveryDecision, type DiscoveryResponse, waitDecision } from '../discovery.ts';
 
 export type SeedPlan = {
@@ -9,6 +9,7 @@ export type SeedPlan = {
   /** Sorted, without duplicates. */
   readonly seeds: readonly string[];
   readonly hasBackup: boolean;
+  readonly program: ServerProgram | undefined;
   readonly etcdSnapshot: string | undefined;
 };
 
@@ -34,7 +35,7 @@ export function evaluateSeeds(
   const problems = seeds.map((address) =>
     findMisconfiguration(plan, address, responses.get(address)),
   );
-  const problem = problems.find((reason) => reason !== null) ?? findDuplicateNode(responses);
+  const problem = problems.find((reason) => reason !== null) ?? findDuplicateNode(plan, responses);
   if (problem !== null) return waitDecision(problem, true);
   const own = findOwnEntry(plan, responses);
   const missing = seeds.flatMap((address) => {
@@ -115,8 +116,9 @@ function findMisconfiguration(
   if (response.nodeId === plan.nodeId) return null;
   const [ours, theirs] = [plan.seeds.join(','), response.seeds.join(',')];
   if (ours === theirs) return null;
-  const theirFlag = theirs === '' ? 'no --seed' : `--seed ${theirs}`;
-  return `the seed lists differ: this node was given --seed ${ours}, ${address} was given ${theirFlag}`;
+  const flag = getAdvice(plan.program).option('seed');
+  const theirFlag = theirs === '' ? `no ${flag}` : `${flag} ${theirs}`;
+  return `the seed lists differ: this node was given ${flag} ${ours}, ${address} was given ${theirFlag}`;
 }
 
 /**
@@ -124,13 +126,15 @@ function findMisconfiguration(
  * responses.
  */
 export function findDuplicateNode(
+  plan: SeedPlan,
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): string | null {
   const at = new Map<NodeId, string>();
   for (const [address, response] of responses) {
     if (response.kind !== 'responded') continue;
     const other = at.get(response.nodeId);
-    if (other !== undefined) return `${other} and ${address} in the --seed list are the same node`;
+    if (other !== undefined)
+      return `${other} and ${address} in the ${getAdvice(plan.program).option('seed')} list are the same node`;
     at.set(response.nodeId, address);
   }
   return null;

@@ -13,7 +13,7 @@ import {
   leaseKey,
 } from '../../../core/tree/index.ts';
 import type { CommonDeps } from '../common.ts';
-import type { Timing } from '../options.ts';
+import { getTimeoutScale, type Timing } from '../options.ts';
 import type { LeaseWaiter } from '../types.ts';
 import { DeadlineRecorder } from './lease-deadlines.ts';
 
@@ -199,7 +199,7 @@ export class LeaderLeases {
         continue;
       }
       const endMs = getExpiryMs(leadership, lease);
-      if (endMs <= nowMs || isUnused(lease, endMs - nowMs)) {
+      if (endMs <= nowMs || isUnused(lease, endMs - nowMs, this.#deps.timing)) {
         over.push(lease);
         continue;
       }
@@ -401,8 +401,10 @@ function getExpiryMs(
   return expiryMsByLease.get(id) ?? startedAtMs + inheritedMs;
 }
 
-const isUnused = (lease: Lease, leftMs: number): boolean =>
-  isSingleFileLease(lease) && lease.files.size === 0 && lease.lengthMs - leftMs > unusedMsMax;
+const isUnused = (lease: Lease, leftMs: number, timing: Timing): boolean =>
+  isSingleFileLease(lease) &&
+  lease.files.size === 0 &&
+  lease.lengthMs - leftMs > unusedMsMax * getTimeoutScale(timing);
 
 /** Removes and returns as many leases as fit into one entry. */
 function takeBatch(over: Lease[]): LeaseId[] {

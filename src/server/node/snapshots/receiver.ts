@@ -14,6 +14,7 @@ import type { SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 import { IncomingSnapshot, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
+import type { Timing } from '../options.ts';
 import { stallMsMax } from './sender.ts';
 
 type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
@@ -23,6 +24,7 @@ type SnapshotChunk = Extract<NodeMessage, { kind: 'snapshotPiece' }>;
 export type ReceivedSnapshot = { readonly meta: SnapshotMeta; readonly state: TreeState };
 
 export type SnapshotReceiverDeps = CommonDeps & {
+  readonly timing: Timing;
   readonly applier: {
     readonly isFrozen: boolean;
     readonly applied: Position;
@@ -183,7 +185,7 @@ export class SnapshotReceiver {
    */
   discardIfStalled(nowMs: number): void {
     // The sender times out earlier.
-    const idleMsMax = 2 * stallMsMax(this.#transfer?.receivedBytes ?? 0);
+    const idleMsMax = 2 * stallMsMax(this.#transfer?.receivedBytes ?? 0, this.#deps.timing);
     if (this.#isReservedForCore || nowMs - this.#progressAtMs < idleMsMax) return;
     this.#received = null;
     if (this.#transfer !== null) this.#enqueue(() => this.#abort());

@@ -10,11 +10,13 @@ import type { Message, ProgressView, SnapshotMeta } from '../../../core/raft/ind
 import type { Clock, SnapshotSource, SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
+import { getTimeoutScale, type Timing } from '../options.ts';
 
 export type SnapshotMessage = Extract<Message, { kind: 'snapshot' }>;
 type SnapshotAck = Extract<NodeMessage, { kind: 'snapshotAck' }>;
 
 export type SnapshotSenderDeps = CommonDeps & {
+  readonly timing: Timing;
   readonly applier: { readonly isFrozen: boolean };
   readonly snapshotStore: SnapshotStore;
   readonly snapshotWriter: {
@@ -35,8 +37,10 @@ const resendMs = 1000;
  * Returns how long a transfer may stall. The more has arrived, the longer the receiver may need for
  * one step, and the more it would cost to start again.
  */
-export const stallMsMax = (transferredBytes: number): number =>
-  limits.requestTimeoutMs * Math.min(6, 1 + Math.floor(transferredBytes / 2 ** 29));
+export const stallMsMax = (transferredBytes: number, timing: Timing): number =>
+  limits.requestTimeoutMs *
+  getTimeoutScale(timing) *
+  Math.min(6, 1 + Math.floor(transferredBytes / 2 ** 29));
 
 class OutgoingTransfer {
   /**
@@ -252,7 +256,8 @@ export class SnapshotSender {
         if (position < stream.ackedBytes) position = stream.ackedBytes;
       } else {
         idleIntervals++;
-        if (idleIntervals * resendMs >= stallMsMax(stream.ackedBytes)) return false;
+        if (idleIntervals * resendMs >= stallMsMax(stream.ackedBytes, this.#deps.timing))
+          return false;
         // Do not resend while a slow link still has bytes queued.
         if (links.unsentBytes(to) === 0) position = stream.ackedBytes;
       }

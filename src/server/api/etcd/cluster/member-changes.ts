@@ -84,7 +84,7 @@ export async function promoteMember(call: OperatorCall, id: bigint): Promise<voi
   await changeRoster(call, async (state, roster) => {
     const { isLearner, nodeId } = findMember(state, id) ?? fail(etcdErrors.memberNotFound);
     if (!isLearner) fail(etcdErrors.memberNotLearner);
-    if (nodeId === null || !isInSync((await queryLeader(call)).get(nodeId)))
+    if (nodeId === null || !isInSync(call, (await queryLeader(call)).get(nodeId)))
       fail(etcdErrors.learnerNotReady);
     const slots =
       assignSlot(state, nodeId) ??
@@ -109,7 +109,7 @@ export async function removeMember(call: OperatorCall, id: bigint): Promise<void
         (voter) => !next.removedNodeIds.includes(voter),
       );
       const healthById = await queryLeader(call);
-      const available = remaining.filter((voter) => isAvailable(healthById.get(voter)));
+      const available = remaining.filter((voter) => isAvailable(call, healthById.get(voter)));
       if (available.length < majority(remaining.length)) fail(etcdErrors.unhealthy);
     }
     return createRosterWrite(state, next, slots);
@@ -209,10 +209,11 @@ async function queryLeader({ context }: OperatorCall): Promise<Map<NodeId, Membe
   return new Map(members.map((member) => [member.id, member]));
 }
 
-const isRecent = (ms: number | null): boolean => ms !== null && ms < limits.memberAvailableMs;
+const isRecent = ({ context }: OperatorCall, ms: number | null): boolean =>
+  ms !== null && ms < limits.memberAvailableMs * context.node.timeoutScale;
 
-const isAvailable = (member: MemberHealth | undefined): boolean =>
-  member !== undefined && member.matchedIndex !== null && isRecent(member.silentMs);
+const isAvailable = (call: OperatorCall, member: MemberHealth | undefined): boolean =>
+  member !== undefined && member.matchedIndex !== null && isRecent(call, member.silentMs);
 
-const isInSync = (member: MemberHealth | undefined): boolean =>
-  isAvailable(member) && member?.flow === 'replicate' && isRecent(member.behindMs);
+const isInSync = (call: OperatorCall, member: MemberHealth | undefined): boolean =>
+  isAvailable(call, member) && member?.flow === 'replicate' && isRecent(call, member.behindMs);

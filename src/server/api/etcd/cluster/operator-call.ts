@@ -70,7 +70,8 @@ export class OperatorCall {
 
   #throwIfOver(): void {
     if (this.#call.isEnded) throw new CallError(cancelledError);
-    if (this.context.clock.now() - this.#call.startedAtMs > limits.etcdMemberChangeMs)
+    const { clock, node } = this.context;
+    if (clock.now() - this.#call.startedAtMs > limits.etcdMemberChangeMs * node.timeoutScale)
       throw new CallError(etcdErrors.timedOut);
   }
 }

@@ -1,3 +1,4 @@
+import { limits } from '../../../../base/index.ts';
 import { evaluateNode, type Obstacle } from '../../../../core/health/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
@@ -40,6 +41,7 @@ export function listObstacles(
     isAwaitingSeeds: status.missingVoterCount > 0,
     stalenessMs: node.stateAgeMs(true),
     diskWaitMs: status.diskWaitMs,
+    unresponsiveMs: limits.memberUnresponsiveMs * node.timeoutScale,
     isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
     isImporting: (node.view().etcd?.importId ?? 0) !== 0,
     isEtcdStarting,

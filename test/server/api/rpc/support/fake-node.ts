@@ -66,6 +66,7 @@ type Future = { readonly at: Revision; readonly waiter: ViewWaiter };
  */
 export class FakeNode implements NodeHandle {
   readonly id = fakeId;
+  timeoutScale = 1;
   values: NodeHandle['values'] = new Values();
   state: TreeState = emptyTree();
   /** The state and event of each revision, indexed by revision. */
