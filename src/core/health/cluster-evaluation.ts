@@ -28,6 +28,8 @@ export type ClusterView = {
   readonly clusterName: string;
   /** The program that runs the reporting node. */
   readonly program?: string | null;
+  /** The factor by which a long election timeout stretches the node's other timeouts. */
+  readonly timeoutScale?: number | null;
   /** `null` if there is no leader. */
   readonly leaderAddress: string | null;
   readonly members: readonly MemberHealth[];
@@ -80,8 +82,9 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
   }
   const voters = view.members.filter(({ part }) => part === 'voter');
   const needed = majority(voters.length);
-  const healthy = voters.filter((voter) => isResponsive(voter) && !isBehind(voter));
-  const commits = view.leaderAddress !== null && (view.uncommittedMs ?? 0) < limits.uncommittedMs;
+  const healthy = voters.filter((voter) => isResponsive(voter, view) && !isBehind(voter, view));
+  const commits =
+    view.leaderAddress !== null && (view.uncommittedMs ?? 0) < scale(limits.uncommittedMs, view);
   if (!commits) {
     const alarms = [createBlockedAlarm(view, voters, needed)];
     return { writes: false, failureTolerance: 0, alarms };
@@ -104,25 +107,30 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
 }
 
 /** Returns the ids of the voters that the alarm `name` reports as unresponsive or lagging. */
-export function listVotersInAlarm(name: string, { members }: ClusterView): readonly string[] {
+export function listVotersInAlarm(name: string, view: ClusterView): readonly string[] {
   const isNamed = (voter: MemberHealth): boolean => {
-    if (name === 'voter-silent') return isUnresponsive(voter);
-    if (name === 'voter-behind') return isResponsive(voter) && isBehind(voter);
+    if (name === 'voter-silent') return isUnresponsive(voter, view);
+    if (name === 'voter-behind') return isResponsive(voter, view) && isBehind(voter, view);
     return (
-      (name === 'no-leader' || name === 'no-commit') && (!isResponsive(voter) || isBehind(voter))
+      (name === 'no-leader' || name === 'no-commit') &&
+      (!isResponsive(voter, view) || isBehind(voter, view))
     );
   };
-  return members.filter((member) => member.part === 'voter' && isNamed(member)).map(({ id }) => id);
+  return view.members
+    .filter((member) => member.part === 'voter' && isNamed(member))
+    .map(({ id }) => id);
 }
 
-const isUnresponsive = ({ silentMs }: MemberHealth): boolean =>
-  (silentMs ?? 0) >= limits.memberUnresponsiveMs;
+const scale = (ms: number, { timeoutScale }: ClusterView): number => ms * (timeoutScale ?? 1);
 
-const isResponsive = ({ silentMs }: MemberHealth): boolean =>
-  silentMs !== null && silentMs < limits.memberAvailableMs;
+const isUnresponsive = ({ silentMs }: MemberHealth, view: ClusterView): boolean =>
+  (silentMs ?? 0) >= scale(limits.memberUnresponsiveMs, view);
 
-const isBehind = ({ behindMs }: MemberHealth): boolean =>
-  behindMs !== null && behindMs >= limits.memberUnresponsiveMs;
+const isResponsive = ({ silentMs }: MemberHealth, view: ClusterView): boolean =>
+  silentMs !== null && silentMs < scale(limits.memberAvailableMs, view);
+
+const isBehind = ({ behindMs }: MemberHealth, view: ClusterView): boolean =>
+  behindMs !== null && behindMs >= scale(limits.memberUnresponsiveMs, view);
 
 const formatMembers = (members: readonly MemberHealth[]): string =>
   members.map(({ id, address }) => `${id} at ${address}`).join(', ');
@@ -163,8 +171,8 @@ function createBlockedAlarm(
       forMs: null,
     };
   }
-  const missing = voters.filter((voter) => !isResponsive(voter));
-  const behind = voters.filter((voter) => isResponsive(voter) && isBehind(voter));
+  const missing = voters.filter((voter) => !isResponsive(voter, view));
+  const behind = voters.filter((voter) => isResponsive(voter, view) && isBehind(voter, view));
   const count = voters.length - missing.length - behind.length;
   const cause = [
     `${count} of ${voters.length} voters ${isOrAre(count)} up to date, ${needed} ${isOrAre(needed)} needed`,
@@ -185,7 +193,9 @@ function createBlockedAlarm(
   }
   // Voters that change address notify only current members, so the responding spares may have been
   // removed.
-  const spares = view.members.filter((member) => member.part !== 'voter' && isResponsive(member));
+  const spares = view.members.filter(
+    (member) => member.part !== 'voter' && isResponsive(member, view),
+  );
   const moved =
     missing.length === voters.length && spares.length > 0
       ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`${advice.joinOptions('HOST:PORT')}\`; otherwise `
@@ -205,7 +215,7 @@ function checkUnresponsiveVoters(
   view: ClusterView,
   voters: readonly MemberHealth[],
 ): readonly ClusterAlarm[] {
-  const silent = voters.filter(isUnresponsive);
+  const silent = voters.filter((voter) => isUnresponsive(voter, view));
   if (silent.length === 0) return [];
   const advice = getAdvice(view.program);
   return [
@@ -222,7 +232,7 @@ function checkLaggingVoters(
   view: ClusterView,
   voters: readonly MemberHealth[],
 ): readonly ClusterAlarm[] {
-  const behind = voters.filter((voter) => isResponsive(voter) && isBehind(voter));
+  const behind = voters.filter((voter) => isResponsive(voter, view) && isBehind(voter, view));
   if (behind.length === 0) return [];
   const isReceivingSnapshot = behind.every(({ flow }) => flow === 'snapshot');
   const reason = isReceivingSnapshot
@@ -244,7 +254,7 @@ function emptySlots(view: ClusterView, voters: number): readonly ClusterAlarm[] 
   const { emptySlots: empty, members } = view;
   const [slot] = empty;
   if (slot === undefined) return [];
-  const spares = members.filter((member) => member.part === 'spare' && isResponsive(member));
+  const spares = members.filter((member) => member.part === 'spare' && isResponsive(member, view));
   const parked = members.find(({ part }) => part === 'parked');
   const advice = getAdvice(view.program);
   const take = parked === undefined ? advice.fillSlot(view) : advice.promote(parked.address);
@@ -266,7 +276,7 @@ function checkVoterCount(view: ClusterView, voters: number): readonly ClusterAla
   const { members, emptySlots: empty } = view;
   if (voters >= recommendedVoters || members.length < 2 || empty.length > 0) return [];
   const missingVoters = recommendedVoters - voters;
-  const spares = members.filter((member) => member.part !== 'voter' && isResponsive(member));
+  const spares = members.filter((member) => member.part !== 'voter' && isResponsive(member, view));
   const advice = getAdvice(view.program);
   const promote = spares.slice(0, missingVoters).map(({ address }) => advice.promote(address));
   const start = advice.addVoter(view);

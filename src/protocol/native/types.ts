@@ -414,6 +414,8 @@ export type NodeHealth = {
   readonly historyCapacity?: { readonly bytes: number; readonly changes: number | null } | null;
   /** The program that runs the node: `doozerd` or `doozer-etcd`. */
   readonly program?: string | null;
+  /** The factor by which a long election timeout stretches the node's other timeouts. */
+  readonly timeoutScale?: number | null;
 };
 
 /** The data's estimated usage of memory or disk space, and its quota. */

@@ -360,6 +360,7 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   etcdHistoryCutoffMs: sinceVersion(12, whole),
   historyCapacity: sinceVersion(13, record({ bytes: whole, changes: orNull(whole) })),
   program: sinceVersion(13, text),
+  timeoutScale: sinceVersion(13, whole),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -373,6 +374,7 @@ export const health: MsgpackCodec<NodeHealth> = {
       etcdHistoryCutoffMs: null,
       historyCapacity: null,
       program: null,
+      timeoutScale: null,
       ...value,
     }),
 };

@@ -31,6 +31,12 @@ const evaluate = (members, changes = {}) => {
 test.each([
   ['three voters', [member(1), member(2), member(3)], {}, [true, 1, '']],
   ['five', [1, 2, 3, 4, 5].map((n) => member(n)), {}, [true, 2, '']],
+  [
+    'slow voters with a long election timeout',
+    [member(1), member(2, { silentMs: 3000 }), member(3, { behindMs: 9000 })],
+    { uncommittedMs: 4000, timeoutScale: 5 },
+    [true, 1, ''],
+  ],
   ['a single node', [member(1)], {}, [true, 0, '']],
   ['two voters', [member(1), member(2)], {}, [true, 0, 'few-voters']],
   [

@@ -114,6 +114,16 @@ test('with hasleader, rejects calls at once and ends streams after 3 s without a
   expect([strict.status, lenient.status]).toEqual(['no leader', 'open']);
 });
 
+test('with hasleader, a stream outlasts an election that takes as long as configured', () => {
+  const fake = new FakeEtcd();
+  const stream = fake.call('watch', watch, { requiresLeader: true });
+  Object.assign(fake.node, { leader: null, age: null, timeoutScale: 5 });
+  fake.clock.pass(14_000);
+  expect(stream.status).toBe('open');
+  fake.clock.pass(2000);
+  expect(stream.status).toBe('no leader');
+});
+
 test('with hasleader, admits a stream during an election, but not after 3 s without a leader', () => {
   const fake = new FakeEtcd();
   const open = () => fake.call('watch', watch, { requiresLeader: true });

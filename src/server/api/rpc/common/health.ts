@@ -69,6 +69,7 @@ export function getNodeHealth(
     etcdHistoryCutoffMs: status.etcdHistoryCutoffMs,
     historyCapacity: status.historyCapacity,
     program: host?.program ?? null,
+    timeoutScale: node.timeoutScale,
     etcd: etcd && {
       revision: etcd.revision,
       compactRevision: etcd.compactRevision,
