@@ -52,7 +52,7 @@ export const modules = {
   'server/api/etcd/grpc':   { kind: 'ported', may: ['base', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'server/api/rpc', 'server/api/etcd'], npm: [] },
   'server/api/etcd/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/etcd', 'server/api/etcd/grpc'], npm: [] },
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/values', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
-  'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/http', 'server/api/listeners', 'server/api/web/listener', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
+  'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web/listener', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
   'server/embed':           { kind: 'system', may: ['base', 'io/interfaces', 'io/system', 'client', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
   'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
   'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories'], npm: [] },
@@ -83,6 +83,7 @@ export const entryPoints = [
   'protocol/native',
   'protocol/legacy',
   'protocol/etcd',
+  'client/connect/routed',
   'server/daemon/config',
 ];
 

@@ -64,16 +64,12 @@ export class EtcdDataDirectory {
   }
 
   /** Reads and checks the restored database. @throws CliError */
-  readRestoredData(canIdentifyPeers: boolean): InitialEtcdData {
+  readRestoredData(): InitialEtcdData {
     const path = this.databasePath;
     return explainFailure(path, () => {
       const file = new SnapshotFile(path);
       this.#database = file;
       const snapshot = new EtcdSnapshotReader(file).readSummary();
-      if (snapshot.auth.isEnabled && !canIdentifyPeers)
-        throw new SnapshotFileError(
-          'it has authentication enabled, but any client could pose as a member; start all members with the same DOOZERD_PEER_SECRET, or with --peer-trusted-ca-file',
-        );
       checkLimits(snapshot, () => {});
       const { keyCount, leases, revision } = snapshot;
       const leaseIds = new Set(leases.map(({ id }) => id));

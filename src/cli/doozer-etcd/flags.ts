@@ -38,6 +38,7 @@ export const etcdFlags: readonly EtcdFlag[] = [
   translated('auto-compaction-mode auto-compaction-retention watch-progress-notify-interval'),
   translated('log-level debug? log-outputs log-output log-format cors host-whitelist'),
   translated('client-cert-auth? auto-tls? peer-client-cert-auth? peer-auto-tls?'),
+  translated('peer-client-cert-file peer-client-key-file'),
   translated('auth-token auth-token-ttl bcrypt-cost'),
   translated('tls-min-version tls-max-version'),
   same('cert-file', 'etcd-tls-cert'),
@@ -120,11 +121,6 @@ export const etcdFlags: readonly EtcdFlag[] = [
     'list the members in --initial-cluster',
   ),
   refused('proxy', 'off', 'run "doozerd --replica --etcd" instead'),
-  refused(
-    'peer-client-cert-file peer-client-key-file',
-    '',
-    'give --peer-cert-file a certificate for both server and client authentication',
-  ),
 ].flat();
 
 export const findEtcdFlag = (name: string): EtcdFlag | undefined =>

@@ -19,6 +19,7 @@ import { formatUsage, formatVersion } from './help.ts';
 import { linkFixtures, markInitialised } from './installer-paths.ts';
 import { openLogOutputs } from './log-outputs.ts';
 import type { MessageLog } from './message-log.ts';
+import { extendPeerTls } from './peer-dialling.ts';
 import { notifyReady } from './systemd.ts';
 import { translate } from './translate.ts';
 import { Translation } from './translation.ts';
@@ -64,10 +65,7 @@ export async function doozerEtcd(
   if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
   const { rejectMistakenDirectory } = await import('../../server/daemon/index.ts');
-  const canIdentifyPeers =
-    peer.isSoleMember || options.secrets.rw !== '' || t.settings.has('tls-ca');
-  const initialEtcdData =
-    directory.restoredPeerUrls && directory.readRestoredData(canIdentifyPeers);
+  const initialEtcdData = directory.restoredPeerUrls && directory.readRestoredData();
   const { databasePath, hasDoozerData } = directory;
   if (initialEtcdData) directory.beginImport();
   else if (isBarrier(databasePath))
@@ -75,8 +73,10 @@ export async function doozerEtcd(
   else if (!hasDoozerData) await rejectMistakenDirectory(path, 'doozer-etcd');
   if (t.isOn('force-new-cluster')) await forceNewCluster(directory, options, warn);
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
+  const peerTls = extendPeerTls(t, options, peer.usesTls, directory);
   const extended: DaemonOptions = {
     ...options,
+    ...peerTls,
     program: 'doozer-etcd',
     // etcd reads the cluster token only when it bootstraps.
     adoptsClusterName: true,
@@ -86,7 +86,10 @@ export async function doozerEtcd(
     ...(peer.seedUrls.size > 1 && { seedUrls: peer.seedUrls }),
     ignoresUserCertificates:
       t.flagValue('trusted-ca-file') !== undefined && !t.isOn('client-cert-auth'),
-    servesOnlyLocalClients: !options.tls?.clientsCertified && hasOnlyLocalClientPorts(options),
+    // A certificate from the system's CAs must not give access to the data.
+    servesOnlyLocalClients: peerTls.tls?.clientsCertified
+      ? peerTls.tls.usesSystemAuthorities === true
+      : hasOnlyLocalClientPorts(options),
     logFormat: logFormat === 'console' ? 'pretty' : 'etcd-json',
     ...(outputs.length > 0 && { writeLog: openLogOutputs(outputs) }),
     ...(initialEtcdData && { initialEtcdData }),

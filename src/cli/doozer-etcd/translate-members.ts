@@ -65,10 +65,10 @@ export function translateMembers(
   );
   const isJoining = state === 'existing' && restored === undefined;
   const isSoleMember = members.length <= 1;
-  if ([own, ...(isSoleMember ? [] : members)].some(({ usesTls }) => usesTls !== listen.usesTls))
+  if (!directory.hasDoozerData && own.usesTls !== listen.usesTls)
     throw t.unsupportedFlagError(
       'listen-peer-urls',
-      'the peer URLs of all members must have the same scheme',
+      'the advertised peer URL must have the same scheme',
     );
   if (!directory.hasDoozerData && restored === undefined) {
     if (cluster.size > 0 && !cluster.has(name))

@@ -17,6 +17,8 @@ const clientFlags = [
 const peerFlags = [
   'peer-cert-file',
   'peer-key-file',
+  'peer-client-cert-file',
+  'peer-client-key-file',
   'peer-trusted-ca-file',
   'peer-crl-file',
   'peer-cert-allowed-cn',
@@ -36,21 +38,28 @@ export function translateTls(t: Translation, peer: PeerPort, hasTlsClients: bool
     );
 
   if (hasTlsClients) {
-    requireCa(t, '');
+    requireFlag(t, 'client-cert-auth', 'trusted-ca-file');
     copy(t, clientFlags);
     if (t.isOn('auto-tls') && !t.flagValue('cert-file'))
       t.setOption('etcd-tls-auto', 'true', 'auto-tls');
-  } else reportUnused(t, clientFlags, 'client');
+  } else reportUnused(t, clientFlags, 'no client URL uses TLS, so these have no effect');
 
-  if (peer.usesTls) requireCa(t, 'peer-');
-  else reportUnused(t, peerFlags, 'peer');
+  requireFlag(t, 'peer-client-cert-file', 'peer-client-key-file');
+  requireFlag(t, 'peer-client-key-file', 'peer-client-cert-file');
+  if (!peer.usesTls)
+    reportUnused(
+      t,
+      peerFlags,
+      'the peer URL does not use TLS, so these have no effect on its port',
+    );
   const verifiesPeers = peer.usesTls && t.flagValue('peer-trusted-ca-file') !== undefined;
   if (t.settings.has('etcd-tls-ca') && !verifiesPeers) return protectPeerPort(t, peer);
   if (peer.usesTls) translatePeerTls(t);
   const listenUrls = t.flagList('listen-peer-urls');
-  if (!verifiesPeers && listenUrls.some((url) => !loopbackUrl.test(url)))
+  const hasSecret = t.settings.has('secret') || t.settings.has('peer-secret');
+  if (!verifiesPeers && !hasSecret && listenUrls.some((url) => !loopbackUrl.test(url)))
     t.warn(
-      'unless DOOZERD_SECRET is set or authentication is enabled, anyone who can reach the peer port may be able to read and write all data; restrict it with --peer-trusted-ca-file or a firewall',
+      'unless a secret is set or authentication is enabled, anyone who can reach the peer port may be able to read and write all data; restrict it with --peer-trusted-ca-file or a firewall',
     );
 }
 
@@ -60,6 +69,8 @@ function translatePeerTls(t: Translation): void {
   if (t.flagValue('peer-trusted-ca-file'))
     t.setOption('tls-client-auth', 'true', 'peer-trusted-ca-file');
   if (t.flagValue('peer-cert-file')) return;
+  requireFlag(t, 'peer-client-cert-file', 'peer-cert-file');
+  requireFlag(t, 'peer-client-cert-auth', 'peer-trusted-ca-file');
   if (!t.isOn('peer-auto-tls'))
     throw t.unsupportedFlagError(
       'listen-peer-urls',
@@ -73,7 +84,9 @@ function translatePeerTls(t: Translation): void {
  * requires certificates. It takes the client port's settings if they suit a peer.
  */
 function protectPeerPort(t: Translation, { address, isSoleMember, usesTls }: PeerPort): void {
-  const rule = peerFlags.find((flag) => /crl|allowed/.test(flag) && t.flagValue(flag));
+  const rule = peerFlags.find(
+    (flag) => /crl|allowed|client-cert-file/.test(flag) && t.flagValue(flag),
+  );
   if (usesTls && rule !== undefined)
     throw t.unsupportedFlagError(rule, 'it needs --peer-trusted-ca-file');
   const [certFile, keyFile, caFile] = ['cert-file', 'key-file', 'trusted-ca-file'].map((flag) =>
@@ -109,18 +122,14 @@ function copy(t: Translation, names: readonly string[]): void {
   }
 }
 
-function requireCa(t: Translation, prefix: '' | 'peer-'): void {
-  if (t.isOn(`${prefix}client-cert-auth`) && !t.flagValue(`${prefix}trusted-ca-file`))
-    throw t.unsupportedFlagError(
-      `${prefix}client-cert-auth`,
-      `it needs --${prefix}trusted-ca-file`,
-    );
+const isSet = (t: Translation, flag: string): boolean => (t.flagValue(flag) ?? 'false') !== 'false';
+
+function requireFlag(t: Translation, flag: string, needed: string): void {
+  if (isSet(t, flag) && !isSet(t, needed))
+    throw t.unsupportedFlagError(flag, `it needs --${needed}`);
 }
 
-function reportUnused(t: Translation, flags: readonly string[], side: 'client' | 'peer'): void {
-  const labels = flags
-    .filter((flag) => (t.flagValue(flag) ?? 'false') !== 'false')
-    .map((flag) => t.flagLabel(flag));
-  if (labels.length > 0)
-    t.warn(`no ${side} URL uses TLS, so these have no effect, as in etcd: ${labels.join(', ')}`);
+function reportUnused(t: Translation, flags: readonly string[], reason: string): void {
+  const labels = flags.filter((flag) => isSet(t, flag)).map((flag) => t.flagLabel(flag));
+  if (labels.length > 0) t.warn(`${reason}, as in etcd: ${labels.join(', ')}`);
 }

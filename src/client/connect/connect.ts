@@ -4,7 +4,7 @@ import { channel, tracingChannel } from 'node:diagnostics_channel';
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
-import type { Clock, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
+import type { Clock, Dial, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { createClientTlsLoader } from '../../io/tls/index.ts';
 import { locateCluster, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
 import type { Diagnostics } from '../index.ts';
@@ -25,7 +25,7 @@ import {
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.ts';
 
 /** The default time that `connect` spends looking for a node. */
-const openTimeoutMs = 5000;
+export const openTimeoutMs = 5000;
 
 const emitWarning = (text: string): void => process.emitWarning(text, 'DoozerWarning');
 setWarningHandler(emitWarning);
@@ -62,9 +62,19 @@ export async function connect(where: string | ConnectOptions, extra?: unknown): 
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
   const { clientOptions, tls } = await resolveOptions(options, leftMs);
-  const client = openClient(clientOptions, tls);
+  return openClient(clientOptions, webSocketDial(tls), leftMs(), signal);
+}
+
+/** Returns a client once a node has responded. */
+export async function openClient(
+  options: ClientOptions,
+  dial: Dial,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+): Promise<Client> {
+  const client = createClient(options, dial);
   try {
-    await client.open({ timeoutMs: leftMs(), ...(signal && { signal }) });
+    await client.open({ timeoutMs, ...(signal && { signal }) });
     return client;
   } catch (error) {
     await client.close();
@@ -192,9 +202,9 @@ const getProgramName = ([, script = '']: readonly string[]): string =>
  * Creates a client over real sockets. An interval keeps the process alive until the client is
  * closed, because the client's timers do not and there is no socket between two connections.
  */
-function openClient(options: ClientOptions, tls: ResolvedOptions['tls']): Client {
+function createClient(options: ClientOptions, dial: Dial): Client {
   const deps = {
-    dial: webSocketDial(tls),
+    dial,
     clock: processClock,
     diagnostics: channelDiagnostics,
     prng: createPrng(randomBytes(4).readUInt32LE()),

@@ -17,11 +17,15 @@ const clientPath = '/client';
 const closeTimeoutMs = 250;
 
 /** Dials over WebSockets. If `tls` is given, it is called for each connection. */
-export const webSocketDial = (tls: (() => TlsTexts) | null): Dial => ({
+export const webSocketDial = (
+  tls: (() => TlsTexts) | null,
+  headers: Record<string, string> = {},
+): Dial => ({
   connect: (address, timeoutMs) =>
     new Promise<Socket>((opened, failed) => {
       const socket = new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${clientPath}`, {
         ...connectionOptions(tls?.() ?? null),
+        headers,
         // Compression must be disabled at both ends, or every message passes through zlib.
         perMessageDeflate: false,
         maxPayload: limits.nodeFrameBytesMax,

@@ -10,6 +10,7 @@ export {
   findEntry,
   getMemberId,
   type ListedMember,
+  listDeclaredPeerUrls,
   listEtcdMembers,
 } from './members.ts';
 export { listPeerAddresses, normalisePeerUrls } from './peer-urls.ts';
@@ -18,6 +19,7 @@ export {
   createRosterWrite,
   getAddress,
   type Roster,
+  readPublishedLines,
   readRoster,
 } from './roster.ts';
 export { assignSlot, deleteSlot, type SlotWrite } from './slots.ts';

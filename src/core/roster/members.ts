@@ -37,6 +37,23 @@ export function listEtcdMembers(
   return [...members, ...reservations].sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
+/** Returns the listed peer URLs, except those whose scheme is only inferred from a client URL. */
+export function listDeclaredPeerUrls(state: TreeState): string[] {
+  const roster = readRoster(state);
+  const reserved = roster.entries.flatMap(({ nodeId, peerUrls }) =>
+    nodeId === null ? peerUrls : [],
+  );
+  const ids = [...state.membership.addresses.keys()];
+  return [...ids.flatMap((id) => readDeclaredPeerUrls(state, roster, id)), ...reserved];
+}
+
+function readDeclaredPeerUrls(state: TreeState, roster: Roster, id: NodeId): readonly string[] {
+  const entry = findEntry(roster, id);
+  return entry && !hasMoved(entry, getAddress(state, id))
+    ? entry.peerUrls
+    : readPublishedLines(state, id, 'etcd-peer-urls');
+}
+
 export function describeUnstarted({
   addedAs,
   memberId,
@@ -55,13 +72,12 @@ function describeNode(state: TreeState, roster: Roster, nodeId: NodeId): ListedM
   if (url === undefined) return entry ? { ...describeUnstarted(entry), isLearner } : null;
   const scheme = url.startsWith('https:') ? 'https' : 'http';
   const [peerUrl = `${scheme}://${state.membership.addresses.get(nodeId)}`, ...more] =
-    read('etcd-peer-urls');
+    readDeclaredPeerUrls(state, roster, nodeId);
   return {
     id: getMemberId(roster, nodeId),
     nodeId,
     name: read('etcd-name')[0] ?? nodeId,
-    peerUrls:
-      entry && !hasMoved(entry, getAddress(state, nodeId)) ? entry.peerUrls : [peerUrl, ...more],
+    peerUrls: [peerUrl, ...more],
     clientUrls: [url, ...read('etcd-more-urls')],
     isLearner,
   };

@@ -3,17 +3,26 @@ import type { Duplex } from 'node:stream';
 import { TLSSocket, type TlsOptions } from 'node:tls';
 import { ClusterError, limits, truncateForMessage } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
-import type { Clock, Logger, Timer, TlsFiles } from '../interfaces/index.ts';
+import type { Clock, Logger, Timer, TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import { type AdmissionCheck, type AdmissionRules, loadAdmissionCheck } from './admission.ts';
 import { readFilesSignature, readTlsFiles } from './files.ts';
 import {
   type CertificateExpiry,
   type CertificateRequirements,
+  findEarliest,
   type TlsMaterial,
   validateTlsMaterial,
 } from './material.ts';
-import { type DialSettings, serverOptions, type TlsProtocol, toPeerTlsTexts } from './options.ts';
+import {
+  type DialSettings,
+  publicAuthorities,
+  serverOptions,
+  type TlsProtocol,
+  toClientTlsTexts,
+  toPeerTlsTexts,
+} from './options.ts';
 import { describeCertificateError } from './reasons.ts';
+import { withoutDuplicates } from './system-authorities.ts';
 
 export type CertificatesDeps = {
   readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
@@ -26,6 +35,10 @@ export type CertificatesDeps = {
   readonly requiresClientCertificates?: boolean;
   /** True if the certificate is never presented to a server, so that any CA may have signed it. */
   readonly isServerOnly?: boolean;
+  /** The certificate to present to servers, if that is a separate one. */
+  readonly clientFiles?: { readonly certFile: string; readonly keyFile: string } | undefined;
+  /** Without a CA file, these verify servers, and also clients if those need a certificate. */
+  readonly systemAuthorities?: readonly string[] | undefined;
   readonly admission?: AdmissionRules;
   readonly protocol?: TlsProtocol | undefined;
   readonly trustsAnyServer?: boolean;
@@ -38,6 +51,9 @@ export type CertificatesDeps = {
   /** The polling interval. Defaults to `limits.tlsReloadCheckMs`. */
   readonly pollMs?: number;
 };
+
+/** `client` is the separate certificate for dialling. */
+type NodeMaterial = TlsMaterial & { readonly client?: TlsTexts };
 
 const expiryAlarm = 'certificate-ends';
 /** A node is not ready while this alarm is active. */
@@ -56,7 +72,8 @@ export class Certificates {
   readonly #deps: CertificatesDeps;
   readonly #requirements: CertificateRequirements;
   readonly #listeners = new Set<() => void>();
-  #material: TlsMaterial;
+  readonly #dialAuthorities: readonly string[] | undefined;
+  #material: NodeMaterial;
   #checkAdmission: AdmissionCheck;
   /**
    * The files' signature (metadata that changes whenever they are modified) at the last check,
@@ -76,10 +93,16 @@ export class Certificates {
   /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
   constructor(deps: CertificatesDeps) {
     this.#deps = deps;
+    const { clientFiles, files, requiresClientCertificates = false, systemAuthorities } = deps;
+    const hasCa =
+      files.caFile !== undefined || (requiresClientCertificates && systemAuthorities !== undefined);
     this.#requirements = {
       address: deps.address,
-      isMutualTls: deps.files.caFile !== undefined && deps.isServerOnly !== true,
+      isMutualTls: hasCa && deps.isServerOnly !== true,
+      ...(clientFiles && { onlyUsage: 'server' }),
     };
+    this.#dialAuthorities =
+      systemAuthorities && withoutDuplicates([...publicAuthorities(), ...systemAuthorities]);
     const read = this.#read();
     this.#material = read.material;
     this.#checkAdmission = read.checkAdmission;
@@ -102,6 +125,16 @@ export class Certificates {
   /** True if peers must present a certificate. */
   get isMutual(): boolean {
     return this.#requirements.isMutualTls;
+  }
+
+  /** True if a peer's certificate says who it is. Anyone can get one from the system's CAs. */
+  get hasPeerCa(): boolean {
+    return this.isMutual && this.#deps.files.caFile !== undefined;
+  }
+
+  /** True if peers may dial, like this node, with a certificate that does not suit their own port. */
+  get acceptsClientOnlyPeers(): boolean {
+    return this.#deps.clientFiles !== undefined;
   }
 
   /** Returns true if the current certificate is valid for the DNS name `host`. */
@@ -143,21 +176,36 @@ export class Certificates {
   reportIfUnverified(socket: TLSSocket): boolean {
     const leaf = socket.authorized ? undefined : socket.getPeerX509Certificate();
     if (leaf === undefined) return false;
-    const { clock, logger } = this.#deps;
-    const isDue = clock.now() >= this.#nextRejectionLogAtMs;
-    if (isDue) this.#nextRejectionLogAtMs = clock.now() + rejectionLogIntervalMs;
     const { subject = '', validTo } = leaf;
-    logger[isDue ? 'error' : 'debug'](
+    this.#logRejection(
       { from: socket.remoteAddress ?? null, subject: truncateForMessage(subject), validTo },
       `rejected a certificate that is ${describeCertificateError(String(socket.authorizationError))}`,
     );
     return true;
   }
 
+  /** Logs a connection that was closed without an explanation, because `admitsClient` was false. */
+  reportUnadmitted(from: string | null): void {
+    this.#logRejection(
+      { from },
+      'rejected a client whose certificate is missing, revoked or excluded',
+    );
+  }
+
+  #logRejection(...line: Parameters<Logger['error']>): void {
+    const { clock, logger } = this.#deps;
+    const isDue = clock.now() >= this.#nextRejectionLogAtMs;
+    if (isDue) this.#nextRejectionLogAtMs = clock.now() + rejectionLogIntervalMs;
+    logger[isDue ? 'error' : 'debug'](...line);
+  }
+
   /** Returns the TLS settings for one connection to another node. */
   readonly getDialCertificates = (): DialSettings => ({
     ...this.#deps.protocol,
-    ...(this.#deps.trustsAnyServer ? { trustsAnyServer: true } : toPeerTlsTexts(this.#material)),
+    ...(this.#deps.trustsAnyServer
+      ? { trustsAnyServer: true }
+      : toPeerTlsTexts(this.#material, this.#dialAuthorities)),
+    ...this.#material.client,
   });
 
   /** Calls `then` after each replacement. Returns a function that unsubscribes. */
@@ -215,17 +263,44 @@ export class Certificates {
   }
 
   #readSignature(): string {
-    const { admission, files } = this.#deps;
+    const { admission, clientFiles = {}, files } = this.#deps;
     const lists = admission?.revocation?.files ?? [];
-    return readFilesSignature([files.caFile, files.certFile, files.keyFile, ...lists]);
+    return readFilesSignature([
+      files.caFile,
+      files.certFile,
+      files.keyFile,
+      ...Object.values<string>(clientFiles),
+      ...lists,
+    ]);
   }
 
-  #read(): { material: TlsMaterial; checkAdmission: AdmissionCheck; signature: string } {
+  #read(): { material: NodeMaterial; checkAdmission: AdmissionCheck; signature: string } {
     // This comes first, so that the next poll notices a change during the read.
     const signature = this.#readSignature();
-    const texts = readTlsFiles(this.#deps.files);
-    const material = validateTlsMaterial(texts, this.#requirements, this.#wallMs());
+    const material = this.#readMaterial();
     return { material, checkAdmission: loadAdmissionCheck(this.#deps.admission ?? {}), signature };
+  }
+
+  #readMaterial(): NodeMaterial {
+    const { clientFiles, files, systemAuthorities = [] } = this.#deps;
+    const texts = readTlsFiles(files);
+    const usesSystem = this.isMutual && texts.ca === null;
+    const ca = usesSystem
+      ? { path: "the system's CA store", text: systemAuthorities.join('') }
+      : texts.ca;
+    const server = {
+      ...validateTlsMaterial({ ...texts, ca }, this.#requirements, this.#wallMs()),
+      // The store usually contains unrelated CAs that have expired.
+      ...(usesSystem && { earliestCaExpiry: null }),
+    };
+    if (clientFiles === undefined) return server;
+    const client = validateTlsMaterial(
+      { ...readTlsFiles(clientFiles), ca },
+      { ...this.#requirements, address: null, onlyUsage: 'client' },
+      this.#wallMs(),
+    );
+    const expiry = findEarliest([server, client].flatMap((each) => each.expiry ?? []));
+    return { ...server, expiry, client: toClientTlsTexts(client) };
   }
 
   #wallMs(): number {

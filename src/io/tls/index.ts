@@ -10,10 +10,16 @@ export { Certificates } from './certificates.ts';
 export { createClientTlsLoader } from './client.ts';
 export { explainUnusableCertificate } from './material.ts';
 export { MemberCertificates } from './member-certificates.ts';
-export { connectionOptions, type TlsProtocol } from './options.ts';
+export {
+  connectionOptions,
+  type DialRoute,
+  type DialSettings,
+  type TlsProtocol,
+} from './options.ts';
 export {
   checkPeerCertificate,
   checkPeerName,
   getVerifiedCommonName,
 } from './peers.ts';
 export { describeHandshakeError, describeSystemError, networkReasons } from './reasons.ts';
+export { readSystemAuthorities } from './system-authorities.ts';

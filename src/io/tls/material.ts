@@ -39,6 +39,8 @@ export type CertificateRequirements = {
    * CA.
    */
   readonly isMutualTls: boolean;
+  /** Set if the node has another certificate for the other side of a connection. */
+  readonly onlyUsage?: 'server' | 'client';
 };
 
 /** Object identifiers for the extended key usage extension. */
@@ -102,7 +104,10 @@ export function validateTlsMaterial(
     );
   }
   if (requirements.address !== null) checkName(cert, leaf, requirements.address);
-  if (requirements.isMutualTls && ca !== null) checkMutual(cert, leaf, ca, trustPath !== null);
+  if (requirements.isMutualTls && ca !== null) {
+    checkUsages(cert, leaf, requirements);
+    if (trustPath === null) throw unknownIssuerError(cert, leaf, ca);
+  }
   try {
     createSecureContext({ cert: cert.text, key: key.text, ...(ca !== null && { ca: ca.text }) });
   } catch (error) {
@@ -136,7 +141,7 @@ const listExpiries = (
 ): CertificateExpiry[] =>
   authorities.map((each) => ({ atMs: getExpiryMs(each), path, caSubject: oneLine(each.subject) }));
 
-const findEarliest = (expiries: readonly CertificateExpiry[]): CertificateExpiry | null =>
+export const findEarliest = (expiries: readonly CertificateExpiry[]): CertificateExpiry | null =>
   expiries.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
 
 function rejectIfExpired(expiry: CertificateExpiry | null, nowMs: number): void {
@@ -147,11 +152,11 @@ function rejectIfExpired(expiry: CertificateExpiry | null, nowMs: number): void 
 }
 
 const begin = '-----BEGIN CERTIFICATE-----';
-const pattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
+export const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 function parseCertificates({ path, text }: TextFile): X509Certificate[] {
   const beginCount = text.split(begin).length - 1;
-  const blocks = text.match(pattern) ?? [];
+  const blocks = text.match(certificatePattern) ?? [];
   if (beginCount === 0) {
     throw tlsFileError(path, `expected a PEM file containing "${begin}"`);
   }
@@ -230,15 +235,23 @@ function checkName({ path }: TextFile, leaf: X509Certificate, address: string): 
   throw tlsFileError(path, `${reason}: it needs the alternative name ${kind}`);
 }
 
-function checkMutual(cert: TextFile, leaf: X509Certificate, ca: TextFile, isSigned: boolean): void {
+function checkUsages(
+  cert: TextFile,
+  leaf: X509Certificate,
+  { onlyUsage }: CertificateRequirements,
+): void {
   for (const [name, usageOid] of Object.entries(extendedKeyUsageIds)) {
-    if (allowsUsage(leaf, usageOid)) continue;
+    if (allowsUsage(leaf, usageOid) || name !== (onlyUsage ?? name)) continue;
+    if (onlyUsage)
+      throw tlsFileError(cert.path, `its certificate needs extendedKeyUsage=${name}Auth`);
     const reason = `its certificate does not allow ${name} authentication, and a node acts as both server and client`;
     throw tlsFileError(cert.path, `${reason}: it needs extendedKeyUsage=serverAuth,clientAuth`);
   }
-  if (isSigned) return;
+}
+
+function unknownIssuerError(cert: TextFile, leaf: X509Certificate, ca: TextFile): ClusterError {
   const explanation = `no CA in "${ca.path}" has signed its certificate (issuer ${oneLine(leaf.issuer)})`;
-  throw tlsFileError(
+  return tlsFileError(
     cert.path,
     `${explanation}: add the issuing CA to that file, along with the CAs of the other nodes`,
   );

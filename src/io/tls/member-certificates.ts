@@ -1,15 +1,15 @@
 // Many clusters have one CA for members and users, and some put the members' addresses into every
 // certificate. A certificate alone therefore does not show that its holder is a member.
 import type { X509Certificate } from 'node:crypto';
-import { lookup, lookupService } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { connect, TLSSocket } from 'node:tls';
 import { limits, unmapIpv4Address } from '../../base/index.ts';
 import type { Certificates } from './certificates.ts';
-import { getBareHost, listDnsNames, matchesAddress, matchesHost } from './material.ts';
+import { getBareHost, matchesAddress } from './material.ts';
 import { connectionOptions } from './options.ts';
 import { checkPeerCertificate, getVerifiedCommonName } from './peers.ts';
+import { SourceVerifier } from './source-verifier.ts';
 
 /** A client's certificate that would suit a peer. */
 export type PresentedCertificate = {
@@ -31,6 +31,7 @@ const getSubject = ({ subject = '', subjectAltName = '' }: X509Certificate): str
 /** Compares the certificates of clients with those that the members present on their own ports. */
 export class MemberCertificates {
   readonly #own: Certificates;
+  readonly #sources = new SourceVerifier();
   readonly #subjectByAddress = new Map<string, string>();
   readonly #pendingByAddress = new Map<string, Promise<void>>();
 
@@ -41,7 +42,7 @@ export class MemberCertificates {
   /** Returns `null` unless the client's certificate would suit a peer. */
   describe(socket: Duplex): PresentedCertificate | null {
     if (!(socket instanceof TLSSocket)) return null;
-    if (checkPeerCertificate(socket, this.#own.checkAdmission) !== null) return null;
+    if (checkPeerCertificate(socket, this.#own) !== null) return null;
     const [leaf, own] = [socket.getPeerX509Certificate(), socket.getX509Certificate()];
     if (leaf === undefined || own === undefined) return null;
     const subject = getSubject(leaf);
@@ -52,7 +53,7 @@ export class MemberCertificates {
       isValidFor: (address) => matchesAddress(leaf, address),
       isSubjectAt: (address) => this.#subjectByAddress.get(address) === subject,
       findSubjectAmong: (addresses) => this.#findSubject(subject, addresses),
-      isValidForSource: () => isValidForSource(leaf, source),
+      isValidForSource: () => isAnyTrue([this.#sources.isValidFor(leaf, source)]),
     };
   }
 
@@ -99,27 +100,6 @@ export class MemberCertificates {
       });
     });
   }
-}
-
-/** Follows etcd: by the address itself, by its reverse name, or by resolving the certificate's names. */
-async function isValidForSource(leaf: X509Certificate, source: string): Promise<boolean> {
-  const ip = source.replace(/%.*/, '');
-  if (isIP(ip) === 0) return false;
-  if (matchesHost(leaf, ip)) return true;
-  const names = listDnsNames(leaf.subjectAltName);
-  if (names.length === 0) return false;
-  const resolvesToSource = async (name: string): Promise<boolean> =>
-    (await lookup(name, { all: true })).some(({ address }) => address === ip);
-  return isAnyTrue([
-    // The owner of an address chooses its reverse name, so that name must resolve to it.
-    lookupService(ip, 0).then(
-      ({ hostname }) => matchesHost(leaf, hostname) && resolvesToSource(hostname),
-    ),
-    ...names
-      .filter((name) => !name.includes('*'))
-      .slice(0, limits.membersMax)
-      .map(resolvesToSource),
-  ]);
 }
 
 /** A check that fails, or takes longer than `limits.peerIdentificationMs`, counts as false. */

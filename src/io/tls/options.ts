@@ -19,6 +19,13 @@ export type TlsProtocol = Pick<TlsOptions, 'ciphers' | 'minVersion' | 'maxVersio
 /** The settings of a node's own connections, which pass through the client library unchanged. */
 export type DialSettings = TlsTexts & TlsProtocol & { readonly trustsAnyServer?: boolean };
 
+/** One way to dial a peer. */
+export type DialRoute = {
+  /** `null` for plain TCP. */
+  readonly getTls: (() => DialSettings) | null;
+  readonly headers: Record<string, string>;
+};
+
 /** The minimum TLS version for both servers and clients. */
 const minVersion = 'TLSv1.2';
 
@@ -53,10 +60,10 @@ export const toClientTlsTexts = ({ ca, cert, key }: TlsMaterial): TlsTexts => ({
  * CAs and the contents of its own certificate file. All nodes can then share one self-signed
  * certificate, or append the CA's certificate to their own.
  */
-export function toPeerTlsTexts(material: TlsMaterial): TlsTexts {
+export function toPeerTlsTexts(material: TlsMaterial, authorities?: readonly string[]): TlsTexts {
   const texts = toClientTlsTexts(material);
   if (material.ca !== null || material.cert === null) return texts;
-  return { ...texts, ca: [...publicAuthorities(), material.cert] };
+  return { ...texts, ca: [...(authorities ?? publicAuthorities()), material.cert] };
 }
 
 /** The delay before trying the next address of a host name. */

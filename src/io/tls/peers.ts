@@ -14,11 +14,11 @@ export function getVerifiedCommonName(socket: Duplex): string | null {
 
 /**
  * Returns the reason to reject an incoming peer connection, or `null` to accept it. A peer's
- * certificate must be signed by the configured CA and must allow server authentication.
+ * certificate must be signed by the configured CA, and by default must allow server authentication.
  */
 export function checkPeerCertificate(
   socket: Duplex,
-  checkAdmission: AdmissionCheck,
+  rules: { readonly checkAdmission: AdmissionCheck; readonly acceptsClientOnlyPeers?: boolean },
 ): string | null {
   if (!(socket instanceof TLSSocket)) return 'certificate: peer does not use TLS';
   const leaf = socket.getPeerX509Certificate();
@@ -26,9 +26,9 @@ export function checkPeerCertificate(
   if (!socket.authorized) {
     return `certificate: peer certificate is ${describeCertificateError(String(socket.authorizationError))}`;
   }
-  const refusal = checkAdmission(socket.getPeerCertificate(true));
+  const refusal = rules.checkAdmission(socket.getPeerCertificate(true));
   if (refusal !== null) return `certificate: peer certificate ${refusal}`;
-  return allowsUsage(leaf, extendedKeyUsageIds.server)
+  return rules.acceptsClientOnlyPeers || allowsUsage(leaf, extendedKeyUsageIds.server)
     ? null
     : 'certificate: peer certificate is for clients only';
 }

@@ -1,10 +1,10 @@
 import { decodeUtf8 } from '../../base/index.ts';
-import { connect } from '../../client/connect/index.ts';
+import { connectByRoutes } from '../../client/connect/routed/index.ts';
 import { clusterNameFile } from '../../core/paths/index.ts';
 import { openDisk } from '../../io/system/index.ts';
-import type { ListenerTls } from '../api/listeners/index.ts';
 import { readIdentity } from '../wal/index.ts';
 import type { DaemonOptions } from './options.ts';
+import type { PeerNetwork } from './peers/peer-network.ts';
 
 /**
  * Returns the name in the data directory, or that of the cluster to join, or else the configured one.
@@ -13,7 +13,7 @@ import type { DaemonOptions } from './options.ts';
  */
 export async function findClusterName(
   { attach, clusterName, dataDirectory, secrets }: DaemonOptions,
-  tls: ListenerTls | null,
+  peers: PeerNetwork,
 ): Promise<string> {
   // Recovery reports or repairs a damaged directory later.
   const identity =
@@ -24,12 +24,11 @@ export async function findClusterName(
           .catch(() => null);
   if (identity !== null) return identity.clusterName;
   if (attach.length === 0) return clusterName;
-  const client = await connect({
+  const client = await connectByRoutes((address) => peers.listRoutes(address, 'client'), {
     addresses: attach,
     secret: secrets.rw,
     client: 'doozerd',
     sessionLengthMs: null,
-    tls: tls?.certificates.getDialCertificates ?? false,
   });
   try {
     const file = await client.get(clusterNameFile);

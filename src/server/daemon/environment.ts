@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { createPrng, type HistogramView, limits } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
+import { connectByRoutes } from '../../client/connect/routed/index.ts';
 import { BcryptThread, openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
 import type { EtcdListener } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
@@ -17,8 +18,9 @@ import { getTimeoutScale } from '../node/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import type { ListenAddresses } from './loading-listener.ts';
-import { MemberMachines } from './member-machines.ts';
 import type { DaemonOptions } from './options.ts';
+import { MemberMachines } from './peers/member-machines.ts';
+import type { PeerNetwork } from './peers/peer-network.ts';
 import { timedLog } from './timed-log.ts';
 
 /** `metrics` returns those of the latest instance once it is listening. */
@@ -29,13 +31,13 @@ export type SystemEnvironment = Environment & {
 
 /**
  * Creates the real environment (clock, disk and sockets) for one node instance. `tls` applies to the
- * main port and to all outgoing connections.
+ * main port.
  */
 export function createSystemEnvironment(
   listen: ListenAddresses,
   host: ProcessHost,
   limiter: ConnectionLimiter,
-  tls: ListenerTls | null,
+  { tls, peers }: { readonly tls: ListenerTls | null; readonly peers: PeerNetwork },
   browserRules: BrowserRules,
   {
     etcdBcryptCost = limits.bcryptCost,
@@ -60,8 +62,9 @@ export function createSystemEnvironment(
     hostname: readHostname(),
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
     passwordHasher: new BcryptThread(etcdBcryptCost),
-    hasPeerCa: tls?.certificates.isMutual === true,
+    hasPeerCa: tls?.certificates.hasPeerCa === true,
     isMemberMachine: machines?.has,
+    isLinkedFrom: (id, address) => transport?.isLinkedFrom(id, address) === true,
     openDisk: (directory) => openDisk(resolve(directory)),
     createLinks: (identity) => {
       transport = new PeerTransport({
@@ -70,6 +73,7 @@ export function createSystemEnvironment(
         prng: createPrng(random.seed()),
         tls: tls?.certificates ?? null,
         peerHelloTimeoutMs: limits.peerHelloTimeoutMs * getTimeoutScale(timing),
+        listRoutes: (address) => peers.listRoutes(address, 'peer'),
         // A lost link starts an election early, so a silent one must outlast the election timeout.
         ...(timing && {
           peerIdleMs: Math.max(
@@ -93,6 +97,7 @@ export function createSystemEnvironment(
           includesProcessMetrics: true,
           getEtcdCounts: () => etcd?.counts() ?? null,
         },
+        examineHeaders: peers.examine,
         // Peers connect on the same port as clients.
         handlePeerUpgrade: (...upgrade) => transport?.handleUpgrade(...upgrade) ?? null,
       });
@@ -104,15 +109,16 @@ export function createSystemEnvironment(
         },
         watches: server.watchUsage,
       });
-      if (listen.etcd.length === 0) return main;
+      peers.start(server);
       let isStopped = false;
       return {
         start: async () => {
+          if (listen.etcd.length === 0) return main.start();
           // Loaded on demand, so that other nodes start without protobuf.
           const { EtcdListener } = await import('../api/etcd/listener/index.ts');
           if (!isStopped) await main.start();
           if (isStopped) return;
-          machines?.start(() => server.node.status().raft.membership.addresses.values());
+          machines?.start(() => server.nodeAdmission.nodeAddresses);
           etcd = new EtcdListener({
             ...shared,
             endpoints: listen.etcd,
@@ -125,23 +131,30 @@ export function createSystemEnvironment(
           isStopped = true;
           machines?.stop();
           await Promise.all([main.stop(), etcd?.stop()]);
+          await peers.stop();
         },
       };
     },
     metrics: () => listener?.metrics ?? null,
     logWriteSeconds,
-    connect: (options) => connect({ client: 'doozerd', ...options, tls: selectTls(options, tls) }),
+    connect: ({ tls: files, ...options }) =>
+      files === undefined
+        ? connectByRoutes((address) => peers.listRoutes(address, 'client'), {
+            client: 'doozerd',
+            ...options,
+          })
+        : connect({ client: 'doozerd', ...options, tls: selectTls(files, tls) }),
     host,
   };
 }
 
 /** Uses the TLS files from another cluster's URI, or this node's own if the URI names no CA. */
 function selectTls(
-  { tls: files }: NodeClientOptions,
+  files: NonNullable<NodeClientOptions['tls']>,
   own: ListenerTls | null,
 ): NonNullable<ConnectOptions['tls']> {
   if (files === false) return false;
-  if (files?.caFile !== undefined || own === null) return files ?? false;
+  if (files.caFile !== undefined || own === null) return files;
   return own.certificates.getDialCertificates;
 }
 

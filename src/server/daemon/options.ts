@@ -1,5 +1,5 @@
 import type { LogLevel, MemoryLimits, NodeId } from '../../base/index.ts';
-import type { Disk } from '../../io/interfaces/index.ts';
+import type { Disk, TlsFiles } from '../../io/interfaces/index.ts';
 import type { LogFormat } from '../../io/system/index.ts';
 import type { TlsProtocol } from '../../io/tls/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
@@ -54,6 +54,12 @@ export type DaemonOptions = InstanceOptions &
     readonly memoryLimits?: MemoryLimits;
     /** Enables TLS on every port and for all peer connections. `null` for plain TCP. */
     readonly tls: DaemonTls | null;
+    /** If set, a peer that is listed with the other scheme than this node's port is dialled with both. */
+    readonly mixedSchemes?: {
+      readonly initialUrls: readonly string[];
+      /** For dialling https peers while `tls` is `null`. */
+      readonly dialFiles: TlsFiles | 'unverified';
+    };
     /** Replaces `tls` for the etcd API. */
     readonly etcdTls?: DaemonTls | undefined;
     readonly tlsProtocol?: TlsProtocol | undefined;
@@ -98,6 +104,10 @@ export type DaemonTls = CertificateSource & {
   readonly caFile?: string;
   /** Clients must present a certificate too. */
   readonly clientsCertified: boolean;
+  /** The certificate that the node presents when it dials, if that is a separate one. */
+  readonly clientFiles?: { readonly certFile: string; readonly keyFile: string };
+  /** Without `caFile`, the system's CAs verify servers, and also clients if those need a certificate. */
+  readonly usesSystemAuthorities?: boolean;
   readonly crlFiles?: readonly string[];
   readonly allowedNames?: readonly string[] | undefined;
   readonly allowedHosts?: readonly string[] | undefined;

@@ -42,6 +42,7 @@ import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
+import { PeerNetwork } from './peers/peer-network.ts';
 import { NodeCertificates } from './tls.ts';
 
 /**
@@ -116,11 +117,19 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     program,
     perAddressMax: options.clientsPerAddress,
   });
+  const getDialCertificates = tls.main?.certificates.getDialCertificates ?? null;
+  const peers = await PeerNetwork.open({
+    options,
+    address,
+    dataDirectory,
+    getDialCertificates,
+    logger,
+  });
   const clusterName = options.adoptsClusterName
-    ? await findClusterName(options, tls.main)
+    ? await findClusterName(options, peers)
     : options.clusterName;
   const etcdEndpoints = boundPorts.map((port) => toEtcdEndpoint(port, tls, logger));
-  const resources = { logger, host, limiter, tls, etcdEndpoints };
+  const resources = { logger, host, limiter, tls, peers, etcdEndpoints };
   const secrets = { ...options.secrets, ...(options.backup && { copier: randomUUID() }) };
   const daemon = new RunningDaemon(
     { ...budgeted, clusterName, etcdAdvertisedUrls, secrets },
@@ -174,6 +183,7 @@ type ProcessResources = {
   readonly host: ProcessHost;
   readonly limiter: ConnectionLimiter;
   readonly tls: NodeCertificates;
+  readonly peers: PeerNetwork;
   readonly etcdEndpoints: readonly EtcdEndpoint[];
 };
 
@@ -190,6 +200,7 @@ class RunningDaemon implements Daemon {
   /** Keeps the process alive. The components' timers do not, and at times no socket is open. */
   readonly #processKeepAliveTimer = setInterval(() => {}, keepAliveMs);
   readonly #tls: NodeCertificates;
+  readonly #peers: PeerNetwork;
   readonly #etcdEndpoints: readonly EtcdEndpoint[];
   #environment: SystemEnvironment | null = null;
   #web: WebListener | null = null;
@@ -204,7 +215,7 @@ class RunningDaemon implements Daemon {
 
   constructor(
     options: BudgetedOptions,
-    { logger, host, limiter, tls, etcdEndpoints }: ProcessResources,
+    { logger, host, limiter, tls, peers, etcdEndpoints }: ProcessResources,
     listenAddress: string,
     address: string,
   ) {
@@ -215,6 +226,7 @@ class RunningDaemon implements Daemon {
     this.#listenAddress = listenAddress;
     this.address = address;
     this.#tls = tls;
+    this.#peers = peers;
     this.#etcdEndpoints = etcdEndpoints;
     this.#copier = this.#createCopier(options);
     this.stopped = new Promise((resolve, reject) => {
@@ -347,7 +359,7 @@ class RunningDaemon implements Daemon {
         addresses,
         this.#host,
         this.#connectionLimiter,
-        this.#tls.main,
+        { tls: this.#tls.main, peers: this.#peers },
         this.#browserRules,
         this.#options,
       ),

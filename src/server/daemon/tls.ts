@@ -3,7 +3,7 @@ import { ClusterError, errorMessage } from '../../base/index.ts';
 import type { Alarm, Alarms } from '../../core/health/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { getAddressHost, stripHostBrackets, systemClock } from '../../io/system/index.ts';
-import { Certificates } from '../../io/tls/index.ts';
+import { Certificates, readSystemAuthorities } from '../../io/tls/index.ts';
 import type { ListenerTls } from '../api/listeners/index.ts';
 import type { DaemonOptions, DaemonTls } from './options.ts';
 import { ensureSelfSigned } from './self-signed.ts';
@@ -82,6 +82,8 @@ export class NodeCertificates {
     const certificates = new Certificates({
       files: { certFile, keyFile, ...(caFile !== undefined && { caFile }) },
       address: kind === 'node' ? address : null,
+      clientFiles: tls.clientFiles,
+      systemAuthorities: tls.usesSystemAuthorities ? readSystemAuthorities(process.env) : undefined,
       isServerOnly: kind === 'etcd',
       requiresClientCertificates: clientsCertified,
       admission: { allowedHosts, allowedNames, ...(revocation && { revocation }) },

@@ -91,7 +91,7 @@ export async function attach(
         throw new PermanentRemovalError(deps.address);
       if (isFinal(cause)) {
         const hint =
-          cause.code === 'ERR_ACCESS_DENIED'
+          cause.code === 'ERR_ACCESS_DENIED' && !lastError.includes('DOOZERD_')
             ? '; DOOZERD_SECRET must be the same on all nodes'
             : '';
         throw new ClusterError(cause.code, `${errorPrefix}: ${lastError}${hint}`, { cause });

@@ -21,6 +21,7 @@ export const createServer = (
     etcdTokenTtlMs: options.etcdTokenTtlMs,
     passwordHasher: env.passwordHasher,
     hasPeerCa: env.hasPeerCa,
+    isLinkedFrom: env.isLinkedFrom,
     isMemberMachine: env.isMemberMachine,
     ignoresUserCertificates: options.ignoresUserCertificates,
     seeds: options.seeds,

@@ -23,7 +23,7 @@ export class PermanentRemovalError extends ClusterError {
     super(
       'ERR_MEMBERSHIP_REFUSED',
       // Scripts search for these words of etcd.
-      `Cannot run at ${address}: the member has been permanently removed from the cluster; to bring it back, run "etcdctl member add" and start it with an empty data directory`,
+      `Cannot run at ${address}: the member has been permanently removed from the cluster; to bring it back, run "etcdctl member add" unless you already have, and start it with an empty data directory`,
     );
   }
 }

@@ -171,6 +171,7 @@ export type Environment = {
   readonly passwordHasher?: PasswordHasher;
   readonly hasPeerCa?: boolean;
   /** See `NodeAdmissionDeps`. */
+  readonly isLinkedFrom?: (id: NodeId, address: string) => boolean;
   readonly isMemberMachine?: ((address: string) => boolean) | undefined;
   /**
    * If true, an exception thrown while serving a request is rethrown, so that it fails the

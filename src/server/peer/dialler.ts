@@ -8,8 +8,8 @@ export type DiallerDeps = {
   readonly address: string;
   readonly clock: Clock;
   readonly prng: Prng;
-  /** Opens a link. Returns `null` if the address is not valid in a URL. */
-  readonly dial: (address: string, events: LinkEvents) => Link | null;
+  /** Opens a link. Returns the reason if the address cannot be dialled. */
+  readonly dial: (address: string, events: LinkEvents) => Link | string;
   readonly events: LinkEvents;
   readonly onUnusableAddress: (reason: string) => void;
   /**
@@ -64,11 +64,10 @@ export class Dialler {
       },
       onDown: (closed, reason, expected) => this.#onDown(closed, reason, expected),
     });
-    if (link === null) {
+    if (typeof link === 'string') {
       this.#scheduleRetry();
-      this.#deps.onUnusableAddress(`"${address}" is not a valid address`);
-    }
-    this.#link = link;
+      this.#deps.onUnusableAddress(link);
+    } else this.#link = link;
   }
 
   checkLiveness(): void {

@@ -30,14 +30,14 @@ export type LinksDeps = {
   readonly prng: Prng;
   readonly logger: Logger;
   /**
-   * Opens a link, or returns `null` if the address is not valid in a URL. `expect` returns the
+   * Opens a link, or returns why the address cannot be dialled. `expect` returns the
    * reason to reject a hello, if any.
    */
   readonly dial: (
     address: string,
     expect: (theirs: PeerHello) => string | null,
     events: LinkEvents,
-  ) => Link | null;
+  ) => Link | string;
   /** Overrides for tests. Each defaults to `limits.<name>`. */
   readonly peerIdleMs?: number;
   readonly unsentPeerBytesMax?: number;
@@ -80,6 +80,7 @@ export class Links implements PeerLinks {
   readonly #inbound = new Set<Link>();
   /** The established inbound link for each peer. */
   readonly #inboundByPeer = new Map<NodeId, Link>();
+  readonly #sourceByLink = new WeakMap<Link, string>();
   /** True if a peer had no link at the last heartbeat. */
   #wasPeerMissing = false;
   /**
@@ -202,6 +203,7 @@ export class Links implements PeerLinks {
           .get(hello.nodeId)
           ?.close(closeCodes.replaced, 'replaced by another link', true);
         this.#inboundByPeer.set(hello.nodeId, link);
+        this.#sourceByLink.set(link, from);
         this.#onInboundHello(hello);
         this.#onUp(hello.nodeId, link);
       },
@@ -216,6 +218,12 @@ export class Links implements PeerLinks {
         this.#onDown(peer, link, reason, expected, from);
       },
     };
+  }
+
+  /** Returns true if `peer` is a member, and has opened a link from the IP address `source`. */
+  isLinkedFrom(peer: NodeId, source: string): boolean {
+    const link = this.#memberAddressByPeer.has(peer) ? this.#inboundByPeer.get(peer) : undefined;
+    return link !== undefined && this.#sourceByLink.get(link) === source;
   }
 
   counts(): PeerCounts {

@@ -82,7 +82,8 @@ test.each([
   ['--discovery-srv example.com', 'cannot honour --discovery-srv'],
   ['--initial-cluster-state existing', 'no other member'],
   ['--initial-cluster b=http://b:1', 'an entry for the name "default"'],
-  [`${two},c=https://c:1`, 'the same scheme'],
+  ['--initial-advertise-peer-urls https://c:1', 'the same scheme'],
+  [`${peerTls} --peer-client-cert-file c`, 'needs --peer-client-key-file'],
   [`${two},c=http://b:2380`, 'a different URL'],
   ['--listen-client-urls 127.0.0.1:2379', 'expected a URL'],
   ['--listen-client-urls https://127.0.0.1:2379', 'requires --cert-file'],
@@ -203,6 +204,11 @@ test('warns about a peer port that other machines can use without a certificate'
   const warning = 'anyone who can reach the peer port';
   expect((await run('--listen-peer-urls http://0.0.0.0:2380')).errors).toContain(warning);
   expect((await run('--listen-peer-urls http://localhost:2380')).errors).not.toContain(warning);
+  const env = { DOOZERD_PEER_SECRET: 'for-peers' };
+  expect(await run('--listen-peer-urls http://0.0.0.0:2380', env)).toMatchObject({
+    status: 0,
+    errors: '',
+  });
 });
 
 test.each([
@@ -212,6 +218,14 @@ test.each([
   ['--listen-client-http-urls http://0.0.0.0:2378', {}, false],
   ['', { DOOZERD_WEB: '0.0.0.0:8000' }, false],
   [peerTls, {}, false],
+  [
+    peerTls.replace(
+      '--peer-trusted-ca-file a',
+      '--peer-client-cert-auth --listen-client-urls http://0.0.0.0:2379',
+    ),
+    {},
+    true,
+  ],
 ])(
   'closes an unverified peer port to remote clients if all client ports are local (%#)',
   async (line, env, isClosed) => {

@@ -1,9 +1,13 @@
-import { afterEach, expect, test } from 'vitest';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { readCredentials } from '../../../firedrills/support/authority.ts';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
-import { grpc, nodes, start, statusOf, stopAll } from './support.ts';
+import { until } from '../../support/until.ts';
+import { grpc, nodes, start, startPair, statusOf, stopAll } from './support.ts';
 
 afterEach(stopAll);
 
@@ -103,4 +107,96 @@ test.each([
       .catch(({ message }) => message),
   ).toBe(read);
   expect(await tryWrite(node, userCertificate)).toBe(write);
+});
+
+const quick = { 'heartbeat-interval': '20', 'election-timeout': '200', 'bcrypt-cost': '4' };
+
+test.runIf(process.platform === 'linux')(
+  'plain members with different secrets still link, and reject others',
+  async () => {
+    // With this spelling of 127.0.0.1, the members count as being on several machines.
+    const ports = await freePorts(2);
+    const urls = ports.map((port) => `http://0x7f.0.0.1:${port}`);
+    const startBoth = () =>
+      Promise.all(
+        [0, 1].map((i) =>
+          start('ab'[i], {
+            ...quick,
+            'listen-peer-urls': `http://127.0.0.1:${ports[i]}`,
+            'initial-cluster': `a=${urls[0]},b=${urls[1]}`,
+          }),
+        ),
+      );
+    const before = await startBoth();
+    await enableAuth(grpc(before[0]));
+    await Promise.all(before.map((node) => node.stop(true)));
+    writeFileSync(join(nodes.data('b'), 'member/doozer/peers'), '{"secret":"outdated","urls":[]}');
+    const [a] = await startBoth();
+    await (await grpc(a).logIn('alice', 'alice-pw')).put('/app/a', '1');
+    const headers = { connection: 'upgrade', upgrade: 'websocket' };
+    expect(await statusOf(`${urls[0]}/peer`, { headers })).toBe(403);
+    const stranger = await nodes.clientWith({
+      addresses: [a.address],
+      client: 'doozerd',
+      sessionLengthMs: null,
+    });
+    await expect(stranger.get('/etcd/app/a=')).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
+  },
+);
+
+test('members move to https one at a time, and then never dial without TLS', async () => {
+  const pair = await startPair('http', quick);
+  const addresses = pair.map(({ address }) => address);
+  const startSecure = (i: number) =>
+    start('ab'[i], {
+      ...quick,
+      ...tlsFlags('node', 'peer-'),
+      'listen-peer-urls': `https://${addresses[i]}`,
+      'initial-cluster': `a=http://${addresses[0]},b=http://${addresses[1]}`,
+    });
+  for (const i of [0, 1]) {
+    const { header } = await grpc(pair[i]).call('memberList');
+    await grpc(pair[0]).call('memberUpdate', {
+      id: header.memberId,
+      peerUrls: [`https://${addresses[i]}`],
+    });
+    await pair[i].stop(true);
+    pair[i] = await startSecure(i);
+    await grpc(pair[i]).put('k', 'v');
+  }
+  await Promise.all(pair.map((node) => node.stop(true)));
+  const firstBytes = [];
+  const impostor = createServer((socket) =>
+    socket
+      .on('error', () => {})
+      .once('data', ([first]) => {
+        firstBytes.push(first);
+        socket.destroy();
+      }),
+  ).listen(Number(addresses[1].split(':')[1]), '127.0.0.1');
+  const starting = startSecure(0);
+  await until(() => firstBytes.length >= 6);
+  impostor.close();
+  await Promise.all([starting, startSecure(1)]);
+  expect(new Set(firstBytes)).toEqual(new Set([0x16]));
+});
+
+test("members dial with a separate certificate, and the system's CAs identify no operator", async () => {
+  vi.stubEnv('SSL_CERT_FILE', pemFile('ca'));
+  vi.stubEnv('SSL_CERT_DIR', nodes.data('none'));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const [a] = await startPair('https', {
+    ...quick,
+    'peer-cert-file': pemFile('node'),
+    'peer-key-file': pemFile('node-key'),
+    'peer-client-cert-file': pemFile('client'),
+    'peer-client-key-file': pemFile('client-key'),
+    'peer-client-cert-auth': 'true',
+  });
+  expect(await tryWrite(a, 'node')).toBe('written');
+  expect(
+    await statusOf(`https://${a.address}/v1/tree/a`, readCredentials(pemFiles('node2', 'ca'))),
+  ).toBe(403);
+  await enableAuth(grpc(a));
+  expect(await tryWrite(a, 'node', 'doozerd')).toBe('ERR_ACCESS_DENIED');
 });

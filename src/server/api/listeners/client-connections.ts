@@ -17,7 +17,7 @@ import {
   closeCodes,
   LegacyConnection,
   NativeConnection,
-  type NodeCertificate,
+  type PossibleNode,
   type Server,
   type Wire,
 } from '../rpc/index.ts';
@@ -54,12 +54,12 @@ export class ClientConnections {
     request: IncomingMessage,
     socket: Duplex,
     head: Buffer,
-    nodeCertificate: NodeCertificate | null,
+    possibleNode: PossibleNode,
   ): void => {
     this.#webSocketServer.handleUpgrade(request, socket, head, (webSocket) => {
       const connection = new NativeConnection(
         this.#deps,
-        overWebSocket(webSocket, request.socket, nodeCertificate),
+        overWebSocket(webSocket, request.socket, possibleNode),
       );
       this.#track(connection, socket, webSocket);
       answerPings(webSocket, socket);
@@ -118,13 +118,9 @@ function answerPings(webSocket: WebSocket, socket: Duplex): void {
   socket.on('drain', answer);
 }
 
-const overWebSocket = (
-  webSocket: WebSocket,
-  socket: Socket,
-  nodeCertificate: NodeCertificate | null,
-): Wire =>
+const overWebSocket = (webSocket: WebSocket, socket: Socket, possibleNode: PossibleNode): Wire =>
   Object.assign(new SocketState(socket), {
-    nodeCertificate,
+    possibleNode,
     address: socket.remoteAddress,
     isPaused: () => webSocket.isPaused,
     send: (bytes: Uint8Array) => webSocket.send(bytes),

@@ -1,9 +1,14 @@
-import type { Server as HttpServer } from 'node:http';
+import type { Server as HttpServer, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { MemberCertificates } from '../../../io/tls/index.ts';
 import { type BrowserRules, HttpApi } from '../http/index.ts';
-import { drainAndClose, type NodeCertificate, type Server } from '../rpc/index.ts';
+import {
+  drainAndClose,
+  type MemberEvidence,
+  type PossibleNode,
+  type Server,
+} from '../rpc/index.ts';
 import { authenticateMetricsRequest, extractSecret } from './authentication.ts';
 import { ClientConnections, rejectLegacyClient } from './client-connections.ts';
 import { ConnectionLimiter } from './connection-limiter.ts';
@@ -23,6 +28,11 @@ export type ClientListenerDeps = {
    * socket, or the HTTP status with which to reject the request.
    */
   readonly handlePeerUpgrade: (...upgrade: Parameters<UpgradeHandler>) => string | null;
+  /** Checks the credentials that members send with an upgrade request. */
+  readonly examineHeaders?: (
+    headers: IncomingHttpHeaders,
+    role: 'peer' | 'client',
+  ) => MemberEvidence;
   /** Defaults to plain TCP. */
   readonly tls?: ListenerTls | null;
   /** The additional sources for /metrics. If omitted, /metrics is disabled. */
@@ -53,7 +63,9 @@ export class ClientListener {
     this.#deps = deps;
     const { server, clock, logger } = deps;
     const certificates = deps.tls?.certificates;
-    this.#memberCertificates = certificates?.isMutual ? new MemberCertificates(certificates) : null;
+    this.#memberCertificates = certificates?.hasPeerCa
+      ? new MemberCertificates(certificates)
+      : null;
     this.#clients = new ClientConnections(deps);
     this.#httpApi = new HttpApi({
       server,
@@ -141,11 +153,11 @@ export class ClientListener {
   }
 
   readonly #upgradePeer: UpgradeHandler = (request, socket, head) => {
-    this.#identify(request.socket, 'peer', (certificate, isValidForSource) => {
+    this.#identify(request, 'peer', (possibleNode, isValidForSource) => {
       if (socket instanceof Socket) this.#port.handOverPeerSocket(socket);
       const { remoteAddress = '' } = request.socket;
       const { nodeAdmission } = this.#deps.server;
-      const denial = nodeAdmission.checkPeer(remoteAddress, certificate, isValidForSource);
+      const denial = nodeAdmission.checkPeer(remoteAddress, possibleNode, isValidForSource);
       const refusal =
         denial === null ? this.#deps.handlePeerUpgrade(request, socket, head) : `403 ${denial}`;
       if (refusal !== null) rejectSocket(socket, refusal);
@@ -153,29 +165,34 @@ export class ClientListener {
   };
 
   readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
-    this.#identify(request.socket, 'client', (certificate) => {
+    this.#identify(request, 'client', (possibleNode) => {
       const refusal = this.#port.admitClient(request.socket);
       if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.reason}`);
-      else this.#clients.handleUpgrade(request, socket, head, certificate);
+      else this.#clients.handleUpgrade(request, socket, head, possibleNode);
     });
   };
 
-  /** Collects what `NodeAdmission` needs to know about a certificate. Skips `then` if the socket closes. */
+  /** Collects what `NodeAdmission` needs to know about a client. Skips `then` if the socket closes. */
   #identify(
-    socket: Socket,
+    { headers, socket }: IncomingMessage,
     role: 'peer' | 'client',
-    then: (certificate: NodeCertificate | null, isValidForSource: boolean) => void,
+    then: (possibleNode: PossibleNode, isValidForSource: boolean) => void,
   ): void {
     const { errors, nodeAdmission } = this.#deps.server;
     const certificate = this.#memberCertificates?.describe(socket) ?? null;
-    if (certificate === null || !nodeAdmission.needsIdentification(certificate))
-      return then(certificate, false);
+    const evidence = this.#deps.examineHeaders?.(headers, role) ?? 'notExpected';
+    if (
+      certificate === null ||
+      evidence === 'valid' ||
+      !nodeAdmission.needsIdentification(certificate)
+    )
+      return then({ certificate, evidence }, false);
     certificate
       .findSubjectAmong(nodeAdmission.nodeAddresses)
       .then(async () => {
         const checksSource = role === 'peer' && nodeAdmission.needsIdentification(certificate);
         const isValidForSource = checksSource && (await certificate.isValidForSource());
-        if (!socket.destroyed) then(certificate, isValidForSource);
+        if (!socket.destroyed) then({ certificate, evidence }, isValidForSource);
       })
       .catch((error: unknown) => {
         socket.destroy();

@@ -1,13 +1,13 @@
 import { limits } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
-import type { NodeCertificate } from './auth/node-admission.ts';
+import type { PossibleNode } from './auth/node-admission.ts';
 import type { ClientConnection } from './common/client-connection.ts';
 
 /** A client's transport: a WebSocket, a TCP socket or a simulated connection. */
 export type Wire = {
   /** The remote address. */
   readonly address: string | undefined;
-  readonly nodeCertificate?: NodeCertificate | null;
+  readonly possibleNode?: PossibleNode;
   /** The number of bytes in the send buffer. */
   readonly unsentBytes: number;
   /**

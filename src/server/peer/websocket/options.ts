@@ -1,6 +1,6 @@
 import type { BootNumber, Lineage, NodeId, Prng } from '../../../base/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../../io/interfaces/index.ts';
-import type { AdmissionCheck } from '../../../io/tls/index.ts';
+import type { AdmissionCheck, DialRoute } from '../../../io/tls/index.ts';
 
 /** The TLS settings for peer links. */
 export type PeerTls = {
@@ -11,6 +11,8 @@ export type PeerTls = {
   readonly getDialCertificates: () => TlsTexts;
   /** If true, an inbound link must present a node certificate. */
   readonly isMutual: boolean;
+  /** See `Certificates`. */
+  readonly acceptsClientOnlyPeers?: boolean;
   readonly checkAdmission: AdmissionCheck;
 };
 
@@ -34,6 +36,8 @@ export type PeerTransportOptions = {
   readonly oldSecret?: string;
   /** If omitted, links use plain TCP in both directions. */
   readonly tls?: PeerTls | null;
+  /** Returns the routes to try in turn. By default, every address is dialled according to `tls`. */
+  readonly listRoutes?: (address: string) => readonly DialRoute[];
   readonly clock: Clock;
   /** Randomises the reconnection delays. */
   readonly prng: Prng;

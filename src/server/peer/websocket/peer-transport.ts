@@ -4,6 +4,7 @@ import type { Duplex } from 'node:stream';
 import { WebSocket, WebSocketServer } from 'ws';
 import {
   AuthThrottle,
+  ClusterError,
   limits,
   type NodeId,
   noBytes,
@@ -13,6 +14,7 @@ import {
   checkPeerCertificate,
   checkPeerName,
   connectionOptions,
+  type DialRoute,
   describeHandshakeError,
   describeSystemError,
 } from '../../../io/tls/index.ts';
@@ -56,17 +58,27 @@ export class PeerTransport extends Links {
     /** Addresses that just rejected the new secret. The next attempt there uses the old one. */
     const rejectedNewSecret = new Set<string>();
     const loadingAtMsById = new Map<string, number>();
+    /** Addresses whose first route has just failed. */
+    const failedFirstRoute = new Set<string>();
+    const defaultRoute = { getTls: tls?.getDialCertificates ?? null, headers: {} };
     super({
       ...options,
       dial: (address, checkHello, events) => {
-        const socket = dialSocket(address, tls);
-        if (socket === null) return null;
+        const [first = defaultRoute, second] = options.listRoutes?.(address) ?? [];
+        const route = (failedFirstRoute.delete(address) && second) || first;
+        if (second && route === first && failedFirstRoute.size < limits.peerAddressesMax)
+          failedFirstRoute.add(address);
+        const socket = dialSocket(address, route, tls);
+        if (typeof socket === 'string') return socket;
+        socket.once('open', () => failedFirstRoute.delete(address));
         socket.once('unexpected-response', (_request, { headers }) => {
           const id = headers[loadingHeader];
           if (loadingAtMsById.size >= limits.peerAddressesMax) loadingAtMsById.clear();
           if (typeof id === 'string') loadingAtMsById.set(id, options.clock.now());
         });
-        const offered = rejectedNewSecret.delete(address) ? proofs.slice(1) : proofs;
+        const offered = rejectedNewSecret.has(address) ? proofs.slice(1) : proofs;
+        if (!failedFirstRoute.has(address)) rejectedNewSecret.delete(address);
+        else socket.once('open', () => rejectedNewSecret.delete(address));
         const onDown: LinkEvents['onDown'] = (_, reason, isExpected) => {
           const hasFallback = link.wasOwnProofRefused && offered.length > 1;
           if (hasFallback && rejectedNewSecret.size < limits.peerAddressesMax)
@@ -113,7 +125,7 @@ export class PeerTransport extends Links {
     }
     const { tls } = this.#options;
     const mutual = tls?.isMutual === true;
-    const refusal = mutual ? checkPeerCertificate(socket, tls.checkAdmission) : null;
+    const refusal = mutual ? checkPeerCertificate(socket, tls) : null;
     if (refusal !== null) {
       this.linkLogger.logDown(null, refusal, from);
       return `403 ${refusal}`;
@@ -123,7 +135,8 @@ export class PeerTransport extends Links {
         ...this.#handshakeOptions(),
         onWrongProof: () => this.#authThrottle.recordFailure(from, this.#options.clock.now()),
         isOutbound: false,
-        checkHello: ({ address }) => (mutual ? checkPeerName(socket, address) : null),
+        checkHello: ({ address }) =>
+          mutual && !tls.acceptsClientOnlyPeers ? checkPeerName(socket, address) : null,
         events,
       });
       this.accept(link);
@@ -142,11 +155,17 @@ function createHandshakeOptions(options: PeerTransportOptions, provers: readonly
   };
 }
 
-/** Opens a WebSocket. Returns `null` if the address is not valid in a URL. */
-function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
+/** Opens a WebSocket. Returns the reason if the address or a TLS file is unusable. */
+function dialSocket(
+  address: string,
+  { getTls, headers }: DialRoute,
+  tls: PeerTls | null,
+): WebSocket | string {
+  const url = `${getTls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`;
   try {
-    return new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${peerUrlPath}`, {
-      ...connectionOptions(tls?.getDialCertificates() ?? null, tls?.checkAdmission),
+    return new WebSocket(url, {
+      ...connectionOptions(getTls?.() ?? null, tls?.checkAdmission),
+      headers,
       perMessageDeflate: false,
       maxPayload: limits.nodeFrameBytesMax,
       followRedirects: false,
@@ -154,8 +173,8 @@ function dialSocket(address: string, tls: PeerTls | null): WebSocket | null {
       // mask is valid and costs nothing.
       generateMask: () => {},
     });
-  } catch {
-    return null;
+  } catch (error) {
+    return error instanceof ClusterError ? error.message : `"${address}" is not a valid address`;
   }
 }
 

@@ -10,6 +10,7 @@ import { ServedNode } from './support/served.ts';
 async function serve(isMember: boolean, rw = '') {
   const served = await ServedNode.open({
     isMemberMachine: () => isMember,
+    isLinkedFrom: (id) => id === 'A'.repeat(16),
     secrets: { rw, ro: '' },
   });
   served.node.set('/a', 'value');
@@ -47,8 +48,11 @@ test.each([true, false])(
   },
 );
 
-test('serves nodes, and clients with a secret, from any machine', async () => {
-  expect(await canRead(await serve(false), { client: 'doozerd' })).toBe(true);
+test('serves linked members, and clients with a secret, from any machine', async () => {
+  const served = await serve(false);
+  expect(await canRead(served, { client: `doozerd ${'A'.repeat(16)}` })).toBe(true);
+  for (const client of ['doozerd', `doozerd ${'B'.repeat(16)}`, 'doozerd replica a:1'])
+    expect(await canRead(served, { client }), client).toBe(false);
   const withSecret = await serve(false, 'secret');
   expect(await canRead(withSecret, { client: 'doozerd' })).toBe(false);
   expect(await canRead(withSecret, { secret: 'secret' })).toBe(true);

@@ -23,12 +23,12 @@ import { type ClientMemory, drainAndClose, type Server } from '../../rpc/index.t
 import { GrpcTransport, type GrpcWire } from '../grpc/index.ts';
 import { type CallDispatcher, type EtcdServer, etcdEstimates } from '../index.ts';
 import type { EtcdMetrics } from './etcd-metrics.ts';
+import { holdHandshake } from './handshake-hold.ts';
 import { Http2Response } from './http2-response.ts';
 import { createHttp2Router, type Http2Routes } from './http2-router.ts';
 import { isGatewayPath, JsonGateway } from './json-gateway.ts';
 import { JsonTransport } from './json-transport.ts';
 import type { Probes } from './probes.ts';
-import { holdUntilStarted } from './startup-hold.ts';
 
 export type EtcdEndpoint = {
   /** host:port, or the path of a Unix socket. Port 0 selects a free port. */
@@ -81,7 +81,7 @@ export class EtcdPort {
   readonly #routes: Http2Routes;
   readonly #port: ListenerPort;
   readonly #transports = new Map<Socket, GrpcTransport | JsonTransport>();
-  readonly #socketsAwaitingStartup = new Set<Socket>();
+  readonly #heldSockets = new Set<Socket>();
 
   constructor(deps: EtcdPortDeps & EtcdEndpoint, { etcd, probes, metrics }: EtcdServices) {
     this.#deps = deps;
@@ -151,7 +151,7 @@ export class EtcdPort {
   /** Announces the shutdown, lets pending calls finish, ends all streams and closes. */
   async stop(): Promise<void> {
     this.#port.stopAccepting();
-    for (const socket of this.#socketsAwaitingStartup) socket.destroy();
+    for (const socket of this.#heldSockets) socket.destroy();
     const isClosed = () => this.#port.connectionCount === 0;
     await drainAndClose(() => this.#transports.values(), this.#deps.clock, isClosed);
     this.#port.destroyAll();
@@ -209,14 +209,18 @@ export class EtcdPort {
     first: Buffer,
     rejection: ConnectionRejection | null,
   ) => {
-    const { clock, server } = this.#deps;
-    const { startupGate } = this.#etcd;
-    if (rejection !== null || startupGate.isOpen) return this.#serveHttp2(socket, first, rejection);
-    const waiting = this.#socketsAwaitingStartup.add(socket);
-    socket.once('close', () => waiting.delete(socket));
-    holdUntilStarted({ clock, errors: server.errors, startupGate }, socket, first, (received) => {
+    const { clock, server, tls } = this.#deps;
+    const startupGate = rejection?.status === 403 ? null : this.#etcd.startupGate;
+    if (startupGate !== null && (rejection !== null || startupGate.isOpen))
+      return this.#serveHttp2(socket, first, rejection);
+    const from = socket.remoteAddress ?? null;
+    const waiting = this.#heldSockets.add(socket);
+    socket.once('close', () => {
+      if (waiting.delete(socket) && startupGate === null) tls?.certificates.reportUnadmitted(from);
+    });
+    holdHandshake({ clock, errors: server.errors, startupGate }, socket, first, (received) => {
       waiting.delete(socket);
-      this.#serveHttp2(socket, received, null);
+      this.#serveHttp2(socket, received, rejection);
     });
   };
 

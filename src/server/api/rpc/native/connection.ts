@@ -203,7 +203,7 @@ export class NativeConnection implements Connection {
       () => this.#flow.requests.wake(),
       this.#wire.address,
       this.#flow.memory,
-      { certificate: this.#wire.nodeCertificate ?? null },
+      this.#wire.possibleNode ?? { certificate: null, evidence: 'notExpected' },
     );
     this.#handshakeTimer.cancel();
     this.#isVerifyingPassword = opened.session === null && opened.wait !== undefined;

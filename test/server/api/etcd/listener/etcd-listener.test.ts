@@ -163,12 +163,9 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
   expect(await handshake('http/1.1')).toEqual(['http/1.1', 'doozer test node-b']);
 
   expect(await node.grpc(pemFiles('client', 'ca') as never).get('a')).toBeNull();
-  for (const [files, message] of [
-    [{}, 'requires a client certificate'],
-    [pemFiles('client2'), 'closed without a status'],
-  ]) {
+  for (const files of [{}, pemFiles('client2')]) {
     const client = node.grpc({ ...files, caFile: pemFile('ca') });
-    await expect(client.get('a')).rejects.toThrow(message);
+    await expect(client.get('a')).rejects.toThrow('closed without a status');
   }
 });
 

@@ -38,7 +38,10 @@ export type ServedNodeOptions = Partial<
   >
 > &
   Partial<
-    Pick<ServerDeps, 'secrets' | 'limits' | 'shouldRethrow' | 'clientBudget' | 'isMemberMachine'>
+    Pick<
+      ServerDeps,
+      'secrets' | 'limits' | 'shouldRethrow' | 'clientBudget' | 'isMemberMachine' | 'isLinkedFrom'
+    >
   > & {
     readonly host?: Host;
     readonly clock?: Clock;
@@ -59,6 +62,7 @@ export class ServedNode {
       logger: silentLogger,
       secrets: options.secrets ?? { rw: '', ro: '' },
       sha256,
+      isLinkedFrom: options.isLinkedFrom,
       isMemberMachine: options.isMemberMachine,
       shouldRethrow: options.shouldRethrow ?? true,
       nodeInfo: {

@@ -1,8 +1,8 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
-import { isLoopback, unmapIpv4Address } from '../../base/index.ts';
-import type { Clock, Timer } from '../../io/interfaces/index.ts';
-import { getAddressHost, stripHostBrackets } from '../../io/system/index.ts';
+import { isLoopback, unmapIpv4Address } from '../../../base/index.ts';
+import type { Clock, Timer } from '../../../io/interfaces/index.ts';
+import { getAddressHost, stripHostBrackets } from '../../../io/system/index.ts';
 
 const checkEveryMs = 500;
 const resolveEveryMs = 30_000;

@@ -4,16 +4,18 @@ import type { Clock } from '../../../../io/interfaces/index.ts';
 import { GrpcConnection } from '../../../../protocol/http2/index.ts';
 import type { EtcdServer } from '../index.ts';
 
-export type StartupHoldDeps = {
+export type HandshakeHoldDeps = {
   readonly clock: Clock;
   readonly errors: InternalErrors;
-  readonly startupGate: EtcdServer['startupGate'];
+  /** `null` if the connection may serve only probes. It then closes unless one arrives soon. */
+  readonly startupGate: EtcdServer['startupGate'] | null;
 };
 
 /** The most reads of a socket that are searched for its first request. */
 const searchedReadsMax = 16;
 
-function startsWithPlainHttp(received: Uint8Array): boolean {
+/** Returns `undefined` until the first request has arrived. */
+function startsWithPlainHttp(received: Uint8Array): boolean | undefined {
   let isPlain: boolean | undefined;
   const record = (value: boolean) => () => {
     isPlain ??= value;
@@ -26,16 +28,16 @@ function startsWithPlainHttp(received: Uint8Array): boolean {
     mayBufferOutput: () => false,
     streamsMax: 1,
   }).receive(received);
-  return isPlain === true;
+  return isPlain;
 }
 
 /**
- * Delays the HTTP/2 handshake of a starting node, so that gRPC clients use other nodes or wait. An
+ * Delays the HTTP/2 handshake, so that gRPC clients use other nodes or wait. An
  * error instead would end the watches that they are resuming, and Kubernetes would drop its caches.
  * Probes must not wait. Their clients send the request without waiting for the handshake.
  */
-export function holdUntilStarted(
-  { clock, errors, startupGate }: StartupHoldDeps,
+export function holdHandshake(
+  { clock, errors, startupGate }: HandshakeHoldDeps,
   socket: Socket,
   first: Buffer,
   serve: (received: Buffer) => void,
@@ -45,7 +47,7 @@ export function holdUntilStarted(
   const runGuarded = (task: () => void) => errors.runCatching('etcd', 'connection', task, destroy);
   const stopHolding = (): void => {
     timeout.cancel();
-    cancelWait();
+    cancelWait?.();
     socket.off('data', onData).off('close', stopHolding);
   };
   const release = (): void => {
@@ -57,13 +59,18 @@ export function holdUntilStarted(
     runGuarded(() => {
       chunks.push(chunk);
       const received = Buffer.concat(chunks);
-      if (startsWithPlainHttp(received)) release();
+      const isPlain = startsWithPlainHttp(received);
+      if (isPlain) release();
+      else if (isPlain === false && startupGate === null) destroy();
       else if (chunks.length >= searchedReadsMax || received.length > limits.http2HeaderBytesMax)
         socket.pause();
     });
   // A paused socket does not notice that the client has gone.
-  const timeout = clock.after(limits.httpIdleTimeoutMs, destroy);
-  const cancelWait = startupGate.onOpen(() => runGuarded(release));
+  const timeout = clock.after(
+    startupGate === null ? limits.closeGraceMs : limits.httpIdleTimeoutMs,
+    destroy,
+  );
+  const cancelWait = startupGate?.onOpen(() => runGuarded(release));
   socket.on('data', onData).on('close', stopHolding);
   onData(first);
 }

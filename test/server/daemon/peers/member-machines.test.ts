@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { MemberMachines } from '../../../src/server/daemon/member-machines.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { until } from '../../support/until.ts';
+import { MemberMachines } from '../../../../src/server/daemon/peers/member-machines.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { until } from '../../../support/until.ts';
 
 test('contains this machine and those of the current members', async () => {
   const clock = new FakeClock();

@@ -1,0 +1,30 @@
+import type { Dial } from '../../../io/interfaces/index.ts';
+import type { DialRoute } from '../../../io/tls/index.ts';
+import type { Client, ClientOptions } from '../../index.ts';
+import { openClient, openTimeoutMs } from '../connect.ts';
+import { webSocketDial } from '../dial.ts';
+import type { ConnectOptions } from '../options.ts';
+
+/** `listRoutes` returns the routes to try in turn. @throws as `connect` does. */
+export function connectByRoutes(
+  listRoutes: (address: string) => readonly DialRoute[],
+  {
+    openTimeoutMs: timeoutMs = openTimeoutMs,
+    signal,
+    ...options
+  }: ClientOptions & Pick<ConnectOptions, 'openTimeoutMs' | 'signal'>,
+): Promise<Client> {
+  const connect: Dial['connect'] = async (address, dialTimeoutMs) => {
+    const routes = listRoutes(address);
+    let firstError: unknown;
+    for (const { getTls, headers } of routes) {
+      try {
+        return await webSocketDial(getTls, headers).connect(address, dialTimeoutMs / routes.length);
+      } catch (error) {
+        firstError ??= error;
+      }
+    }
+    throw firstError;
+  };
+  return openClient(options, { connect }, timeoutMs, signal);
+}

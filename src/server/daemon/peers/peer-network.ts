@@ -1,0 +1,125 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import type { Logger } from '../../../io/interfaces/index.ts';
+import {
+  createClientTlsLoader,
+  type DialRoute,
+  type DialSettings,
+  readSystemAuthorities,
+} from '../../../io/tls/index.ts';
+import type { MemberEvidence, Server } from '../../api/rpc/index.ts';
+import type { DaemonOptions } from '../options.ts';
+import { type ConnectionRole, MemberCredentials } from './member-credentials.ts';
+import { PeerRecord } from './peer-record.ts';
+
+export type PeerNetworkDeps = {
+  readonly options: Pick<DaemonOptions, 'isReplica' | 'mixedSchemes' | 'secrets' | 'tlsProtocol'>;
+  /** The advertised address of this node. */
+  readonly address: string;
+  readonly dataDirectory: string | null;
+  /** `null` if this node's port is plain. */
+  readonly getDialCertificates: (() => DialSettings) | null;
+  readonly logger: Logger;
+};
+
+const updateEveryMs = 250;
+
+/** Decides with which scheme and credentials a node dials its peers, and checks their credentials. */
+export class PeerNetwork {
+  readonly #deps: PeerNetworkDeps;
+  readonly #record: PeerRecord;
+  /** `null` if a configured secret identifies the nodes, and on a replica. */
+  readonly #credentials: MemberCredentials | null;
+  #server: Server | null = null;
+  #timer: NodeJS.Timeout | undefined;
+  #reportedUrls = '';
+  #loadDialFiles: (() => DialSettings) | undefined;
+  #systemTrust: DialSettings | undefined;
+
+  private constructor(deps: PeerNetworkDeps) {
+    this.#deps = deps;
+    const { isReplica, mixedSchemes, secrets } = deps.options;
+    this.#record = new PeerRecord({ ...deps, initialUrls: mixedSchemes?.initialUrls ?? [] });
+    this.#credentials =
+      secrets.rw !== '' || isReplica
+        ? null
+        : new MemberCredentials({
+            address: deps.address,
+            getSecret: () => this.#record.secret,
+            listNodeAddresses: () => this.#server?.nodeAdmission.nodeAddresses ?? [],
+          });
+  }
+
+  static async open(deps: PeerNetworkDeps): Promise<PeerNetwork> {
+    const network = new PeerNetwork(deps);
+    await network.#record.load();
+    network.#reportOtherSchemes();
+    return network;
+  }
+
+  /** Follows the state of a node instance until `stop`. */
+  start(server: Server): void {
+    if (this.#credentials === null && this.#deps.options.mixedSchemes === undefined) return;
+    this.#server = server;
+    this.#record.follow(server);
+    clearInterval(this.#timer);
+    this.#timer = setInterval(() => {
+      void this.#record.update();
+      this.#reportOtherSchemes();
+    }, updateEveryMs).unref();
+  }
+
+  async stop(): Promise<void> {
+    if (this.#server === null) return;
+    this.#server = null;
+    clearInterval(this.#timer);
+    await this.#record.update();
+  }
+
+  /**
+   * Returns the ways to dial an address, in the order to try them. A member that is listed with the other
+   * scheme may use either, because its restart and `member update` are separate steps.
+   */
+  listRoutes(address: string, role: ConnectionRole): DialRoute[] {
+    const { getDialCertificates, options } = this.#deps;
+    const headers = this.#credentials?.createHeaders(address, role) ?? {};
+    if (!options.mixedSchemes || !this.#record.listUrlsAt(address).some(this.#hasOtherScheme))
+      return [{ headers, getTls: getDialCertificates }];
+    return [
+      { headers, getTls: getDialCertificates ?? this.#readDialFiles },
+      { headers, getTls: null },
+    ];
+  }
+
+  readonly examine = (headers: IncomingHttpHeaders, role: ConnectionRole): MemberEvidence => {
+    if (this.#credentials === null) return 'notExpected';
+    if (role === 'peer') this.#credentials.collectTicket(headers);
+    if (this.#credentials.isFromMember(headers, role)) return 'valid';
+    return this.#record.secret === null ? 'notExpected' : 'missing';
+  };
+
+  /** The files of a node with a plain port need not exist until it dials an https peer. */
+  readonly #readDialFiles = (): DialSettings => {
+    const { mixedSchemes, tlsProtocol } = this.#deps.options;
+    const files = mixedSchemes?.dialFiles ?? {};
+    if (files === 'unverified') return { ...tlsProtocol, trustsAnyServer: true };
+    this.#loadDialFiles ??= createClientTlsLoader(files);
+    this.#systemTrust ??= files.caFile ? {} : { ca: readSystemAuthorities(process.env) };
+    return { ...tlsProtocol, ...this.#systemTrust, ...this.#loadDialFiles() };
+  };
+
+  readonly #hasOtherScheme = (url: string): boolean =>
+    /^https:/i.test(url) !== (this.#deps.getDialCertificates !== null);
+
+  #reportOtherSchemes(): void {
+    const { logger, options } = this.#deps;
+    const urls = options.mixedSchemes ? this.#record.urls.filter(this.#hasOtherScheme) : [];
+    if (urls.join() === this.#reportedUrls) return;
+    this.#reportedUrls = urls.join();
+    if (urls.length === 0) logger.info({}, "all peer URLs have the scheme of this node's port");
+    else
+      logger.error(
+        { urls },
+        'these peer URLs have another scheme than this node, so connections to them may be unencrypted; each member needs both "etcdctl member update" and a restart with the new scheme',
+      );
+  }
+}

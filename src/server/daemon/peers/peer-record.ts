@@ -1,0 +1,130 @@
+import { createHmac } from 'node:crypto';
+import { readFile, rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorMessage, getErrorCode, parseRecord } from '../../../base/index.ts';
+import { listDeclaredPeerUrls, listPeerAddresses } from '../../../core/roster/index.ts';
+import { getEtcdAuth } from '../../../core/tree/index.ts';
+import type { Logger } from '../../../io/interfaces/index.ts';
+import type { Server } from '../../api/rpc/index.ts';
+
+export type PeerRecordDeps = {
+  /** `null` for a node in memory. */
+  readonly dataDirectory: string | null;
+  /** These apply until the cluster lists others. */
+  readonly initialUrls: readonly string[];
+  readonly logger: Logger;
+};
+
+type Contents = { readonly secret: string | null; readonly urls: readonly string[] };
+
+const isAt = (url: string, address: string): boolean =>
+  listPeerAddresses([url]).includes(address.toLowerCase());
+
+/**
+ * The part of the cluster's state that a node needs to connect to its peers. It has its own file,
+ * because a restarted node applies its log only after it has reached them.
+ */
+export class PeerRecord {
+  readonly #path: string | null;
+  readonly #logger: Logger;
+  #contents: Contents;
+  #savedText = JSON.stringify({ secret: null, urls: [] });
+  #server: Server | null = null;
+  #hasCaughtUp = false;
+  #saving: Promise<void> = Promise.resolve();
+  #hasSaveFailed = false;
+
+  constructor({ dataDirectory, initialUrls, logger }: PeerRecordDeps) {
+    this.#path = dataDirectory === null ? null : join(dataDirectory, 'peers');
+    this.#logger = logger;
+    this.#contents = { secret: null, urls: initialUrls };
+  }
+
+  async load(): Promise<void> {
+    const path = this.#path;
+    if (path === null) return;
+    try {
+      this.#savedText = await readFile(path, 'utf8');
+      this.#contents = parseContents(this.#savedText);
+    } catch (error) {
+      if (['ENOENT', 'ENOTDIR'].includes(getErrorCode(error))) return;
+      // The initial URLs may still allow plain connections.
+      this.#contents = { secret: null, urls: [] };
+      this.#logger.error(
+        { path, error: errorMessage(error) },
+        'cannot read the record of the peers; this node rewrites it once it has caught up',
+      );
+    }
+  }
+
+  /** Call for each node instance. */
+  follow(server: Server): void {
+    this.#server = server;
+    this.#hasCaughtUp = false;
+  }
+
+  /** The secret that the members share while etcd's authentication is enabled, or `null`. */
+  get secret(): string | null {
+    const key = this.#server && getEtcdAuth(this.#server.node.view()).tokenKey;
+    const applied = key ? createHmac('sha256', key).update('doozer members').digest('hex') : null;
+    return this.#isCurrent() ? applied : (this.#contents.secret ?? applied);
+  }
+
+  /** The peer URLs of the members and reservations, as of the last `update`. */
+  get urls(): readonly string[] {
+    return this.#contents.urls;
+  }
+
+  listUrlsAt(address: string): string[] {
+    return this.urls.filter((url) => isAt(url, address));
+  }
+
+  /** Records the node's state, unless that may be older than the record. Never rejects. */
+  update(): Promise<void> {
+    const server = this.#server;
+    if (server === null || !this.#isCurrent()) return this.#saving;
+    const declared = listDeclaredPeerUrls(server.node.view());
+    const urls = server.nodeAdmission.nodeAddresses.flatMap((address) => {
+      const own = declared.filter((url) => isAt(url, address));
+      // A seed has not published its URL yet, and an updated member is still at its old address.
+      return own.length > 0 ? own : this.listUrlsAt(address);
+    });
+    this.#contents = { secret: this.secret, urls: [...new Set(urls)].sort() };
+    this.#saving = this.#saving.then(() => this.#save());
+    return this.#saving;
+  }
+
+  #isCurrent(): boolean {
+    this.#hasCaughtUp ||= (this.#server?.node.stateAgeMs() ?? null) !== null;
+    return this.#hasCaughtUp;
+  }
+
+  async #save(): Promise<void> {
+    const [path, text] = [this.#path, JSON.stringify(this.#contents)];
+    if (path === null || text === this.#savedText) return;
+    try {
+      await replaceFile(path, text);
+      this.#savedText = text;
+      this.#hasSaveFailed = false;
+    } catch (error) {
+      if (!this.#hasSaveFailed)
+        this.#logger.error(
+          { path, error: errorMessage(error) },
+          'cannot save the record of the peers, will retry',
+        );
+      this.#hasSaveFailed = true;
+    }
+  }
+}
+
+function parseContents(text: string): Contents {
+  const { secret, urls } = parseRecord(text) ?? {};
+  if (!Array.isArray(urls) || (secret !== null && typeof secret !== 'string'))
+    throw new Error('the file is damaged');
+  return { secret, urls: urls.filter((url) => typeof url === 'string') };
+}
+
+async function replaceFile(path: string, text: string): Promise<void> {
+  await writeFile(`${path}.part`, text, { mode: 0o600, flush: true });
+  await rename(`${path}.part`, path);
+}
