@@ -1,58 +1,63 @@
 import type { Drill } from '../run.ts';
-import { freePorts } from '../support/processes.ts';
+import { Cluster } from '../support/etcd/cluster.ts';
+import { doozerEtcd, type Member } from '../support/etcd/member.ts';
+import { runTool } from '../support/etcd/tools.ts';
 import { findProgram } from '../support/programs.ts';
 import { expect, pause, until } from '../support/wait.ts';
-import { etcdctl, Member, toUrl } from './member.ts';
+
+/** In hexadecimal, as `etcdctl` prints them. */
+const ids = new Map<Member, string>();
+const getId = (member: Member): string => ids.get(member) ?? '';
 
 export const drill: Drill = async (scratch, reporter) => {
   findProgram('etcdctl', "Debian's etcd-client");
-  const ports = await freePorts(10);
-  const create = (name: string, peerUrl = toUrl(ports.pop())): Member =>
-    new Member(scratch, name, toUrl(ports.pop()), peerUrl);
-  const [a, b, c, mistyped] = [create('a'), create('b'), create('c'), create('mistyped')];
-  const d = create('d', a.peerUrl);
+  const cluster = await Cluster.plan(scratch, 'members', doozerEtcd);
+  const [a, b, c, d, mistyped] = cluster.machines;
+  d.peerUrl = a.peerUrl;
+  cluster.configure([a]);
   a.start();
-  a.id = await a.waitUntilVoter();
+  ids.set(a, await waitUntilVoter(a));
   let voters = [a];
   const stopLoad = startLoad(() => voters);
   scratch.atEnd(async () => void (await stopLoad()));
 
   await add(voters, mistyped);
   await etcdctl(voters, 'put', 'quorum', 'kept');
-  await etcdctl(voters, 'member', 'remove', mistyped.id);
+  await etcdctl(voters, 'member', 'remove', getId(mistyped));
   reporter.result('a member that never starts does not cost a single node its quorum');
 
   for (const member of [b, c]) {
     await add(voters, member, '--learner');
     member.start();
-    await repeatWhile(/in sync with leader/, voters, 'member', 'promote', member.id);
+    await repeatWhile(/in sync with leader/, voters, 'member', 'promote', getId(member));
     await expectVoter(member);
     voters = [...voters, member];
   }
   reporter.result('the cluster grows to three voters through learners');
 
-  await etcdctl(voters, 'move-leader', a.id);
+  await etcdctl(voters, 'move-leader', getId(a));
   await a.program?.stop('SIGKILL');
   voters = [b, c];
-  await repeatWhile(/no leader|unhealthy/, voters, 'member', 'remove', a.id);
+  await repeatWhile(/no leader|unhealthy/, voters, 'member', 'remove', getId(a));
   await add(voters, d);
   d.start();
   await expectVoter(d);
   voters = [b, c, d];
   reporter.result('a new member replaces the dead leader at its URL');
 
-  c.peerUrl = toUrl(ports.pop());
-  await etcdctl(voters, 'member', 'update', c.id, `--peer-urls=${c.peerUrl}`);
+  c.peerUrl = await cluster.allocateUrl();
+  c.variables['ETCD_INITIAL_ADVERTISE_PEER_URLS'] = c.peerUrl;
+  await etcdctl(voters, 'member', 'update', getId(c), `--peer-urls=${c.peerUrl}`);
   await c.program?.stop('SIGTERM');
   c.start();
   await expectVoter(c);
   await expectEqualHashes(voters);
   reporter.result('a member moves to another URL, and all hashes are equal');
 
-  await etcdctl(voters, 'move-leader', b.id);
+  await etcdctl(voters, 'move-leader', getId(b));
   voters = [c, d];
   await removeItself(b);
-  await etcdctl(voters, 'move-leader', d.id);
+  await etcdctl(voters, 'move-leader', getId(d));
   voters = [d];
   await removeItself(c);
   reporter.result('the cluster shrinks to one voter, and the removed members stay out');
@@ -71,19 +76,32 @@ export const drill: Drill = async (scratch, reporter) => {
   reporter.result(`it has all ${acknowledged.length} acknowledged writes; ${failedCount} failed`);
 };
 
+function etcdctl(members: readonly Member[], ...args: string[]): Promise<string> {
+  const endpoints = `--endpoints=${members.map(({ clientUrl }) => clientUrl).join()}`;
+  return runTool('etcdctl', [endpoints, '--command-timeout=15s', ...args]);
+}
+
+/** Waits until the member lists itself as a started voter, and returns its id there. */
+async function waitUntilVoter(member: Member): Promise<string> {
+  const row = new RegExp(`^(\\w+), started, ${member.name}, ${member.peerUrl}, \\S+, false$`, 'm');
+  const findId = async () => row.exec(await etcdctl([member], 'member', 'list'))?.[1] ?? null;
+  return (await until(`${member.name} to vote`, 15_000, findId, 200)).value;
+}
+
 async function add(voters: readonly Member[], member: Member, ...flags: string[]): Promise<void> {
   const { name, peerUrl } = member;
   const output = await etcdctl(voters, 'member', 'add', name, `--peer-urls=${peerUrl}`, ...flags);
-  member.id = /Member +(\w+) added/.exec(output)?.[1] ?? '';
-  const lines = output.matchAll(/^(ETCD_\w+)="(.*)"$/gm);
+  ids.set(member, /Member +(\w+) added/.exec(output)?.[1] ?? '');
+  const lines = output.matchAll(/^(ETCD_INITIAL\w+)="(.*)"$/gm);
+  member.initialFlags = {};
   member.variables = Object.fromEntries(Array.from(lines, ([, key, value]) => [key, value]));
   const isListed = async () =>
-    (await etcdctl(voters, 'member', 'list')).includes(`${member.id}, unstarted`) || null;
+    (await etcdctl(voters, 'member', 'list')).includes(`${getId(member)}, unstarted`) || null;
   await until(`${name} to be listed as unstarted`, 1000, isListed);
 }
 
 async function expectVoter(member: Member): Promise<void> {
-  expect((await member.waitUntilVoter()) === member.id, `${member.name} keeps the id ${member.id}`);
+  expect((await waitUntilVoter(member)) === getId(member), `${member.name} keeps the id ${getId(member)}`);
 }
 
 /** Repeats a command while it fails with `refusal`. Any other error fails the drill. */
@@ -110,11 +128,11 @@ async function expectEqualHashes(voters: readonly Member[]): Promise<void> {
 }
 
 async function removeItself(member: Member): Promise<void> {
-  await repeatWhile(/unhealthy/, [member], 'member', 'remove', member.id);
+  await repeatWhile(/unhealthy/, [member], 'member', 'remove', getId(member));
   await member.program?.ended;
-  member.start();
-  await member.program?.ended;
-  const reasons = member.program?.output.match(/permanently removed/g) ?? [];
+  const restarted = member.start();
+  await restarted.ended;
+  const reasons = restarted.output.match(/permanently removed/g) ?? [];
   expect(reasons.length >= 2, `${member.name} exits with the reason, also after a restart`);
 }
 

@@ -1,9 +1,10 @@
 // Runs one scenario or sequence on both servers, and compares the results.
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
-import { type Scratch, top } from '../support/processes.ts';
+import { doozerEtcd } from '../support/etcd/member.ts';
+import type { Scratch } from '../support/processes.ts';
 import { slowMachineFactor } from '../support/wait.ts';
-import { Cluster } from './cluster.ts';
+import { Cluster } from '../support/etcd/cluster.ts';
 import { examine, formatObservation, type Observation } from './examine.ts';
 import { Operator } from './operator.ts';
 import { harmfulToEtcd } from './scenarios/index.ts';
@@ -16,7 +17,7 @@ export type Comparison = { readonly result: (typeof results)[number]; readonly t
 
 type Run = { outcomes: string[]; observations: Observation[]; error: string | null };
 
-const commands = { etcd: ['etcd'], doozer: [process.execPath, join(top, 'bin', 'doozer-etcd.js')] };
+const commands = { etcd: ['etcd'], doozer: doozerEtcd };
 /** The time that a cluster gets to recover at each stage. */
 const sequenceSettleMs = 8000;
 const scenarioSettleMs = 45_000;

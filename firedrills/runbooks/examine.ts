@@ -1,8 +1,8 @@
 // Finds the defects of a cluster after a scenario, using only what a client can see.
 import { randomUUID } from 'node:crypto';
 import { nowMs, pause } from '../support/wait.ts';
-import { type Cluster, findListed, type ListedMember } from './cluster.ts';
-import type { Member } from './member.ts';
+import { type Cluster, findListed, type ListedMember } from '../support/etcd/cluster.ts';
+import type { Member } from '../support/etcd/member.ts';
 import type { Defect } from './verdict.ts';
 
 export type Observation = {

@@ -1,4 +1,4 @@
-import type { Cluster } from '../cluster.ts';
+import type { Cluster } from '../../support/etcd/cluster.ts';
 import {
   bootstrap,
   callGateway,

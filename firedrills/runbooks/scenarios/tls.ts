@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:tls';
 import { Authority } from '../../support/authority.ts';
-import type { Cluster } from '../cluster.ts';
-import type { Member } from '../member.ts';
+import type { Cluster } from '../../support/etcd/cluster.ts';
+import type { Member } from '../../support/etcd/member.ts';
 import { enableAuth } from './auth.ts';
 import {
   bootstrap,

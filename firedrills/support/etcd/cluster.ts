@@ -1,8 +1,8 @@
 // The operations on a cluster. They use only etcd's flags and tools, so they run on either server.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts, type Scratch } from '../support/processes.ts';
-import { until } from '../support/wait.ts';
+import { freePorts, type Scratch } from '../processes.ts';
+import { until } from '../wait.ts';
 import { type Flags, Member, toArguments } from './member.ts';
 import { runTool } from './tools.ts';
 

@@ -1,13 +1,15 @@
 import { rmSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import type { Scratch } from '../support/processes.ts';
-import { Program } from '../support/programs.ts';
+import { type Scratch, top } from '../processes.ts';
+import { Program } from '../programs.ts';
 
 export type Flags = Record<string, string>;
 
 export const toArguments = (flags: Flags): string[] =>
   Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+
+export const doozerEtcd: readonly string[] = [process.execPath, join(top, 'bin', 'doozer-etcd.js')];
 
 const probeMs = 2000;
 /** As systemd does, the drill kills a server that does not stop in time. */
@@ -23,6 +25,7 @@ export class Member {
   metricsUrl = '';
   initialFlags: Flags = {};
   flags: Flags = {};
+  variables: Record<string, string> = {};
   /** `null` unless the server runs. */
   program: Program | null = null;
   /** True from a start until the operator stops the server, even if it exits by itself. */
@@ -55,7 +58,8 @@ export class Member {
       ...this.initialFlags,
       ...this.flags,
     });
-    const program = new Program(this.#scratch, this.#logName, [...command, ...args]);
+    const env = { ...process.env, ...this.variables };
+    const program = new Program(this.#scratch, this.#logName, [...command, ...args], { env });
     this.program = program;
     this.isEnabled = true;
     void program.ended.then(() => {
