@@ -74,6 +74,7 @@ async function runSequence(
   const [etcd, doozer] = await runOnBoth(scratch, name, async (cluster, outcomes) => {
     await cluster.startAndWait(...cluster.founders);
     await cluster.write();
+    for (const member of cluster.founders) member.voterId = await cluster.findId(member);
     const operator = new Operator(cluster, patience);
     for (const step of steps) outcomes.push(await operator.perform(step));
     return examine(cluster, cluster.machines[1], sequenceSettleMs * patience);

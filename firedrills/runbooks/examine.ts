@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { nowMs, pause } from '../support/wait.ts';
 import { type Cluster, findListed, type ListedMember } from '../support/etcd/cluster.ts';
 import type { Member } from '../support/etcd/member.ts';
-import type { Defect } from './verdict.ts';
+import { type Defect, harmsData } from './verdict.ts';
 
 export type Observation = {
   readonly defects: readonly Defect[];
@@ -19,7 +19,7 @@ type View = {
 };
 
 const timeout = '--command-timeout=3s';
-const toMarker = ({ name }: Member): string => `drill/marker-${name}`;
+const toMarkerKey = ({ name }: Member, marker: string): string => `drill/marker-${name}-${marker}`;
 
 /** Observes the cluster as it is, without `victim`, and after a full restart. */
 export async function examine(
@@ -51,7 +51,7 @@ export async function settle(members: readonly Member[], withinMs: number): Prom
   const endMs = nowMs() + withinMs;
   for (const member of members)
     while (nowMs() < endMs && member.program !== null && !(await member.passesProbe()))
-      await pause(250);
+      await pause(400);
 }
 
 async function observeSettled(
@@ -61,14 +61,18 @@ async function observeSettled(
 ): Promise<Observation> {
   const endMs = nowMs() + settleMs;
   await settle(cluster.running, settleMs);
-  for (let attempt = 1; ; attempt++) {
+  let hadWrongProbe = false;
+  for (;;) {
     const observation = await observe(cluster, stage);
+    // Wrong data counts even if the cluster recovers later.
+    if (observation.defects.some(harmsData)) return observation;
     const pending = observation.defects.filter(
       ({ kind, subject }) =>
         kind === 'wrong probe' || cluster.running.some(({ name }) => name === subject),
     );
     // An election between a write and a probe makes the probe look wrong once.
-    const needsRepeat = attempt === 1 && pending.some(({ kind }) => kind === 'wrong probe');
+    const needsRepeat: boolean = !hadWrongProbe && pending.some(({ kind }) => kind === 'wrong probe');
+    hadWrongProbe ||= needsRepeat;
     if (pending.length === 0 || (nowMs() > endMs && !needsRepeat)) return observation;
     await pause(1500);
   }
@@ -86,10 +90,11 @@ async function observe(cluster: Cluster, stage: Defect['stage']): Promise<Observ
   for (const member of cluster.enabled)
     if (!serving.includes(member)) report('not serving', member.name);
   for (const { member, data, list } of views) {
-    if (serving.some((other) => data.get(toMarker(other)) !== marker)) report('split');
+    if (serving.some((other) => !data.has(toMarkerKey(other, marker)))) report('split');
     for (const key of cluster.requiredKeys) if (data.get(key) !== key) report('lost', key);
     if (member.rolledBack.some((key) => data.has(key))) report('not rolled back', member.name);
     if (!findListed(list, member)?.isVoter) report('not voting', member.name);
+    if (member.wipedIds.has(findListed(list, member)?.id ?? '')) report('wiped voter', member.name);
     const alive = serving.map((other) => findListed(list, other));
     if (stage !== 'after a further loss')
       for (const row of list)
@@ -102,7 +107,7 @@ async function observe(cluster: Cluster, stage: Defect['stage']): Promise<Observ
 /** Writes through every member before it reads, so members of one cluster see all the markers. */
 async function collectViews(cluster: Cluster, marker: string): Promise<View[]> {
   const writable = await collectFulfilled(cluster.running, async (member) => {
-    await cluster.etcdctlOnce(['put', toMarker(member), marker, timeout], [member]);
+    await cluster.etcdctlOnce(['put', toMarkerKey(member, marker), 'set', timeout], [member]);
     return member;
   });
   return collectFulfilled(writable, async (member) => ({

@@ -7,6 +7,7 @@ export type Defect = {
     | 'lost'
     | 'not rolled back'
     | 'wrong probe'
+    | 'wiped voter'
     | 'outage'
     | 'not serving'
     | 'not voting'
@@ -18,8 +19,11 @@ export type Defect = {
 export const verdicts = ['equal', 'equally degraded', 'better', 'broken on both', 'worse'] as const;
 export type Verdict = (typeof verdicts)[number];
 
-const harmsData = ({ kind }: Defect): boolean =>
+export const harmsData = ({ kind }: Defect): boolean =>
   kind === 'split' || kind === 'lost' || kind === 'not rolled back';
+
+const isUnavailability = ({ kind }: Defect): boolean =>
+  ['outage', 'not serving', 'not voting', 'dead voter'].includes(kind);
 
 /** A cluster that only fails to survive a further loss is degraded, not broken. */
 const breaksCluster = (defect: Defect): boolean =>
@@ -34,7 +38,7 @@ function isAsBad(other: Defect, defect: Defect): boolean {
   const isSame = other.kind === defect.kind && other.subject === defect.subject;
   // Each side of a split lacks the other's writes.
   if (harmsData(defect)) return isSame || (other.kind === 'split' && defect.kind === 'lost');
-  if (defect.kind === 'wrong probe') return isSame;
+  if (!isUnavailability(defect)) return isSame;
   // Refusing to serve is no worse than serving the wrong data.
   if (harmsData(other)) return true;
   if (other.stage !== defect.stage) return false;
@@ -43,7 +47,12 @@ function isAsBad(other: Defect, defect: Defect): boolean {
 }
 
 export function compare(etcd: readonly Defect[], doozer: readonly Defect[]): Verdict {
-  if (findUnmatched(doozer, etcd).length > 0) return 'worse';
+  const unmatched = findUnmatched(doozer, etcd);
+  const isSafeRefusal = (defect: Defect): boolean =>
+    isUnavailability(defect) &&
+    etcd.some(({ kind, stage }) => kind === 'wiped voter' && stage === defect.stage);
+  if (!unmatched.every(isSafeRefusal)) return 'worse';
+  if (unmatched.length > 0) return 'etcd serves unsafely';
   if (doozer.some(breaksCluster)) return 'broken on both';
   if (findUnmatched(etcd, doozer).length > 0) return 'better';
   return doozer.length === 0 ? 'equal' : 'equally degraded';

@@ -11,6 +11,8 @@ it.each<[string, Verdict, Defect[], Defect[]]>([
   ['no defects', 'equal', [], []],
   ['an outage of doozer', 'worse', [], [outage]],
   ['an outage of etcd', 'better', [outage], [defect('not serving', 'a')]],
+  ['a refused wiped voter', 'etcd serves unsafely', [defect('wiped voter', 'a')], [outage]],
+  ['a split instead of a wiped voter', 'worse', [defect('wiped voter', 'a')], [defect('split')]],
   ['two outages', 'broken on both', [outage], [outage]],
   ['an earlier outage', 'worse', [fragile], [outage, fragile]],
   ['two fragile clusters', 'equally degraded', [fragile], [fragile]],

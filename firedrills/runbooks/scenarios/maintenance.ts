@@ -53,7 +53,11 @@ export const maintenance: Scenarios = {
     );
     await cluster.waitFor('/health to fail', async () => !(await a.passesProbe()));
     await cluster.etcdctl(['del', '--prefix', 'fill/']);
-    await cluster.etcdctl(['compact', '--physical', String(await readRevision(cluster))]);
+    const compact = ['compact', '--physical', String(await readRevision(cluster))];
+    await cluster.etcdctlOnce(compact).catch((error: Error) => {
+      // At its quota, doozer compacts by itself.
+      if (!error.message.includes('has been compacted')) throw error;
+    });
     await pause(nextMachineMs);
     await cluster.etcdctl(['defrag', '--cluster']);
     await cluster.etcdctl(['alarm', 'disarm']);

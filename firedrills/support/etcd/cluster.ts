@@ -24,7 +24,7 @@ export type Snapshot = {
 
 export type Machines = readonly [Member, Member, Member, Member, Member];
 
-const stepMs = 15_000;
+const stepMs = 30_000;
 
 /** The ports of all open clusters. That of a stopped member looks free, but its peers still dial it. */
 const portOwners = new Map<number, Cluster>();

@@ -34,6 +34,10 @@ export class Member {
   received = new Set<string>();
   /** The keys that a restore of this data directory should have discarded. */
   rolledBack: readonly string[] = [];
+  /** The id under which this data directory has voted, if that is known. */
+  voterId: string | null = null;
+  /** The ids whose log and vote were deleted. */
+  readonly wipedIds = new Set<string>();
   readonly #scratch: Scratch;
   readonly #logName: string;
   readonly #command: readonly string[];
@@ -81,6 +85,7 @@ export class Member {
     rmSync(this.directory, { recursive: true, force: true, maxRetries: 3 });
     this.received = new Set();
     this.rolledBack = [];
+    if (this.voterId !== null) this.wipedIds.add(this.voterId);
   }
 
   async passesProbe(path = '/health'): Promise<boolean> {
