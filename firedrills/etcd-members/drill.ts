@@ -101,7 +101,10 @@ async function add(voters: readonly Member[], member: Member, ...flags: string[]
 }
 
 async function expectVoter(member: Member): Promise<void> {
-  expect((await waitUntilVoter(member)) === getId(member), `${member.name} keeps the id ${getId(member)}`);
+  expect(
+    (await waitUntilVoter(member)) === getId(member),
+    `${member.name} keeps the id ${getId(member)}`,
+  );
 }
 
 /** Repeats a command while it fails with `refusal`. Any other error fails the drill. */

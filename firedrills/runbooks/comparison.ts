@@ -1,10 +1,10 @@
 // Runs one scenario or sequence on both servers, and compares the results.
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
+import { Cluster } from '../support/etcd/cluster.ts';
 import { doozerEtcd } from '../support/etcd/member.ts';
 import type { Scratch } from '../support/processes.ts';
 import { slowMachineFactor } from '../support/wait.ts';
-import { Cluster } from '../support/etcd/cluster.ts';
 import { examine, formatObservation, type Observation } from './examine.ts';
 import { Operator } from './operator.ts';
 import { harmfulToEtcd } from './scenarios/index.ts';

@@ -1,8 +1,8 @@
 // Finds the defects of a cluster after a scenario, using only what a client can see.
 import { randomUUID } from 'node:crypto';
-import { nowMs, pause } from '../support/wait.ts';
 import { type Cluster, findListed, type ListedMember } from '../support/etcd/cluster.ts';
 import type { Member } from '../support/etcd/member.ts';
+import { nowMs, pause } from '../support/wait.ts';
 import { type Defect, harmsData } from './verdict.ts';
 
 export type Observation = {
@@ -71,7 +71,8 @@ async function observeSettled(
         kind === 'wrong probe' || cluster.running.some(({ name }) => name === subject),
     );
     // An election between a write and a probe makes the probe look wrong once.
-    const needsRepeat: boolean = !hadWrongProbe && pending.some(({ kind }) => kind === 'wrong probe');
+    const needsRepeat: boolean =
+      !hadWrongProbe && pending.some(({ kind }) => kind === 'wrong probe');
     hadWrongProbe ||= needsRepeat;
     if (pending.length === 0 || (nowMs() > endMs && !needsRepeat)) return observation;
     await pause(1500);

@@ -1,9 +1,14 @@
 // Performs the single steps of a sequence. Any step may fail, and the operator then continues.
 import { errorMessage } from '../../src/base/index.ts';
-import { nowMs, pause } from '../support/wait.ts';
-import { type Cluster, findListed, parseInitialFlags, type Snapshot } from '../support/etcd/cluster.ts';
-import { settle, waitUntilLoaded } from './examine.ts';
+import {
+  type Cluster,
+  findListed,
+  parseInitialFlags,
+  type Snapshot,
+} from '../support/etcd/cluster.ts';
 import type { Member } from '../support/etcd/member.ts';
+import { nowMs, pause } from '../support/wait.ts';
+import { settle, waitUntilLoaded } from './examine.ts';
 import type { Action, Step } from './sequence.ts';
 
 /** The time that the operator watches a member start, or waits for an election. */

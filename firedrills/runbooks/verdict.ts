@@ -16,7 +16,14 @@ export type Defect = {
   readonly subject: string;
 };
 
-export const verdicts = ['equal', 'equally degraded', 'better', 'broken on both', 'worse'] as const;
+export const verdicts = [
+  'equal',
+  'equally degraded',
+  'better',
+  'broken on both',
+  'etcd serves unsafely',
+  'worse',
+] as const;
 export type Verdict = (typeof verdicts)[number];
 
 export const harmsData = ({ kind }: Defect): boolean =>

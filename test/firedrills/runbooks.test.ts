@@ -3,7 +3,11 @@ import { parseOptions } from '../../firedrills/runbooks/options.ts';
 import { formatStep, generateSequence, parseSteps } from '../../firedrills/runbooks/sequence.ts';
 import { compare, type Defect, type Verdict } from '../../firedrills/runbooks/verdict.ts';
 
-const defect = (kind: Defect['kind'], subject = '', stage: Defect['stage'] = 'after the steps'): Defect => ({ kind, subject, stage });
+const defect = (
+  kind: Defect['kind'],
+  subject = '',
+  stage: Defect['stage'] = 'after the steps',
+): Defect => ({ kind, subject, stage });
 const outage = defect('outage');
 const fragile = defect('outage', '', 'after a further loss');
 
@@ -20,15 +24,23 @@ it.each<[string, Verdict, Defect[], Defect[]]>([
   ['the loss of another key', 'worse', [defect('lost', 'y')], [defect('lost', 'x')]],
   ['an outage instead of a split', 'broken on both', [defect('split')], [outage]],
   ['a wrong probe in an outage', 'worse', [outage], [outage, defect('wrong probe', 'a')]],
-  ['a serving learner instead of an exit', 'better', [defect('not serving', 'a')], [defect('not voting', 'a')]],
+  [
+    'a serving learner instead of an exit',
+    'better',
+    [defect('not serving', 'a')],
+    [defect('not voting', 'a')],
+  ],
 ])('rates %s as %s', (_, verdict, etcd, doozer) => {
   expect(compare(etcd, doozer)).toBe(verdict);
 });
 
 it('generates distinct sequences that their seed or their list of steps replays', () => {
-  const lists = Array.from({ length: 100 }, (_, seed) => generateSequence(seed).steps.map(formatStep).join(', '));
+  const lists = Array.from({ length: 100 }, (_, seed) =>
+    generateSequence(seed).steps.map(formatStep).join(', '),
+  );
   expect(new Set(lists).size).toBe(100);
-  for (const [seed, list] of lists.entries()) expect(parseSteps(list)).toEqual(generateSequence(seed).steps);
+  for (const [seed, list] of lists.entries())
+    expect(parseSteps(list)).toEqual(generateSequence(seed).steps);
 });
 
 it.each([

@@ -1,8 +1,8 @@
 import { join } from 'node:path';
-import { Program } from '../../support/programs.ts';
-import { expect, pause } from '../../support/wait.ts';
 import type { Cluster } from '../../support/etcd/cluster.ts';
 import type { Member } from '../../support/etcd/member.ts';
+import { Program } from '../../support/programs.ts';
+import { expect, pause } from '../../support/wait.ts';
 import { bootstrap, moveLeader, type Scenarios } from './procedures.ts';
 
 const slowTimeouts = { 'election-timeout': '5000', 'heartbeat-interval': '500' };

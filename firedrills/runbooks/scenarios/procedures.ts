@@ -1,9 +1,14 @@
 // The procedures that several scenarios share. Unlike the steps of a sequence, they must succeed.
 import { randomUUID } from 'node:crypto';
 import { errorMessage } from '../../../src/base/index.ts';
-import { expect } from '../../support/wait.ts';
-import { type Cluster, type Machines, parseInitialFlags, type Snapshot } from '../../support/etcd/cluster.ts';
+import {
+  type Cluster,
+  type Machines,
+  parseInitialFlags,
+  type Snapshot,
+} from '../../support/etcd/cluster.ts';
 import type { Flags, Member } from '../../support/etcd/member.ts';
+import { expect } from '../../support/wait.ts';
 
 /** Starts with stopped machines, and must end with at least three voters. */
 export type Scenario = (cluster: Cluster, ...machines: Machines) => Promise<void>;

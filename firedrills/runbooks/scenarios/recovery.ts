@@ -1,9 +1,9 @@
 import { rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { expect, pause } from '../../support/wait.ts';
 import type { Cluster, Snapshot } from '../../support/etcd/cluster.ts';
 import type { Member } from '../../support/etcd/member.ts';
 import { runTool } from '../../support/etcd/tools.ts';
+import { expect, pause } from '../../support/wait.ts';
 import {
   bootstrap,
   createToken,
