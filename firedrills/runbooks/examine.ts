@@ -70,7 +70,7 @@ async function observeSettled(
       ({ kind, subject }) =>
         kind === 'wrong probe' || cluster.running.some(({ name }) => name === subject),
     );
-    // An election between a write and a probe makes the probe look wrong once.
+    // A probe may time out once on a busy machine.
     const needsRepeat: boolean =
       !hadWrongProbe && pending.some(({ kind }) => kind === 'wrong probe');
     hadWrongProbe ||= needsRepeat;
@@ -125,6 +125,10 @@ async function findWrongProbes(cluster: Cluster, views: readonly View[]): Promis
     // A learner is healthy although it rejects writes, and a member without a quorum is alive.
     if (!isServing && (isLearner || path === '/livez')) return [];
     if ((await member.passesProbe(path)) === isServing) return [];
+    // An election may have started or ended since the write.
+    const put = cluster.etcdctlOnce(['put', 'probed', path, timeout], [member]);
+    const [again] = await Promise.allSettled([put]);
+    if ((again.status === 'fulfilled') !== isServing) return [];
     return [`${path} of ${member.name} ${isServing ? 'fails' : 'passes'}`];
   };
   const checks = cluster.running.flatMap((member) =>

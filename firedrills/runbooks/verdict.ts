@@ -38,7 +38,11 @@ const breaksCluster = (defect: Defect): boolean =>
 
 /** Returns the defects of one server for which the other has nothing as bad. */
 function findUnmatched(defects: readonly Defect[], others: readonly Defect[]): Defect[] {
-  return defects.filter((defect) => !others.some((other) => isAsBad(other, defect)));
+  // Refusing to serve is no worse than serving the wrong data.
+  const isSafer = others.some(harmsData) && !defects.some(harmsData);
+  return defects
+    .filter((defect) => !(isSafer && isUnavailability(defect)))
+    .filter((defect) => !others.some((other) => isAsBad(other, defect)));
 }
 
 function isAsBad(other: Defect, defect: Defect): boolean {
@@ -46,8 +50,6 @@ function isAsBad(other: Defect, defect: Defect): boolean {
   // Each side of a split lacks the other's writes.
   if (harmsData(defect)) return isSame || (other.kind === 'split' && defect.kind === 'lost');
   if (!isUnavailability(defect)) return isSame;
-  // Refusing to serve is no worse than serving the wrong data.
-  if (harmsData(other)) return true;
   if (other.stage !== defect.stage) return false;
   const isAbsent = other.kind === 'not serving' && other.subject === defect.subject;
   return isSame || other.kind === 'outage' || (defect.kind === 'not voting' && isAbsent);

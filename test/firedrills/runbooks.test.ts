@@ -17,6 +17,7 @@ it.each<[string, Verdict, Defect[], Defect[]]>([
   ['an outage of etcd', 'better', [outage], [defect('not serving', 'a')]],
   ['a refused wiped voter', 'etcd serves unsafely', [defect('wiped voter', 'a')], [outage]],
   ['a split instead of a wiped voter', 'worse', [defect('wiped voter', 'a')], [defect('split')]],
+  ['an outage as well as a split', 'worse', [defect('split')], [defect('split'), outage]],
   ['two outages', 'broken on both', [outage], [outage]],
   ['an earlier outage', 'worse', [fragile], [outage, fragile]],
   ['two fragile clusters', 'equally degraded', [fragile], [fragile]],
