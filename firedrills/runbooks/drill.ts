@@ -28,6 +28,7 @@ export const drill: Drill = async (scratch, reporter, argv) => {
   const work = async (): Promise<void> => {
     for (const { name, title, run } of queue) {
       const { result, transcript } = await run();
+      if (scratch.isClosing) return;
       finished.push({ name, result });
       writeFileSync(join(scratch.folder, name, 'transcript.txt'), `${transcript}\n`);
       const isShown = jobs.length === 1 || isFailure(result) || result === 'worse only once';
@@ -37,6 +38,7 @@ export const drill: Drill = async (scratch, reporter, argv) => {
     }
   };
   await Promise.all(Array.from({ length: options.jobs }, work));
+  expect(finished.length === jobs.length, 'every comparison has run');
   const counts = results.map(
     (each) => `${finished.filter(({ result }) => result === each).length} ${each}`,
   );

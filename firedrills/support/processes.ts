@@ -89,6 +89,8 @@ export class Doozerd {
 export class Scratch {
   readonly folder = mkdtempSync(join(tmpdir(), 'doozer-drill-'));
   readonly nodes: Doozerd[] = [];
+  /** True once `cleanUp` has started. A process that starts later would outlive the drill. */
+  isClosing = false;
   readonly #clients: ChildProcess[] = [];
   readonly #cleanups: ((keep: boolean) => Promise<void>)[] = [];
 
@@ -149,6 +151,7 @@ export class Scratch {
 
   /** With `keep`, the logs and data are left in place for debugging. */
   async cleanUp(keep = false): Promise<void> {
+    this.isClosing = true;
     for (const client of this.#clients) client.kill('SIGKILL');
     await Promise.all(this.nodes.map((node) => node.kill()));
     for (const cleanup of this.#cleanups.splice(0)) await cleanup(keep);

@@ -27,6 +27,7 @@ export class Program {
     [command = '', ...args]: readonly string[],
     options: SpawnOptions = {},
   ) {
+    if (scratch.isClosing) throw new Error(`cannot start ${name}: the drill is stopping`);
     this.#logFile = join(scratch.folder, `${name}.log`);
     const log = openSync(this.#logFile, 'a');
     const stdio: SpawnOptions['stdio'] = ['ignore', log, log];
