@@ -36,7 +36,7 @@ export class EtcdDataDirectory {
   /** The node's own data directory. */
   readonly doozerDataPath: string;
   readonly hasDoozerData: boolean;
-  /** The URLs of each member, if `etcdutl snapshot restore` has created the directory. */
+  /** The URLs of each member, this one first, if `etcdutl snapshot restore` has created the directory. */
   readonly restoredPeerUrls: readonly (readonly string[])[] | undefined;
   readonly memberDirectory: string;
   /** Where etcd keeps its database. */

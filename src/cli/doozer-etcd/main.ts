@@ -58,13 +58,15 @@ export async function doozerEtcd(
   const name = t.flagValue('name') ?? 'default';
   const path = t.flagValue('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
   const directory = new EtcdDataDirectory(path, t.flagValue('wal-dir'));
-  const peer = translate(t, name, directory);
+  const { readRecordedMember, rejectMistakenDirectory } = await import(
+    '../../server/daemon/index.ts'
+  );
+  const peer = translate(t, name, directory, await readRecordedMember(directory.doozerDataPath));
   const options = daemonOptions(t.settings, releaseVersion(), findEtcdName);
   const logFormat = t.validatedFlagValue('log-format', /^(json|console)$/, 'json or console');
   reportMistakes(t.settings, options.dataDirectory, { env: terminal.env, printError: warn });
   if (isFlagOn(flags, 'print-config')) return terminal.write(formatSettings(t.settings, options));
 
-  const { rejectMistakenDirectory } = await import('../../server/daemon/index.ts');
   const initialEtcdData = directory.restoredPeerUrls && directory.readRestoredData();
   const { databasePath, hasDoozerData } = directory;
   if (initialEtcdData) directory.beginImport();

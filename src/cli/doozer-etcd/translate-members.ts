@@ -1,7 +1,9 @@
 import { createHash } from 'node:crypto';
 import { isClusterName } from '../../client/discovery/index.ts';
 import { type EndpointUrl, formatEndpointUrl } from '../../server/daemon/config/index.ts';
+import type { RecordedMember } from '../../server/daemon/index.ts';
 import type { EtcdDataDirectory } from './data-directory.ts';
+import { chooseOwnUrl } from './own-url.ts';
 import { type Translation, toGoListenUrl } from './translation.ts';
 
 export type PeerPort = {
@@ -30,13 +32,19 @@ export function translateMembers(
   t: Translation,
   name: string,
   directory: EtcdDataDirectory,
+  recorded: RecordedMember | undefined,
 ): PeerPort {
   const cluster = parseInitialCluster(t);
   const listens = t.flagUrls('listen-peer-urls', 'http://localhost:2380');
+  // As in etcd, the members of a restored directory take the place of the flags.
+  const restored = directory.restoredPeerUrls?.map((urls) =>
+    urls.map((url) => t.parseUrl('data-dir', url)),
+  );
   const advertised =
     chooseUrl(t.flagUrls('initial-advertise-peer-urls')) ?? chooseUrl(cluster.get(name) ?? []);
-  const listen = chooseListenUrl(t, listens, advertised);
-  const own = advertised ?? listen;
+  const known = recorded ?? describeRestoredMember(restored);
+  const listen = chooseListenUrl(t, listens, advertised?.address ?? known?.address);
+  const own = chooseOwnUrl(t, listen, advertised, known);
   const address = toDialAddress(own);
   t.setOption('listen', toGoListenUrl(listen).address, 'listen-peer-urls');
   // Without a port, the node advertises the one that it has bound.
@@ -53,10 +61,6 @@ export function translateMembers(
   );
   t.setOption('member-timeout', '0');
 
-  // As in etcd, the members of a restored directory take the place of the flags.
-  const restored = directory.restoredPeerUrls?.map((urls) =>
-    urls.map((url) => t.parseUrl('data-dir', url)),
-  );
   const members = (restored ?? [...cluster.values()]).flatMap((urls) => chooseUrl(urls) ?? []);
   const state = t.validatedFlagValue(
     'initial-cluster-state',
@@ -93,8 +97,21 @@ export function translateMembers(
     url: formatEndpointUrl(listed),
     address,
     usesTls: listen.usesTls,
-    isSoleMember,
+    isSoleMember: isSoleMember && !known?.hasPeers,
     seedUrls,
+  };
+}
+
+function describeRestoredMember([own = [], ...others]: readonly EndpointUrl[][] = []):
+  | RecordedMember
+  | undefined {
+  const url = chooseUrl(own);
+  if (url === undefined) return undefined;
+  const address = toDialAddress(url);
+  return {
+    address,
+    listedAddresses: others.length > 0 ? [address] : [],
+    hasPeers: others.length > 0,
   };
 }
 
@@ -112,11 +129,11 @@ function parseInitialCluster(t: Translation): Map<string, EndpointUrl[]> {
 function chooseListenUrl(
   t: Translation,
   urls: readonly EndpointUrl[],
-  advertised: EndpointUrl | undefined,
+  advertised: string | undefined,
 ): EndpointUrl {
   const tcp = urls.filter(({ isUnix }) => !isUnix);
   const chosen =
-    tcp.find(({ address }) => address === advertised?.address) ??
+    tcp.find(({ address }) => address === advertised) ??
     tcp.find(({ address }) => !/^(127\.|localhost:|\[::1\])/.test(address)) ??
     tcp[0];
   if (chosen === undefined)

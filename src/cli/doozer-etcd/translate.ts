@@ -4,16 +4,22 @@ import {
   formatEndpointUrl,
   nodeOptions,
 } from '../../server/daemon/config/index.ts';
+import type { RecordedMember } from '../../server/daemon/index.ts';
 import type { EtcdDataDirectory } from './data-directory.ts';
 import { type PeerPort, translateMembers } from './translate-members.ts';
 import { translateTls } from './translate-tls.ts';
 import { type Translation, toGoListenUrl } from './translation.ts';
 
 /** Converts all flags to settings of `doozerd`. @throws CliError */
-export function translate(t: Translation, name: string, directory: EtcdDataDirectory): PeerPort {
+export function translate(
+  t: Translation,
+  name: string,
+  directory: EtcdDataDirectory,
+  recorded: RecordedMember | undefined,
+): PeerPort {
   t.setOption('data-dir', directory.doozerDataPath, 'data-dir');
   t.setOption('web', 'false');
-  const peer = translateMembers(t, name, directory);
+  const peer = translateMembers(t, name, directory, recorded);
   translateTls(
     t,
     peer,

@@ -12,6 +12,7 @@ export {
   type ListedMember,
   listDeclaredPeerUrls,
   listEtcdMembers,
+  readDeclaredPeerUrls,
 } from './members.ts';
 export { listPeerAddresses, normalisePeerUrls } from './peer-urls.ts';
 export {

@@ -47,7 +47,11 @@ export function listDeclaredPeerUrls(state: TreeState): string[] {
   return [...ids.flatMap((id) => readDeclaredPeerUrls(state, roster, id)), ...reserved];
 }
 
-function readDeclaredPeerUrls(state: TreeState, roster: Roster, id: NodeId): readonly string[] {
+export function readDeclaredPeerUrls(
+  state: TreeState,
+  roster: Roster,
+  id: NodeId,
+): readonly string[] {
   const entry = findEntry(roster, id);
   return entry && !hasMoved(entry, getAddress(state, id))
     ? entry.peerUrls

@@ -13,8 +13,7 @@ import {
   type ListenerTls,
   type Metrics,
 } from '../api/listeners/index.ts';
-import type { Environment, NodeClientOptions } from '../lifecycle/index.ts';
-import { getTimeoutScale } from '../node/index.ts';
+import { type Environment, getTimeoutScale, type NodeClientOptions } from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
 import type { ListenAddresses } from './loading-listener.ts';
@@ -69,6 +68,8 @@ export function createSystemEnvironment(
     createLinks: (identity) => {
       transport = new PeerTransport({
         ...identity,
+        // All members may have moved to the addresses from `member update`.
+        getExtraAddresses: () => [...identity.getExtraAddresses(), ...peers.listedAddresses],
         clock,
         prng: createPrng(random.seed()),
         tls: tls?.certificates ?? null,

@@ -137,7 +137,7 @@ export class LoadingListener {
       sendText(
         response,
         503,
-        JSON.stringify({ health: 'false', loadingReason }),
+        JSON.stringify({ health: 'false', reason: loadingReason }),
         'application/json',
       );
     else sendText(response, 503, `${loadingReason}\n`);

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
+import { listPeerAddresses } from '../../../core/roster/index.ts';
 import type { Logger } from '../../../io/interfaces/index.ts';
 import {
   createClientTlsLoader,
@@ -12,7 +13,10 @@ import { type ConnectionRole, MemberCredentials } from './member-credentials.ts'
 import { PeerRecord } from './peer-record.ts';
 
 export type PeerNetworkDeps = {
-  readonly options: Pick<DaemonOptions, 'isReplica' | 'mixedSchemes' | 'secrets' | 'tlsProtocol'>;
+  readonly options: Pick<
+    DaemonOptions,
+    'followsMemberList' | 'isReplica' | 'mixedSchemes' | 'secrets' | 'tlsProtocol'
+  >;
   /** The advertised address of this node. */
   readonly address: string;
   readonly dataDirectory: string | null;
@@ -58,7 +62,7 @@ export class PeerNetwork {
 
   /** Follows the state of a node instance until `stop`. */
   start(server: Server): void {
-    if (this.#credentials === null && this.#deps.options.mixedSchemes === undefined) return;
+    if (this.#credentials === null && !this.#deps.options.followsMemberList) return;
     this.#server = server;
     this.#record.follow(server);
     clearInterval(this.#timer);
@@ -73,6 +77,10 @@ export class PeerNetwork {
     this.#server = null;
     clearInterval(this.#timer);
     await this.#record.update();
+  }
+
+  get listedAddresses(): string[] {
+    return listPeerAddresses(this.#record.urls);
   }
 
   /**

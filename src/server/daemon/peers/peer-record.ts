@@ -1,8 +1,13 @@
 import { createHmac } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorMessage, getErrorCode, parseRecord } from '../../../base/index.ts';
-import { listDeclaredPeerUrls, listPeerAddresses } from '../../../core/roster/index.ts';
+import { errorMessage, getErrorCode, isRecord, parseRecord } from '../../../base/index.ts';
+import {
+  listDeclaredPeerUrls,
+  listPeerAddresses,
+  readDeclaredPeerUrls,
+  readRoster,
+} from '../../../core/roster/index.ts';
 import { getEtcdAuth } from '../../../core/tree/index.ts';
 import type { Logger } from '../../../io/interfaces/index.ts';
 import type { Server } from '../../api/rpc/index.ts';
@@ -15,7 +20,27 @@ export type PeerRecordDeps = {
   readonly logger: Logger;
 };
 
-type Contents = { readonly secret: string | null; readonly urls: readonly string[] };
+/** How the cluster knew a node when that last ran. */
+export type RecordedMember = {
+  readonly address: string;
+  /** These differ from `address` between a `member update` and the move. */
+  readonly listedAddresses: readonly string[];
+  readonly hasPeers: boolean;
+};
+
+type Contents = {
+  readonly secret: string | null;
+  readonly urls: readonly string[];
+  readonly self?: RecordedMember | undefined;
+};
+
+const fileName = 'peers';
+
+/** Ignores a damaged file, which the node reports when it starts. */
+export const readRecordedMember = (dataDirectory: string): Promise<RecordedMember | undefined> =>
+  readFile(join(dataDirectory, fileName), 'utf8')
+    .then((text) => parseContents(text).self)
+    .catch(() => undefined);
 
 const isAt = (url: string, address: string): boolean =>
   listPeerAddresses([url]).includes(address.toLowerCase());
@@ -35,7 +60,7 @@ export class PeerRecord {
   #hasSaveFailed = false;
 
   constructor({ dataDirectory, initialUrls, logger }: PeerRecordDeps) {
-    this.#path = dataDirectory === null ? null : join(dataDirectory, 'peers');
+    this.#path = dataDirectory === null ? null : join(dataDirectory, fileName);
     this.#logger = logger;
     this.#contents = { secret: null, urls: initialUrls };
   }
@@ -89,7 +114,11 @@ export class PeerRecord {
       // A seed has not published its URL yet, and an updated member is still at its old address.
       return own.length > 0 ? own : this.listUrlsAt(address);
     });
-    this.#contents = { secret: this.secret, urls: [...new Set(urls)].sort() };
+    this.#contents = {
+      secret: this.secret,
+      urls: [...new Set(urls)].sort(),
+      self: describeMember(server) ?? this.#contents.self,
+    };
     this.#saving = this.#saving.then(() => this.#save());
     return this.#saving;
   }
@@ -117,11 +146,29 @@ export class PeerRecord {
   }
 }
 
+function describeMember({ node }: Server): RecordedMember | undefined {
+  const state = node.view();
+  const { addresses } = state.membership;
+  const address = addresses.get(node.id);
+  const listedAddresses = listPeerAddresses(
+    readDeclaredPeerUrls(state, readRoster(state), node.id),
+  );
+  if (address === undefined || listedAddresses.length === 0) return undefined;
+  return { address, listedAddresses, hasPeers: addresses.size > 1 };
+}
+
+function parseMember(value: unknown): RecordedMember | undefined {
+  if (!isRecord(value)) return undefined;
+  const { address, hasPeers, listedAddresses } = value;
+  if (typeof address !== 'string' || !Array.isArray(listedAddresses)) return undefined;
+  return { address, listedAddresses: listedAddresses.map(String), hasPeers: hasPeers === true };
+}
+
 function parseContents(text: string): Contents {
-  const { secret, urls } = parseRecord(text) ?? {};
+  const { secret, self, urls } = parseRecord(text) ?? {};
   if (!Array.isArray(urls) || (secret !== null && typeof secret !== 'string'))
     throw new Error('the file is damaged');
-  return { secret, urls: urls.filter((url) => typeof url === 'string') };
+  return { secret, urls: urls.filter((url) => typeof url === 'string'), self: parseMember(self) };
 }
 
 async function replaceFile(path: string, text: string): Promise<void> {
