@@ -11,7 +11,7 @@ import type { Warn } from './given.ts';
 const getMarkerPath = ({ memberDirectory }: EtcdDataDirectory): string =>
   join(memberDirectory, 'forced');
 
-/** @throws ClusterError if another member responds, or the backup has later data. */
+/** @throws ClusterError if the other members may have a quorum, or the backup has later data. */
 export async function forceNewCluster(
   directory: EtcdDataDirectory,
   { backup, secrets, tls }: DaemonOptions,
@@ -28,13 +28,19 @@ export async function forceNewCluster(
     );
   if (directory.hasDoozerData && directory.restoredPeerUrls === undefined) {
     const { newEpoch } = await import('../../server/daemon/index.ts');
-    const { plan } = await newEpoch(directory.doozerDataPath, {
+    const { otherMembers, plan } = await newEpoch(directory.doozerDataPath, {
       isConfirmed: true,
+      allowsRunningMinority: true,
       logFormat: 'etcd-json',
       secret: secrets.rw,
       tls: tls !== null && 'certFile' in tls ? tls : null,
       backup: backup ?? null,
     });
+    for (const { address, responderDescription } of otherMembers)
+      if (responderDescription !== null)
+        warn(
+          `the former member at ${address} still runs; stop it, or it forms a second cluster if others return`,
+        );
     const loss = plan.hasAllAcknowledgedWrites
       ? ''
       : ', and lacks any writes that only the others had';

@@ -31,14 +31,12 @@ export class MessageLog {
 
   #print(level: 'warn' | 'fatal', message: string): void {
     // The messages of the shared code name doozerd.
-    const msg = escapeControls(message, '\n\t')
+    const text = escapeControls(message, '\n\t')
       .replace(/^doozerd: /, '')
       .replace('doozerd --help', 'doozer-etcd --help');
+    // Scripts search the log for this prefix.
+    const msg = `doozer-etcd: ${text}`;
     const time = new Date().toISOString();
-    this.#printLine(
-      this.#format === 'json'
-        ? JSON.stringify({ level, ts: time, time, msg })
-        : `doozer-etcd: ${msg}`,
-    );
+    this.#printLine(this.#format === 'json' ? JSON.stringify({ level, ts: time, time, msg }) : msg);
   }
 }

@@ -1,7 +1,7 @@
 // `doozerd new-epoch`: lets an operator recover from permanent loss of quorum.
 import { connect as dial } from 'node:net';
 import { ClusterError, errorMessage, type Lineage } from '../../base/index.ts';
-import { type ConnectOptions, connect } from '../../client/connect/index.ts';
+import { connect } from '../../client/connect/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { requireStoreOwner } from '../../io/object-store/index.ts';
@@ -41,6 +41,8 @@ export type MemberProbe = {
 export type NewEpochRequest = {
   /** False for a dry run. */
   readonly isConfirmed: boolean;
+  /** If true, members may still run, provided that they have no quorum. */
+  readonly allowsRunningMinority?: boolean;
   /** Default: `json`. */
   readonly logFormat?: 'etcd-json';
   /** Used to probe the other members' addresses. */
@@ -50,6 +52,8 @@ export type NewEpochRequest = {
   /** `null` if there is no backup store. */
   readonly backup: { readonly url: string; readonly keyFile: string | null } | null;
 };
+
+type Credentials = Pick<NewEpochRequest, 'secret' | 'tls'>;
 
 const probeTimeoutMs = 3000;
 
@@ -78,7 +82,7 @@ export async function newEpoch(
   };
   const plan = await startEpoch(
     { disk, random: systemRandom(), logger, ...known },
-    async ({ otherMembers, clusterName }) => {
+    async ({ otherMembers, clusterName, isQuorum }) => {
       others = await Promise.all(
         otherMembers.map(async (member) => ({
           ...member,
@@ -86,8 +90,13 @@ export async function newEpoch(
         })),
       );
       const running = others.filter(({ responderDescription }) => responderDescription !== null);
-      if (request.isConfirmed && running.length > 0) throw membersRunningError(running);
-      return request.isConfirmed;
+      if (!request.isConfirmed || running.length === 0) return request.isConfirmed;
+      if (request.allowsRunningMinority && !isQuorum(running.map(({ nodeId }) => nodeId))) {
+        // They may form a quorum with members that this node does not know.
+        const checks = running.map(({ address }) => isWithoutLeader(address, clusterName, request));
+        if ((await Promise.all(checks)).every(Boolean)) return true;
+      }
+      throw membersRunningError(running);
     },
   );
   return { plan, otherMembers: others };
@@ -150,30 +159,50 @@ const membersRunningError = (running: readonly MemberProbe[]): ClusterError =>
 export async function probeMember(
   address: string,
   clusterName: string,
-  { secret, tls }: Pick<NewEpochRequest, 'secret' | 'tls'>,
+  credentials: Credentials,
 ): Promise<string | null> {
   if (!(await isListening(address))) return null;
-  const options: ConnectOptions = {
+  try {
+    const { nodeId, belongs } = await queryMember(address, clusterName, credentials, (client) =>
+      client.home(),
+    );
+    return belongs ? `${nodeId} of cluster "${clusterName}"` : null;
+  } catch (error) {
+    if (error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER') return null;
+    return errorMessage(error);
+  }
+}
+
+/** Returns true only if the node says so. The read gives it time to elect a leader, or to notice its loss. */
+const isWithoutLeader = (
+  address: string,
+  clusterName: string,
+  credentials: Credentials,
+): Promise<boolean> =>
+  queryMember(address, clusterName, credentials, (client) =>
+    client.rev().then(
+      () => false,
+      async () => (await client.status()).leader === null,
+    ),
+  ).catch(() => false);
+
+async function queryMember<T>(
+  address: string,
+  clusterName: string,
+  { secret, tls }: Credentials,
+  query: (client: Awaited<ReturnType<typeof connect>>) => Promise<T>,
+): Promise<T> {
+  const client = await connect({
     addresses: [address],
     onlyThese: true,
     clusterName,
     secret,
     sessionLengthMs: null,
     openTimeoutMs: probeTimeoutMs,
+    requestTimeoutMs: probeTimeoutMs,
     tls: tls ?? false,
-  };
-  try {
-    const client = await connect(options);
-    try {
-      const { nodeId, belongs } = await client.home({ timeoutMs: probeTimeoutMs });
-      return belongs ? `${nodeId} of cluster "${clusterName}"` : null;
-    } finally {
-      await client.close();
-    }
-  } catch (error) {
-    if (error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER') return null;
-    return errorMessage(error);
-  }
+  });
+  return query(client).finally(() => client.close());
 }
 
 /** Returns true if the address accepts TCP connections. */

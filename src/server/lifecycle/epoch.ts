@@ -28,7 +28,7 @@ import {
   nodeFile,
   rootPath,
 } from '../../core/paths/index.ts';
-import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
+import { hasQuorum, type Position, type SnapshotMeta } from '../../core/raft/index.ts';
 import {
   apply,
   type Change,
@@ -96,6 +96,8 @@ export type EpochPlan = {
   readonly voters: readonly NodeId[];
   /** The other members recorded in the data directory. None of them may still be running. */
   readonly otherMembers: readonly { readonly nodeId: NodeId; readonly address: string }[];
+  /** Returns true if these members could elect a leader of the old epoch. */
+  readonly isQuorum: (nodeIds: readonly string[]) => boolean;
   /**
    * True if this directory is known to contain every acknowledged write, because the node was part
    * of every majority and lost no entries.
@@ -160,6 +162,8 @@ export async function startEpoch(
       lostThrough: recovered.suspect,
       voters: listVoters(membership),
       otherMembers: listOtherMembers(recovered, nodeId),
+      isQuorum: (ids) =>
+        lastMemberships(recovered).some((m) => hasQuorum(m, (id) => ids.includes(id))),
       hasAllAcknowledgedWrites:
         recovered.suspect === null &&
         lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),

@@ -85,8 +85,9 @@ async function isForeign(disk: Disk, path: string): Promise<boolean> {
   return path !== dataDirNames.hardState || !isMagic(await readMagic(disk, path, slotBytes));
 }
 
+/** A full disk can end a write within the magic string. */
 const isMagic = (bytes: Uint8Array | null): boolean =>
-  bytes !== null && decodeUtf8(bytes).startsWith('dzr-');
+  bytes !== null && /^(dzr-|(d|dz|dzr)$)/.test(decodeUtf8(bytes));
 
 /** Returns `null` if the file is missing or unreadable. */
 async function readMagic(disk: Disk, path: string, offset: number): Promise<Uint8Array | null> {

@@ -52,7 +52,7 @@ test.runIf(process.platform === 'linux')(
 );
 
 test.each([
-  ['--max-wals=1', /^\{"level":"warn".*\n\{"level":"fatal","ts":".*"msg":"failed"\}$/],
+  ['--max-wals=1', /^\{"level":"warn".*\n\{"level":"fatal","ts":".*"msg":"doozer-etcd: failed"\}$/],
   ['--log-format=console', /^doozer-etcd: failed$/],
   ['--wal-dir=package.json', /\ndoozer-etcd: cannot use "package.json" for --wal-dir/],
   ['--backup=b', /^doozer-etcd: .* set DOOZERD_BACKUP instead/],

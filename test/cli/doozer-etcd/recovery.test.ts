@@ -42,7 +42,7 @@ test('the advice for a directory in which both servers have run keeps the data',
   expect(await grpc(await start('a b')).get('k')).toBe('v');
 });
 
-test('a wiped member exits with the commands that bring it back', async () => {
+test('beside a quorum, a forced member exits, and a wiped one names the commands that bring it back', async () => {
   const urls = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
   const startMember = (i: number, state = 'new') =>
     start(`m${i}`, {
@@ -54,6 +54,9 @@ test('a wiped member exits with the commands that bring it back', async () => {
   await expectVoters(a, 3);
   const { id } = (await listMembers(a)).find(({ name }) => name === 'm2');
   await c.stop();
+  await expect(start('m2', { 'force-new-cluster': 'true' })).rejects.toThrow(
+    'other members are running',
+  );
   rmSync(nodes.data('m2'), { recursive: true });
   for (const state of ['new', 'existing'])
     await expect(startMember(2, state)).rejects.toThrow(
@@ -64,7 +67,7 @@ test('a wiped member exits with the commands that bring it back', async () => {
   await expectVoters(await startMember(2, 'existing'), 3);
 });
 
-test('--force-new-cluster needs the others to be stopped, and acts once while it stays in place', async () => {
+test('--force-new-cluster accepts a running minority, and acts once while it stays in place', async () => {
   let [a, b] = await startPair('http');
   await grpc(a).put('k', 'v');
   const [urlA, urlB] = [a, b].map(({ address }) => `http://${address}`);
@@ -72,9 +75,8 @@ test('--force-new-cluster needs the others to be stopped, and acts once while it
     await a.stop(true);
     a = await start('a', { 'listen-peer-urls': urlA, 'force-new-cluster': `${isForced}` });
   };
-  await expect(restart(true)).rejects.toThrow('other members are running');
-  await b.stop(true);
   await restart(true);
+  await b.stop(true);
   await expectVoters(a, 1);
   await grpc(a).call('memberAdd', { peerUrls: [urlB] });
   b = await start('c', {
