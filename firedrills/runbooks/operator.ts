@@ -65,8 +65,10 @@ export class Operator {
     },
     defrag: async (member) => void (await this.#cluster.etcdctlOnce(['defrag'], [member])),
     save: async (member) => {
-      if (member.program === null) throw new Error('it does not run');
-      this.#snapshot = await this.#cluster.saveSnapshot(member);
+      this.#snapshot = await this.#cluster.saveSnapshot(member).catch(async () => {
+        const [other = member] = await this.#findEndpoint(member);
+        return this.#cluster.saveSnapshot(other);
+      });
     },
     restore: async (member) => {
       if (this.#snapshot === null) throw new Error('no snapshot was saved');

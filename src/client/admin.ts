@@ -183,7 +183,7 @@ export class Admin {
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
-    const { belongs, etcdSnapshot, nodeId, seeds, seedVote } = await this.#send(
+    const { belongs, etcdDigest, etcdSnapshot, nodeId, seeds, seedVote } = await this.#send(
       action,
       { kind: 'home' },
       options,
@@ -193,6 +193,7 @@ export class Admin {
       belongs,
       seeds,
       ...(etcdSnapshot && { etcdSnapshot }),
+      ...(etcdDigest && { etcdDigest }),
       ...(seedVote !== null && { seedVote }),
     };
   }

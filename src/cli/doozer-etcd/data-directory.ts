@@ -1,5 +1,6 @@
 // The node keeps its files inside `member`, because scripts test, delete and replace that directory
 // to find, wipe and restore a member of etcd.
+import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { formatShellCommand } from '../../base/index.ts';
@@ -8,6 +9,7 @@ import {
   type KeyValue,
   readRestoredMembers,
   SnapshotFileError,
+  type SnapshotSummary,
 } from '../../protocol/etcd/index.ts';
 import type { InitialEtcdData } from '../../server/daemon/index.ts';
 import { unusableOptionError } from '../doozerd/setting.ts';
@@ -81,6 +83,7 @@ export class EtcdDataDirectory {
       return {
         path,
         description,
+        digest: computeDigest(snapshot),
         revision,
         leases,
         auth: toImportedAuth(snapshot.auth),
@@ -144,6 +147,14 @@ export class EtcdDataDirectory {
       `cannot use "${this.#path}": etcd has run in it, so its database may lack the last writes. Stop the clients, run "etcdctl snapshot save etcd.db" against etcd, and stop all members. Then move each data directory and any --wal-dir aside, and create a new one with "etcdutl snapshot restore etcd.db"`,
     );
   }
+}
+
+/** The file itself differs between members, because the restore writes to it. */
+function computeDigest(snapshot: SnapshotSummary): string {
+  const hash = createHash('sha256').update(JSON.stringify(snapshot.auth));
+  for (const { key, value } of snapshot.keys())
+    hash.update(`${key.length} ${value.length} ${key}`).update(value);
+  return hash.digest('hex').slice(0, 16);
 }
 
 function readHead(path: string): Uint8Array {

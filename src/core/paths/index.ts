@@ -41,6 +41,7 @@ export {
   epochFile,
   errorFile,
   etcdAuthDirectory,
+  etcdDigestFile,
   etcdSourceFile,
   heldKeysFile,
   isInKeys,

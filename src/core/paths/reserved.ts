@@ -36,6 +36,7 @@ const dataHoldersRoot: Path = path('/ctl/kept');
 export const epochFile: Path = path('/ctl/epoch');
 /** Describes the etcd snapshot from which the cluster was bootstrapped. */
 export const etcdSourceFile: Path = path('/ctl/etcd-source');
+export const etcdDigestFile: Path = path('/ctl/etcd-digest');
 export const errorFile: Path = path('/ctl/err');
 /** Only operators can read /ctl/access and /ctl/seen. */
 export const accessDirectory: Path = path('/ctl/access');

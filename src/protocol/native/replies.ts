@@ -183,6 +183,7 @@ const kinds = {
     seeds: list(text, limits.votersMax),
     etcdSnapshot: sinceVersion(12, text),
     seedVote: sinceVersion(13, text),
+    etcdDigest: sinceVersion(13, text),
   }),
   /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {

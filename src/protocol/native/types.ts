@@ -160,6 +160,8 @@ export type NodeHome = {
   readonly seeds: readonly string[];
   /** Describes the restored etcd snapshot from which it would bootstrap, if there is one. */
   readonly etcdSnapshot?: string;
+  /** A digest of that snapshot's keys, users and roles. */
+  readonly etcdDigest?: string;
   /** The seed that it has chosen to bootstrap. Empty if it has not voted, and absent if it does not vote. */
   readonly seedVote?: string;
 };

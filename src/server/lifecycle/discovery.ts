@@ -52,6 +52,7 @@ export type DiscoveryResponse =
       readonly belongsToCluster: boolean;
       readonly seeds: readonly string[];
       readonly etcdSnapshot?: string;
+      readonly etcdDigest?: string;
       readonly seedVote?: string;
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };

@@ -11,7 +11,7 @@ import {
   term,
   utf8,
 } from '../../base/index.ts';
-import { etcdSourceFile } from '../../core/paths/index.ts';
+import { etcdDigestFile, etcdSourceFile } from '../../core/paths/index.ts';
 import {
   apply,
   type Change,
@@ -66,6 +66,7 @@ export async function buildStateFromEtcd(
   applyBody({ kind: 'membership', membership: first.membership });
   run(first.command);
   run({ kind: 'set', path: etcdSourceFile, body: utf8(data.description), guard: -1 });
+  run({ kind: 'set', path: etcdDigestFile, body: utf8(data.digest), guard: -1 });
   act({ kind: 'enable', historyBytesMax: chooseEtcdHistoryBytes(state, nodeId, memory) });
   act({ kind: 'importBegin' });
   const importId = state.appliedIndex;

@@ -3,12 +3,13 @@ import {
   ClusterError,
   decodeUtf8,
   formatShellCommand,
+  getErrorCode,
   isMember,
   isVoter,
   type NodeId,
 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { etcdSourceFile, rosterFile } from '../../core/paths/index.ts';
+import { etcdDigestFile, etcdSourceFile, rosterFile } from '../../core/paths/index.ts';
 import { parseRoster, toEtcdId } from '../../core/roster/index.ts';
 import type { InstanceDeps } from './types.ts';
 
@@ -63,7 +64,14 @@ export async function checkMayJoin(
   }
   // An occupant reveals an earlier cluster that started from the same snapshot.
   const source = occupant === undefined ? await client.get(etcdSourceFile, call) : null;
-  if (source !== null && decodeUtf8(source.body) === initialEtcdData.description) return;
+  if (source !== null && decodeUtf8(source.body) === initialEtcdData.description) {
+    // Release 0.4.0 writes no digest, and may not let a new node read that path.
+    const digest = await client.get(etcdDigestFile, call).catch((error: unknown) => {
+      if (getErrorCode(error) === 'ERR_ACCESS_DENIED') return null;
+      throw error;
+    });
+    if (digest === null || decodeUtf8(digest.body) === initialEtcdData.digest) return;
+  }
   throw new ClusterError(
     'ERR_UNREACHABLE',
     `the running cluster did not start from this restore of "${initialEtcdData.path}". To roll it back, restore that snapshot on every member, and give any backup an empty store. To replace only this member, use "etcdctl member remove", "etcdctl member add" and an empty data directory`,

@@ -350,7 +350,13 @@ export class NodeInstance {
     const { initialEtcdData, seeds = [] } = this.#deps.options;
     const etcdSnapshot = initialEtcdData?.description ?? null;
     const seedVote = this.#store.seedVote?.candidate ?? null;
-    return { belongs: this.#belongsToCluster(), seeds, etcdSnapshot, seedVote };
+    return {
+      belongs: this.#belongsToCluster(),
+      seeds,
+      etcdSnapshot,
+      seedVote,
+      etcdDigest: initialEtcdData?.digest ?? null,
+    };
   }
 
   /**

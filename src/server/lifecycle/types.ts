@@ -103,6 +103,8 @@ export type InitialEtcdData = {
   readonly path: string;
   /** Equal on all members that have restored the same snapshot. */
   readonly description: string;
+  /** Tells apart snapshots with the same description, whose text release 0.4.0 depends on. */
+  readonly digest: string;
   readonly revision: number;
   readonly leases: readonly { readonly id: bigint; readonly ttl: number }[];
   readonly auth?: ImportedAuth | null;

@@ -6,7 +6,7 @@ import { encodeText } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 
-/** Version 1: the seeds, joined by commas, and the chosen one. */
+/** Version 1: the seeds, joined by commas; the chosen one; and one that was a member. */
 const format = { magic: 'dzr-vote', version: 1 };
 const file = dataDirNames.seedVote;
 
@@ -15,6 +15,7 @@ export class SeedVote {
   readonly #disk: Disk;
   readonly #seeds: string;
   #candidate = '';
+  #seenMember = '';
 
   private constructor(disk: Disk, seeds: string) {
     this.#disk = disk;
@@ -32,9 +33,13 @@ export class SeedVote {
         'create the data directory again; it contains no data of a cluster yet',
       );
     const reader = new Reader(body, file);
-    const stored = decodeVerified(file, () => ({ seeds: reader.text(), candidate: reader.text() }));
+    const stored = decodeVerified(file, () => ({
+      seeds: reader.text(),
+      candidate: reader.text(),
+      seenMember: reader.text(),
+    }));
     // The file may be only in the page cache.
-    if (stored.seeds === vote.#seeds) await vote.cast(stored.candidate);
+    if (stored.seeds === vote.#seeds) await vote.#save(stored.candidate, stored.seenMember);
     return vote;
   }
 
@@ -43,10 +48,24 @@ export class SeedVote {
     return this.#candidate;
   }
 
+  /** A seed that once reported that it belongs to a cluster, or an empty string. */
+  get seenMember(): string {
+    return this.#seenMember;
+  }
+
+  async recordMember(address: string): Promise<void> {
+    if (this.#seenMember === '') await this.#save(this.#candidate, address);
+  }
+
   async cast(candidate: string): Promise<void> {
     assert(this.#candidate === '', 'a seed must vote only once');
-    const body = concatBytes([this.#seeds, candidate].map(encodeText));
+    await this.#save(candidate, this.#seenMember);
+  }
+
+  async #save(candidate: string, seenMember: string): Promise<void> {
+    const body = concatBytes([this.#seeds, candidate, seenMember].map(encodeText));
     await writeWrapped(this.#disk, file, format, body);
     this.#candidate = candidate;
+    this.#seenMember = seenMember;
   }
 }

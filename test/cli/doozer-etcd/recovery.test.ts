@@ -3,6 +3,7 @@ import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
+import { EtcdDataDirectory } from '../../../src/cli/doozer-etcd/data-directory.ts';
 import { etcdVersion } from '../../support/etcd-process.ts';
 import { eventually } from '../../support/until.ts';
 import { grpc, lacks, nodes, start, startPair, stopAll } from './support.ts';
@@ -140,4 +141,25 @@ test('refuses a restore by copying files, which would serve old data or none', a
   }
   rmSync(nodes.data('a/member/doozer'), { recursive: true });
   await expectVoters(await start('a'), 1);
+});
+
+test('snapshots of one revision differ if their roles do', async ({ skip }) => {
+  skip(lacks('etcdctl'), 'needs etcdctl');
+  const { etcdAddress } = await start('a');
+  const restore = async (name: string) => {
+    await run('etcdctl', '--endpoints', etcdAddress, 'snapshot', 'save', 'db');
+    await run(
+      lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+      'snapshot',
+      'restore',
+      'db',
+      `--data-dir=${name}`,
+    );
+    return new EtcdDataDirectory(nodes.data(name)).readRestoredData();
+  };
+  const before = await restore('before');
+  await run('etcdctl', '--endpoints', etcdAddress, 'role', 'add', 'reader');
+  const after = await restore('after');
+  expect(after.description).toBe(before.description);
+  expect(after.digest).not.toBe(before.digest);
 });

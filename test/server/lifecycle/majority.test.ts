@@ -32,6 +32,13 @@ test('two of three bootstrap after a vote, once the third has had time to start'
   expect(evaluate('a', {}).kind).toBe('wait');
 });
 
+test('a wiped node that has seen its cluster does not take silence for its loss', () => {
+  const seen = { seenMember: 'c' };
+  expect(evaluate('b', { a: {} }, seen).kind).toBe('wait');
+  expect(evaluate('a', { b: { seedVote: 'a' } }, seen).kind).toBe('wait');
+  expect(evaluate('a', { b: { seedVote: 'a' }, c: {} }, seen).kind).toBe('bootstrap');
+});
+
 test('a node that does not vote supports only the lowest address', () => {
   const others = { c: { seedVote: undefined } };
   expect(evaluate('a', others).kind).toBe('bootstrap');

@@ -19,6 +19,12 @@ it.each(['state', 'starts', 'replica'])(
   },
 );
 
+it('recognises a state file that a full disk has cut short', async () => {
+  const disk = memoryDisk();
+  await overwrite(disk, 'state', utf8('dz'));
+  await expect(open(disk)).resolves.toBeDefined();
+});
+
 it('recognises its own state file without an identity when the first slot is corrupt', async () => {
   const disk = memoryDisk();
   const first = await open(disk);

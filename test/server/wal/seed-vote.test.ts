@@ -13,7 +13,8 @@ test('a vote outlasts a restart with the same seeds, and damage does not void it
   const open = async (...seeds) => SeedVote.open(await openDisk(directory), seeds);
   await (await open('a:1', 'b:1')).cast('a:1');
   expect((await open('a:1', 'c:1')).candidate).toBe('');
-  expect((await open('a:1', 'b:1')).candidate).toBe('a:1');
+  await (await open('a:1', 'b:1')).recordMember('b:1');
+  expect(await open('a:1', 'b:1')).toMatchObject({ candidate: 'a:1', seenMember: 'b:1' });
   truncateSync(join(directory, 'seed-vote'), 30);
   await expect(open('a:1', 'b:1')).rejects.toMatchObject({ code: 'ERR_DISK_CORRUPT' });
 });

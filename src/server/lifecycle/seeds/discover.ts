@@ -2,6 +2,7 @@ import { limits } from '../../../base/index.ts';
 import {
   type BootstrapPermission,
   type DiscoveryContext,
+  type DiscoveryResponse,
   type DiscoveryResult,
   discover,
   probeNodes,
@@ -33,12 +34,20 @@ export function discoverBySeeds(
   const waitsForAllUntilMs = env.clock.now() + limits.seedStartWaitMs;
   const poll = async (): Promise<DiscoveryResult> => {
     const startMs = env.clock.now();
-    const responses = await probeNodes(context, others, signal);
+    const responses = markOtherSnapshots(
+      await probeNodes(context, others, signal),
+      options.initialEtcdData?.digest,
+    );
     throwIfAborted(signal);
     if (belongsToCluster()) return { kind: 'joined' };
     const decision = seedVote
       ? evaluateMajority(
-          { ...plan, vote: seedVote.candidate, waitsForAll: startMs < waitsForAllUntilMs },
+          {
+            ...plan,
+            vote: seedVote.candidate,
+            seenMember: seedVote.seenMember,
+            waitsForAll: startMs < waitsForAllUntilMs,
+          },
           responses,
         )
       : evaluateSeeds(plan, responses);
@@ -46,6 +55,7 @@ export function discoverBySeeds(
       await seedVote?.cast(decision.candidate);
       return { kind: 'retry' };
     }
+    if (decision.kind === 'attach') await seedVote?.recordMember(decision.addresses[0] ?? '');
     if (decision.kind !== 'bootstrap') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
@@ -53,4 +63,20 @@ export function discoverBySeeds(
     return { kind: 'bootstrap', permission: { isValid, absentSeeds: decision.absentSeeds ?? [] } };
   };
   return discover(context, poll, signal);
+}
+
+/** Gives snapshots with another digest another description. Release 0.4.0 reports no digest. */
+function markOtherSnapshots(
+  responses: ReadonlyMap<string, DiscoveryResponse>,
+  digest: string | undefined,
+): ReadonlyMap<string, DiscoveryResponse> {
+  const marked = new Map(responses);
+  for (const [address, response] of responses) {
+    if (response.kind === 'failed' || (response.etcdDigest ?? digest) === digest) continue;
+    marked.set(address, {
+      ...response,
+      etcdSnapshot: `${response.etcdSnapshot}, digest ${response.etcdDigest}`,
+    });
+  }
+  return marked;
 }

@@ -16,6 +16,8 @@ import {
 type MajorityPlan = SeedPlan & {
   /** The seed for which this node has voted, or an empty string. */
   readonly vote: string;
+  /** A seed that belonged to a cluster earlier, or an empty string. */
+  readonly seenMember: string;
   /** True while a seed that does not respond may just be starting. */
   readonly waitsForAll: boolean;
 };
@@ -39,6 +41,10 @@ export function evaluateMajority(
     errors.some(({ message }) => message.includes(loadingReason));
   // Only a restore shows that the operator wants to replace an existing cluster.
   if (mayHaveCluster && plan.etcdSnapshot === undefined) return fallback;
+  if (plan.seenMember && errors.length > 0 && plan.etcdSnapshot === undefined)
+    return waitDecision(
+      `for the cluster to which ${plan.seenMember} belonged; to start an empty one instead, start all members with empty data directories`,
+    );
   const present = listEmptySeeds(plan, responses, mayHaveCluster).set(own, plan);
   const quorum = majority(plan.seeds.length);
   if (present.size < quorum) return fallback;
@@ -48,7 +54,7 @@ export function evaluateMajority(
     if (present.has(chosen)) return waitDecision(`for ${chosen} to bootstrap the cluster`);
     if (fallback.kind === 'attach') return fallback;
     return waitDecision(
-      `for ${chosen}, which was chosen to bootstrap the cluster; if it is lost, stop all members, and create their data directories again`,
+      `for ${chosen}, which was chosen to bootstrap the cluster; start it, or stop all members and create their data directories again`,
     );
   }
   const candidate = plan.seeds.find((seed) => hasDataOf(present.get(seed), plan)) ?? own;

@@ -5,6 +5,7 @@ import { isLoopback, type NodeId, parseNodeId, unmapIpv4Address } from '../../..
 import {
   clusterNameFile,
   compileGlob,
+  etcdDigestFile,
   etcdSourceFile,
   nodesDirectory,
   rosterFile,
@@ -77,7 +78,7 @@ export const joinRequirementText =
 /** The name of a client that may be a node. It can read what it needs to join, or to confirm its removal. */
 export const candidateName = 'node:candidate';
 const candidateScope = new Scope(
-  [clusterNameFile, etcdSourceFile, rosterFile, `${nodesDirectory}/**`].flatMap(
+  [clusterNameFile, etcdDigestFile, etcdSourceFile, rosterFile, `${nodesDirectory}/**`].flatMap(
     (text) => compileGlob(text) ?? [],
   ),
   [],

@@ -38,6 +38,7 @@ export type NodeInfo = {
     readonly belongs: boolean;
     readonly seeds: readonly string[];
     readonly etcdSnapshot?: string | null;
+    readonly etcdDigest?: string | null;
     readonly seedVote?: string | null;
   };
 };
@@ -210,6 +211,7 @@ export const homeReply = (
   tag,
   nodeId: node.id,
   etcdSnapshot: null,
+  etcdDigest: null,
   seedVote: null,
   ...(getBootstrapState?.() ?? { belongs: true, seeds: [] }),
 });
