@@ -43,7 +43,7 @@ export function evaluateMajority(
   if (mayHaveCluster && plan.etcdSnapshot === undefined) return fallback;
   if (plan.seenMember && errors.length > 0 && plan.etcdSnapshot === undefined)
     return waitDecision(
-      `for the cluster to which ${plan.seenMember} belonged; to start an empty one instead, start all members with empty data directories`,
+      `for the cluster to which ${plan.seenMember} belonged; start that member, which may have the only copy of the data`,
     );
   const present = listEmptySeeds(plan, responses, mayHaveCluster).set(own, plan);
   const quorum = majority(plan.seeds.length);
