@@ -33,5 +33,6 @@ export type {
   ProposalWaiter,
   ViewWaiter,
 } from './types.ts';
+export type { FindValues, WantedValue } from './values/sources.ts';
 export type { NodeQuotas } from './writes/cluster-quotas.ts';
 export { findClusterQuotas, historyShareBytes } from './writes/cluster-quotas.ts';

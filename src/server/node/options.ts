@@ -21,6 +21,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../protocol/index.ts';
 import type { Values } from '../values/index.ts';
+import type { FindValues } from './values/sources.ts';
 
 /** The component on this node that uploads to the backup store. */
 export type LocalCopier = {
@@ -116,6 +117,8 @@ export type NodeDeps = {
   readonly wallMs?: () => number;
   /** Omitted if this node was started without a backup. */
   readonly backupCopier?: LocalCopier;
+  /** Omitted if this node was started without a backup. */
+  readonly findInBackup?: FindValues | undefined;
   readonly recovered: RecoveredState;
   /** The state in `recovered.snapshot`, or the empty tree at index 0. */
   readonly recoveredState: TreeState;
