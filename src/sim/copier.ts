@@ -3,7 +3,12 @@
 import { limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
 import type { Logger } from '../io/interfaces/index.ts';
-import { type BackupStore, Copier, type CopyReport } from '../server/backup/index.ts';
+import {
+  type BackupStore,
+  Copier,
+  type CopyReport,
+  createValueSearch,
+} from '../server/backup/index.ts';
 import type { InstanceBackup, NodeClientOptions } from '../server/lifecycle/index.ts';
 import type { SimProcess } from './process.ts';
 import type { SimStore } from './store.ts';
@@ -56,6 +61,7 @@ export function createSimCopier(deps: SimCopierDeps): {
       openStore: () => Promise.resolve(backupStore),
       flush: () => Promise.race([copier.flush(), process.sleep(limits.backupFlushMs)]),
       copier,
+      searchValues: createValueSearch({ ...backupStore, logger }),
     },
   };
 }

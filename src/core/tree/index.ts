@@ -120,6 +120,7 @@ export {
   referenceLength,
 } from './snapshot/references.ts';
 export { decodeReply, encodeReply } from './snapshot/replies.ts';
+export { SnapshotValueScanner } from './snapshot/value-scanner.ts';
 export type {
   TreeState,
   UnfilteredView,

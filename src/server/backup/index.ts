@@ -3,7 +3,7 @@
 //
 // `Copier` uploads committed entries. `runMaintenance` merges, verifies and prunes the stored data.
 // `restoreCluster` rebuilds a state, and `startNextEpoch` lets a restored cluster replace a lost
-// one.
+// one. `createValueSearch` finds copies of values that a node has lost.
 //
 // Pruning never removes the latest verified full copy or the one that the retained log starts from
 // (invariant B1). Each increment continues the stored log without a gap or an overlap (B2).
@@ -43,6 +43,13 @@ export {
   type StoreMarker,
 } from './marker.ts';
 export { hasObjection } from './objections.ts';
+export {
+  createValueSearch,
+  searchCancelledError,
+  type ValueCandidate,
+  type ValueQuery,
+  type ValueSearch,
+} from './repair/find-values.ts';
 export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
 export type { RetentionPolicy } from './retention.ts';
 export { Spool } from './scratch/spool.ts';

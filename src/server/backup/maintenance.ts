@@ -246,7 +246,9 @@ class MaintenanceRun {
       const done = await prune(this.#deps, objects, retentionPolicy, when, isVerified);
       isVerified ||= done.hasVerifiedCopy;
       removed += done.removedCount;
-      if (state === 'begun') endMs = storedAtMs;
+      // Until an epoch has stored its first full copy, a restore needs the previous epoch.
+      if (state === 'begun' && objects.fullCopies.some(({ isComplete }) => isComplete))
+        endMs = storedAtMs;
     }
     await this.#deps.store.remove(verifications.slice(0, -1).map(({ name }) => name));
     if (removed > 0) logger.debug({ removed }, 'pruned old objects from the backup');

@@ -19,7 +19,7 @@ export type CopierEnvironment = BackupStore & {
   readonly wallMs: () => number;
 };
 
-/** Creates the dependencies shared by the copier and maintenance processes. */
+/** Creates the dependencies shared by the copier, maintenance and search processes. */
 export async function createCopierEnvironment(
   orders: CopierConfig,
   tls: () => TlsTexts | null,

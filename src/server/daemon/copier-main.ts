@@ -12,6 +12,7 @@ import {
   type MessageToCopier,
 } from './copier-process.ts';
 import { forkMaintenance, runMaintenanceChild } from './maintenance-process.ts';
+import { runSearchChild } from './search-process.ts';
 
 /** Runs the copier until its parent node exits. */
 export function runCopier(): void {
@@ -62,6 +63,12 @@ export function runCopier(): void {
         return;
       case 'expedite':
         void running?.then((started) => started?.copier.requestUpload());
+        return;
+      case 'search':
+        void runSearchChild(message);
+        return;
+      case 'continue':
+        // `runSearchChild` waits for this message itself.
         return;
       case 'turn':
         void runMaintenanceChild(message);

@@ -9,6 +9,7 @@ import {
   knowsSuccessor,
   type MaintenanceRequest,
   noVerification,
+  type ValueQuery,
   type VerificationReport,
 } from '../backup/index.ts';
 import type { BackupOptions } from './options.ts';
@@ -36,6 +37,9 @@ export type MessageToCopier =
   | { readonly kind: 'flush' }
   | { readonly kind: 'peer'; readonly progress: BackupProgress }
   | { readonly kind: 'expedite' }
+  /** Sent to a separate process that searches the backup for values. */
+  | { readonly kind: 'search'; readonly orders: CopierConfig; readonly query: ValueQuery }
+  | { readonly kind: 'continue' }
   /** Sent to a separate process that performs one maintenance run. */
   | { readonly kind: 'turn'; readonly orders: CopierConfig; readonly turn: MaintenanceRequest };
 export type MessageFromCopier =
@@ -101,6 +105,11 @@ export class CopierProcess {
 
   constructor(deps: CopierProcessDeps) {
     this.#deps = deps;
+  }
+
+  /** The settings for further processes that use the backup. */
+  get childSettings(): Pick<CopierProcessDeps, 'getConfig' | 'onLogLine'> {
+    return this.#deps;
   }
 
   start(): void {

@@ -43,6 +43,7 @@ import { ProcessHost } from './host.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
 import { PeerNetwork } from './peers/peer-network.ts';
+import { createForkedSearch } from './search-process.ts';
 import { NodeCertificates } from './tls.ts';
 
 /**
@@ -375,6 +376,7 @@ class RunningDaemon implements Daemon {
                 getRealDirectory(this.#options),
               ),
             flush: () => copier.flush(),
+            searchValues: createForkedSearch(copier.childSettings),
             copier,
           },
         }),

@@ -11,6 +11,7 @@ import {
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { keepAddressCurrent } from './address-update.ts';
 import { type Announcer, createAnnouncer } from './announcer.ts';
+import { createBackupFinder } from './backup-values.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap.ts';
 import { checkForSuccessor, checkSameCluster } from './cluster-checks.ts';
 import { createServer } from './create-server.ts';
@@ -246,7 +247,10 @@ export class NodeInstance {
         ...(options.dataDirectory !== null && { bootHistoryStore }),
         links: this.#links,
         ...(env.host && { wallMs: env.host.wallClockMs }),
-        ...(env.backup && { backupCopier: env.backup.copier }),
+        ...(env.backup && {
+          backupCopier: env.backup.copier,
+          findInBackup: createBackupFinder(env.backup.searchValues, () => this.#lineage),
+        }),
         recovered,
         ...loaded,
         historyStore: this.#store.historyStore,

@@ -14,7 +14,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { Secrets, Server, ServerLimits } from '../api/rpc/index.ts';
 import type { ControllerOptions, EtcdListing, EtcdRetention } from '../autopilot/index.ts';
-import type { BackupStore } from '../backup/index.ts';
+import type { BackupStore, ValueSearch } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { WalOptions } from '../wal/index.ts';
 
@@ -153,6 +153,7 @@ export type InstanceBackup = {
   /** Resolves when everything that the node has committed is copied, or after a timeout. */
   readonly flush: () => Promise<void>;
   readonly copier: LocalCopier;
+  readonly searchValues: ValueSearch;
 };
 
 /** The reason with which a node rejects connections during a slow start. */

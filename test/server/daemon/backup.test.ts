@@ -15,10 +15,13 @@ import {
 } from '../../../src/server/backup/index.ts';
 import { CopierProcess } from '../../../src/server/daemon/copier-process.ts';
 import { forkMaintenance } from '../../../src/server/daemon/maintenance-process.ts';
+import { createForkedSearch } from '../../../src/server/daemon/search-process.ts';
+import { computeChecksum } from '../../../src/server/values/index.ts';
 import { startProgram } from '../../cli/program.ts';
 import { nodeTls } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
+import { createBackupFixture } from '../backup/fixture.ts';
 import { TestNodes } from './support/test-nodes.ts';
 
 const nodes = new TestNodes();
@@ -206,4 +209,32 @@ test('a node still knows that its cluster was replaced while its copier cannot r
   expect((await next()).successor).toBe(null);
   expect(alarms.active).toEqual([]);
   copier.stop();
+});
+
+test('a search process finds values in batches, can be cancelled, and reports a missing store', async () => {
+  const { folder, backupStore, backup } = await createStore('store');
+  const { copied, fakeCluster, store } = await createBackupFixture();
+  const body = new Uint8Array(1000).fill(7);
+  fakeCluster.set('/a', body);
+  await copied(2);
+  for (const [name, { bytes }] of store.objects) await backupStore.store.create(name, bytes);
+  const query = {
+    cluster: fakeCluster.lineage.clusterId,
+    lengths: new Int32Array(1000).fill(body.length),
+    checksums: new Int32Array(1000).fill(computeChecksum(body)),
+  };
+  const search = createForkedSearch({
+    getConfig: () => ({ backup, address: 'a:1', dataDirectory: null, logLevel: 'error' }),
+  });
+  const controller = new AbortController();
+  const batches = [];
+  const collect = async (batch) => void batches.push(batch);
+  await search(query, collect, controller.signal);
+  expect([batches.length, batches.flat().length]).toEqual([4, 1000]);
+  expect(Uint8Array.from(batches[3][0].body)).toEqual(body);
+  await expect(search(query, async () => controller.abort(), controller.signal)).rejects.toThrow(
+    'cancelled',
+  );
+  renameSync(folder, `${folder}.away`);
+  await expect(search(query, collect, new AbortController().signal)).rejects.toThrow('mount it');
 });

@@ -421,7 +421,7 @@ const laterReleaseError = (what: string): LaterReleaseError =>
     `Cannot read the snapshot: it has ${what}; run the release that wrote it, or a later one`,
   );
 
-function readHeader(reader: ByteReader): SnapshotHeader {
+export function readHeader(reader: ByteReader): SnapshotHeader {
   const behaviourVersion = reader.varint();
   if (behaviourVersion > newestVersion)
     throw laterReleaseError(describeLaterVersion(behaviourVersion));
