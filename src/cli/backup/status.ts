@@ -128,6 +128,12 @@ function findProblems(
     );
   } else if (hasNoCopier && addressesByProblem.size === 0)
     add('no node is writing the backup yet; check again in ten seconds');
+  if (
+    !hasNoCopier &&
+    addressesByProblem.size === 0 &&
+    copiers.every(({ newestMs }) => newestMs === null)
+  )
+    add('the first full copy is not stored yet; check again later');
   if (stores.size > 1)
     add(`the nodes use different stores (${[...stores].join(', ')}); give them all the same one`);
   return found;

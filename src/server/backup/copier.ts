@@ -17,7 +17,7 @@ import { type BackupStore, readEpochState } from './catalogue.ts';
 import { type EntryIdentity, identifyEntry, noHash } from './entries.ts';
 import { describeSuccessor, enterEpoch, findSuccessor, type SettledEpochs } from './epochs.ts';
 import { checkNoFork, forkError } from './fork.ts';
-import { storeFullCopy, storeSnapshot } from './full-copy.ts';
+import { storeFullCopy, storeSnapshot, toMeta } from './full-copy.ts';
 import { hasOnlyCheckpoints, storeIncrement } from './increment.ts';
 import { checkStore } from './marker.ts';
 import { fullCopyEndName } from './names.ts';
@@ -85,6 +85,8 @@ export class Copier {
   #isLeader = false;
   /** The store is verified to contain every entry up to this index that a restore needs. */
   #verifiedStoredIndex = 0;
+  /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
+  #catchUpIndex = 0;
   #uploadedAtMs = 0;
   #uploadedDigestIndex = 0;
   #consecutiveFailureCount = 0;
@@ -96,7 +98,7 @@ export class Copier {
 
   constructor(deps: CopierDeps) {
     this.#deps = deps;
-    this.#node = new NodeView(deps.node);
+    this.#node = new NodeView(deps);
     this.#backlog = new UploadBacklog(deps.clock);
     this.#peerCopiers = new PeerCopiers(deps.clock);
     this.#takeoverWatch = new TakeoverWatch({
@@ -164,7 +166,7 @@ export class Copier {
       state: this.#state(),
       index: this.#storedLogEnd?.lastEntry.index ?? 0,
       wallMs: wallMs === 0 ? null : wallMs,
-      behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingForMs),
+      behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingForMs, this.#catchUpAgeMs),
       trouble: this.#error ?? (this.#isOverdue ? overdueMessage : null),
       successor: this.#successorCluster,
       progress: this.#progress(),
@@ -197,6 +199,12 @@ export class Copier {
     );
   }
 
+  get #catchUpAgeMs(): number {
+    const storedMs = this.#storedLogEnd?.lastEntryWallMs ?? 0;
+    const isCatchingUp = storedMs > 0 && this.#verifiedStoredIndex < this.#catchUpIndex;
+    return isCatchingUp ? Math.round(this.#deps.wallMs() - storedMs) : 0;
+  }
+
   get #failingForMs(): number {
     const { clock } = this.#deps;
     return Math.round(clock.now() - (this.#failingSinceMs ?? clock.now()));
@@ -216,9 +224,9 @@ export class Copier {
    * Reports the copier's status independently of the copy loop, which blocks while the store hangs.
    */
   async #runReportLoop(): Promise<void> {
-    const { clock, node, onReport } = this.#deps;
+    const { clock, onReport } = this.#deps;
     const { signal } = this.#stopController;
-    const view = new NodeView(node);
+    const view = new NodeView(this.#deps);
     while (!this.#isStopped) {
       await pause(clock, limits.backupCheckMs, signal);
       try {
@@ -382,6 +390,7 @@ export class Copier {
       if (!isKnown && this.#lineage !== null) this.#backlog.clear();
       this.#peerCopiers.clear();
       this.#verifiedStoredIndex = 0;
+      this.#catchUpIndex = 0;
       this.#lineage = lineage;
       this.#settledEpochs = { throughEpoch: lineage.epoch };
       this.#storedLogEnd = null;
@@ -424,6 +433,7 @@ export class Copier {
     const fetchedMs = clock.now();
     if (response.outcome === 'diverged') throw forkError(this.#deps, end.lastEntry, response);
     if (response.outcome === 'compacted') {
+      this.#catchUpIndex = response.committed.index;
       await this.#storeSnapshot(response.lineage);
       return 0;
     }
@@ -514,11 +524,15 @@ export class Copier {
   }
 
   /** Starts the backup with a full copy, if the cluster's behaviour version needs that. */
-  async #storeBootstrapState({ entries, lineage }: NodeResponse): Promise<boolean> {
+  async #storeBootstrapState({ committed, entries, lineage }: NodeResponse): Promise<boolean> {
     const state = findBootstrapState(entries);
     if (state === null) return false;
+    this.#catchUpIndex = committed.index;
     const lastEntry = identifyEntry(entries[state.appliedIndex - 1] as Uint8Array);
-    const wallMs = this.#node.wallMsAt(state.clusterTime) ?? this.#deps.wallMs();
+    const wallMs = await this.#node.dateState(
+      toMeta(state),
+      this.#interruptAnyWaitController.signal,
+    );
     const origin = { wallMs, entryHash: lastEntry.hash, isRestored: false };
     this.#setFullCopyAsEnd(
       await storeFullCopy(this.#deps, lineage, state, origin),
@@ -533,10 +547,13 @@ export class Copier {
    * restored, but all later ones can.
    */
   async #storeSnapshot(lineage: Lineage): Promise<void> {
-    const { wallMs, logger } = this.#deps;
-    const { pieces } = await this.#node.openSnapshot(this.#interruptAnyWaitController.signal);
-    const toWallMs = (time: number) => this.#node.wallMsAt(time) ?? wallMs();
-    const stored = await storeSnapshot(this.#deps, lineage, pieces, toWallMs);
+    const { logger } = this.#deps;
+    const { signal } = this.#interruptAnyWaitController;
+    const { pieces } = await this.#node.openSnapshot(signal);
+    const earliestMs = this.#storedLogEnd?.lastEntryWallMs ?? 0;
+    const stored = await storeSnapshot(this.#deps, lineage, pieces, async (meta) =>
+      Math.max(earliestMs, await this.#node.dateState(meta, signal)),
+    );
     const { index, term } = stored.meta;
     const after = this.#storedLogEnd?.lastEntry.index ?? 0;
     logger.info(

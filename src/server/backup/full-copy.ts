@@ -73,13 +73,13 @@ export async function storeSnapshot(
   backupStore: BackupStore,
   lineage: Lineage,
   pieces: AsyncIterable<Uint8Array>,
-  toWallMs: (clusterTime: number) => number,
+  findWallMs: (meta: SnapshotMeta) => Promise<number>,
 ): Promise<{ readonly name: string; readonly meta: SnapshotMeta; readonly wallMs: number }> {
   const spool = new Spool(backupStore.scratchSpace);
   try {
     const encoded = await download(pieces, spool);
     const meta = toMeta(encoded.state);
-    const wallMs = toWallMs(meta.time);
+    const wallMs = await findWallMs(meta);
     const name = await upload(backupStore, lineage, encoded, {
       wallMs,
       entryHash: noHash,
@@ -111,7 +111,7 @@ async function download(pieces: AsyncIterable<Uint8Array>, spool: Spool): Promis
 const toHex = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 
-const toMeta = ({
+export const toMeta = ({
   appliedIndex: index,
   appliedTerm: term,
   clusterTime: time,

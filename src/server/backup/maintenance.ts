@@ -91,7 +91,7 @@ class MaintenanceRun {
 
   constructor(deps: MaintenanceDeps) {
     this.#deps = deps;
-    this.#node = new NodeView(deps.node);
+    this.#node = new NodeView(deps);
   }
 
   /**
@@ -166,7 +166,7 @@ class MaintenanceRun {
     lineage,
     storeNowMs: nowMs,
   }: StoreInventory): Promise<Partial<VerificationReport>> {
-    const { clock, logger, wallMs } = this.#deps;
+    const { clock, logger } = this.#deps;
     const startMs = clock.now();
     try {
       const { damageWarnings, index } = await verifyBackup(this.#deps, lineage);
@@ -186,9 +186,7 @@ class MaintenanceRun {
         { error: problem },
         'the backup cannot be restored; storing a new full copy from the node',
       );
-      await this.tryStep(() =>
-        storeNodeState(this.#deps, this.#node, wallMs(), this.#neverAbortedSignal),
-      );
+      await this.tryStep(() => storeNodeState(this.#deps, this.#node, this.#neverAbortedSignal));
       return { failedMs: nowMs, trouble: problem };
     }
   }

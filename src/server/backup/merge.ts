@@ -3,13 +3,12 @@
 import { type Lineage, limits } from '../../base/index.ts';
 import {
   type ClockPair,
-  decodeEntry,
   decodeIncrement,
   encodeIncrement,
   type Increment,
 } from '../../protocol/index.ts';
 import { type BackupStore, readObject, type StoredIncrement } from './catalogue.ts';
-import { wallMsAt } from './clocks.ts';
+import { dateEntries, wallMsAt } from './clocks.ts';
 import {
   type EntryIdentity,
   hashEntry,
@@ -145,9 +144,12 @@ class MergedIncrement {
     );
   }
 
-  add({ wallMs }: StoredIncrement, { before, clocks, digests, entries }: Increment): void {
-    for (const entry of entries.slice(this.#lastEntry.index - before.index)) {
-      this.#recordClock(decodeEntry(entry).time, clocks);
+  add({ wallMs }: StoredIncrement, increment: Increment): void {
+    const { before, digests, entries } = increment;
+    const firstNew = this.#lastEntry.index - before.index;
+    for (const dated of dateEntries(increment, wallMs).slice(firstNew))
+      this.#recordClock(dated.entry.time, dated.wallMs);
+    for (const entry of entries.slice(firstNew)) {
       this.#entries.push(entry);
       this.#bytes += entry.length;
     }
@@ -161,10 +163,9 @@ class MergedIncrement {
    * Adds a (cluster time, wall time) pair only if the earlier pairs give a different wall time, so
    * that each entry keeps its timestamp.
    */
-  #recordClock(time: number, clocks: readonly ClockPair[]): void {
-    const wallMs = wallMsAt(clocks, time);
+  #recordClock(time: number, wallMs: number | null): void {
     const last = this.#clockPairs.at(-1);
-    if (wallMs === null || last?.clusterMs === time) return;
+    if (wallMs === null) return;
     if (last !== undefined && wallMsAt([last], time) === wallMs) return;
     this.#clockPairs.push({ clusterMs: time, wallMs });
   }

@@ -1,7 +1,7 @@
-import { anyIndex, type Lineage, limits, noTerm, sameLineage } from '../../base/index.ts';
-import type { Position } from '../../core/raft/index.ts';
-import type { ClockPair } from '../../protocol/index.ts';
-import { wallMsAt } from './clocks.ts';
+import { anyIndex, type Lineage, limits, logIndex, noTerm, sameLineage } from '../../base/index.ts';
+import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
+import { type ClockPair, decodeEntry } from '../../protocol/index.ts';
+import { estimateClockPairs, wallMsAt } from './clocks.ts';
 import { type EntryIdentity, identifyEntry, totalBytes } from './entries.ts';
 import type { LogResponse, NodeLog } from './types.ts';
 
@@ -17,10 +17,12 @@ const beyondLog: Position = { index: anyIndex, term: noTerm };
  */
 export class NodeView {
   readonly #node: NodeLog;
+  readonly #wallMs: () => number;
   #lineage: Lineage | null = null;
   #clockPairs: ClockPair[] = [];
 
-  constructor(node: NodeLog) {
+  constructor({ node, wallMs }: { readonly node: NodeLog; readonly wallMs: () => number }) {
+    this.#wallMs = wallMs;
     this.#node = node;
   }
 
@@ -67,10 +69,37 @@ export class NodeView {
     return this.#node.state({ signal });
   }
 
-  /** Converts a cluster time to wall time. Returns `null` if no clock pair is known. */
-  wallMsAt(time: number): number | null {
-    const wallMs = wallMsAt(this.trimAndGetClockPairsFrom(time), time);
-    return wallMs === null ? null : Math.round(wallMs);
+  /**
+   * Returns a time at which the state after the given entry was current. A stored snapshot can be
+   * much older than its download, so the time comes from the entries that follow it.
+   */
+  async dateState(
+    last: Pick<SnapshotMeta, 'index' | 'term' | 'time'>,
+    signal: AbortSignal,
+  ): Promise<number> {
+    // Earlier pairs may predate a pause of the cluster time.
+    this.#clockPairs = [];
+    let after: Position = last;
+    let latestTime = last.time;
+    let hasSkippedToEnd = false;
+    while (this.#clockPairs.length === 0) {
+      const response = await this.readEntriesAfter(after, 0, signal);
+      const bytes = response?.entries.at(-1);
+      if (bytes !== undefined) {
+        const entry = decodeEntry(bytes);
+        [after, latestTime] = [entry, entry.time];
+        if (entry.index === response?.committed.index) break;
+      } else if (response === null || hasSkippedToEnd) break;
+      else {
+        // No entry follows, or the node has dropped it. Its last entry still gives the offset.
+        after = { ...response.committed, index: logIndex(response.committed.index - 1) };
+        hasSkippedToEnd = true;
+      }
+    }
+    return Math.round(
+      wallMsAt(this.#clockPairs.slice(0, 1), last.time) ??
+        this.#wallMs() - (latestTime - last.time),
+    );
   }
 
   /**
@@ -78,20 +107,29 @@ export class NodeView {
    * earlier pairs.
    */
   trimAndGetClockPairsFrom(time: number): readonly ClockPair[] {
-    const from = this.#clockPairs.findLastIndex(({ clusterMs }) => clusterMs <= time);
+    const from = this.#clockPairs.findLastIndex(({ clusterMs }) => clusterMs < time);
     if (from > 0) this.#clockPairs.splice(0, from);
     return [...this.#clockPairs];
+  }
+
+  #recordClockPairs({ clock, entries }: LogResponse): void {
+    const pairs = this.#clockPairs;
+    const last = pairs.at(-1);
+    if (clock === null) {
+      // The node does not know when the entries from before its start were committed.
+      const decoded = entries.map((bytes) => decodeEntry(bytes));
+      pairs.push(...estimateClockPairs(decoded, pairs, this.#wallMs()));
+    } else if (clock.clusterMs !== last?.clusterMs || clock.wallMs !== last.wallMs)
+      pairs.push(clock);
+    pairs.splice(0, pairs.length - limits.backupClocksMax);
   }
 
   async #request({ index, term }: Position, waitMs: number, signal: AbortSignal) {
     const epochId = this.#lineage?.epochId ?? '';
     const response = await this.#node.entries({ epochId, index, term }, { waitMs, signal });
-    const { clock, lineage } = response;
+    const { lineage } = response;
     this.#lineage = lineage;
-    if (clock !== null && clock.clusterMs !== this.#clockPairs.at(-1)?.clusterMs) {
-      this.#clockPairs.push(clock);
-      if (this.#clockPairs.length > limits.backupClocksMax) this.#clockPairs.shift();
-    }
+    this.#recordClockPairs(response);
     return lineage === null ? null : { ...response, lineage };
   }
 }

@@ -14,12 +14,7 @@ import {
   type TreeState,
 } from '../../core/tree/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import {
-  decodeEntry,
-  decodeIncrement,
-  findUnsupportedVersion,
-  type Increment,
-} from '../../protocol/index.ts';
+import { decodeIncrement, findUnsupportedVersion, type Increment } from '../../protocol/index.ts';
 import {
   type BackupStore,
   listFullCopies,
@@ -29,7 +24,7 @@ import {
   type StoredIncrement,
 } from './catalogue.ts';
 import { ClockStepDetector } from './clock-steps.ts';
-import { wallMsAt } from './clocks.ts';
+import { type DatedEntry, dateEntries, getLastWriteMs } from './clocks.ts';
 import { type EntryIdentity, hashEntry, identifyEntryAt, isSameEntry, noHash } from './entries.ts';
 import { type ProgressListener, readFullCopy, readFullState } from './full-copy.ts';
 import { ScratchValues } from './scratch/values.ts';
@@ -179,12 +174,18 @@ type ReplayStart = {
   readonly state: TreeState;
   readonly lastEntry: EntryIdentity;
   readonly wallMs: number;
+  /** True for a node's snapshot, which releases up to 0.4.0 dated by its upload. */
+  readonly mayBeDatedLate: boolean;
 };
+
+/** An increment with the time in its name. */
+type LoadedIncrement = Increment & { readonly wallMs: number };
 
 const emptyStart: ReplayStart = {
   state: emptyTree(),
   lastEntry: { index: 0 as LogIndex, term: noTerm, hash: noHash },
   wallMs: 0,
+  mayBeDatedLate: false,
 };
 
 /**
@@ -202,7 +203,13 @@ async function loadStart(
     if (target.kind === 'revision' && copy.revision > target.revision) return null;
     const state = await readFullState(deps, prefix, copy, deps.values);
     if (target.kind === 'etcdRevision' && getRevision(state, target) > target.revision) return null;
-    return { state, lastEntry: { ...copy.meta, hash: copy.entryHash }, wallMs };
+    const mayBeDatedLate = !copy.isRestored;
+    return {
+      state,
+      lastEntry: { ...copy.meta, hash: copy.entryHash },
+      wallMs: mayBeDatedLate ? Math.min(wallMs, getLastWriteMs(state)) : wallMs,
+      mayBeDatedLate,
+    };
   } catch (error) {
     if (!isCorrupt(error)) throw error;
     damage.push(error.message);
@@ -255,6 +262,8 @@ class LogReplay {
   #state: TreeState;
   #lastAppliedEntry: EntryIdentity;
   #lastAppliedWallMs: number;
+  /** True until an entry's time replaces that of a starting state which may be dated late. */
+  #mayBeDatedLate: boolean;
   #verifiedIndex: number;
   #verifiedRevision: Revision;
   /** The majority's digests for indexes that have not been applied yet. */
@@ -281,7 +290,7 @@ class LogReplay {
     deps: ReplayDeps,
     lineage: Lineage,
     increments: readonly StoredIncrement[],
-    { state, lastEntry, wallMs }: ReplayStart,
+    { state, lastEntry, wallMs, mayBeDatedLate }: ReplayStart,
     damageWarnings: string[],
   ) {
     this.#deps = deps;
@@ -295,6 +304,7 @@ class LogReplay {
     this.#state = state;
     this.#lastAppliedEntry = lastEntry;
     this.#lastAppliedWallMs = wallMs;
+    this.#mayBeDatedLate = mayBeDatedLate;
     this.#verifiedIndex = lastEntry.index;
     this.#verifiedRevision = state.revision;
   }
@@ -305,7 +315,10 @@ class LogReplay {
     let result = hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
     const { index } = this.#lastAppliedEntry;
     if (target.kind === 'time') {
-      const offsetMs = index === 0 ? null : this.#lastAppliedWallMs - this.#state.clusterTime;
+      const offsetMs =
+        index === 0 || this.#mayBeDatedLate
+          ? null
+          : this.#lastAppliedWallMs - this.#state.clusterTime;
       this.#clockStepDetector = new ClockStepDetector(target.wallMs, offsetMs);
     }
     const isAlone =
@@ -380,18 +393,18 @@ class LogReplay {
    * Reads the increment that contains the next entry and reaches furthest. Falls back to another if
    * that one is damaged.
    */
-  async #readNextIncrement(): Promise<Increment> {
+  async #readNextIncrement(): Promise<LoadedIncrement> {
     const next = this.#lastAppliedEntry.index + 1;
     while ((this.#increments[this.#incrementCursor]?.lastIndex ?? next) < next)
       this.#incrementCursor++;
     const errors: string[] = [];
-    for (const { name } of this.#incrementsContaining(next)) {
+    for (const { name, wallMs } of this.#incrementsContaining(next)) {
       try {
         const increment = await this.#readCached(name);
         const joined = this.#checkContinuity(name, increment);
         this.#prefetch(increment);
         this.#damageWarnings.push(...errors);
-        return joined;
+        return { ...joined, wallMs };
       } catch (error) {
         if (!isCorrupt(error)) throw error;
         errors.push(error.message);
@@ -410,7 +423,7 @@ class LogReplay {
   }
 
   /** Like `#readNextIncrement`, but returns `null` on damage. */
-  #tryReadNextIncrement(): Promise<Increment | null> {
+  #tryReadNextIncrement(): Promise<LoadedIncrement | null> {
     return this.#readNextIncrement().catch((error: unknown) => {
       if (isCorrupt(error)) return null;
       throw error;
@@ -505,17 +518,16 @@ class LogReplay {
    * yet.
    */
   async #applyIncrement(
-    increment: Increment,
+    increment: LoadedIncrement,
     target: RestoreTarget,
   ): Promise<RestoredState | null> {
-    const { before, clocks, entries } = increment;
+    const { before, entries } = increment;
+    const datedEntries = dateEntries(increment, increment.wallMs);
     if (!this.#mustRetainOldValues) await this.#deps.values.cleanIfDue(this.#state);
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
-      const bytes = entries[at] as Uint8Array;
-      const entry = decodeEntry(bytes);
-      const shownMs = wallMsAt(clocks, entry.time);
-      if (shownMs !== null)
-        this.#clockStepDetector?.observe(entry.time, shownMs, () => this.#captureCurrentState());
+      const { entry, wallMs: shownMs } = datedEntries[at] as DatedEntry;
+      if (shownMs !== null) this.#observeClock(entry.time, shownMs);
+      if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       // Keep the time monotonic, because the clocks of different machines differ slightly.
       const wallMs = Math.max(this.#lastAppliedWallMs, shownMs ?? 0);
       if (target.kind === 'time' && wallMs > target.wallMs) {
@@ -526,7 +538,6 @@ class LogReplay {
         this.#candidateAtTargetTime = null;
         this.#lastAppliedWallMs = wallMs;
       }
-      if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       const laterVersion = findUnsupportedVersion(entry);
       if (laterVersion !== null) {
         if (this.#candidateAtTargetTime !== null) return this.#candidateAtTargetTime;
@@ -542,6 +553,12 @@ class LogReplay {
     if (last !== undefined)
       this.#lastAppliedEntry = { ...this.#lastAppliedEntry, hash: hashEntry(last) };
     return hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
+  }
+
+  #observeClock(clusterMs: number, wallMs: number): void {
+    if (this.#mayBeDatedLate) this.#lastAppliedWallMs = Math.min(this.#lastAppliedWallMs, wallMs);
+    this.#mayBeDatedLate = false;
+    this.#clockStepDetector?.observe(clusterMs, wallMs, () => this.#captureCurrentState());
   }
 
   #checkDigest(index: number): void {

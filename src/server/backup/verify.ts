@@ -5,7 +5,7 @@ import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
 import { hashEntry, noHash } from './entries.ts';
-import { readFullCopy, storeFullCopy } from './full-copy.ts';
+import { readFullCopy, storeFullCopy, toMeta } from './full-copy.ts';
 import { findUnmerged } from './merge.ts';
 import { verifiedName, verifiedPrefix } from './names.ts';
 import type { NodeView } from './node-view.ts';
@@ -114,7 +114,6 @@ export async function verifyBackup(
 export async function storeNodeState(
   backupStore: BackupStore,
   node: NodeView,
-  nowMs: number,
   signal: AbortSignal,
 ): Promise<void> {
   const nodeState = await node.readStatus(signal);
@@ -133,7 +132,7 @@ export async function storeNodeState(
       for (const entry of entries) state = await values.apply(state, decodeEntry(entry));
       entryHash = hashEntry(last);
     }
-    const wallMs = node.wallMsAt(state.clusterTime) ?? nowMs;
+    const wallMs = await node.dateState(toMeta(state), signal);
     await storeFullCopy(
       backupStore,
       nodeState.lineage,
