@@ -1,7 +1,7 @@
 // The node keeps its files inside `member`, because scripts test, delete and replace that directory
 // to find, wipe and restore a member of etcd.
 import { createHash } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { formatShellCommand } from '../../base/index.ts';
 import {
@@ -17,6 +17,7 @@ import { checkLimits, toChunks } from '../etcd/import.ts';
 import { toImportedAuth } from '../etcd/import-auth.ts';
 import { SnapshotFile } from '../etcd/snapshot-file.ts';
 import { isBarrier } from './etcd-barrier.ts';
+import { createMarker, syncDirectory } from './sync.ts';
 
 const firstLogName = '0000000000000000-0000000000000000.wal';
 /** Far more than the records that a restore writes. */
@@ -98,27 +99,45 @@ export class EtcdDataDirectory {
    * @throws CliError in the second case.
    */
   beginImport(): void {
-    const marker = join(this.memberDirectory, 'snap', 'importing');
-    if (existsSync(marker)) return;
+    if (existsSync(this.#importMarker)) return;
     if (this.hasDoozerData)
       throw unusableOptionError(
         `cannot import "${this.databasePath}": "${this.doozerDataPath}" already has a node's data. Restore the snapshot into a new directory, or, to keep the node's data, run: ${this.#formatMovesAside()}`,
       );
-    writeFileSync(marker, '', { flush: true });
+    createMarker(this.#importMarker);
   }
 
-  /** Moves etcd's files to `member/imported`, so that they are never imported again. */
+  get #importMarker(): string {
+    return join(this.memberDirectory, 'snap', 'importing');
+  }
+
+  /**
+   * Moves the files of a finished import to `member/imported`, so that they are never imported
+   * again. Also completes an interrupted move.
+   */
   setRestoredFilesAside(): void {
+    if (!existsSync(this.#importMarker)) return;
     this.#database?.close();
+    const hasLog = this.restoredPeerUrls !== undefined;
+    const isTaken = (path: string) =>
+      existsSync(join(path, 'snap')) || (hasLog && existsSync(join(path, 'wal')));
     let aside = join(this.memberDirectory, 'imported');
-    for (let n = 2; existsSync(aside); n++) aside = join(this.memberDirectory, `imported-${n}`);
+    for (let n = 2; isTaken(aside); n++) aside = join(this.memberDirectory, `imported-${n}`);
     mkdirSync(aside, { recursive: true });
+    if (hasLog) this.#moveLogAside(aside);
+    renameSync(join(this.memberDirectory, 'snap'), join(aside, 'snap'));
+  }
+
+  /** Syncs the move, because no node could start on a log without its database. */
+  #moveLogAside(aside: string): void {
+    if (this.#walDirectory === join(this.memberDirectory, 'wal')) {
+      renameSync(this.#walDirectory, join(aside, 'wal'));
+      return syncDirectory(this.memberDirectory);
+    }
     // A directory from --wal-dir may be a mount point, which cannot be moved.
     const log = join(this.#walDirectory, firstLogName);
-    if (this.#walDirectory === join(this.memberDirectory, 'wal'))
-      renameSync(this.#walDirectory, join(aside, 'wal'));
-    else renameSync(log, `${log}.imported`);
-    renameSync(join(this.memberDirectory, 'snap'), join(aside, 'snap'));
+    renameSync(log, `${log}.imported`);
+    syncDirectory(this.#walDirectory);
   }
 
   #formatMovesAside(): string {

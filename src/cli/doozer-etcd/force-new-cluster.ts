@@ -1,12 +1,13 @@
 // `--force-new-cluster` starts a new epoch. etcd repeats that at every start, which splits a cluster
 // that has grown again. Here the flag acts once, until the node has started without it.
 import { existsSync } from 'node:fs';
-import { open, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createDirectories } from '../../io/directories/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
 import type { EtcdDataDirectory } from './data-directory.ts';
 import type { Warn } from './given.ts';
+import { createMarker } from './sync.ts';
 
 const getMarkerPath = ({ memberDirectory }: EtcdDataDirectory): string =>
   join(memberDirectory, 'forced');
@@ -30,6 +31,7 @@ export async function forceNewCluster(
     const { newEpoch } = await import('../../server/daemon/index.ts');
     const { otherMembers, plan } = await newEpoch(directory.doozerDataPath, {
       isConfirmed: true,
+      remedy: 'start doozer-etcd with --force-new-cluster',
       allowsRunningMinority: true,
       logFormat: 'etcd-json',
       secret: secrets.rw,
@@ -50,14 +52,8 @@ export async function forceNewCluster(
   }
   // The node does not run yet, so a crash before this only repeats the step for a sole member.
   createDirectories(dirname(marker), 0o700);
-  await sync(marker, 'w');
-  if (process.platform !== 'win32') await sync(dirname(marker), 'r');
+  createMarker(marker);
 }
 
 export const allowForcingAgain = (directory: EtcdDataDirectory): Promise<void> =>
   rm(getMarkerPath(directory), { force: true });
-
-async function sync(path: string, flags: 'r' | 'w'): Promise<void> {
-  const file = await open(path, flags);
-  await file.sync().finally(() => file.close());
-}

@@ -98,6 +98,7 @@ export async function doozerEtcd(
   };
   messages.selectFormat(logFormat === 'console' ? 'text' : 'json');
   const markDirectory = async (): Promise<void> => {
+    directory.setRestoredFilesAside();
     await createBarrier(databasePath, warn);
     await markInitialised(directory, warn);
   };
@@ -106,10 +107,7 @@ export async function doozerEtcd(
     if (!t.isOn('force-new-cluster')) await allowForcingAgain(directory);
     if (!initialEtcdData) await markDirectory();
     if (!(await daemon.waitForEtcd())) return;
-    if (initialEtcdData) {
-      directory.setRestoredFilesAside();
-      await markDirectory();
-    }
+    if (initialEtcdData) await markDirectory();
     const socket = terminal.env['NOTIFY_SOCKET'];
     if (socket) await notifyReady(socket, warn);
   });

@@ -1,8 +1,9 @@
 // The command line of `check`, `new-epoch` and `restore`, which can take their settings from the
 // variables and the configuration file of the node.
+import { formatShellCommand } from '../../base/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import type { Flag } from '../arguments/flags.ts';
-import { isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
+import { isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
 import { tlsVariables } from '../arguments/variables.ts';
 import { CliError } from '../output/cli-error.ts';
@@ -80,6 +81,21 @@ export async function parseCommand(
   if (!dataDirectory) throw commandUsageError(spec, 'a directory is required');
   if (argument === undefined) checkDataDirectory(settings);
   return { dataDirectory, flags, settings };
+}
+
+/** Returns a shell command that repeats a command from any working directory. */
+export function formatRepetition(
+  spec: CommandSpec,
+  flags: ParsedFlags,
+  replacedValues: Readonly<Record<string, string>> = {},
+): string {
+  const options = spec.flags.flatMap(({ name, valuePlaceholder }) => {
+    if (valuePlaceholder === null) return isFlagOn(flags, name) ? [`--${name}`] : [];
+    const value = replacedValues[name] ?? lastGiven(flags, name);
+    return value === null ? [] : [`--${name}`, value];
+  });
+  const command = formatShellCommand(['doozerd', spec.name, ...flags.positionals, ...options]);
+  return `${formatShellCommand(['cd', process.cwd()])} && ${command}`;
 }
 
 /** The client's TLS variables take precedence over the node's own certificate. */

@@ -10,6 +10,7 @@ import {
   type CommandSpec,
   commandFlags,
   type DoozerdCommandLine,
+  formatRepetition,
   parseCommand,
   probeCredentials,
   recoveryFlags,
@@ -101,6 +102,7 @@ async function startNewEpoch(
   const isConfirmed = isFlagOn(flags, 'yes');
   const { plan, otherMembers } = await newEpoch(dataDirectory, {
     isConfirmed,
+    remedy: `run \`${formatRepetition(newEpochCommand, flags)}\``,
     ...probeCredentials(settings, terminal),
     backup: url === null ? null : { url, keyFile },
   });

@@ -12,6 +12,7 @@ import type { Terminal } from '../terminal.ts';
 import {
   type CommandSpec,
   commandUsageError,
+  formatRepetition,
   parseCommand,
   probeCredentials,
   recoveryFlags,
@@ -79,9 +80,13 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   const report = (text: string) => terminal.printError(`doozerd: ${text}`);
   const restoreTarget = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
   const address = restoredAddress(settings);
+  // A relative or local time would mean another state later.
+  const exact =
+    restoreTarget.kind === 'time' ? { at: new Date(restoreTarget.wallMs).toISOString() } : {};
   const { restoreInto } = await import('../../server/daemon/index.ts');
   try {
     const done = await restoreInto(dataDirectory, {
+      command: formatRepetition(restoreCommand, flags, exact),
       url,
       keyFile: settingValue(settings, 'backup-key'),
       cluster,

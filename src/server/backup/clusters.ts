@@ -21,6 +21,7 @@ import {
   type RestoredState,
   type RestoreTarget,
   restore,
+  TooEarlyError,
 } from './restore.ts';
 import { isCorrupt } from './seal.ts';
 import { listEpochs } from './stored-epochs.ts';
@@ -145,7 +146,25 @@ export async function restoreCluster(
   const cluster = await findCluster(deps, name);
   const epoch = cluster && (await findEpoch(deps, cluster, wanted));
   if (cluster === null || epoch === null) throw await clusterNotFoundError(deps, name);
-  return { cluster, restored: await restore(deps, epoch.claim.lineage, wanted) };
+  return { cluster, restored: await restoreFromEpoch(deps, cluster, epoch, wanted) };
+}
+
+/** Only a state reveals its etcd revision, so that target may turn out to be in an earlier epoch. */
+async function restoreFromEpoch(
+  deps: RestoreDeps,
+  cluster: StoredCluster,
+  epoch: StoredEpoch,
+  wanted: RestoreTarget,
+): Promise<RestoredState> {
+  try {
+    return await restore(deps, epoch.claim.lineage, wanted);
+  } catch (error) {
+    if (wanted.kind !== 'etcdRevision' || !(error instanceof TooEarlyError)) throw error;
+    const epochs = cluster.epochs.slice(0, cluster.epochs.indexOf(epoch));
+    const earlier = await findEpoch(deps, { ...cluster, epochs }, wanted);
+    if (earlier === null) throw error;
+    return restoreFromEpoch(deps, cluster, earlier, wanted);
+  }
 }
 
 async function clusterNotFoundError(

@@ -217,6 +217,9 @@ async function loadStart(
   }
 }
 
+/** The target precedes the stored data of an epoch. */
+export class TooEarlyError extends ClusterError {}
+
 function tooEarlyError(
   stored: readonly { readonly wallMs: number }[],
   target: RestoreTarget,
@@ -227,7 +230,7 @@ function tooEarlyError(
     first === undefined
       ? 'nothing is stored yet'
       : `the backup starts later; the earliest state is --at ${formatWallTime(first.wallMs)}`;
-  return new ClusterError('ERR_BAD_ARGUMENT', `Cannot restore ${what}: ${from}`);
+  return new TooEarlyError('ERR_BAD_ARGUMENT', `Cannot restore ${what}: ${from}`);
 }
 
 const laterReleaseError = (target: RestoreTarget, reason: string, hint: string) =>

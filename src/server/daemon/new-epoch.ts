@@ -41,6 +41,8 @@ export type MemberProbe = {
 export type NewEpochRequest = {
   /** False for a dry run. */
   readonly isConfirmed: boolean;
+  /** Tells the operator how to finish this request after an interruption. */
+  readonly remedy: string;
   /** If true, members may still run, provided that they have no quorum. */
   readonly allowsRunningMinority?: boolean;
   /** Default: `json`. */
@@ -81,7 +83,13 @@ export async function newEpoch(
       ),
   };
   const plan = await startEpoch(
-    { disk, random: systemRandom(), logger, ...known },
+    {
+      disk,
+      random: systemRandom(),
+      logger,
+      ...known,
+      ...(request.isConfirmed && { remedy: request.remedy }),
+    },
     async ({ otherMembers, clusterName, isQuorum }) => {
       others = await Promise.all(
         otherMembers.map(async (member) => ({
@@ -106,7 +114,7 @@ export async function newEpoch(
  * Reads the cluster's epochs from the backup store. @throws ERR_BAD_ARGUMENT if the backup is ahead
  * of the data directory.
  */
-async function readKnownEpochs(
+export async function readKnownEpochs(
   backupStore: BackupStore,
   from: Lineage,
   last: Position,

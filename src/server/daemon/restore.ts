@@ -29,6 +29,8 @@ import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.t
 import { probeMember } from './new-epoch.ts';
 
 export type RestoreRequest = BackupStateRequest & {
+  /** The shell command that repeats this request, for a node that finds it unfinished. */
+  readonly command?: string;
   /** The address to record for the node. It may still be started at another one. */
   readonly address: string;
   /**
@@ -65,7 +67,7 @@ const idBytes = 10;
  *
  * @throws ERR_BAD_ARGUMENT, with advice, if the request cannot be carried out; ERR_STORE_REFUSED,
  * ERR_STORE_UNREACHABLE, ERR_BACKUP_CORRUPT, ERR_LOCKED, ERR_DISK_FAILED. No node can then start
- * from the directory.
+ * from the directory, unless the request itself was rejected.
  */
 export async function restoreInto(
   directory: string,
@@ -73,9 +75,17 @@ export async function restoreInto(
 ): Promise<RestoreSummary> {
   const random = systemRandom();
   let values: ScratchValues | undefined;
+  let hasFoundData = false;
+  const onProgress = (step: string): void => {
+    hasFoundData = true;
+    request.onProgress(step);
+  };
+  const isRejection = (error: unknown): boolean =>
+    error instanceof ClusterError &&
+    (error.code === 'ERR_BAD_ARGUMENT' || (error.code === 'ERR_STORE_REFUSED' && !hasFoundData));
   const createState = async (nodeId: NodeId) => {
     const { backupStore, cluster, restored } = await readBackupState(
-      request,
+      { ...request, onProgress },
       process.env,
       directory,
     );
@@ -113,7 +123,13 @@ export async function restoreInto(
   await requireDirectoryOwner(directory);
   try {
     const disk = await openDisk(directory);
-    const deps = { disk, random, logger: pinoLogger('error', {}) };
+    const deps = {
+      disk,
+      random,
+      logger: pinoLogger('error', {}),
+      command: request.command,
+      isRejection,
+    };
     const { restored, state } = await restoreDataDirectory(deps, createState);
     return {
       clusterName: state.name,

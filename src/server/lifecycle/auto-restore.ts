@@ -4,6 +4,7 @@
 import {
   ClusterError,
   encodeBase32,
+  getAdvice,
   type Lineage,
   limits,
   type NodeId,
@@ -27,6 +28,7 @@ import {
   startNextEpochUnattended,
 } from '../backup/index.ts';
 import type { Values } from '../values/index.ts';
+import type { IntentFile } from '../wal/index.ts';
 import {
   type DiscoveryContext,
   type DiscoveryDecision,
@@ -58,6 +60,7 @@ type RestorableBackup = {
 type SearchContext = Pick<DiscoveryContext, 'deps' | 'nodeId'> & {
   /** The node's value store, which receives the restored values. */
   readonly values: Values;
+  readonly intent: IntentFile | undefined;
 };
 
 /** Looks for an empty node's cluster in the backup store. Its methods can be polled until `close`. */
@@ -69,6 +72,7 @@ export class BackupSearch {
   #cachedRestore: { readonly lineage: Lineage; readonly restored: RestoredState } | null = null;
   /** Set once an objection is known. It is final, so the store is not read again. */
   #decisionAfterObjection: DiscoveryDecision | null = null;
+  #hasRecordedIntent = false;
 
   constructor(context: SearchContext, signal: AbortSignal) {
     this.#context = context;
@@ -84,15 +88,35 @@ export class BackupSearch {
    */
   async restore(): Promise<TreeState | DiscoveryDecision | null> {
     const outcome = await this.#withBackup(async (found) => {
+      // Later polls reuse the download, and need not write to the disk.
+      if (!this.#hasRecordedIntent) await this.#recordIntent(found);
       const result = await this.#decideIfRestorable(found);
-      return 'kind' in result ? result : this.#startEpoch(found, result);
+      if ('kind' in result) return result;
+      await this.#recordIntent(found);
+      return this.#startEpoch(found, result);
     });
-    if (outcome === null || 'kind' in outcome) return outcome;
-    const { deps, values } = this.#context;
+    if (outcome === null) return null;
+    const { deps, intent, values } = this.#context;
+    if ('kind' in outcome) {
+      // The operator may now choose another store, or none.
+      const isDeclined = outcome.kind === 'attach' || outcome.needsOperator;
+      if (isDeclined && this.#hasRecordedIntent) await intent?.clear();
+      return outcome;
+    }
     await withProgressLog(deps.env.clock, deps.logger, 'writing the data directory', async () =>
       this.#cachedRestore?.restored.values.moveTo(values, outcome),
     );
     return outcome;
+  }
+
+  async #recordIntent({ backupStore }: FoundBackup): Promise<void> {
+    const { deps, intent } = this.#context;
+    await intent?.record({
+      isRepeatedByStart: true,
+      operation: 'the automatic restore of its cluster',
+      remedy: `start the node with ${getAdvice(deps.options.program).option('backup')} set to ${backupStore.store.name}`,
+    });
+    this.#hasRecordedIntent = true;
   }
 
   /** Frees the state that was read from the backup. */

@@ -37,6 +37,7 @@ import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
 import { saveState } from './epoch.ts';
 import { buildStateFromEtcd } from './etcd-bootstrap.ts';
 import { isLogEmpty, type NodeStore } from './node-store.ts';
+import { loadState } from './recovery.ts';
 import type { InstanceDeps } from './types.ts';
 import { WaitLogger } from './wait-logger.ts';
 
@@ -51,8 +52,10 @@ const bootstrapRetryMs = 50;
  * the store with the new contents of the log.
  */
 export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Promise<NodeStore> {
+  // This deletes the value files of an interrupted attempt.
+  await loadState(store);
   const backup = new BackupSearch(
-    { deps, nodeId: store.nodeId, values: store.values },
+    { deps, nodeId: store.nodeId, values: store.values, intent: store.intent },
     deps.shutdownSignal,
   );
   const restored = await restoreAlone(deps, backup).finally(() => backup.close());
@@ -88,7 +91,15 @@ async function saveNewCluster(
 ): Promise<NodeStore> {
   const { initialEtcdData } = deps.options;
   const membership = soleMembership(store.nodeId, deps.address);
-  if (initialEtcdData === undefined) return saveFirstEntry(membership, store);
+  if (initialEtcdData === undefined) {
+    await store.intent?.permit('empty bootstrap');
+    return saveFirstEntry(membership, store);
+  }
+  await store.intent?.record({
+    isRepeatedByStart: true,
+    operation: 'the import of an etcd snapshot',
+    remedy: `start doozer-etcd as before, with the snapshot at "${initialEtcdData.path}"`,
+  });
   const first = { membership, command: createBootstrapCommand(store.nodeId, deps, absentSeeds) };
   return saveRestored(await buildStateFromEtcd(initialEtcdData, first, deps, store), store);
 }

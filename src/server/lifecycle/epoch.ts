@@ -55,6 +55,8 @@ export type EpochDeps = {
   readonly disk: Disk;
   readonly random: Random;
   readonly logger: Logger;
+  /** How to finish after an interruption, until which no node starts. Absent for a dry run. */
+  readonly remedy?: string;
   /**
    * Returns the latest epoch, index and revision known outside this data directory. By default only
    * local information is used.
@@ -129,8 +131,19 @@ export async function startEpoch(
   decide: (plan: EpochPlan) => Promise<boolean>,
 ): Promise<EpochPlan> {
   const wal = await openWal(deps);
+  const { intent } = wal;
+  let withdrawIntent: (() => Promise<void>) | null = null;
   try {
     const { clusterName, nodeId } = await readOwner(wal);
+    if (deps.remedy !== undefined) {
+      const interrupted = await intent.read();
+      await intent.record({
+        isRepeatedByStart: false,
+        operation: 'making this node the only voter',
+        remedy: deps.remedy,
+      });
+      withdrawIntent = () => (interrupted === null ? intent.clear() : intent.record(interrupted));
+    }
     const recovered = await wal.recover();
     const before = await replayLog(wal, recovered);
     const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
@@ -176,6 +189,7 @@ export async function startEpoch(
         after = buildState(await known.claimNextEpoch({ ...claim, address, isForced: true }));
       }
       const { log, snapshots, values } = wal;
+      withdrawIntent = null;
       await saveState(
         {
           log,
@@ -186,10 +200,11 @@ export async function startEpoch(
         },
         after,
       );
+      await intent.clear();
     }
     return { ...plan, heldSpaces: listKeySpacesOnHold(after) };
   } finally {
-    await wal.stop();
+    await Promise.resolve(withdrawIntent?.()).finally(() => wal.stop());
   }
 }
 

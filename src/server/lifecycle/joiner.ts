@@ -119,7 +119,10 @@ export class Joiner {
 
   #discover<T>(run: (context: DiscoveryContext) => Promise<T>): Promise<T> {
     const { instanceDeps: deps, node, store, belongsToCluster, signal } = this.#deps;
-    const backup = new BackupSearch({ deps, nodeId: node.id, values: store.values }, signal);
+    const backup = new BackupSearch(
+      { deps, nodeId: node.id, values: store.values, intent: store.intent },
+      signal,
+    );
     return run({
       deps,
       nodeId: node.id,

@@ -27,6 +27,7 @@ import { Values } from '../values/index.ts';
 import {
   createMemoryLog,
   HistoryFile,
+  type IntentFile,
   isUnrecoverableError,
   openWal,
   type RejoinNote,
@@ -48,6 +49,7 @@ export type NodeStore = {
   readonly values: Values;
   /** Absent without a data directory. */
   readonly historyStore?: HistoryStore;
+  readonly intent?: IntentFile;
   readonly bootHistoryStore: BootHistoryStore;
   /** Present if the node is empty, and a majority of its seeds may bootstrap the cluster. */
   readonly seedVote?: SeedVote;
@@ -121,6 +123,7 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
       clock: env.clock,
       options: { valueCacheBytes, ...options.wal },
     });
+    await wal.intent.permit('start');
     await checkRole(wal, options);
     const store = { ...(await recoverOrReset(wal, deps)), historyStore: new HistoryFile(disk) };
     // A restore from the backup would replace a silent seed that may have later writes.
@@ -222,6 +225,8 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
   const { onLoadProgress } = deps.env;
   onLoadProgress?.({ nodeId: identity.nodeId, step: 'reading the log' });
   const found = await wal.recover().finally(() => onLoadProgress?.(null));
+  // The operation was complete but for this step.
+  if (!isLogEmpty(found)) await wal.intent.clear();
   checkSoleVoterIntact(identity.nodeId, found, getAdvice(deps.options.program));
   return {
     nodeId: identity.nodeId,
@@ -232,12 +237,14 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     values: wal.values,
     bootHistoryStore: await wal.recordBoot(found.bootNumber, generateNonce(random)),
     rejoinNote: note,
+    intent: wal.intent,
     saveLineage: async (lineage, behaviourVersion) => {
       const { identity: stored } = wal;
       const known = stored?.lineage ?? null;
       const isSame = known !== null && sameLineage(known, lineage);
       if (isSame && stored?.behaviourVersion === behaviourVersion) return;
       await wal.updateIdentity({ lineage, behaviourVersion });
+      await wal.intent.clear();
     },
     clearRejoinNote: () => wal.clearRejoinNote(),
     setAsideForRejoin: async (rejoin) => {

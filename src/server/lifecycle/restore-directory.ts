@@ -3,9 +3,17 @@ import type { NodeId } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import type { Random } from '../../io/interfaces/index.ts';
 import type { ScratchValues } from '../backup/index.ts';
-import { openWal, type WalDeps } from '../wal/index.ts';
+import { markRestore, openWal, readRestoreCommand, type WalDeps } from '../wal/index.ts';
 import { saveState } from './epoch.ts';
 import { generateNodeId } from './removal.ts';
+
+type RestoreDirectoryDeps = WalDeps & {
+  readonly random: Random;
+  /** The shell command that repeats this restore. */
+  readonly command?: string | undefined;
+  /** Recognises the errors of `createState` that reject the request, and so leave no mark. */
+  readonly isRejection?: (error: unknown) => boolean;
+};
 
 /**
  * Initialises an empty directory for a new node that is the sole member of its cluster.
@@ -17,20 +25,23 @@ import { generateNodeId } from './removal.ts';
  */
 export async function restoreDataDirectory<
   T extends { readonly state: TreeState; readonly values?: ScratchValues },
->(
-  deps: WalDeps & { readonly random: Random },
-  createState: (nodeId: NodeId) => Promise<T>,
-): Promise<T> {
+>(deps: RestoreDirectoryDeps, createState: (nodeId: NodeId) => Promise<T>): Promise<T> {
   const wal = await openWal({ ...deps, isRestore: true });
   try {
     const nodeId = generateNodeId(deps.random);
-    const result = await createState(nodeId);
+    const { command = '', disk, isRejection } = deps;
+    const interruptedCommand = await readRestoreCommand(disk);
+    await markRestore(disk, command);
+    const result = await createState(nodeId).catch(async (error: unknown) => {
+      if (isRejection?.(error)) await markRestore(disk, interruptedCommand);
+      throw error;
+    });
     const { behaviourVersion, lineage, name } = result.state;
     const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
-    await wal.initialiseDirectory({ ...identity, isRestoreUnfinished: true });
+    await wal.initialiseDirectory({ ...identity, restoreCommand: command });
     await wal.recover();
     const { log, snapshots, values } = wal;
-    const saveLineage = () => wal.updateIdentity({ isRestoreUnfinished: false });
+    const saveLineage = () => wal.updateIdentity({ restoreCommand: undefined });
     await result.values?.moveTo(values, result.state);
     await saveState({ log, snapshots, values, saveLineage }, result.state);
     return result;

@@ -52,7 +52,8 @@ export async function clearForRestore(disk: Disk): Promise<void> {
   if (await hasUnfinishedRestore(disk)) {
     const { hardState, identity, log, reserve, snapshots, values } = dataDirNames;
     for (const name of [hardState, log, reserve, snapshots, values]) await disk.remove(name);
-    known.push(identity);
+    // A node that was refused a start may have written `peers` and `tls` first.
+    known.push(identity, 'peers', 'tls');
   }
   // Allow the lock file, a temporary lock file from a killed process, and hidden names. Some file
   // systems show `.snapshot`, and a node creates no hidden files.

@@ -1,10 +1,11 @@
 import {
   ClusterError,
   concatBytes,
+  decodeUtf8,
   type Lineage,
   type NodeId,
-  noBytes,
   parseClusterId,
+  utf8,
 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
@@ -27,8 +28,8 @@ export type Identity = {
    * The behaviour version under which the log and snapshots were written, as far as it is known.
    */
   readonly behaviourVersion: number;
-  /** True while a restore into this directory is incomplete. No node may use it yet. */
-  readonly isRestoreUnfinished?: boolean;
+  /** The command of an incomplete restore into this directory. No node may use it yet. */
+  readonly restoreCommand?: string | undefined;
 };
 
 /** Node id, cluster name, and a flag followed by the cluster id, epoch and epoch id if set. */
@@ -45,7 +46,7 @@ const formats = [
   { ...format, version: 2, from: 3 },
   { ...format, from: 0 },
 ] as const;
-/** Marks an incomplete restore. The body is empty. */
+/** Marks an incomplete restore. The body is the command that repeats it, or empty. */
 const unfinishedFormat = { ...format, version: 3 };
 
 export const encodeLineage = (lineage: Lineage | null): Uint8Array =>
@@ -67,9 +68,21 @@ export const readLineage = (reader: Reader): Lineage | null =>
       }
     : null;
 
-export async function hasUnfinishedRestore(disk: Disk): Promise<boolean> {
+/** Returns the command of an unfinished restore, which is empty if unknown, or `null` if there is none. */
+export async function readRestoreCommand(disk: Disk): Promise<string | null> {
   const body = await readWrapped(disk, dataDirNames.identity, unfinishedFormat);
-  return body !== null && typeof body !== 'string';
+  return body === null || typeof body === 'string' ? null : decodeUtf8(body);
+}
+
+export const hasUnfinishedRestore = async (disk: Disk): Promise<boolean> =>
+  (await readRestoreCommand(disk)) !== null;
+
+/** Durably marks an otherwise empty directory as the target of a restore, or with `null` unmarks it. */
+export async function markRestore(disk: Disk, command: string | null): Promise<void> {
+  if (command !== null)
+    return writeWrapped(disk, dataDirNames.identity, unfinishedFormat, utf8(command));
+  await disk.remove(dataDirNames.identity);
+  await disk.syncDirectory('');
 }
 
 /** @throws ERR_DISK_CORRUPT, or ERR_BAD_ARGUMENT after an incomplete restore. */
@@ -83,10 +96,12 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
   }
   if (body === null) return null;
   if (typeof body === 'string') {
-    if (await hasUnfinishedRestore(disk)) {
+    const command = await readRestoreCommand(disk);
+    if (command !== null) {
+      const repeat = command === '' ? 'the same "doozerd restore" again' : `\`${command}\``;
       throw new ClusterError(
         'ERR_BAD_ARGUMENT',
-        `Cannot use "${disk.name}": a restore into it was interrupted; run the same "doozerd restore" again, or choose another directory`,
+        `Cannot use "${disk.name}": a restore into it was interrupted. To finish it, run ${repeat}. To abandon it, empty the directory`,
       );
     }
     const expected = 'the identity of this node';
@@ -103,8 +118,7 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
 
 export function writeIdentity(disk: Disk, identity: Identity): Promise<void> {
   const { behaviourVersion, clusterName, lineage } = identity;
-  if (identity.isRestoreUnfinished)
-    return writeWrapped(disk, dataDirNames.identity, unfinishedFormat, noBytes);
+  if (identity.restoreCommand !== undefined) return markRestore(disk, identity.restoreCommand);
   const fields = [encodeText(identity.nodeId), encodeText(clusterName), encodeLineage(lineage)];
   const chosen = formats.find(({ from }) => behaviourVersion >= from) ?? format;
   if (chosen.version > format.version) fields.push(encodeU32(behaviourVersion));

@@ -8,7 +8,8 @@
 
 export { HistoryFile } from './history-file.ts';
 export type { Identity } from './identity.ts';
-export { readIdentity } from './identity.ts';
+export { markRestore, readIdentity, readRestoreCommand } from './identity.ts';
+export type { IntentFile } from './intent.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';

@@ -35,6 +35,7 @@ import {
 } from './format/layout.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
 import { type Identity, readIdentity, writeIdentity } from './identity.ts';
+import { IntentFile } from './intent.ts';
 import { DiskLog } from './log.ts';
 import { corruptError } from './recovery/corrupt.ts';
 import { type ExaminedDataDir, examineDataDir, readLatestMembership } from './recovery/examine.ts';
@@ -116,6 +117,7 @@ export async function openWal(deps: WalDeps): Promise<Wal> {
  * `log.read`, `snapshots` and `values`.
  */
 export class Wal {
+  readonly intent: IntentFile;
   readonly #disk: Disk;
   readonly #logger: Logger;
   readonly #options: WalOptions;
@@ -127,6 +129,7 @@ export class Wal {
 
   constructor(deps: WalDeps, lock: DiskLock) {
     this.#disk = deps.disk;
+    this.intent = new IntentFile(deps.disk);
     this.#logger = deps.logger;
     const options = { ...walDefaults, ...deps.options };
     const { segmentBytes, firstSegmentBytes } = options;
@@ -177,9 +180,6 @@ export class Wal {
     assert(this.#identity === null, 'the directory must not already have an identity');
     await this.#clearInterruptedFirstStart();
     const disk = this.#disk;
-    // For a restore, write the identity first, marked as unfinished, so that an interrupted restore
-    // cannot be mistaken for a node's data.
-    if (identity.isRestoreUnfinished) await writeIdentity(disk, identity);
     await disk.makeDirectory(dataDirNames.log);
     await disk.makeDirectory(dataDirNames.snapshots);
     await createHardState(disk, identity.nodeId);

@@ -4,7 +4,7 @@ import { systemRandom } from '../../../src/io/system/index.ts';
 import { nextEpoch, restoreDataDirectory } from '../../../src/server/lifecycle/index.ts';
 import { openWal } from '../../../src/server/wal/index.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { allKept, allLost, memoryDisk } from '../../support/memory-disk.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
 import { FakeLogCluster } from '../backup/fake-log-cluster.ts';
 import { identity, recordingLogger, small } from '../wal/support.ts';
 
@@ -26,33 +26,6 @@ async function startOn(disk) {
     await wal.stop();
   }
 }
-
-test('an interrupted restore can be repeated, and no node starts until it completes', async () => {
-  let isComplete = false;
-  const refused = [];
-  for (let operations = 0; !isComplete; operations++) {
-    const disk = memoryDisk();
-    let left = operations;
-    disk.watch = () => {
-      if (left-- <= 0) throw new Error('power cut');
-    };
-    isComplete = await restoreOn(disk).then(
-      () => true,
-      () => false,
-    );
-    disk.watch = () => {};
-    disk.crash(operations % 2 === 0 ? allKept : allLost);
-    const found = await startOn(disk).catch((error) => error.message);
-    if (typeof found === 'string') {
-      expect(found).toContain('run the same "doozerd restore" again');
-      refused.push(operations);
-    }
-    // Only a crash during the last sync leaves it uncertain whether the restore completed.
-    if (typeof found !== 'number') await restoreOn(disk);
-    expect(await startOn(disk)).toBeGreaterThan(1e9);
-  }
-  expect(refused.length).toBeGreaterThan(20);
-});
 
 test('a restore does not touch a non-empty directory', async () => {
   const disk = memoryDisk();

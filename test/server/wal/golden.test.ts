@@ -105,7 +105,7 @@ describe('version 1 on disk', () => {
     // Once the `buffer` of an empty array has been accessed, Node's crc32 handles the array
     // differently.
     expect(noBytes.buffer.byteLength).toBe(0);
-    await wal.updateIdentity({ isRestoreUnfinished: true });
+    await wal.updateIdentity({ restoreCommand: '' });
     expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(
       `"647a722d6e6f6465030000000000000066cbf3dd00000000"`,
     );

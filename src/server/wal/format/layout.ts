@@ -19,6 +19,8 @@ export const dataDirNames = {
   /** Copies of corrupt files, retained for diagnosis. */
   damaged: 'damaged',
   rejoin: 'rejoin',
+  /** An operation that has started to replace the node's data. */
+  intent: 'unfinished',
   seedVote: 'seed-vote',
   /** An empty file that marks a replica's directory. */
   replica: 'replica',

@@ -8,6 +8,7 @@ import { dataDirNames, tailCopyPath } from '../format/layout.ts';
 import { readLayout } from '../format/snapshot-format.ts';
 import { readHardState, type SavedState } from '../hard-state.ts';
 import { readIdentity } from '../identity.ts';
+import { IntentFile } from '../intent.ts';
 import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
@@ -91,6 +92,7 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     }
   };
   const identity = await attempt(() => readIdentity(disk));
+  await new IntentFile(disk).permit('start');
   const rejoin = await attempt(() => readRejoinNote(disk));
   const known = identity !== null || problems.length > 0;
   if (!known && rejoin === null)
