@@ -38,6 +38,8 @@ export type FileRange = {
 
 /** An exclusive lock on a directory, held by this process. */
 export type DiskLock = {
+  /** Rereads the lock. @throws ERR_LOCKED if this process has lost it. */
+  readonly verify?: () => void;
   /** Releases the lock. Idempotent. */
   readonly release: () => Promise<void>;
 };

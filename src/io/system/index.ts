@@ -21,6 +21,7 @@ export {
   stripHostBrackets,
 } from './host-port.ts';
 export { listLocalAddresses, listReachableAddresses } from './local-addresses.ts';
+export { readWhileUnlocked } from './lock.ts';
 export { LogOutput } from './log-output.ts';
 export type { LogFormat, ProcessLogger } from './logger.ts';
 export { pinoLogger } from './logger.ts';

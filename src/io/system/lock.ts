@@ -11,8 +11,10 @@
 // - On Linux the holder also listens on an abstract socket named after the directory, which the
 //   kernel releases when the process dies. A contender that gets the same name in the same network
 //   namespace does not need to wait.
+// - The holder rewrites a file that was removed or damaged, unless it was paused for so long that a
+//   contender may have used the directory. Its memory may have the only copy of other removed files.
 import { randomBytes } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { link, open, readFile, readlink, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
@@ -68,6 +70,34 @@ export async function lockFile(path: string, times = defaultTimes): Promise<Dire
   }
 }
 
+/**
+ * Runs `read` on a directory that no process uses, and writes nothing. Only processes in this
+ * network namespace are kept out meanwhile, so the lock file is compared afterwards.
+ *
+ * @throws ERR_LOCKED naming the process that holds the directory.
+ */
+export async function readWhileUnlocked<T>(
+  path: string,
+  read: () => Promise<T>,
+  times = defaultTimes,
+): Promise<T> {
+  const name = await bindLockSocket(path);
+  // A failing disk is a typical reason to inspect a directory.
+  const readIfPossible = () => readLockFile(path).catch(() => null);
+  try {
+    const before = await readIfPossible();
+    if (before !== null && parseLockScope(before.text) !== name?.scopedName)
+      await isHolderUnresponsive(path, before, times);
+    const result = await read();
+    const after = await readIfPossible();
+    if (after !== null && after.changeSignature !== before?.changeSignature)
+      throw lockedError(path, after.text);
+    return result;
+  } finally {
+    if (name !== null) await new Promise((resolve) => name.server.close(resolve));
+  }
+}
+
 async function acquire(
   path: string,
   name: LockSocket | null,
@@ -83,7 +113,12 @@ async function acquire(
       continue;
     if (!(await writeLockFile(path, mine, existing !== null))) continue;
     const { ino } = await stat(path);
-    const lock = new HeldDirectoryLock(path, { text: mine, ino }, name, times);
+    const lock = new HeldDirectoryLock(
+      path,
+      { text: mine, ino, directoryId: readDirectoryId(path) },
+      name,
+      times,
+    );
     // The wait can be skipped only if the lock file was read less than `takeoverWaitMs` ago. No
     // other process can have taken over the dead process's lock that quickly.
     const canSkipWait = diedHere && performance.now() - readAtMs < times.takeoverWaitMs;
@@ -99,9 +134,11 @@ async function acquire(
   throw lockedError(path, (await readLockFile(path))?.text ?? null);
 }
 
+type OwnLockFile = { readonly text: string; readonly directoryId: string; ino: number };
+
 class HeldDirectoryLock implements DirectoryLock {
   readonly #path: string;
-  readonly #ownLockFile: { readonly text: string; readonly ino: number };
+  readonly #ownLockFile: OwnLockFile;
   readonly #lockSocket: LockSocket | null;
   readonly #times: LockTimes;
   /** The start time of the last read that found this process's name in the file. */
@@ -111,7 +148,7 @@ class HeldDirectoryLock implements DirectoryLock {
 
   constructor(
     path: string,
-    ownLockFile: { readonly text: string; readonly ino: number },
+    ownLockFile: OwnLockFile,
     lockSocket: LockSocket | null,
     times: LockTimes,
   ) {
@@ -123,18 +160,38 @@ class HeldDirectoryLock implements DirectoryLock {
   }
 
   readonly assertHeld = (): void => {
-    const { sinceStartMs, wallMs } = this.#confirmedAt;
-    const { validForMs } = this.#times;
-    // The wall clock also advances while the machine sleeps. A clock change only causes an extra
-    // read.
-    const isFresh =
-      performance.now() - sinceStartMs < validForMs && Math.abs(Date.now() - wallMs) < validForMs;
-    if (isFresh && this.#state === 'held') return;
+    if (this.#state !== 'held' || !this.#wasConfirmedWithin(this.#times.validForMs)) this.verify();
+  };
+
+  readonly verify = (): void => {
     const startedAt = readClocks();
     const text = this.#readLockText();
     this.#confirmOrMarkLost(text, startedAt);
     if (this.#state !== 'held') throw lockedError(this.#path, text);
   };
+
+  #wasConfirmedWithin(ms: number): boolean {
+    const { sinceStartMs, wallMs } = this.#confirmedAt;
+    // The wall clock also advances while the machine sleeps. A clock change only causes an extra
+    // read.
+    return performance.now() - sinceStartMs < ms && Math.abs(Date.now() - wallMs) < ms;
+  }
+
+  /** Returns true if the file names this process again. */
+  #tryRewrite(): boolean {
+    const own = this.#ownLockFile;
+    if (!this.#wasConfirmedWithin(this.#times.staleAfterMs)) return false;
+    try {
+      if (readDirectoryId(this.#path) !== own.directoryId) return false;
+      const found = this.#readLockText();
+      if (found !== null && namesOtherHolder(found, own.text)) return false;
+      writeFileSync(this.#path, own.text, { flag: found === null ? 'wx' : 'w' });
+      own.ino = statSync(this.#path).ino;
+      return this.#readLockText() === own.text;
+    } catch {
+      return false;
+    }
+  }
 
   #readLockText(): string | null {
     try {
@@ -184,7 +241,7 @@ class HeldDirectoryLock implements DirectoryLock {
 
   #confirmOrMarkLost(text: string | null, startedAt: ReturnType<typeof readClocks>): void {
     if (this.#state !== 'held') return;
-    if (text === this.#ownLockFile.text) this.#confirmedAt = startedAt;
+    if (text === this.#ownLockFile.text || this.#tryRewrite()) this.#confirmedAt = startedAt;
     else this.#state = 'lost';
   }
 }
@@ -297,10 +354,7 @@ type LockSocket = {
  */
 async function bindLockSocket(path: string): Promise<LockSocket | null> {
   if (process.platform !== 'linux') return null;
-  // Include the birth time, because the inode number of a removed directory is reused while its
-  // holder may still be running.
-  const { dev, ino, birthtimeNs } = await stat(dirname(path), { bigint: true });
-  const name = `doozer folder ${dev}:${ino}:${birthtimeNs} ${path.slice(dirname(path).length)}`;
+  const name = `doozer folder ${readDirectoryId(path)} ${path.slice(dirname(path).length)}`;
   const server = createServer((socket) => socket.destroy());
   const bindError = await new Promise<unknown>((resolve) => {
     server.once('error', resolve);
@@ -312,6 +366,15 @@ async function bindLockSocket(path: string): Promise<LockSocket | null> {
   server.unref();
   const network = await readlink('/proc/self/ns/net').catch(() => randomToken());
   return { server, scopedName: `${(await readBootId()) || randomToken()} ${network} ${name}` };
+}
+
+/**
+ * Identifies the directory of a lock file. Includes the birth time, because the inode number of a
+ * removed directory is reused while its holder may still be running.
+ */
+function readDirectoryId(path: string): string {
+  const { dev, ino, birthtimeNs } = statSync(dirname(path), { bigint: true });
+  return `${dev}:${ino}:${birthtimeNs}`;
 }
 
 const randomToken = (): string => randomBytes(6).toString('hex');
@@ -333,6 +396,12 @@ async function formatOwnLockText(lock: string, place: string): Promise<string> {
   return Object.entries(fields)
     .map(([name, value]) => `${name} ${value}\n`)
     .join('');
+}
+
+/** A contender writes its file atomically, so a file without a whole token of its own is damaged. */
+function namesOtherHolder(found: string, mine: string): boolean {
+  const token = /^lock (\w+)\n/m.exec(found)?.[1];
+  return token !== undefined && token !== readField(mine, 'lock');
 }
 
 const parseLockScope = (holder: string): string => readField(holder, 'place');

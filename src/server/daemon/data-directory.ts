@@ -5,13 +5,12 @@ import { resolve } from 'node:path';
 import { ClusterError, diagnoseSecret, getAdvice, type ServerProgram } from '../../base/index.ts';
 import { describeOtherOwner, findOtherOwner } from '../../io/directories/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
-import { openDisk, systemErrorCode } from '../../io/system/index.ts';
+import { openDisk, readWhileUnlocked, systemErrorCode } from '../../io/system/index.ts';
 import { checkDataDir, type DataDirReport } from '../wal/index.ts';
 import { explainMistakenDirectory } from './mistaken-directory.ts';
 
 /**
- * Reads and checks the whole directory without modifying it. Holds the lock if the disk is
- * writable. `read` receives byte counts as progress.
+ * Reads and checks the whole directory without modifying it. `read` receives byte counts as progress.
  *
  * @throws ERR_LOCKED if a node is using the directory; ERR_BAD_ARGUMENT if it does not exist.
  */
@@ -20,17 +19,9 @@ export async function checkDataDirectory(
   read: (bytes: number) => void = () => undefined,
 ): Promise<DataDirReport> {
   const disk = await openExistingDirectory(directory);
-  const lock = await disk.lock('lock').catch((error: unknown) => {
-    // Continue without the lock. No process holds it, and an unwritable disk is a typical reason
-    // for a check.
-    if (error instanceof ClusterError && error.code === 'ERR_DISK_FAILED') return null;
-    throw error;
-  });
-  try {
-    return await checkDataDir(withReadCounter(disk, read));
-  } finally {
-    await lock?.release();
-  }
+  return readWhileUnlocked(resolve(directory, 'lock'), () =>
+    checkDataDir(withReadCounter(disk, read)),
+  );
 }
 
 function withReadCounter(disk: Disk, onRead: (bytes: number) => void): Disk {

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  mkdirSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
@@ -16,7 +17,7 @@ import type { Writable } from 'node:stream';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { must } from '../../../src/base/index.ts';
 import { openDisk } from '../../../src/io/system/index.ts';
-import { lockFile } from '../../../src/io/system/lock.ts';
+import { lockFile, readWhileUnlocked } from '../../../src/io/system/lock.ts';
 
 let directory: string;
 let path: string;
@@ -162,8 +163,44 @@ describe('a paused lock holder', () => {
     const lock = await lockFile(path, { ...slowTimes, validForMs: 0 });
     lock.assertHeld();
     rmSync(path);
+    vi.spyOn(Date, 'now').mockReturnValue(Date.now() + slowTimes.staleAfterMs);
     expect(() => lock.assertHeld()).toThrow('its lock file was removed');
     await lock.release();
+  });
+});
+
+describe('a running lock holder', () => {
+  test('does not overwrite the file of another process', async () => {
+    const lock = await lockFile(path, slowTimes);
+    writeFileSync(path, remoteHolder());
+    expect(lock.verify).toThrow('holds it, on host "db-2"');
+    await lock.release();
+    expect(readFileSync(path, 'utf8')).toBe(remoteHolder());
+  });
+
+  test('does not claim another directory at the same path', async () => {
+    const data = join(directory, 'data');
+    const lock = await (await openDisk(data)).lock('lock');
+    renameSync(data, join(directory, 'moved'));
+    mkdirSync(data);
+    expect(lock.verify).toThrow('its lock file was removed');
+    await lock.release();
+    expect(readdirSync(data)).toEqual([]);
+  });
+});
+
+describe('a reader', () => {
+  test('leaves the directory and the file of a dead holder untouched', async () => {
+    writeFileSync(path, remoteHolder());
+    const readTimes = () => [directory, path].map((each) => statSync(each).ctimeMs);
+    const before = readTimes();
+    expect(await readWhileUnlocked(path, async () => 1, fastTimes)).toBe(1);
+    expect(readTimes()).toEqual(before);
+  });
+
+  test('fails if a process elsewhere takes the directory meanwhile', async () => {
+    const read = async () => writeFileSync(path, remoteHolder());
+    await expect(readWhileUnlocked(path, read, fastTimes)).rejects.toMatchObject(held);
   });
 });
 
