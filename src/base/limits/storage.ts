@@ -17,6 +17,8 @@ export const storageLimits = {
   valueFileBytesMax: 1024 * mib,
   /** A deleted value file stays open this long, for requests that still read an older state. */
   valueFileGraceMs: 30_000,
+  /** Replaces `valueFileGraceMs` while disk space is short, and then applies to slow readers too. */
+  shortSpaceGraceMs: 2000,
   /** How long a read waits for the repair of a damaged value before it fails. */
   valueRepairWaitMs: 2000,
   /** The values that a node loads ahead of one command. The command pauses for any further ones. */

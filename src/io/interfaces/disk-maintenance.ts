@@ -9,6 +9,12 @@ export type DiskSpace = {
   readonly isFull: boolean;
   /** The free space in bytes, or `null` if it is unknown. */
   readonly freeBytes: number | null;
+  /** True if the disk is full or nearly so. The node then frees whatever it can do without. */
+  readonly isShort?: boolean;
+  /** The free space at which a full disk no longer counts as full. */
+  readonly neededBytes?: number;
+  /** The size of the deleted files that are still open for readers. */
+  readonly heldBytes?: number;
 };
 
 /** Maintenance of a data directory. It has a single caller, and calls must not overlap. */
@@ -21,9 +27,10 @@ export type DiskMaintenance = {
   /**
    * Checks the free space, retries allocations that failed for lack of space, and refills the disk
    * space that is reserved for emergencies. Call it periodically, and before relying on the result.
+   * @param awaitedBytes  the free space that a snapshot from another node is waiting for.
    * @throws ERR_DISK_FAILED on an I/O error. The node must stop.
    */
-  readonly checkSpaceAndRefillReserve: () => Promise<DiskSpace>;
+  readonly checkSpaceAndRefillReserve: (awaitedBytes?: number) => Promise<DiskSpace>;
   /**
    * Frees space for a snapshot, so that the log can be compacted. Removes the old log segments
    * retained for readers or, if there are none, releases the disk space reserved for emergencies.

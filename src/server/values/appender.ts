@@ -71,6 +71,7 @@ export class ValueAppender {
       owner.offset = file.bytes | 0;
       owner.checksum = computeChecksum(body);
     }
+    file.oldestRevision = Math.min(file.oldestRevision, owner.changed);
     batch.owners.push(owner);
     batch.bodies.push(body);
     batch.bytes += body.length;

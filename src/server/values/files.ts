@@ -3,6 +3,7 @@ import { crc32 } from 'node:zlib';
 import { assert, ClusterError, limits, ShortLivedSet } from '../../base/index.ts';
 import type { ValueLocation, ValueReference, ValueSource } from '../../core/tree/index.ts';
 import type { Disk, DiskFile, FileRange } from '../../io/interfaces/index.ts';
+import { ValueHolds } from './holds.ts';
 
 export const valuesDirectory = 'values';
 export const isValueFileName = (name: string): boolean => /^\d{8,9}\.val$/.test(name);
@@ -44,6 +45,8 @@ export class ValueFile implements ValueSource {
   isSealed = true;
   /** When the file was deleted, or `null`. It stays readable until it is closed. */
   deletedAtMs: number | null = null;
+  /** No value in this file was written before this revision. */
+  oldestRevision = 0;
   /** The number of the last hold that keeps this file open, once its grace period is over. */
   lastBlockingHoldId: number | null = null;
   /** `null` if the file is missing, not created yet, or closed. */
@@ -55,6 +58,11 @@ export class ValueFile implements ValueSource {
     this.#owner = owner;
     this.number = number;
     this.path = `${valuesDirectory}/${String(number).padStart(8, '0')}.val`;
+  }
+
+  /** True if the file was deleted and its space is freed. */
+  get isExpired(): boolean {
+    return this.deletedAtMs !== null && this.handle === null;
   }
 
   /** Returns true unless the value at `offset` is still waiting to be written. */
@@ -74,10 +82,10 @@ export class ValueFile implements ValueSource {
 
   /** Returns the error for a value that could not be read. */
   createError({ offset, length }: ValueLocation): ClusterError {
-    if (this.deletedAtMs !== null && this.handle === null)
+    if (this.isExpired)
       return new ClusterError(
         'ERR_COMPACTED',
-        'The value was replaced too long ago; read it again',
+        'A value was replaced during this read, and the node has freed its disk space; read again',
       );
     return new ClusterError(
       'ERR_DISK_CORRUPT',
@@ -96,8 +104,7 @@ export class ValueFiles {
   /** Includes deleted files that are still open. */
   readonly #byNumber = new Map<number, ValueFile>();
   #nextNumber = 1;
-  readonly #activeHoldIds = new ShortLivedSet<number>();
-  #lastHoldId = 0;
+  readonly holds = new ValueHolds();
   readonly #reads = new ShortLivedSet<Promise<unknown>>();
 
   private constructor(disk: Disk, options: ValueOptions) {
@@ -135,6 +142,11 @@ export class ValueFiles {
     return this.#byNumber.get(number)?.deletedAtMs === null;
   }
 
+  /** Like `has`, but also true for a deleted file that is still open. */
+  isRegistered(number: number): boolean {
+    return this.#byNumber.has(number);
+  }
+
   /** Returns a file by its number. If there is no such file, all its values are damaged. */
   getOrRegister(number: number): ValueFile {
     let file = this.#byNumber.get(number);
@@ -154,6 +166,7 @@ export class ValueFiles {
   allocate(): ValueFile {
     const file = this.getOrRegister(this.#nextNumber);
     file.isSealed = false;
+    file.oldestRevision = Infinity;
     return file;
   }
 
@@ -208,21 +221,25 @@ export class ValueFiles {
     await this.#close(file);
   }
 
-  /** Keeps all values readable that are readable now, until the result is called. */
-  hold(): () => void {
-    const hold = ++this.#lastHoldId;
-    this.#activeHoldIds.add(hold);
-    return () => void this.#activeHoldIds.delete(hold);
+  /** The size of the deleted files that are still open. */
+  get heldBytes(): number {
+    let bytes = 0;
+    for (const file of this.#byNumber.values()) if (file.deletedAtMs !== null) bytes += file.bytes;
+    return bytes;
   }
 
-  /** Closes the deleted files whose grace period is over, unless they are held. Returns their size. */
-  async closeDeleted(nowMs: number): Promise<number> {
+  /**
+   * Closes the deleted files whose grace period is over, and returns their size. Held files stay
+   * open unless space is short, in which case their readers fail.
+   */
+  async closeDeleted(nowMs: number, isShortOfSpace = false): Promise<number> {
+    const graceMs = isShortOfSpace ? limits.shortSpaceGraceMs : limits.valueFileGraceMs;
     let freedBytes = 0;
     for (const file of [...this.#byNumber.values()]) {
-      if (file.deletedAtMs === null || nowMs < file.deletedAtMs + limits.valueFileGraceMs) continue;
-      file.lastBlockingHoldId ??= this.#lastHoldId;
-      const [oldestHold = Number.POSITIVE_INFINITY] = this.#activeHoldIds;
-      if (oldestHold <= file.lastBlockingHoldId || file.readsInProgress > 0) continue;
+      if (file.deletedAtMs === null || nowMs < file.deletedAtMs + graceMs) continue;
+      file.lastBlockingHoldId ??= this.holds.lastId;
+      const isHeld = !isShortOfSpace && this.holds.includes(file, file.lastBlockingHoldId);
+      if (isHeld || file.readsInProgress > 0) continue;
       freedBytes += file.bytes;
       await this.#close(file);
     }

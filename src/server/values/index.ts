@@ -21,7 +21,7 @@ export {
   valueDefaults,
   valuesDirectory,
 } from './files.ts';
-export { toPortableSnapshot } from './portable.ts';
+export { createSnapshotExpiredError, toPortableSnapshot } from './portable.ts';
 export type { ValueCensus } from './snapshots.ts';
 export { IncomingSnapshot, LocalSnapshot, loadSnapshot } from './snapshots.ts';
 export type { ValueCounts } from './values.ts';

@@ -1,5 +1,5 @@
 // Presents a local snapshot in the portable format, by putting each value back into its record.
-import { concatBytes, must, noBytes, readUint32LE } from '../../base/index.ts';
+import { ClusterError, concatBytes, must, noBytes, readUint32LE } from '../../base/index.ts';
 import {
   localSnapshotFormat,
   readReference,
@@ -28,8 +28,18 @@ export type Section = {
 export const isLocalSnapshot = async (source: SnapshotSource): Promise<boolean> =>
   (await source.read(0, 1))[0] === localSnapshotFormat;
 
+/** The error for the reader of a replaced snapshot whose files have been closed. */
+export const createSnapshotExpiredError = (): ClusterError =>
+  new ClusterError(
+    'ERR_OVERLOADED',
+    'The snapshot was replaced during this read, and the node needed its disk space; read it again',
+  );
+
 /** Divides a local snapshot, after its first byte, into sections. Reads no values. */
-export async function listSections(source: SnapshotSource): Promise<Section[]> {
+export async function listSections(
+  source: SnapshotSource,
+  onReference?: (reference: ValueReference) => void,
+): Promise<Section[]> {
   const sections: Section[] = [];
   let [localFrom, localTo, from, to] = [1, 1, 1, 1];
   while (localTo < source.sizeBytes) {
@@ -40,7 +50,9 @@ export async function listSections(source: SnapshotSource): Promise<Section[]> {
     for (let at = 0; at <= lastStart; at = localTo - windowFrom) {
       const prefix = readUint32LE(window, at);
       const skipped = referenceLength(prefix);
-      const valueBytes = skipped > 0 ? readReference(window, at + prefixBytes).length : 0;
+      const reference = skipped > 0 ? readReference(window, at + prefixBytes) : null;
+      if (reference !== null) onReference?.(reference);
+      const valueBytes = reference?.length ?? 0;
       localTo += prefixBytes + recordLength(prefix);
       to += prefixBytes + recordLength(prefix) - skipped + valueBytes;
       if (to - from < sectionBytes && localTo < source.sizeBytes) continue;
@@ -71,16 +83,18 @@ export async function toPortableSnapshot(
   source: SnapshotSource,
   values: Values,
 ): Promise<SnapshotSource> {
-  const release = values.hold();
+  const { files } = values;
+  const releaseAll = values.hold();
   try {
-    if (values.files !== null && (await isLocalSnapshot(source)))
-      return new PortableSnapshot(source, values, await listSections(source), release);
-    release();
-    return source;
+    if (files === null || !(await isLocalSnapshot(source))) return source;
+    const fileNumbers = new Set<number>();
+    const sections = await listSections(source, ({ fileNumber }) => fileNumbers.add(fileNumber));
+    return new PortableSnapshot(source, values, sections, files.holds.add(fileNumbers));
   } catch (error) {
-    release();
     await source.close();
     throw error;
+  } finally {
+    releaseAll();
   }
 }
 
@@ -143,6 +157,8 @@ class PortableSnapshot implements SnapshotSource {
     const section = must(this.#sections[nth], 'the section must exist');
     const files = must(this.#values.files, 'a local snapshot needs value files');
     const { records, references } = await readSection(this.#source, section);
+    if (!references.every(({ fileNumber }) => files.isRegistered(fileNumber)))
+      throw createSnapshotExpiredError();
     const reads = references.map((reference) => files.resolve(reference));
     const found = await files.read(reads);
     const expanded = new Uint8Array(section.portableTo - section.portableFrom);

@@ -218,9 +218,12 @@ export class Values {
     }
   }
 
-  /** Keeps the values of the current and of recent states readable until the result is called. */
+  /**
+   * Keeps the values of the current and of recent states readable until the result is called, or
+   * disk space is short.
+   */
   hold(): () => void {
-    return this.files?.hold() ?? (() => {});
+    return this.files?.holds.add() ?? (() => {});
   }
 
   /** Reads the files' copies on disk, bypassing the cache. A damaged one gives `null`. */
@@ -245,6 +248,8 @@ export class Values {
       const failed = missing.filter((_, i) => found[i] === null).map(toRead);
       const [first] = failed;
       if (first === undefined) return bodies as Uint8Array[];
+      const expired = failed.find(({ file }) => file.isExpired);
+      if (expired !== undefined) throw expired.file.createError(expired);
       const damaged = new Set(failed.map(({ file }) => file));
       const { events } = this;
       if (attempt > 1 || events === null) throw first.file.createError(first);

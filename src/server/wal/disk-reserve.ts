@@ -5,6 +5,7 @@ import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
 import type { Values } from '../values/index.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
+import type { OpenSnapshots } from './open-snapshots.ts';
 import { createZeroFilled, type SegmentPreallocator } from './segment-preallocator.ts';
 
 /**
@@ -22,7 +23,8 @@ export type ReserveDeps = {
   readonly reserveBytes: number;
   /** Returns the size of the next segment. */
   readonly nextSegmentBytes: () => number;
-  readonly values: Pick<Values, 'workingSpaceBytes'>;
+  readonly values: Pick<Values, 'workingSpaceBytes' | 'files'>;
+  readonly openSnapshots: OpenSnapshots;
 };
 
 /**
@@ -47,21 +49,24 @@ export class DiskReserve {
     return this.#isFull || this.#deps.preallocator.failedAllocationBytes > 0;
   }
 
-  async checkAndMaintainSpace(): Promise<DiskSpace> {
-    const { disk, preallocator, oldSegments, nextSegmentBytes } = this.#deps;
-    let freeBytes = (await disk.getFreeBytes?.()) ?? null;
-    if (await oldSegments.shrinkForFreeSpace(freeBytes))
-      freeBytes = (await disk.getFreeBytes?.()) ?? null;
-    const lacking = preallocator.failedAllocationBytes;
-    const hasSpaceFor = (bytes: number) => freeBytes === null || freeBytes >= bytes;
+  async checkAndMaintainSpace(awaitedBytes: number): Promise<DiskSpace> {
+    const { disk, preallocator, oldSegments, openSnapshots, nextSegmentBytes, values } = this.#deps;
     // Deleted values free their space only after some more has been used, which a new segment must
     // not take away.
-    const { workingSpaceBytes } = this.#deps.values;
+    const { workingSpaceBytes } = values;
     const keptBytes = workingSpaceBytes === 0 ? 0 : workingSpaceBytes + nextSegmentBytes();
-    const isLow = !hasSpaceFor(
-      keptBytes + (this.#isFull ? limits.diskClearBytes : limits.diskLowBytes),
-    );
-    this.#isFull = lacking > 0 || isLow;
+    const neededBytes = Math.max(awaitedBytes, keptBytes + limits.diskClearBytes);
+    let freeBytes = (await disk.getFreeBytes?.()) ?? null;
+    const hasSpaceFor = (bytes: number) => freeBytes === null || freeBytes >= bytes;
+    const hasShrunk = hasSpaceFor(Math.max(awaitedBytes, keptBytes))
+      ? await oldSegments.shrinkForFreeSpace(freeBytes)
+      : await oldSegments.shrinkTo(0);
+    if (hasShrunk) freeBytes = (await disk.getFreeBytes?.()) ?? null;
+    const lacking = preallocator.failedAllocationBytes;
+    const isLow = !hasSpaceFor(this.#isFull ? neededBytes : keptBytes + limits.diskLowBytes);
+    this.#isFull = lacking > 0 || awaitedBytes > 0 || isLow;
+    const isShort = this.#isFull || !hasSpaceFor(keptBytes + limits.diskAlarmBytes);
+    if (isShort) await openSnapshots.closeReplaced();
     if (lacking > 0 && hasSpaceFor(limits.diskClearBytes)) preallocator.retry(nextSegmentBytes());
     this.#checkCount++;
     if (
@@ -71,7 +76,8 @@ export class DiskReserve {
     ) {
       await this.#refill();
     }
-    return { isFull: this.#isFull, freeBytes };
+    const heldBytes = openSnapshots.heldBytes + (values.files?.heldBytes ?? 0);
+    return { isFull: this.#isFull, isShort, freeBytes, neededBytes, heldBytes };
   }
 
   async releaseReservedSpace(): Promise<boolean> {

@@ -107,6 +107,7 @@ export class DiskLog implements LogStore {
       oldSegments: this.#segmentsKeptForReaders,
       reserveBytes: deps.reserveBytes,
       values: deps.values,
+      openSnapshots: deps.snapshots.readers,
       nextSegmentBytes: () => this.#nextSegmentBytes(),
     });
     this.#batch = new RecordBatch();
@@ -122,10 +123,10 @@ export class DiskLog implements LogStore {
 
   readonly diskMaintenance: DiskMaintenance = {
     isFull: () => this.#reserve.isFull,
-    checkSpaceAndRefillReserve: async () => {
+    checkSpaceAndRefillReserve: async (awaitedBytes = 0) => {
       if (this.#failure !== null) throw this.#failure;
       if (this.#preallocator.failure !== null) throw this.#preallocator.failure;
-      return this.#reserve.checkAndMaintainSpace();
+      return this.#reserve.checkAndMaintainSpace(awaitedBytes);
     },
     releaseReservedSpace: () => this.#reserve.releaseReservedSpace(),
     startScrubbing: (damaged) => this.#startScrubbing(damaged),

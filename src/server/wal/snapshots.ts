@@ -37,6 +37,7 @@ import {
   readLayout,
   type SnapshotLayout,
 } from './format/snapshot-format.ts';
+import { OpenSnapshots } from './open-snapshots.ts';
 import { moveToDamaged } from './recovery/damaged.ts';
 import type { SnapshotList, StoredSnapshot } from './snapshot-list.ts';
 
@@ -61,6 +62,7 @@ export class DiskSnapshotStore implements SnapshotStore {
   #damaged: StoredSnapshot | null = null;
   /** The path of the most recently finished snapshot. */
   #lastFinishedPath = '';
+  readonly readers = new OpenSnapshots((snapshot) => this.#snapshots.includes(snapshot));
 
   constructor(deps: SnapshotDeps, { intact }: SnapshotList) {
     this.#deps = deps;
@@ -154,7 +156,7 @@ export class DiskSnapshotStore implements SnapshotStore {
           await file.close();
           throw error;
         });
-        return createSnapshotSource(file, held.path, layout);
+        return this.readers.track(held, createSnapshotSource(file, held.path, layout));
       }
       // Retry if a newer snapshot replaced the file in the meantime. Otherwise something else
       // deleted it.

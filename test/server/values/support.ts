@@ -21,7 +21,7 @@ const options = {
   valueFileBytesMin: 1000,
 };
 
-const toSource = (bytes) => ({
+export const toSource = (bytes) => ({
   sizeBytes: bytes.length,
   read: async (at, length) => bytes.subarray(at, at + length),
   close: async () => {},

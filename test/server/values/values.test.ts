@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
-import { StoreBench } from './support.ts';
+import { toPortableSnapshot } from '../../../src/server/values/index.ts';
+import { StoreBench, toSource } from './support.ts';
 
 const text = (n) => String(n).padEnd(100, '.');
 
@@ -103,6 +104,43 @@ test('a deleted file stays readable for the grace period, and while it is held',
   release();
   await bench.values.files.closeDeleted(limits.valueFileGraceMs);
   await expect(bench.done(bench.read(file))).rejects.toMatchObject({ code: 'ERR_COMPACTED' });
+});
+
+async function overwrite(bench: StoreBench, value: string): Promise<void> {
+  bench.set('/a', value);
+  await bench.done(bench.values.sealFiles());
+  await bench.done(bench.checkpoint());
+  await bench.done(bench.values.files.closeDeleted(limits.valueFileGraceMs));
+}
+
+test('a reader holds its values where they have moved, no later ones, and none if space is short', async () => {
+  const { bench, file } = await withEvictedValue();
+  const { files } = bench.values;
+  bench.values.hold();
+  files.holds.limitTo(bench.tree.state.revision);
+  bench.values.move(file, Buffer.from('first'));
+  for (let n = 0; n < 5; n++) await overwrite(bench, text(n));
+  expect(files.heldBytes).toBe(2 * 'first'.length);
+  expect(await bench.done(bench.read(file))).toBe('first');
+  await bench.done(files.closeDeleted(limits.shortSpaceGraceMs, true));
+  expect(files.heldBytes).toBe(0);
+  await expect(bench.done(bench.read(file))).rejects.toThrow(/freed its disk space; read again/);
+});
+
+test('the reader of a snapshot holds only its files, and can retry if space was short', async () => {
+  const { bench } = await withEvictedValue();
+  const { files } = bench.values;
+  await bench.done(bench.checkpoint());
+  const open = () => toPortableSnapshot(toSource(bench.stored.bytes), bench.values);
+  const [early, late] = [await open(), await open()];
+  for (let n = 0; n < 5; n++) await overwrite(bench, text(n));
+  expect(files.heldBytes).toBe('first'.length);
+  expect(Buffer.from(await bench.done(early.read(0, early.sizeBytes))).includes('first')).toBe(
+    true,
+  );
+  await bench.done(files.closeDeleted(limits.shortSpaceGraceMs, true));
+  await expect(bench.done(late.read(0, 10))).rejects.toMatchObject({ code: 'ERR_OVERLOADED' });
+  expect(files.list().filter(({ handle }) => handle === null)).toEqual([]);
 });
 
 test('loads that start together read a value once', async () => {

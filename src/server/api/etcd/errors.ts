@@ -64,8 +64,9 @@ export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effe
       return etcdErrors.leaseNotFound;
     case 'ERR_ACCESS_DENIED':
       return etcdErrors.permissionDenied;
+    // The read outlasted one of its values. A retry finds out whether its revision is compacted.
     case 'ERR_COMPACTED':
-      return etcdErrors.compacted;
+      return unavailable(error.message);
     case 'ERR_INTERNAL':
       return { code: grpcCodes.internal, message: error.message };
     default:

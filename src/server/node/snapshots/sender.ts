@@ -1,4 +1,5 @@
 import {
+  ClusterError,
   errorMessage,
   type LogIndex,
   limits,
@@ -223,7 +224,8 @@ export class SnapshotSender {
       // Not fatal: the follower can use the next snapshot, or another leader's.
       const text = errorMessage(error);
       logger.error({ to, error: text }, 'cannot read the snapshot to send');
-      snapshotWriter.rewriteUnreadable();
+      const isReplaced = error instanceof ClusterError && error.code === 'ERR_OVERLOADED';
+      if (!isReplaced) snapshotWriter.rewriteUnreadable();
       return false;
     }
   }

@@ -14,7 +14,7 @@ import { ValueScrubber, type ValueScrubberDeps } from './scrubber.ts';
 type ValueMaintenanceDeps = CommonDeps &
   ValueScrubberDeps & {
     readonly applier: Applier;
-    readonly diskSpace: { readonly isFull: boolean };
+    readonly diskSpace: { readonly isFull: boolean; readonly isShort: boolean };
     readonly snapshotWriter: { readonly isBusy: boolean };
     readonly values: Values;
   };
@@ -47,8 +47,9 @@ export class ValueMaintenance {
     const { files } = values;
     if (!diskSpace.isFull) values.resumeAdoption();
     if (files === null || !values.hasValueFiles) return;
+    files.holds.limitTo(applier.state.revision);
     valueWork.start(async () => {
-      const freedBytes = await files.closeDeleted(nowMs);
+      const freedBytes = await files.closeDeleted(nowMs, diskSpace.isShort);
       // The cleaner may have stopped for lack of this space.
       if (diskSpace.isFull) this.#freeableBytes += freedBytes;
     });

@@ -33,6 +33,15 @@ export class DiskSpaceMonitor {
     return this.#space.isFull || (this.#deps.log.diskMaintenance?.isFull() ?? false);
   }
 
+  /** The result of the latest check. */
+  get space(): DiskSpace {
+    return this.#space;
+  }
+
+  get isShort(): boolean {
+    return this.isFull || this.#space.isShort === true;
+  }
+
   /**
    * True if the leader's disk is full and no other voter could take over. Until that is known,
    * writes wait.
@@ -68,11 +77,11 @@ export class DiskSpaceMonitor {
     const { logger, clock, raft, snapshotWriter } = this.#deps;
     const wasFull = this.#space.isFull;
     this.#space = space;
-    const { isFull, freeBytes } = space;
+    const { isFull, freeBytes, neededBytes = null } = space;
     if (isFull && !wasFull) {
       const advice =
         'writes are rejected while this node is leader and no other voter can take over; free disk space or delete files';
-      logger.error({ freeBytes, advice }, 'disk is full');
+      logger.error({ freeBytes, neededBytes, advice }, 'disk is full');
     } else if (wasFull && !isFull) {
       logger.info({ freeBytes }, 'disk has free space again');
       this.#nextLeadershipTransferAtMs = 0;
