@@ -46,8 +46,10 @@ export const doozerEtcdAdvice: Advice = {
     'stop all members and start the most current one with --force-new-cluster (docs/reference/doozer-etcd.md, "Loss of the quorum")',
   newEpoch: '--force-new-cluster',
   recoverSoleVoter: `${restoreSnapshot}, or discard the missing entries permanently with --force-new-cluster`,
+  recoverLastCopy: (_, isPartlyReadable) =>
+    `If no other member has the data, put back any missing files, or ${restoreSnapshot}${isPartlyReadable ? ', or continue with the readable data and discard the rest permanently: start this member once with --force-new-cluster' : ''}`,
   recoverDamagedNode: (reason) =>
-    `This member cannot recover by itself (${reason}). If the others can form a quorum, start them and replace it: ${replaceMember}. Otherwise start an intact member with --force-new-cluster, or ${restoreSnapshot}`,
+    `This member cannot recover by itself (${reason}). If the others can form a quorum, start them and replace it: ${replaceMember}. Otherwise start an intact member with --force-new-cluster`,
   otherClusterMessage: 'an address given with --initial-cluster belongs to another cluster',
   joinOtherCluster: (moveCommand) =>
     `move this directory away: ${moveCommand}. Then, against that cluster, ${addMember}`,

@@ -36,6 +36,8 @@ export const doozerdAdvice: Advice = {
   newEpoch: '`doozerd new-epoch`',
   recoverSoleVoter:
     'restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)',
+  recoverLastCopy: (directory, isPartlyReadable) =>
+    `If no other member has the data, put back any missing files, or move the data directory aside and restore a backup (see "doozerd restore --help")${isPartlyReadable ? `, or continue with the readable data and discard the rest permanently: ${formatShellCommand(['doozerd', 'new-epoch', '--yes', directory])}` : ''}`,
   recoverDamagedNode: (reason, clusterName, directory) =>
     `The node rejoins automatically once it is given the address of the cluster (${reason}): ${formatShellCommand(['doozerd', '--cluster', clusterName, '--data-dir', directory, '--join', 'HOST:PORT'])}`,
   otherClusterMessage: 'an address given with --join or --seed belongs to another cluster',

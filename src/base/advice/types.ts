@@ -40,6 +40,8 @@ export type Advice = {
   /** The means by which a node continues alone with the data that it has. */
   readonly newEpoch: string;
   readonly recoverSoleVoter: string;
+  /** A sentence. `isPartlyReadable` is true if a new epoch can start from the directory. */
+  readonly recoverLastCopy: (directory: string, isPartlyReadable: boolean) => string;
   readonly recoverDamagedNode: (reason: string, clusterName: string, directory: string) => string;
   /** A whole log message, so that operators can search the manual and the source for it. */
   readonly otherClusterMessage: string;

@@ -69,6 +69,10 @@ export const storageLimits = {
   diskTransferMs: 30_000,
   /** The delay before retrying a snapshot that ran out of disk space. */
   diskRetryMs: 5000,
+  /** How often a running node verifies that its files still exist and are complete. */
+  fileCheckMs: 2000,
+  /** A damaged file that is not rewritten after this time raises an alarm, and delays a stop no longer. */
+  fileRepairMs: 20_000,
   /** The scrubber reads old segments and snapshots in chunks of this size, pausing after each. */
   scrubSliceBytes: 64 * kib,
   scrubPauseMs: 20,

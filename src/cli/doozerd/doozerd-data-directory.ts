@@ -141,7 +141,13 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
   ];
 }
 
-function describeRetainedWrites({ hasAllAcknowledgedWrites, lostThrough }: EpochPlan): string {
+function describeRetainedWrites({
+  hasAllAcknowledgedWrites,
+  hasLostFiles,
+  lostThrough,
+}: EpochPlan): string {
+  if (hasLostFiles)
+    return 'the log shown above; files of this node were lost, and with them any later writes';
   if (hasAllAcknowledgedWrites)
     return 'all acknowledged writes, because every majority included this node';
   return lostThrough === null
@@ -200,6 +206,7 @@ function formatReport(report: DataDirReport): string {
     lines.push(['problem', `${file} at byte ${offset}: expected ${expected}, found ${found}`]);
     lines.push(['', means]);
   }
+  if (report.remedy !== null) lines.push(['remedy', report.remedy]);
   return formatLines(lines);
 }
 

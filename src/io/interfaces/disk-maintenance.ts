@@ -39,7 +39,8 @@ export type DiskMaintenance = {
   readonly releaseReservedSpace: () => Promise<boolean>;
   /**
    * Starts scrubbing old data in the background. Calls `damaged` when data is unreadable. To repair
-   * it, take a snapshot at or after `through` and compact the log up to that index. Call once.
+   * it, take a snapshot at or after `through` and compact the log up to that index. A further call
+   * replaces `damaged`.
    */
   readonly startScrubbing: (damaged: (through: LogIndex) => void) => void;
 };

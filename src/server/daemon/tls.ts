@@ -51,11 +51,13 @@ export class NodeCertificates {
 
   start(): void {
     for (const tls of [this.main, this.etcd]) tls?.certificates.start();
+    this.#renewalTimer = setInterval(() => this.#renewSelfSigned(), renewalCheckMs);
+  }
+
+  #renewSelfSigned(): void {
     const report = (error: unknown): void =>
       this.#deps.logger.error({ error: errorMessage(error) }, 'cannot renew a certificate');
-    this.#renewalTimer = setInterval(() => {
-      for (const renew of this.#selfSignedRenewers) renew().catch(report);
-    }, renewalCheckMs);
+    for (const renew of this.#selfSignedRenewers) renew().catch(report);
   }
 
   reload(): void {
@@ -126,6 +128,8 @@ export class NodeCertificates {
       raise: (alarm) => {
         raised[kind].set(alarm.name, alarm);
         update(alarm.name);
+        // The cause may be a self-signed certificate that was removed or damaged.
+        this.#renewSelfSigned();
       },
       clear: (name) => {
         raised[kind].delete(name);

@@ -47,7 +47,7 @@ import type { Disk, Logger, Random, RecoveredState } from '../../io/interfaces/i
 import { type EpochClaim, nilOrigin } from '../../protocol/index.ts';
 import { applyWithValues, type ClaimedEpoch, type EpochEnds } from '../backup/index.ts';
 import { LocalSnapshot } from '../values/index.ts';
-import { openWal, type Wal } from '../wal/index.ts';
+import { openWal, rebuiltIndex, type Wal } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
 
@@ -94,6 +94,8 @@ export type EpochPlan = {
    * it lost none.
    */
   readonly lostThrough: { readonly index: number; readonly term: number } | null;
+  /** True if the state file or the end of the log was lost, with an unknown number of entries. */
+  readonly hasLostFiles: boolean;
   /** The voters at the end of the log, including this node if it was one. */
   readonly voters: readonly NodeId[];
   /** The other members recorded in the data directory. None of them may still be running. */
@@ -130,11 +132,11 @@ export async function startEpoch(
   deps: EpochDeps,
   decide: (plan: EpochPlan) => Promise<boolean>,
 ): Promise<EpochPlan> {
-  const wal = await openWal(deps);
+  const wal = await openWal({ ...deps, rebuildsLostFiles: deps.remedy !== undefined });
   const { intent } = wal;
   let withdrawIntent: (() => Promise<void>) | null = null;
   try {
-    const { clusterName, nodeId } = await readOwner(wal);
+    const { clusterName: storedName, nodeId } = await readOwner(wal);
     if (deps.remedy !== undefined) {
       const interrupted = await intent.read();
       await intent.record({
@@ -148,6 +150,14 @@ export async function startEpoch(
     const before = await replayLog(wal, recovered);
     const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
     const from = requireLineage(before, membership, nodeId);
+    // A rebuilt identity has no name yet.
+    const clusterName = storedName || before.name;
+    if (storedName === '')
+      await wal.updateIdentity({
+        clusterName,
+        lineage: from,
+        behaviourVersion: before.behaviourVersion,
+      });
     const epochId = encodeBase32(deps.random.bytes(idBytes));
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
     const known = await deps.readKnownEpochs?.(from, end);
@@ -172,7 +182,8 @@ export async function startEpoch(
       lastTerm: end.term,
       revisionBefore: before.revision,
       revisionAfter: after.revision,
-      lostThrough: recovered.suspect,
+      lostThrough: recovered.suspect?.index === rebuiltIndex ? null : recovered.suspect,
+      hasLostFiles: recovered.suspect?.index === rebuiltIndex,
       voters: listVoters(membership),
       otherMembers: listOtherMembers(recovered, nodeId),
       isQuorum: (ids) =>
@@ -210,7 +221,12 @@ export async function startEpoch(
 
 async function readOwner(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId }> {
   const { identity } = wal;
-  if (identity === null) throw unusableDirectoryError('no node has ever used it');
+  if (identity === null)
+    throw unusableDirectoryError(
+      (await wal.wasUsedWithoutIdentity())
+        ? 'its file "node" is missing; "doozerd check" shows how to continue'
+        : 'no node has ever used it',
+    );
   const note = await wal.readRejoinNote();
   if (note !== null) {
     throw unusableDirectoryError(

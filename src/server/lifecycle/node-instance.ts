@@ -539,6 +539,7 @@ export class NodeInstance {
         this.#membershipController.stop();
         this.#nodeFilePublisher.stop();
         if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
+        await this.#store.finishRepairs?.();
       }
       await this.closeAllButStore();
       await prepareNext();

@@ -1,6 +1,4 @@
 import {
-  type Advice,
-  anyIndex,
   assert,
   ClusterError,
   encodeBase32,
@@ -25,13 +23,17 @@ import type { KnownStarts } from '../../protocol/index.ts';
 import { createMemoryStartsStore } from '../node/index.ts';
 import { Values } from '../values/index.ts';
 import {
+  canRebuild,
   createMemoryLog,
-  HistoryFile,
+  describeSoleVoterLoss,
+  hasDataAside,
   type IntentFile,
+  isDamageError,
   isUnrecoverableError,
   openWal,
   type RejoinNote,
-  SeedVote,
+  rejectRebuilt,
+  type SeedVote,
   type Wal,
 } from '../wal/index.ts';
 import { queryCluster } from './query.ts';
@@ -67,6 +69,10 @@ export type NodeStore = {
    * See `Wal.resumeFromOutdatedCopy`.
    */
   readonly resumeOutdatedCopy: (term: Term, known: KnownStarts) => Promise<void>;
+  /** True if the directory contains data from before a removal. */
+  readonly hasDataAside?: boolean;
+  /** See `Wal.finishRepairs`. */
+  readonly finishRepairs?: () => Promise<void>;
   readonly stop: () => Promise<void>;
 };
 
@@ -125,15 +131,33 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
     });
     await wal.intent.permit('start');
     await checkRole(wal, options);
-    const store = { ...(await recoverOrReset(wal, deps)), historyStore: new HistoryFile(disk) };
+    const store = { ...(await recoverOrReset(wal, deps)), hasDataAside: await hasDataAside(disk) };
+    await wal.monitorFiles(env.clock, (paths) => updateFileAlarm(deps, paths));
     // A restore from the backup would replace a silent seed that may have later writes.
     const mayVote =
       options.seedUrls && !env.backup && store.lineage === null && isLogEmpty(store.recovered);
-    return mayVote ? { ...store, seedVote: await SeedVote.open(disk, options.seeds ?? []) } : store;
+    return mayVote ? { ...store, seedVote: await wal.openSeedVote(options.seeds ?? []) } : store;
   } catch (error) {
     await wal?.stop();
-    throw error instanceof ClusterError ? withDirectoryName(directory, disk.name, error) : error;
+    if (!(error instanceof ClusterError)) throw error;
+    const named = withDirectoryName(directory, disk.name, error);
+    if (!isDamageError(error) && !isDamageError(error.cause)) throw named;
+    const remedy = getAdvice(options.program).recoverLastCopy(
+      directory,
+      await canRebuild(disk).catch(() => false),
+    );
+    throw new ClusterError(error.code, `${named.message}. ${remedy}`, { cause: error });
   }
+}
+
+function updateFileAlarm({ env: { host } }: InstanceDeps, paths: readonly string[]): void {
+  const name = 'files-damaged';
+  if (paths.length === 0) return host?.alarms.clear(name);
+  host?.alarms.raise({
+    name,
+    cause: `files in the data directory were removed or damaged, and the node could not replace them yet: ${paths.join(', ')}`,
+    next: 'do not restart this node, whose memory has their data. It needs free disk space and a cluster with a leader to replace them',
+  });
 }
 
 /** Adds the data directory to an error from the log, which uses relative file names. */
@@ -151,7 +175,7 @@ async function checkRole(wal: Wal, { isReplica = false, program }: InstanceOptio
   if (wal.identity === null) return wal.setReplica(isReplica);
   if (isReplica === (await wal.isReplica())) return;
   const reason = isReplica
-    ? 'it belongs to a member: give the replica its own directory with --data-dir'
+    ? 'it has no file "replica", so it belongs to a member: give the replica its own directory with --data-dir'
     : `it belongs to a replica: start with ${getAdvice(program).option('replica')}, or choose another directory with --data-dir`;
   throw new ClusterError('ERR_BAD_ARGUMENT', `Cannot start: ${reason}`);
 }
@@ -161,29 +185,6 @@ function checkClusterName(stored: string, requested: string): void {
   throw new ClusterError(
     'ERR_WRONG_CLUSTER',
     `Cannot start as cluster "${requested}": this data directory belongs to cluster "${stored}"; start with --cluster ${stored}, or with another directory`,
-  );
-}
-
-/**
- * Refuses to start a sole voter whose log may lack acknowledged entries. No other node could
- * restore them, and serving without them could lose acknowledged writes.
- */
-function checkSoleVoterIntact(
-  id: NodeId,
-  { suspect, snapshot, entries }: RecoveredState,
-  advice: Advice,
-): void {
-  // `anyIndex` means that the node resumed from an outdated copy of its data directory. Other nodes
-  // detected that, so this node is not alone.
-  if (suspect === null || suspect.index === anyIndex) return;
-  const newest = entries.findLast(({ kind }) => kind === 'membership');
-  const { voters, outgoing } =
-    newest?.kind === 'membership' ? newest.membership : snapshot.membership;
-  if (outgoing !== null || voters.length !== 1 || voters[0] !== id) return;
-  const last = entries.at(-1) ?? snapshot;
-  throw new ClusterError(
-    'ERR_DISK_CORRUPT',
-    `Cannot start: this node is the only voter, and it acknowledged entries up to index ${suspect.index} of term ${suspect.term} but its log ends at index ${last.index} of term ${last.term}; ${advice.recoverSoleVoter}`,
   );
 }
 
@@ -224,10 +225,22 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     throw new TypeError('the data directory has no identity after one was created');
   const { onLoadProgress } = deps.env;
   onLoadProgress?.({ nodeId: identity.nodeId, step: 'reading the log' });
-  const found = await wal.recover().finally(() => onLoadProgress?.(null));
+  const found = await wal
+    .recover((examined) => {
+      rejectRebuilt(examined);
+      const loss = describeSoleVoterLoss(identity.nodeId, examined);
+      if (loss === null) return;
+      const { damage } = examined.scannedLog;
+      const place =
+        damage === null ? '' : ` ("${damage.file}" at byte ${damage.offset}: ${damage.found})`;
+      throw new ClusterError(
+        'ERR_DISK_CORRUPT',
+        `Cannot start: ${loss}${place}; ${getAdvice(deps.options.program).recoverSoleVoter}`,
+      );
+    })
+    .finally(() => onLoadProgress?.(null));
   // The operation was complete but for this step.
   if (!isLogEmpty(found)) await wal.intent.clear();
-  checkSoleVoterIntact(identity.nodeId, found, getAdvice(deps.options.program));
   return {
     nodeId: identity.nodeId,
     lineage: identity.lineage,
@@ -235,6 +248,8 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     log: wal.log,
     snapshots: wal.snapshots,
     values: wal.values,
+    historyStore: wal.history,
+    finishRepairs: () => wal.finishRepairs(),
     bootHistoryStore: await wal.recordBoot(found.bootNumber, generateNonce(random)),
     rejoinNote: note,
     intent: wal.intent,

@@ -33,10 +33,22 @@ export function planStart(deps: InstanceDeps, store: NodeStore): StartPlan {
   if (deps.isRejoining || store.rejoinNote !== null) return { kind: 'rejoin' };
   // A cluster added the node in an earlier run, which ended before any entry arrived.
   const wasAdded = store.lineage !== null;
-  if (seeds.length > 0) return wasAdded ? { kind: 'rejoin' } : { kind: 'discoverBySeeds' };
+  const hadData = store.hasDataAside === true || (wasAdded && store.recovered.suspect !== null);
+  if (seeds.length > 0)
+    return wasAdded || hadData ? { kind: 'rejoin' } : { kind: 'discoverBySeeds' };
   const bootCluster = parseBootCluster(options);
   if (bootCluster !== null) return { kind: 'discoverByBootCluster', bootCluster };
   if (options.attach.length > 0 || deps.joinAddresses.length > 0) return { kind: 'attach' };
+  if (hadData) {
+    const advice = getAdvice(options.program);
+    const cause = store.hasDataAside
+      ? 'the data of this node was moved to "aside"'
+      : 'the log is damaged from its first entry';
+    throw new ClusterError(
+      'ERR_DISK_CORRUPT',
+      `Cannot start from "${options.dataDirectory}": ${cause}, and no member is known; start it with ${advice.option('join')} and the address of a member. ${advice.recoverLastCopy(`${options.dataDirectory}`, false)}`,
+    );
+  }
   if (wasAdded) {
     throw new ClusterError(
       'ERR_BAD_ARGUMENT',

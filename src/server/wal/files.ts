@@ -1,6 +1,7 @@
-import { assert } from '../../base/index.ts';
+import { assert, ClusterError, getErrorCode, sameBytes } from '../../base/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
-import { corruptError } from './recovery/corrupt.ts';
+import { corruptError, type Damage } from './recovery/corrupt.ts';
+import { tryRead } from './recovery/unreadable.ts';
 
 /** Calls `use` with `file` and closes the file afterwards, even on failure. */
 export async function withFile<T>(file: DiskFile, use: (file: DiskFile) => Promise<T>): Promise<T> {
@@ -29,8 +30,64 @@ export async function openExisting(
   );
 }
 
+export const isFileMissing = (error: unknown): boolean =>
+  error instanceof ClusterError && getErrorCode(error.cause) === 'ENOENT';
+
+/** Runs `use`, and creates a subdirectory again if something else has removed it. */
+async function inDirectory<T>(disk: Disk, directory: string, use: () => Promise<T>): Promise<T> {
+  try {
+    return await use();
+  } catch (error) {
+    if (!isFileMissing(error) || !(await disk.exists(''))) throw error;
+    await disk.makeDirectory(directory);
+    return use();
+  }
+}
+
+/** Syncs a subdirectory, which is created if it is missing. */
+export const syncSubdirectory = (disk: Disk, directory: string): Promise<void> =>
+  inDirectory(disk, directory, () => disk.syncDirectory(directory));
+
+export const describeChange = (file: string, found: string): Damage => ({
+  file,
+  offset: 0,
+  expected: 'the file that this node wrote',
+  found,
+});
+
+/**
+ * Checks the file that a restart would find at `path`, which need not be the one that is open.
+ * `hasContents` is called if it has at least `bytesMin` bytes.
+ */
+export async function findChange(
+  disk: Disk,
+  path: string,
+  bytesMin: number,
+  hasContents: (file: DiskFile) => Promise<boolean> = async () => true,
+): Promise<Damage | null> {
+  const found = await tryRead(async () => {
+    const file = await disk.open(path, 'read');
+    if (file === null) return 'no file';
+    return withFile(file, async () => {
+      const size = await file.size();
+      if (size < bytesMin) return `${size} of ${bytesMin} bytes`;
+      return (await hasContents(file)) ? null : 'other contents';
+    });
+  });
+  return found === null ? null : describeChange(path, found);
+}
+
+export const findDifference = (
+  disk: Disk,
+  path: string,
+  bytes: Uint8Array,
+): Promise<Damage | null> =>
+  findChange(disk, path, bytes.length, async (file) =>
+    sameBytes(await file.read(0, bytes.length), bytes),
+  );
+
 export async function createFile(disk: Disk, path: string): Promise<DiskFile> {
-  const file = await disk.open(path, 'create');
+  const file = await inDirectory(disk, parentDirectory(path), () => disk.open(path, 'create'));
   assert(file !== null, 'a newly created file must be open');
   return file;
 }

@@ -11,10 +11,12 @@ import {
 import type { HardState, Position } from '../../core/raft/index.ts';
 import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { createFile, openExisting, withFile } from './files.ts';
+import { createFile, findDifference, openExisting, withFile, writeAtomically } from './files.ts';
 import { unwrapEnvelope, wrapInEnvelope } from './format/envelope.ts';
 import { encodeFlag, encodePosition, encodeText, encodeU64 } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
+import type { ReportDamage } from './monitor/file-monitor.ts';
+import { TaskQueue } from './monitor/task-queue.ts';
 import { type Damage, dataLostError, decodeVerified } from './recovery/corrupt.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
 
@@ -51,7 +53,8 @@ type LoadedHardState = {
  * slot loses nothing.
  */
 export class HardStateFile {
-  readonly #file: DiskFile;
+  #file: DiskFile;
+  readonly #queue = new TaskQueue();
   readonly #nodeId: NodeId;
   readonly #latestSlotIndex: 0 | 1;
   #generation: number;
@@ -69,7 +72,26 @@ export class HardStateFile {
     return this.#state;
   }
 
-  async save(state: SavedState): Promise<void> {
+  save(state: SavedState): Promise<void> {
+    return this.#queue.run(() => this.#save(state));
+  }
+
+  /** Replaces the file if it differs from what the last `save` wrote. */
+  check(disk: Disk, report: ReportDamage): Promise<void> {
+    return this.#queue.run(async () => {
+      const slot = encodeSlot(this.#generation, this.#nodeId, this.#state);
+      const bytes = concatBytes([slot, slot]);
+      const damage = await findDifference(disk, dataDirNames.hardState, bytes);
+      if (damage === null) return;
+      report(damage);
+      await writeAtomically(disk, dataDirNames.hardState, bytes);
+      const replaced = this.#file;
+      this.#file = await openExisting(disk, dataDirNames.hardState, 'write');
+      await replaced.close();
+    });
+  }
+
+  async #save(state: SavedState): Promise<void> {
     assert(state.term >= this.#state.term, 'R3: the current term must not decrease');
     const bytes = encodeSlot(this.#generation + 1, this.#nodeId, state);
     // Write the slot with the newest state last. It may be the only intact slot, and a torn write
@@ -95,6 +117,12 @@ export async function createHardState(disk: Disk, nodeId: NodeId): Promise<void>
     await file.write(0, [slot, slot]);
     await file.sync();
   });
+}
+
+/** Durably replaces a file that may be missing or damaged. */
+export function replaceHardState(disk: Disk, nodeId: NodeId, state: SavedState): Promise<void> {
+  const slot = encodeSlot(1, nodeId, state);
+  return writeAtomically(disk, dataDirNames.hardState, concatBytes([slot, slot]));
 }
 
 export async function openHardState(disk: Disk, nodeId: NodeId): Promise<HardStateFile> {
@@ -131,10 +159,11 @@ const damageAt = (offset: number, found: string): Damage => ({
   found,
 });
 
-/** Returns true unless the file is missing or unchanged since `createHardState`. */
-export async function wasEverStarted(disk: Disk): Promise<boolean> {
-  const slots = await readSlots(disk, null);
-  return slots?.some((slot) => typeof slot === 'string' || slot.state.boot > 0) === true;
+/** Returns `null` if a slot is damaged and the other records no start. */
+export async function wasEverStarted(disk: Disk): Promise<boolean | null> {
+  const slots = (await readSlots(disk, null)) ?? [];
+  if (slots.some((slot) => typeof slot !== 'string' && slot.state.boot > 0)) return true;
+  return slots.some((slot) => typeof slot === 'string') ? null : false;
 }
 
 /**

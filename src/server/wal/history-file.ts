@@ -1,10 +1,12 @@
 // The file `history`: a header, and then blocks that each start with their length and CRC-32.
+
 import { crc32 } from 'node:zlib';
 import { ClusterError, concatBytes, type Lineage, limits, utf8 } from '../../base/index.ts';
 import type { Disk, HistoryStore } from '../../io/interfaces/index.ts';
-import { createFile, withFile } from './files.ts';
+import { createFile, describeChange, findChange, withFile } from './files.ts';
 import { dataDirNames } from './format/layout.ts';
 import { encodeLineage } from './identity.ts';
+import type { Damage } from './recovery/corrupt.ts';
 
 const version = 1;
 const blockPrefixBytes = 8;
@@ -18,6 +20,8 @@ const toDataView = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
 
 export class HistoryFile implements HistoryStore {
   readonly #disk: Disk;
+  /** The file that this node last wrote or read, unless it is being replaced. */
+  #known: { readonly bytes: number; readonly lineage: Lineage } | null = null;
 
   constructor(disk: Disk) {
     this.#disk = disk;
@@ -25,11 +29,13 @@ export class HistoryFile implements HistoryStore {
 
   async write(lineage: Lineage, blocks: AsyncIterable<Uint8Array>): Promise<number> {
     const disk = this.#disk;
+    this.#known = null;
     await disk.remove(partPath);
     try {
       const bytes = await this.#writePart(encodeHeader(lineage), blocks);
       await disk.rename(partPath, dataDirNames.history);
       await disk.syncDirectory('');
+      this.#known = { bytes, lineage };
       return bytes;
     } catch (error) {
       // The old file does not reach the new snapshot, so it would only take up space.
@@ -38,7 +44,41 @@ export class HistoryFile implements HistoryStore {
     }
   }
 
-  async *read(lineage: Lineage): AsyncGenerator<Uint8Array, void> {
+  read(lineage: Lineage): AsyncGenerator<Uint8Array, void> {
+    return this.#readBlocks(lineage, (bytes) => {
+      this.#known = { bytes, lineage };
+    });
+  }
+
+  /**
+   * Returns damage to the file once, because a node may be unable to write it again and does not
+   * need it. With `pause`, verifies the contents as well as the size.
+   */
+  async takeDamage(pause?: () => Promise<void>): Promise<Damage | null> {
+    const known = this.#known;
+    if (known === null) return null;
+    const damage = await (pause
+      ? this.verify(known.lineage, pause)
+      : findChange(this.#disk, dataDirNames.history, known.bytes));
+    if (damage === null || known !== this.#known) return null;
+    this.#known = null;
+    return damage;
+  }
+
+  async verify(lineage: Lineage, pause?: () => Promise<void>): Promise<Damage | null> {
+    try {
+      for await (const _ of this.#readBlocks(lineage)) await pause?.();
+      return null;
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      return describeChange(dataDirNames.history, `an error: ${error.message}`);
+    }
+  }
+
+  async *#readBlocks(
+    lineage: Lineage,
+    onOpened?: (bytes: number) => void,
+  ): AsyncGenerator<Uint8Array, void> {
     const file = await this.#disk.open(dataDirNames.history, 'read');
     if (file === null) return;
     try {
@@ -46,10 +86,12 @@ export class HistoryFile implements HistoryStore {
       const found = await file.read(0, header.length);
       if (header.some((byte, i) => byte !== found[i])) return;
       const size = await file.size();
+      onOpened?.(size);
       for (let at = header.length; at < size; ) {
         const prefix = toDataView(await file.read(at, blockPrefixBytes));
         const start = at + blockPrefixBytes;
-        const end = start > size ? start : start + prefix.getUint32(0, true);
+        const end =
+          prefix.byteLength < blockPrefixBytes ? Infinity : start + prefix.getUint32(0, true);
         const block = end > size ? null : await file.read(start, end - start);
         if (block === null || crc32(block) !== prefix.getUint32(4, true))
           throw new ClusterError('ERR_DISK_CORRUPT', `the block at offset ${at} is damaged`);

@@ -9,7 +9,7 @@ import {
 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { readWrapped, wrapInEnvelope, writeWrapped } from './format/envelope.ts';
 import { encodeFlag, encodeText, encodeU32, encodeU64, readNodeId } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
@@ -116,11 +116,11 @@ export async function readIdentity(disk: Disk): Promise<Identity | null> {
   }));
 }
 
-export function writeIdentity(disk: Disk, identity: Identity): Promise<void> {
-  const { behaviourVersion, clusterName, lineage } = identity;
-  if (identity.restoreCommand !== undefined) return markRestore(disk, identity.restoreCommand);
+export function encodeIdentity(identity: Identity): Uint8Array {
+  const { behaviourVersion, clusterName, lineage, restoreCommand } = identity;
+  if (restoreCommand !== undefined) return wrapInEnvelope(unfinishedFormat, utf8(restoreCommand));
   const fields = [encodeText(identity.nodeId), encodeText(clusterName), encodeLineage(lineage)];
   const chosen = formats.find(({ from }) => behaviourVersion >= from) ?? format;
   if (chosen.version > format.version) fields.push(encodeU32(behaviourVersion));
-  return writeWrapped(disk, dataDirNames.identity, chosen, concatBytes(fields));
+  return wrapInEnvelope(chosen, concatBytes(fields));
 }

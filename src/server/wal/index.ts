@@ -6,7 +6,6 @@
 // durable data is lost, recovery repairs it, refuses to start, or marks the node as suspect,
 // meaning that it may have lost entries that it acknowledged (D4).
 
-export { HistoryFile } from './history-file.ts';
 export type { Identity } from './identity.ts';
 export { markRestore, readIdentity, readRestoreCommand } from './identity.ts';
 export type { IntentFile } from './intent.ts';
@@ -14,7 +13,14 @@ export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';
 export { checkDataDir } from './recovery/check.ts';
-export { isUnrecoverableError } from './recovery/corrupt.ts';
+export { isDamageError, isUnrecoverableError } from './recovery/corrupt.ts';
+export { canRebuild } from './recovery/rebuild.ts';
+export {
+  describeSoleVoterLoss,
+  hasDataAside,
+  rebuiltIndex,
+  rejectRebuilt,
+} from './recovery/start-rules.ts';
 export type { RejoinNote } from './rejoin.ts';
 export { SeedVote } from './seed-vote.ts';
 export type { WalDeps, WalOptions } from './wal.ts';

@@ -15,18 +15,22 @@ import type { Values } from '../values/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 import { EntryReader } from './entry-reader.ts';
 import type { LogExtent } from './extent.ts';
+import { findChange, syncSubdirectory } from './files.ts';
 import { dataDirNames, nextMarkerOffset, recordsOffset, ringSlotOffset } from './format/layout.ts';
 import { isAtLeastAsUpToDate } from './format/position.ts';
 import { restartKind, truncateKind } from './format/record.ts';
 import { RecordBatch } from './format/record-batch.ts';
 import { encodeNextMarker, encodeRingEntry, ringEntryBytes } from './format/segment-header.ts';
 import type { HardStateFile } from './hard-state.ts';
+import type { HistoryFile } from './history-file.ts';
+import type { FileCheck } from './monitor/file-monitor.ts';
+import { SegmentRepair } from './monitor/segment-repair.ts';
 import { OldSegments } from './old-segments.ts';
 import type { ScannedLog } from './recovery/recovery.ts';
 import { Scrubber } from './recovery/scrubber.ts';
 import type { SyncMark } from './recovery/segment-scanner.ts';
-import { SegmentPreallocator } from './segment-preallocator.ts';
-import { activateSegment, type Segment } from './segments.ts';
+import { type PreparedSegment, SegmentPreallocator } from './segment-preallocator.ts';
+import { activateSegment, type Segment, takeIntactSegment } from './segments.ts';
 import type { DiskSnapshotStore } from './snapshots.ts';
 import type { SparseIndex } from './sparse-index.ts';
 
@@ -38,7 +42,9 @@ export type LogDeps = {
   readonly logger: Logger;
   readonly hardState: HardStateFile;
   readonly snapshots: DiskSnapshotStore;
+  readonly history: HistoryFile;
   readonly values: Values;
+  readonly scrubIntervalMs: number;
   readonly lineage: () => Lineage | null;
   readonly segmentBytes: number;
   readonly reserveBytes: number;
@@ -56,6 +62,8 @@ export class DiskLog implements LogStore {
   readonly #preallocator: SegmentPreallocator;
   readonly #reserve: DiskReserve;
   #scrubber: Scrubber | null = null;
+  readonly #segmentRepair: SegmentRepair;
+  #requestSnapshot: (through: LogIndex) => void = () => {};
   readonly #batch: RecordBatch;
   readonly #syncRingEntryBuffer = new Uint8Array(ringEntryBytes);
   readonly #extent: LogExtent;
@@ -77,7 +85,9 @@ export class DiskLog implements LogStore {
   /** Changes to apply to `#extent` once the current batch of records is durable. */
   #pendingTruncationIndex: LogIndex | null = null;
   #pendingEntries: Entry[] = [];
-  #isSaving = false;
+  #runningSave: Promise<void> | null = null;
+  /** Set while a damaged segment is being closed, which saves wait for. */
+  #runningRoll: Promise<unknown> | null = null;
   #pendingCompaction: Promise<void> = Promise.resolve();
   /** The first I/O error. After it the state on disk is unknown, so nothing more is written. */
   #failure: unknown = null;
@@ -110,6 +120,14 @@ export class DiskLog implements LogStore {
       openSnapshots: deps.snapshots.readers,
       nextSegmentBytes: () => this.#nextSegmentBytes(),
     });
+    this.#segmentRepair = new SegmentRepair({
+      disk: deps.disk,
+      oldSegments: this.#segmentsKeptForReaders,
+      segments: () => this.#segments,
+      lastSyncMark: () => this.#lastSyncMark,
+      close: (segment) => this.#closeDamaged(segment),
+      requestSnapshot: (through) => this.#requestSnapshot(through),
+    });
     this.#batch = new RecordBatch();
     this.#obsoleteSegmentPaths = image.obsoleteSegmentPaths;
     this.#activeFile = activeFile;
@@ -132,13 +150,44 @@ export class DiskLog implements LogStore {
     startScrubbing: (damaged) => this.#startScrubbing(damaged),
   };
 
+  readonly fileChecks: readonly FileCheck[] = [
+    (report) => this.#deps.hardState.check(this.#deps.disk, report),
+    (report) => this.#segmentRepair.check(report),
+    async (report) => {
+      const { history, snapshots } = this.#deps;
+      const found = [await snapshots.findDamage(), await history.takeDamage()].filter(
+        (damage) => damage !== null,
+      );
+      for (const damage of found) report(damage);
+      if (found.length > 0) this.#requestSnapshot(logIndex(1));
+    },
+    // The reserve has no data, and is also missing after use. The next space check refills it.
+    async () => {
+      const { disk, reserveBytes } = this.#deps;
+      const change = await findChange(disk, dataDirNames.reserve, reserveBytes);
+      if (change === null || this.#reserve.isFull) return;
+      if (change.found !== 'no file') await disk.remove(dataDirNames.reserve);
+      this.#reserve.markPossiblyConsumed();
+    },
+  ];
+
+  get hasFailed(): boolean {
+    return this.#failure !== null;
+  }
+
+  /** Records an I/O error of background work. The next save or space check throws it. */
+  readonly fail = (error: unknown): void => {
+    this.#failure ??= error;
+  };
+
   async save(batch: PersistRequest): Promise<void> {
-    assert(!this.#isSaving, 'saves must not overlap');
-    this.#isSaving = true;
+    assert(this.#runningSave === null, 'saves must not overlap');
+    const save = () => this.#runUnlessFailed(() => this.#save(batch));
+    this.#runningSave = this.#runningRoll?.then(save, save) ?? save();
     try {
-      await this.#runUnlessFailed(() => this.#save(batch));
+      await this.#runningSave;
     } finally {
-      this.#isSaving = false;
+      this.#runningSave = null;
     }
   }
 
@@ -177,7 +226,7 @@ export class DiskLog implements LogStore {
   async stop(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    assert(!this.#isSaving, 'the log must not be stopped during a save');
+    assert(this.#runningSave === null, 'the log must not be stopped during a save');
     await this.#reader.stop();
     await this.#scrubber?.stop();
     await this.#preallocator.stop();
@@ -275,7 +324,7 @@ export class DiskLog implements LogStore {
     if (!this.#batch.isEmpty) await this.#flush();
     // A record that is larger than a whole segment makes the segment file grow.
     if (!this.#fitsInSegment(bodyLength) && this.#lastSyncMark.offset > recordsOffset)
-      await this.#rollSegment();
+      await this.#rollSegment(await this.#takeSegment());
   }
 
   /**
@@ -341,11 +390,29 @@ export class DiskLog implements LogStore {
     return Math.min(this.#deps.segmentBytes, this.#activeSegmentCapacityBytes * 2);
   }
 
-  async #rollSegment(): Promise<void> {
+  async #closeDamaged(segment: Segment): Promise<void> {
+    const roll = async (): Promise<void> => {
+      if (segment !== this.#activeSegment) return;
+      // On a full disk the node continues, because its memory may have the only copy of the data.
+      const prepared = await this.#takeSegment();
+      await this.#runUnlessFailed(() => this.#rollSegment(prepared));
+    };
+    this.#runningRoll = this.#runningSave?.then(roll) ?? roll();
+    try {
+      await this.#runningRoll;
+    } finally {
+      this.#runningRoll = null;
+    }
+  }
+
+  #takeSegment(): Promise<PreparedSegment> {
+    return takeIntactSegment(this.#deps.disk, this.#preallocator, this.#nextSegmentBytes());
+  }
+
+  async #rollSegment(prepared: PreparedSegment): Promise<void> {
     const { disk, logger, lineage } = this.#deps;
     assert(this.#batch.isEmpty, 'a sync must not span segments');
     const { header } = this.#activeSegment;
-    const prepared = await this.#preallocator.takeSegment(this.#nextSegmentBytes());
     this.#reserve.markPossiblyConsumed();
     const segment = await activateSegment(disk, prepared, {
       nodeId: header.nodeId,
@@ -398,6 +465,7 @@ export class DiskLog implements LogStore {
       closed++;
     }
     this.#extent.discardBefore(upTo);
+    await this.#segmentRepair.removeCovered();
     if (upTo > 0) await this.#segmentsKeptForReaders.removeUnreachable();
     await this.#segmentsKeptForReaders.shrinkForFreeSpace((await disk.getFreeBytes?.()) ?? null);
     if (closed === 0) return;
@@ -405,7 +473,9 @@ export class DiskLog implements LogStore {
   }
 
   #startScrubbing(damaged: (through: LogIndex) => void): void {
-    const { disk, logger, clock, snapshots } = this.#deps;
+    const { disk, logger, clock, history, snapshots } = this.#deps;
+    // A seed that bootstraps its cluster starts a second node on the same log.
+    this.#requestSnapshot = damaged;
     if (clock === null || this.#scrubber !== null || this.#isStopped) return;
     this.#scrubber = new Scrubber({
       disk,
@@ -415,13 +485,15 @@ export class DiskLog implements LogStore {
       removeOldSegmentsThrough: (segment) => this.#segmentsKeptForReaders.removeThrough(segment),
       segments: () => this.#segments,
       snapshots: () => snapshots.snapshots,
-      onDamage: (path, through) => {
-        snapshots.markDamaged(path);
-        damaged(through);
-      },
-      onDiskError: (error) => {
-        this.#failure ??= error;
-      },
+      history,
+      intervalMs: this.#deps.scrubIntervalMs,
+      lastSyncMark: () => this.#lastSyncMark,
+      onDamage: (file, damage) =>
+        'meta' in file
+          ? snapshots.markDamaged(file, damage)
+          : this.#segmentRepair.markDamaged(file, damage),
+      requestSnapshot: (through) => this.#requestSnapshot(through),
+      onDiskError: this.fail,
     });
     this.#scrubber.start();
   }
@@ -431,7 +503,7 @@ export class DiskLog implements LogStore {
     const dead = this.#obsoleteSegmentPaths;
     this.#obsoleteSegmentPaths = [];
     for (const path of dead) await disk.remove(path);
-    if (dead.length > 0) await disk.syncDirectory(dataDirNames.log);
+    if (dead.length > 0) await syncSubdirectory(disk, dataDirNames.log);
     return dead.length;
   }
 }

@@ -1,4 +1,5 @@
 import type { Disk } from '../../io/interfaces/index.ts';
+import { syncSubdirectory } from './files.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { Segment } from './segments.ts';
 import type { SparseIndex } from './sparse-index.ts';
@@ -85,7 +86,7 @@ export class OldSegments {
         await disk.remove(first.path);
         // Sync after each removal. Otherwise a crash could bring back only an older segment and
         // leave a gap.
-        await disk.syncDirectory(dataDirNames.log);
+        await syncSubdirectory(disk, dataDirNames.log);
         removed = true;
       }
       return removed;

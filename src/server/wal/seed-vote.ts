@@ -1,45 +1,61 @@
 import { assert, concatBytes } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
-import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { readWrapped, wrapInEnvelope } from './format/envelope.ts';
 import { encodeText } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
+import { SmallFiles } from './monitor/small-files.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 
 /** Version 1: the seeds, joined by commas; the chosen one; and one that was a member. */
 const format = { magic: 'dzr-vote', version: 1 };
 const file = dataDirNames.seedVote;
 
+type StoredVote = {
+  readonly seeds: string;
+  readonly candidate: string;
+  readonly seenMember: string;
+};
+
+/** @throws ERR_DISK_CORRUPT */
+export async function readSeedVote(disk: Disk): Promise<StoredVote | null> {
+  const body = await readWrapped(disk, file, format);
+  if (body === null) return null;
+  if (typeof body === 'string')
+    throw corruptError(
+      { file, offset: 0, expected: 'the vote of a new node', found: body },
+      'create the data directory again; it contains no data of a cluster yet',
+    );
+  const reader = new Reader(body, file);
+  return decodeVerified(file, () => ({
+    seeds: reader.text(),
+    candidate: reader.text(),
+    seenMember: reader.text(),
+  }));
+}
+
 /** An empty node's durable choice of the seed that may bootstrap its cluster. */
 export class SeedVote {
-  readonly #disk: Disk;
+  readonly #files: SmallFiles;
   readonly #seeds: string;
   #candidate = '';
   #seenMember = '';
 
-  private constructor(disk: Disk, seeds: string) {
-    this.#disk = disk;
+  private constructor(files: SmallFiles, seeds: string) {
+    this.#files = files;
     this.#seeds = seeds;
   }
 
   /** Ignores a vote among other seeds. @throws ERR_DISK_CORRUPT */
-  static async open(disk: Disk, seeds: readonly string[]): Promise<SeedVote> {
-    const vote = new SeedVote(disk, seeds.join());
-    const body = await readWrapped(disk, file, format);
-    if (body === null) return vote;
-    if (typeof body === 'string')
-      throw corruptError(
-        { file, offset: 0, expected: 'the vote of a new node', found: body },
-        'create the data directory again; it contains no data of a cluster yet',
-      );
-    const reader = new Reader(body, file);
-    const stored = decodeVerified(file, () => ({
-      seeds: reader.text(),
-      candidate: reader.text(),
-      seenMember: reader.text(),
-    }));
+  static async open(
+    disk: Disk,
+    seeds: readonly string[],
+    files = new SmallFiles(disk),
+  ): Promise<SeedVote> {
+    const vote = new SeedVote(files, seeds.join());
+    const stored = await readSeedVote(disk);
     // The file may be only in the page cache.
-    if (stored.seeds === vote.#seeds) await vote.#save(stored.candidate, stored.seenMember);
+    if (stored?.seeds === vote.#seeds) await vote.#save(stored.candidate, stored.seenMember);
     return vote;
   }
 
@@ -64,7 +80,7 @@ export class SeedVote {
 
   async #save(candidate: string, seenMember: string): Promise<void> {
     const body = concatBytes([this.#seeds, candidate, seenMember].map(encodeText));
-    await writeWrapped(this.#disk, file, format, body);
+    await this.#files.write(file, wrapInEnvelope(format, body));
     this.#candidate = candidate;
     this.#seenMember = seenMember;
   }

@@ -1,7 +1,7 @@
 // Preallocates the next segment, and falls back to the reserve file when the disk is full.
 import { assert, isDiskFull } from '../../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
-import { createFile, parentDirectory } from './files.ts';
+import { createFile, isFileMissing, parentDirectory } from './files.ts';
 import { dataDirNames, headerBytes, preparedSegmentPath } from './format/layout.ts';
 
 export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
@@ -143,6 +143,8 @@ export class SegmentPreallocator {
         this.#failedAllocationBytes = 0;
         return prepared;
       } catch (error) {
+        // The partial file was removed meanwhile.
+        if (isFileMissing(error) && (await this.#disk.exists(''))) continue;
         if (!isDiskFull(error)) throw error;
         if (await this.#tryFreeSpace()) continue;
         this.#recordNoSpace(size);

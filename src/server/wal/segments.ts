@@ -1,6 +1,7 @@
 // Creates and lists segment files. A segment is zero-filled in advance and gets its header and
 // number when it becomes active.
-import type { Disk } from '../../io/interfaces/index.ts';
+import type { Position } from '../../core/raft/index.ts';
+import type { Disk, Logger } from '../../io/interfaces/index.ts';
 import { openExisting, withFile } from './files.ts';
 import { readChecksum } from './format/envelope.ts';
 import {
@@ -9,6 +10,7 @@ import {
   nextMarkerOffset,
   parseSegmentNumber,
   preparedSegmentPath,
+  recordsOffset,
   segmentPath,
 } from './format/layout.ts';
 import {
@@ -21,7 +23,7 @@ import {
 } from './format/segment-header.ts';
 import { corruptError, type Damage, decodeVerified, isLaterRelease } from './recovery/corrupt.ts';
 import { tryRead, unreadable } from './recovery/unreadable.ts';
-import type { PreparedSegment } from './segment-preallocator.ts';
+import { type PreparedSegment, SegmentPreallocator } from './segment-preallocator.ts';
 
 /** A segment on disk with a valid header. */
 export type Segment = {
@@ -57,6 +59,43 @@ export async function activateSegment(
     nextMarker: null,
     fileBytes: prepared.size,
   };
+}
+
+/** Creates the only segment of a log that continues after `start`. */
+export async function createFirstSegment(
+  { disk, logger }: { readonly disk: Disk; readonly logger: Logger },
+  { nodeId, lineage }: Pick<SegmentHeader, 'nodeId' | 'lineage'>,
+  start: Position,
+  bytes: number,
+): Promise<void> {
+  const prepared = await new SegmentPreallocator(disk, logger).takeSegment(bytes);
+  await activateSegment(disk, prepared, {
+    nodeId,
+    lineage,
+    segmentNumber: 1,
+    previousPosition: start,
+    restartPosition: start,
+    previousSyncNumber: 0,
+    previousChecksum: 0,
+  });
+  await prepared.file.close();
+}
+
+/** Takes the next segment by its name, because the open file may have been removed, replaced or truncated. */
+export async function takeIntactSegment(
+  disk: Disk,
+  preallocator: SegmentPreallocator,
+  bytes: number,
+): Promise<PreparedSegment> {
+  for (;;) {
+    const { file: opened, size } = await preallocator.takeSegment(bytes);
+    await opened.close();
+    const file = await disk.open(preparedSegmentPath, 'write');
+    if (file !== null && size >= recordsOffset && (await file.size()) === size)
+      return { file, size };
+    await file?.close();
+    await disk.remove(preparedSegmentPath);
+  }
 }
 
 /** A missing or unreadable segment. */
@@ -123,7 +162,10 @@ async function readSegment(disk: Disk, number: number): Promise<Segment | Segmen
       bytes: await file.size(),
     }),
   );
-  const decoded = block === unreadable ? block : decodeVerified(path, () => decodeHeader(block));
+  const header = block === unreadable ? block : decodeVerified(path, () => decodeHeader(block));
+  // Without its ring of recent syncs, a truncated segment would look like an empty one.
+  const decoded =
+    typeof header !== 'string' && fileBytes < recordsOffset ? `only ${fileBytes} bytes` : header;
   if (
     block !== unreadable &&
     typeof decoded !== 'string' &&

@@ -13,6 +13,7 @@ import { tryRead, unreadable } from './recovery/unreadable.ts';
 export type StoredSnapshot = {
   readonly path: string;
   readonly meta: SnapshotMeta;
+  readonly fileBytes: number;
   /**
    * True if the log is known to contain the snapshot's position or to have been restarted from it.
    */
@@ -38,18 +39,24 @@ export async function listSnapshots(disk: Disk, owner: NodeId | null): Promise<S
     try {
       const layout = await tryRead(async () => {
         const file = await disk.open(path, 'read');
-        return file && withFile(file, () => verifySnapshotFile(file, path));
+        return (
+          file &&
+          withFile(file, async () => ({
+            ...(await verifySnapshotFile(file, path)),
+            fileBytes: await file.size(),
+          }))
+        );
       });
       if (layout === null) continue;
       if (layout === unreadable) {
         throw corruptError({ file: path, offset: 0, expected: 'a snapshot', found: layout });
       }
-      const { nodeId, meta, isConfirmedByLog } = layout;
+      const { nodeId, meta, fileBytes, isConfirmedByLog } = layout;
       if (owner !== null && nodeId !== owner) {
         const [expected, found] = [`a snapshot of node ${owner}`, `a snapshot of node ${nodeId}`];
         throw corruptError({ file: path, offset: 0, expected, found });
       }
-      intact.push({ path, meta, isConfirmedByLog });
+      intact.push({ path, meta, fileBytes, isConfirmedByLog });
     } catch (error) {
       // A snapshot from a later release is not corrupt, so it must not be moved aside or skipped.
       if (!(error instanceof CorruptError) || error.isLaterRelease) throw error;

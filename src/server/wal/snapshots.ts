@@ -18,7 +18,13 @@ import type {
 } from '../../io/interfaces/index.ts';
 import { toPortableSnapshot, type Values } from '../values/index.ts';
 import type { LogExtent } from './extent.ts';
-import { createFile } from './files.ts';
+import {
+  createFile,
+  describeChange,
+  findChange,
+  isFileMissing,
+  syncSubdirectory,
+} from './files.ts';
 import { readChecksum } from './format/envelope.ts';
 import { toDataView } from './format/fields.ts';
 import {
@@ -38,6 +44,7 @@ import {
   type SnapshotLayout,
 } from './format/snapshot-format.ts';
 import { OpenSnapshots } from './open-snapshots.ts';
+import { corruptError, type Damage } from './recovery/corrupt.ts';
 import { moveToDamaged } from './recovery/damaged.ts';
 import type { SnapshotList, StoredSnapshot } from './snapshot-list.ts';
 
@@ -59,7 +66,8 @@ export class DiskSnapshotStore implements SnapshotStore {
   /** In ascending order of index. */
   #snapshots: StoredSnapshot[];
   #isWriting = false;
-  #damaged: StoredSnapshot | null = null;
+  readonly #damaged = new WeakMap<StoredSnapshot, Damage>();
+  #isPublishing = false;
   /** The path of the most recently finished snapshot. */
   #lastFinishedPath = '';
   readonly readers = new OpenSnapshots((snapshot) => this.#snapshots.includes(snapshot));
@@ -101,7 +109,10 @@ export class DiskSnapshotStore implements SnapshotStore {
       assert(this.#isWriting, 'a snapshot must be finished only once');
       const confirmed = this.#deps.extent.contains(meta);
       await file.finish(confirmed);
-      await this.#publish(meta, confirmed);
+      this.#isPublishing = true;
+      await this.#publish(meta, confirmed, file.bytes).finally(() => {
+        this.#isPublishing = false;
+      });
       this.#isWriting = false;
     };
     return { write: (bytes) => file.write(bytes), finish, abort };
@@ -132,8 +143,25 @@ export class DiskSnapshotStore implements SnapshotStore {
   }
 
   /** Stops serving a corrupt snapshot until the next one replaces it. */
-  markDamaged(path: string): void {
-    for (const held of this.#snapshots) if (held.path === path) this.#damaged = held;
+  markDamaged(snapshot: StoredSnapshot, damage: Damage): void {
+    this.#damaged.set(snapshot, damage);
+  }
+
+  /** Returns the damage to the snapshot that a restart would use, without reading all of it. */
+  async findDamage(): Promise<Damage | null> {
+    const held = this.#snapshots.findLast(({ isConfirmedByLog }) => isConfirmedByLog);
+    if (held === undefined) return null;
+    const known = this.#damaged.get(held);
+    if (known !== undefined) return known;
+    const damage = await findChange(
+      this.#deps.disk,
+      held.path,
+      held.fileBytes,
+      async (file) => (await file.size()) === held.fileBytes,
+    );
+    if (damage === null || this.#isPublishing || !this.#snapshots.includes(held)) return null;
+    this.markDamaged(held, damage);
+    return damage;
   }
 
   hasOnly(index: LogIndex): boolean {
@@ -149,7 +177,7 @@ export class DiskSnapshotStore implements SnapshotStore {
     const { disk } = this.#deps;
     for (;;) {
       const held = this.#snapshots.at(-1);
-      if (held === undefined || held === this.#damaged) return null;
+      if (held === undefined || this.#damaged.has(held)) return null;
       const file = await disk.open(held.path, 'read');
       if (file !== null) {
         const layout = await readLayout(file, held.path).catch(async (error: unknown) => {
@@ -196,17 +224,23 @@ export class DiskSnapshotStore implements SnapshotStore {
     const { disk } = this.#deps;
     this.#snapshots = this.#snapshots.filter((held) => !unwanted.includes(held));
     for (const { path } of unwanted) await disk.remove(path);
-    await disk.syncDirectory(dataDirNames.snapshots);
+    await syncSubdirectory(disk, dataDirNames.snapshots);
   }
 
-  async #publish(meta: SnapshotMeta, isConfirmedByLog: boolean): Promise<void> {
+  async #publish(meta: SnapshotMeta, isConfirmedByLog: boolean, fileBytes: number): Promise<void> {
     const { disk, logger } = this.#deps;
     const path = snapshotPath(meta.index, meta.term);
-    await disk.rename(snapshotPartPath, path);
-    await disk.syncDirectory(dataDirNames.snapshots);
+    await disk.rename(snapshotPartPath, path).catch((error: unknown) => {
+      if (!isFileMissing(error)) throw error;
+      throw corruptError(
+        describeChange(snapshotPartPath, 'no file'),
+        'stop the program that removes files from the data directory',
+      );
+    });
+    await syncSubdirectory(disk, dataDirNames.snapshots);
     this.#snapshots = this.#snapshots.filter((held) => held.path !== path);
     this.#lastFinishedPath = path;
-    this.#snapshots.push({ path, meta, isConfirmedByLog });
+    this.#snapshots.push({ path, meta, fileBytes, isConfirmedByLog });
     this.#snapshots.sort((a, b) => a.meta.index - b.meta.index || a.meta.term - b.meta.term);
     logger.debug({ index: meta.index, term: meta.term }, 'snapshot is durable');
     await this.#prune();
@@ -250,6 +284,10 @@ class SnapshotFileWriter {
     this.#file = file;
     this.#header = header;
     this.#checksumSeed = readChecksum(header);
+  }
+
+  get bytes(): number {
+    return this.#writeOffset;
   }
 
   async write(bytes: Uint8Array): Promise<void> {

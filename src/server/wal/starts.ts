@@ -1,7 +1,7 @@
 import { concatBytes, decodeUtf8, limits, type NodeId, utf8 } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { decodeKnownStarts, encodeKnownStarts, type KnownStarts } from '../../protocol/index.ts';
-import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { readWrapped, wrapInEnvelope } from './format/envelope.ts';
 import { dataDirNames } from './format/layout.ts';
 import { decodeVerified } from './recovery/corrupt.ts';
 
@@ -21,17 +21,16 @@ export async function readBootHistory(disk: Disk, nodeId: NodeId): Promise<Known
   return decodeVerified(dataDirNames.starts, () => decodeKnownStarts(body.subarray(idLength)));
 }
 
-/** Durably writes the boot history. */
-export async function writeBootHistory(
-  disk: Disk,
+/** Describes the damage to the file, if there is any. */
+export async function findBootHistoryDamage(disk: Disk): Promise<string | null> {
+  const body = await readWrapped(disk, dataDirNames.starts, format);
+  return typeof body === 'string' ? body : null;
+}
+
+export function encodeBootHistory(
   nodeId: NodeId,
   { ownStarts, latestStartByPeer }: KnownStarts,
-): Promise<void> {
+): Uint8Array {
   const kept = { ownStarts: ownStarts.slice(-limits.startsKept), latestStartByPeer };
-  await writeWrapped(
-    disk,
-    dataDirNames.starts,
-    format,
-    concatBytes([utf8(nodeId), encodeKnownStarts(kept)]),
-  );
+  return wrapInEnvelope(format, concatBytes([utf8(nodeId), encodeKnownStarts(kept)]));
 }

@@ -11,11 +11,16 @@ import { isGap, listSegments } from './segments.ts';
  * that records no boot. Only such leftovers may be cleared.
  */
 export async function wasDataDirUsed(disk: Disk): Promise<boolean> {
-  if ((await disk.list(dataDirNames.snapshots)).length > 0) return true;
+  for (const directory of [dataDirNames.snapshots, dataDirNames.values])
+    if ((await disk.list(directory)).length > 0) return true;
+  for (const name of [dataDirNames.starts, dataDirNames.history])
+    if (await disk.exists(name)) return true;
+  const wasStarted = await wasEverStarted(disk);
   const [first, ...others] = await listSegments(disk);
-  if (first === undefined) return false;
+  // The state file may be torn only until the first segment exists.
+  if (first === undefined) return wasStarted === true;
   if (others.length > 0 || isGap(first) || first.header.segmentNumber !== 1) return true;
-  if (await wasEverStarted(disk)) return true;
+  if (wasStarted !== false) return true;
   const file = await openExisting(disk, first.path, 'read');
   return (await withFile(file, () => readSyncRing(file, first.checksumSeed))).length > 0;
 }

@@ -25,7 +25,7 @@ import type {
 } from '../../io/interfaces/index.ts';
 import type { KnownStarts } from '../../protocol/index.ts';
 import { ValueFiles, type ValueOptions, Values, valueDefaults } from '../values/index.ts';
-import { openExisting, writeAtomically } from './files.ts';
+import { openExisting, syncSubdirectory, writeAtomically } from './files.ts';
 import { clearForRestore, rejectForeignFiles } from './foreign.ts';
 import {
   dataDirNames,
@@ -34,11 +34,15 @@ import {
   snapshotPartPath,
 } from './format/layout.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
-import { type Identity, readIdentity, writeIdentity } from './identity.ts';
+import { HistoryFile } from './history-file.ts';
+import { encodeIdentity, type Identity, readIdentity } from './identity.ts';
 import { IntentFile } from './intent.ts';
 import { DiskLog } from './log.ts';
+import { FileMonitor } from './monitor/file-monitor.ts';
+import { SmallFiles } from './monitor/small-files.ts';
 import { corruptError } from './recovery/corrupt.ts';
 import { type ExaminedDataDir, examineDataDir, readLatestMembership } from './recovery/examine.ts';
+import { rebuildLostFiles } from './recovery/rebuild.ts';
 import type { ScannedLog } from './recovery/recovery.ts';
 import { repairLog } from './recovery/repair.ts';
 import { finishTailRewrite, rewriteTail } from './recovery/rewrite-tail.ts';
@@ -49,10 +53,10 @@ import {
   readRejoinNote,
   writeRejoinNote,
 } from './rejoin.ts';
-import { SegmentPreallocator } from './segment-preallocator.ts';
-import { activateSegment, writeNextMarker } from './segments.ts';
+import { SeedVote } from './seed-vote.ts';
+import { createFirstSegment, writeNextMarker } from './segments.ts';
 import { DiskSnapshotStore } from './snapshots.ts';
-import { readBootHistory, writeBootHistory } from './starts.ts';
+import { encodeBootHistory, readBootHistory } from './starts.ts';
 import { wasDataDirUsed } from './used.ts';
 
 export type WalOptions = ValueOptions & {
@@ -67,6 +71,8 @@ export type WalOptions = ValueOptions & {
    * than a tenth of the available space.
    */
   readonly readableBytes: number;
+  /** The pause between two verifications of the log and the snapshot. */
+  readonly scrubIntervalMs: number;
 };
 
 export const walDefaults: WalOptions = {
@@ -74,6 +80,7 @@ export const walDefaults: WalOptions = {
   segmentBytes: limits.segmentBytes,
   firstSegmentBytes: 1024 * 1024,
   reserveBytes: limits.diskReserveBytes,
+  scrubIntervalMs: limits.scrubPassIntervalMs,
   readableBytes: limits.logReadableBytes,
 };
 
@@ -85,6 +92,8 @@ export type WalDeps = {
   readonly options?: Partial<WalOptions>;
   /** Opens the directory for a restore. It must be empty or contain only an interrupted restore. */
   readonly isRestore?: boolean;
+  /** Replaces lost files, at the cost of their data. Only a new epoch may follow. */
+  readonly rebuildsLostFiles?: boolean;
 };
 
 /**
@@ -102,6 +111,7 @@ export async function openWal(deps: WalDeps): Promise<Wal> {
   });
   try {
     const wal = new Wal(deps, lock);
+    if (deps.rebuildsLostFiles) await rebuildLostFiles(deps, walDefaults.firstSegmentBytes);
     if (deps.isRestore) await clearForRestore(deps.disk);
     else await wal.loadIdentity();
     return wal;
@@ -118,6 +128,9 @@ export async function openWal(deps: WalDeps): Promise<Wal> {
  */
 export class Wal {
   readonly intent: IntentFile;
+  readonly history: HistoryFile;
+  readonly #smallFiles: SmallFiles;
+  #monitor: FileMonitor | null = null;
   readonly #disk: Disk;
   readonly #logger: Logger;
   readonly #options: WalOptions;
@@ -130,6 +143,8 @@ export class Wal {
   constructor(deps: WalDeps, lock: DiskLock) {
     this.#disk = deps.disk;
     this.intent = new IntentFile(deps.disk);
+    this.history = new HistoryFile(deps.disk);
+    this.#smallFiles = new SmallFiles(deps.disk);
     this.#logger = deps.logger;
     const options = { ...walDefaults, ...deps.options };
     const { segmentBytes, firstSegmentBytes } = options;
@@ -185,20 +200,14 @@ export class Wal {
     await createHardState(disk, identity.nodeId);
     // The new directory entries must be durable before the identity file is.
     await disk.syncDirectory('');
-    const preparer = new SegmentPreallocator(disk, this.#logger);
-    const prepared = await preparer.takeSegment(this.#options.firstSegmentBytes);
     const origin: Position = { index: logIndex(0), term: noTerm };
-    const { nodeId, lineage } = identity;
-    const firstHeader = {
-      segmentNumber: 1,
-      previousPosition: origin,
-      restartPosition: origin,
-      previousSyncNumber: 0,
-      previousChecksum: 0,
-    };
-    await activateSegment(disk, prepared, { nodeId, lineage, ...firstHeader });
-    await prepared.file.close();
-    await writeIdentity(disk, identity);
+    await createFirstSegment(
+      { disk, logger: this.#logger },
+      identity,
+      origin,
+      this.#options.firstSegmentBytes,
+    );
+    await this.#writeIdentity(identity);
     this.#identity = identity;
   }
 
@@ -211,33 +220,36 @@ export class Wal {
       this.#requireIdentity().lineage === null || identity.lineage !== null,
       'a known lineage must not be cleared',
     );
-    await writeIdentity(this.#disk, identity);
+    await this.#writeIdentity(identity);
     this.#identity = identity;
   }
 
   /**
    * Reads the log and snapshots, repairs the effects of a crash, and durably increments the boot
-   * number.
+   * number. `approve` may throw to reject the directory before anything is removed from it.
    */
-  async recover(): Promise<RecoveredState> {
+  async recover(approve?: (found: ExaminedDataDir) => void): Promise<RecoveredState> {
     assert(this.#openStores === null, 'an open log must not be recovered again');
     const identity = this.#requireIdentity();
     const disk = this.#disk;
     const free = (await disk.getFreeBytes?.()) ?? null;
     if (free !== null && free < limits.diskLowBytes) await disk.remove(dataDirNames.reserve);
     // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
-    await writeIdentity(disk, identity);
+    await this.#writeIdentity(identity);
     for (const directory of [dataDirNames.log, dataDirNames.snapshots])
-      await disk.syncDirectory(directory);
+      await syncSubdirectory(disk, directory);
     await finishTailRewrite(disk);
     for (const tempPath of [partialSegmentPath, snapshotPartPath]) await disk.remove(tempPath);
     const hardState = await openHardState(disk, identity.nodeId);
-    const found = await examineDataDir(disk, identity, hardState.state).catch(
-      async (error: unknown) => {
+    const found = await examineDataDir(disk, identity, hardState.state)
+      .then((examined) => {
+        approve?.(examined);
+        return examined;
+      })
+      .catch(async (error: unknown) => {
         await hardState.close();
         throw error;
-      },
-    );
+      });
     const { scannedLog, snapshot, entries, suspect } = found;
     const { nodeId } = identity;
     const { extent } = scannedLog.replay;
@@ -278,7 +290,8 @@ export class Wal {
       ownStarts: [...ownStarts, { boot, nonce, beats: 0 }],
       latestStartByPeer,
     };
-    const save = (known: KnownStarts) => writeBootHistory(this.#disk, nodeId, known);
+    const save = (known: KnownStarts) =>
+      this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
     await save(loadedHistory);
     return { loadedHistory, save };
   }
@@ -306,7 +319,33 @@ export class Wal {
     }
     // Write the boot history last. It stops peers from detecting that the directory is outdated, so
     // the log must already be marked as possibly incomplete.
-    await writeBootHistory(this.#disk, nodeId, known);
+    await this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
+  }
+
+  /** Repairs files that are removed or damaged from now on. Call after `recover`. */
+  async monitorFiles(clock: Clock, onOverdue: (paths: readonly string[]) => void): Promise<void> {
+    const { log } = this.#requireOpen();
+    for (const name of [dataDirNames.replica, dataDirNames.rejoin])
+      await this.#smallFiles.adopt(name);
+    this.#monitor = new FileMonitor({
+      clock,
+      logger: this.#logger,
+      lock: this.#lock,
+      checks: [this.#smallFiles.check, ...log.fileChecks],
+      onOverdue,
+      hasDiskFailed: () => log.hasFailed,
+      onDiskError: log.fail,
+    });
+    this.#monitor.start();
+  }
+
+  /** Call before the node stops, because a repair may need a snapshot of its state. */
+  async finishRepairs(): Promise<void> {
+    await this.#monitor?.settle();
+  }
+
+  openSeedVote(seeds: readonly string[]): Promise<SeedVote> {
+    return SeedVote.open(this.#disk, seeds, this.#smallFiles);
   }
 
   get log(): LogStore {
@@ -325,11 +364,13 @@ export class Wal {
     return readRejoinNote(this.#disk);
   }
 
-  writeRejoinNote(note: RejoinNote): Promise<void> {
+  async writeRejoinNote(note: RejoinNote): Promise<void> {
+    await this.#smallFiles.release(dataDirNames.rejoin);
     return writeRejoinNote(this.#disk, note);
   }
 
-  clearRejoinNote(): Promise<void> {
+  async clearRejoinNote(): Promise<void> {
+    await this.#smallFiles.release(dataDirNames.rejoin);
     return clearRejoinNote(this.#disk);
   }
 
@@ -356,7 +397,13 @@ export class Wal {
     await this.#lock.release();
   }
 
+  #writeIdentity(identity: Identity): Promise<void> {
+    return this.#smallFiles.write(dataDirNames.identity, encodeIdentity(identity));
+  }
+
   async #close(): Promise<void> {
+    await this.#monitor?.stop();
+    this.#monitor = null;
     await this.#openStores?.log.stop();
     this.#openStores = null;
     await this.#values?.stop();
@@ -387,6 +434,7 @@ export class Wal {
       clock: this.#clock,
       hardState,
       snapshots,
+      history: this.history,
       values: this.values,
       lineage: () => this.#identity?.lineage ?? null,
       ...this.#options,

@@ -115,10 +115,9 @@ describe('a sole voter that lost acknowledged entries', () => {
       /this node is the only voter, and it acknowledged entries up to index \d+ of term \d+ but its log ends at index \d+ .* "doozerd new-epoch DIR"/,
     );
     await expect(nodes.start('0')).rejects.toMatchObject({ message: refusal });
-    // The second start fails too, because the damage was recorded.
     await expect(nodes.start('0')).rejects.toMatchObject({ message: refusal });
     const checked = await runOfflineCommand('check', nodes.data('0'));
-    expect(checked.status).toBe(1);
+    expect(checked.status).toBe(2);
     expect(checked.output).toMatch(/suspect up to index \d+ of term \d+/);
     const given = await runOfflineCommand('new-epoch', '--yes', nodes.data('0'));
     expect(given.status).toBe(0);
@@ -153,7 +152,7 @@ describe('doozerd check', () => {
   test('reports damage with the file, offset, expected and actual contents, and advice', async () => {
     await (await nodes.start('0')).stop();
     flip(join(nodes.data('0'), 'state'), stateSlots[0]);
-    // Simulate an unwritable disk, on which the lock cannot be taken.
+    // Simulate a failing disk, on which the lock cannot be read.
     mkdirSync(join(nodes.data('0'), 'lock'));
     const before = digestDirectory(nodes.data('0'));
     const one = await runOfflineCommand('check', nodes.data('0'));

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { soleMembership } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
-import { systemRandom } from '../../../src/io/system/index.ts';
+import { systemClock, systemRandom } from '../../../src/io/system/index.ts';
 import { saveFirstEntry } from '../../../src/server/lifecycle/bootstrap.ts';
 import { saveState } from '../../../src/server/lifecycle/epoch.ts';
 import { openStore } from '../../../src/server/lifecycle/node-store.ts';
@@ -12,7 +12,7 @@ const lineage = { clusterId: idOf('C'), epoch: 1, epochId: '' };
 
 async function withStore(use) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const env = { openDisk: async () => memoryDisk(), random: systemRandom() };
+  const env = { openDisk: async () => memoryDisk(), random: systemRandom(), clock: systemClock() };
   const options = { clusterName: 'c', dataDirectory: 'data' };
   const store = await openStore({ env, options, logger } as never);
   try {

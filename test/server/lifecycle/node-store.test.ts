@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { systemRandom } from '../../../src/io/system/index.ts';
+import { systemClock, systemRandom } from '../../../src/io/system/index.ts';
 import { openStore } from '../../../src/server/lifecycle/node-store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
@@ -7,7 +7,7 @@ import { memoryDisk } from '../../support/memory-disk.ts';
 /** Opens the store and closes it again. */
 async function start(disk, rejoinNote = null) {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const env = { openDisk: async () => disk, random: systemRandom(), clock: undefined };
+  const env = { openDisk: async () => disk, random: systemRandom(), clock: systemClock() };
   const options = { clusterName: 'c', dataDirectory: 'data' };
   const store = await openStore({ env, options, logger } as never);
   if (rejoinNote !== null) await store.setAsideForRejoin(rejoinNote);

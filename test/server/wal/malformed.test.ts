@@ -91,7 +91,7 @@ test('a slot in the ring of recent syncs is ignored if its index is impossible',
 
 test('a check reports a malformed segment in a directory without an identity', async () => {
   const disk = await damaged(segment, 'envelope', 0, 26);
-  for (const name of ['node', 'rejoin', 'state', 'snapshots']) await disk.remove(name);
+  for (const name of ['node', 'rejoin', 'state', 'starts', 'snapshots']) await disk.remove(name);
   expect(await checkDataDir(disk)).toMatchObject({
     verdict: 'unusable',
     problems: [{ file: segment }],

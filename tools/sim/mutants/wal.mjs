@@ -154,9 +154,7 @@ export const wal = [
     bug: 'the identity file is written before the data directory is complete',
     source: 'etcd#12578, #16596',
     file: 'src/server/wal/wal.js',
-    edits: [
-      ['await this.#clearInterruptedFirstStart();', 'await writeIdentity(this.#disk, identity);'],
-    ],
+    edits: [['await this.#clearInterruptedFirstStart();', 'await this.#writeIdentity(identity);']],
   },
   {
     id: 'snapshot-ahead-of-term',

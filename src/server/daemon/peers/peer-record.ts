@@ -1,7 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorMessage, getErrorCode, isRecord, parseRecord } from '../../../base/index.ts';
+import { errorMessage, getErrorCode, isRecord, limits, parseRecord } from '../../../base/index.ts';
 import {
   listDeclaredPeerUrls,
   listPeerAddresses,
@@ -35,6 +35,8 @@ type Contents = {
 };
 
 const fileName = 'peers';
+/** Equivalent to a missing file. */
+const emptyText = JSON.stringify({ secret: null, urls: [] });
 
 /** Ignores a damaged file, which the node reports when it starts. */
 export const readRecordedMember = (dataDirectory: string): Promise<RecordedMember | undefined> =>
@@ -53,7 +55,8 @@ export class PeerRecord {
   readonly #path: string | null;
   readonly #logger: Logger;
   #contents: Contents;
-  #savedText = JSON.stringify({ secret: null, urls: [] });
+  #savedText = emptyText;
+  #rereadAtMs = 0;
   #server: Server | null = null;
   #hasCaughtUp = false;
   #saving: Promise<void> = Promise.resolve();
@@ -130,7 +133,15 @@ export class PeerRecord {
 
   async #save(): Promise<void> {
     const [path, text] = [this.#path, JSON.stringify(this.#contents)];
-    if (path === null || text === this.#savedText) return;
+    if (path === null) return;
+    // The file may have been removed or damaged.
+    if (performance.now() >= this.#rereadAtMs) {
+      this.#rereadAtMs = performance.now() + limits.fileCheckMs;
+      this.#savedText = await readFile(path, 'utf8').catch((error: unknown) =>
+        getErrorCode(error) === 'ENOENT' ? emptyText : this.#savedText,
+      );
+    }
+    if (text === this.#savedText) return;
     try {
       await replaceFile(path, text);
       this.#savedText = text;

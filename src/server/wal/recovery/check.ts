@@ -1,22 +1,28 @@
 // Checks a data directory for an operator. Uses the same code as recovery, but modifies nothing.
-import type { Lineage } from '../../../base/index.ts';
+
+import { getAdvice, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
 import { findDamagedValues, ValueFiles } from '../../values/index.ts';
-import { openExisting, withFile } from '../files.ts';
+import { describeChange, openExisting, withFile } from '../files.ts';
 import { dataDirNames, tailCopyPath } from '../format/layout.ts';
 import { readLayout } from '../format/snapshot-format.ts';
 import { readHardState, type SavedState } from '../hard-state.ts';
-import { readIdentity } from '../identity.ts';
+import { HistoryFile } from '../history-file.ts';
+import { type Identity, readIdentity } from '../identity.ts';
 import { IntentFile } from '../intent.ts';
 import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
+import { readSeedVote } from '../seed-vote.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
 import { createSnapshotSource } from '../snapshots.ts';
+import { findBootHistoryDamage } from '../starts.ts';
 import { wasDataDirUsed } from '../used.ts';
-import { CorruptError, type Damage, rejoinAsNewAdvice } from './corrupt.ts';
+import { CorruptError, type Damage, isLaterRelease, rejoinAsNewAdvice } from './corrupt.ts';
 import { type ExaminedDataDir, examineDataDir } from './examine.ts';
-import { readTailCopy } from './rewrite-tail.ts';
+import { canRebuild } from './rebuild.ts';
+import { readTailCopy, withTailRewritten } from './rewrite-tail.ts';
+import { describeSoleVoterLoss, hasDataAside, rejectRebuilt } from './start-rules.ts';
 
 /**
  * `sound`: intact. `damaged`: a node can still start. `unusable`: a node cannot start under this
@@ -73,10 +79,12 @@ export type DataDirReport = {
   readonly aside: readonly string[];
   readonly damagedCopies: readonly string[];
   readonly problems: readonly DataDirProblem[];
+  /** How to continue if the directory is unusable and no other member has its data. */
+  readonly remedy: string | null;
 };
 
 /**
- * Reads everything that recovery would read. The caller must hold the directory's lock.
+ * Reads everything that recovery would read. No node may be using the directory.
  *
  * @throws ERR_DISK_FAILED on an I/O error.
  */
@@ -103,14 +111,16 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
   const state = hardState?.latestSlot.state ?? null;
   const again = await attempt(() => readTailCopy(disk));
   if (again !== null) problems.push(interruptedStartProblem(again));
-  // The tail of the log may be half rewritten, so it cannot be checked until the next start
-  // completes the rewrite.
-  const isReadable = again === null || typeof again === 'string';
+  const asAtStart =
+    again === null || typeof again === 'string' ? disk : withTailRewritten(disk, again);
   const examined =
-    identity && state && isReadable
-      ? await attempt(() => examineDataDir(disk, identity, state))
-      : null;
-  problems.push(...(examined === null ? [] : listProblems(examined)));
+    identity && state && (await attempt(() => examineDataDir(asAtStart, identity, state)));
+  if (identity !== null && examined !== null) {
+    await attempt(async () =>
+      problems.push(...(await listRefusals(disk, identity, examined, rejoin))),
+    );
+    problems.push(...listProblems(examined), ...(await listMinorProblems(disk, identity)));
+  }
   const segments = (await attempt(() => segmentReports(disk, examined))) ?? [];
   const snapshots =
     examined?.snapshots ?? (await attempt(() => listSnapshots(disk, identity?.nodeId ?? null)));
@@ -130,14 +140,59 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
     last: examined && getLastPosition(examined),
     segments,
-    snapshots: await Promise.all((snapshots?.intact ?? []).map((one) => snapshotReport(disk, one))),
+    snapshots: (snapshots?.intact ?? []).map(snapshotReport),
     rejoin,
     aside: (await disk.list(dataDirNames.aside)).map((name) => `${dataDirNames.aside}/${name}`),
     damagedCopies: (await disk.list(dataDirNames.damaged)).map(
       (name) => `${dataDirNames.damaged}/${name}`,
     ),
     problems: deduplicate(problems),
+    remedy: worstVerdict(problems) === 'unusable' ? await findRemedy(disk, problems) : null,
   };
+}
+
+async function findRemedy(disk: Disk, problems: readonly DataDirProblem[]): Promise<string | null> {
+  if (problems.some(isLaterRelease) || !(await wasDataDirUsed(disk))) return null;
+  return getAdvice('doozerd').recoverLastCopy(disk.name, await canRebuild(disk));
+}
+
+/** Returns or throws the reasons for which a start rejects a readable directory. */
+async function listRefusals(
+  disk: Disk,
+  { nodeId, lineage }: Identity,
+  examined: ExaminedDataDir,
+  rejoin: RejoinNote | null,
+): Promise<DataDirProblem[]> {
+  const { scannedLog, suspect } = examined;
+  const damage = scannedLog.damage ?? describeChange(dataDirNames.log, 'too few entries');
+  rejectRebuilt(examined);
+  const loss = describeSoleVoterLoss(nodeId, examined);
+  if (loss !== null)
+    return [{ ...damage, verdict: 'unusable', means: `${loss}, so it refuses to start` }];
+  if (getLastPosition(examined).index > 0 || rejoin !== null) return [];
+  const means = 'the node has no data and knows no member, so it starts only with --join or --seed';
+  if (suspect !== null) return [{ ...damage, verdict: 'unusable', means }];
+  if (lineage !== null) return [];
+  await readSeedVote(disk);
+  return (await hasDataAside(disk))
+    ? [{ ...describeChange(dataDirNames.rejoin, 'no file'), verdict: 'unusable', means }]
+    : [];
+}
+
+/** Checks the files without which a node starts. */
+async function listMinorProblems(disk: Disk, { lineage }: Identity): Promise<DataDirProblem[]> {
+  const problems: DataDirProblem[] = [];
+  const starts = await findBootHistoryDamage(disk);
+  if (starts !== null) {
+    const means = 'no data is lost; the next start rewrites the file';
+    problems.push({ ...describeChange(dataDirNames.starts, starts), verdict: 'damaged', means });
+  }
+  const history = lineage && (await new HistoryFile(disk).verify(lineage));
+  if (history !== null) {
+    const means = 'no current data is lost; the node starts with fewer past revisions';
+    problems.push({ ...history, verdict: 'damaged', means });
+  }
+  return problems;
 }
 
 async function checkValues(disk: Disk, snapshotPath: string): Promise<DataDirProblem[]> {
@@ -229,7 +284,7 @@ const knownEndAdvice =
   'the end of the log is known from other records, so nothing is lost; the next start repairs it';
 
 const formatSuspectAdvice = ({ index, term }: Position): string =>
-  `some durable entries up to index ${index} of term ${term} are unreadable; the node can start, but cannot lead or acknowledge them until its peers have restored them; a sole voter refuses to start`;
+  `some durable entries up to index ${index} of term ${term} are unreadable; the node can start, but cannot lead or acknowledge them until its peers have restored them`;
 
 const getLastPosition = ({ entries, snapshot }: ExaminedDataDir): Position => {
   const { index, term } = entries.at(-1) ?? snapshot;
@@ -260,12 +315,18 @@ async function segmentReports(
   return reports;
 }
 
-async function snapshotReport(
-  disk: Disk,
-  { path, meta: { index, term }, isConfirmedByLog }: StoredSnapshot,
-): Promise<SnapshotReport> {
-  return { path, index, term, vouched: isConfirmedByLog, bytes: await getFileSize(disk, path) };
-}
+const snapshotReport = ({
+  path,
+  meta: { index, term },
+  isConfirmedByLog,
+  fileBytes,
+}: StoredSnapshot): SnapshotReport => ({
+  path,
+  index,
+  term,
+  vouched: isConfirmedByLog,
+  bytes: fileBytes,
+});
 
 const getFileSize = async (disk: Disk, path: string): Promise<number> =>
   withFile(await openExisting(disk, path, 'read'), (file) => file.size());

@@ -95,3 +95,7 @@ export const isLaterRelease = ({ found }: Damage): boolean => found.includes(unk
 /** Returns true if the error means that the node can only rejoin under a new id. */
 export const isUnrecoverableError = (error: unknown): boolean =>
   error instanceof CorruptError && error.isUnrecoverable;
+
+/** Returns true if a file is damaged or missing, and not merely from a later release. */
+export const isDamageError = (error: unknown): boolean =>
+  error instanceof CorruptError && !error.isLaterRelease;

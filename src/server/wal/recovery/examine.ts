@@ -34,13 +34,22 @@ export type ExaminedDataDir = {
   readonly suspect: Position | null;
 };
 
+/** Stands in for a lost state file. No log contradicts it. */
+export const unknownState: SavedState = {
+  term: term(Number.MAX_SAFE_INTEGER),
+  votedFor: null,
+  boot: bootNumber(0),
+  suspect: null,
+};
+
 /** @throws CorruptError if the directory cannot be used under this node's id or by this release. */
 export async function examineDataDir(
   disk: Disk,
   identity: Identity,
   state: SavedState,
+  chosenSegments?: readonly (Segment | SegmentGap)[],
 ): Promise<ExaminedDataDir> {
-  const segmentFiles = await listSegments(disk);
+  const segmentFiles = chosenSegments ?? (await listSegments(disk));
   checkOwner(segmentFiles, identity);
   const snapshots = await listSnapshots(disk, identity.nodeId);
   const { intact, damaged } = snapshots;
@@ -55,6 +64,7 @@ export async function examineDataDir(
   const snapshot = chosen?.meta ?? noSnapshot;
   const readable = entriesAfter(snapshot, scannedLog, damaged.at(-1)?.error.damage ?? null);
   const entries = readable.filter(({ index }) => index <= (scannedLog.truncatedTo?.index ?? index));
+  if (chosen === null) await checkValuesAreLogged(disk, scannedLog);
   checkTerm(scannedLog, state);
   checkVersions(entries);
   const end = entries.at(-1) ?? snapshot;
@@ -65,6 +75,19 @@ export async function examineDataDir(
   ]);
   const suspect = evidence === null || isAtLeastAsUpToDate(end, evidence) ? null : evidence;
   return { segmentFiles, snapshots, scannedLog, snapshot, unrelatedSnapshots, entries, suspect };
+}
+
+/**
+ * A start without a snapshot deletes all value files and writes them again from the log. If whole
+ * segments are unusable, a missing snapshot may have covered them, and the files are the only copy.
+ */
+async function checkValuesAreLogged(
+  disk: Disk,
+  { damage, unusableSegments }: ScannedLog,
+): Promise<void> {
+  if (damage === null || unusableSegments.length === 0) return;
+  if ((await disk.list(dataDirNames.values)).length > 0)
+    throw dataLostError(damage, 'part of the log is lost and no snapshot covers it');
 }
 
 /** The identity file records a new behaviour version only after its entry has been applied. */
@@ -116,14 +139,8 @@ export async function readLatestMembership(
   disk: Disk,
   identity: Identity,
 ): Promise<{ readonly membership: Membership }> {
-  const state: SavedState = {
-    term: term(Number.MAX_SAFE_INTEGER),
-    votedFor: null,
-    boot: bootNumber(0),
-    suspect: null,
-  };
   try {
-    const { entries, snapshot } = await examineDataDir(disk, identity, state);
+    const { entries, snapshot } = await examineDataDir(disk, identity, unknownState);
     const newest = entries.findLast(({ kind }) => kind === 'membership');
     return newest?.kind === 'membership' ? newest : snapshot;
   } catch (error) {

@@ -93,6 +93,26 @@ function decode(reader: Reader): TailCopy {
   return { segmentPath, ranges: chunks };
 }
 
+/** Returns a view of `disk` whose reads give what they would after `finishTailRewrite`. */
+export function withTailRewritten(disk: Disk, { segmentPath, ranges }: TailCopy): Disk {
+  const open: Disk['open'] = async (path, how) => {
+    const file = await disk.open(path, how);
+    if (file === null || path !== segmentPath) return file;
+    const readStored = file.read.bind(file);
+    const read: typeof file.read = async (position, length) => {
+      const found = await readStored(position, length);
+      for (const { offset, bytes } of ranges) {
+        const from = Math.max(offset, position);
+        const to = Math.min(offset + bytes.length, position + found.length);
+        if (from < to) found.set(bytes.subarray(from - offset, to - offset), from - position);
+      }
+      return found;
+    };
+    return Object.assign(file, { read });
+  };
+  return { ...disk, open };
+}
+
 /** Completes a rewrite that a crash interrupted. The log has not been written since then. */
 export async function finishTailRewrite(disk: Disk): Promise<void> {
   const tailCopy = await readTailCopy(disk);

@@ -1,5 +1,6 @@
 // Periodically rereads old data to detect corruption while it can still be repaired from the
 // in-memory tree or from other nodes.
+
 import { type LogIndex, limits, logIndex } from '../../../base/index.ts';
 import type {
   Clock,
@@ -12,16 +13,19 @@ import type {
 import { withFile } from '../files.ts';
 import { headerBytes, recordsOffset } from '../format/layout.ts';
 import { decodeHeader } from '../format/segment-header.ts';
+import type { HistoryFile } from '../history-file.ts';
 import type { Segment } from '../segments.ts';
 import { type StoredSnapshot, verifySnapshotFile } from '../snapshot-list.ts';
 import { CorruptError, type Damage } from './corrupt.ts';
-import { SegmentScanner } from './segment-scanner.ts';
+import { SegmentScanner, type SyncMark } from './segment-scanner.ts';
 import { isUnreadable, unreadable } from './unreadable.ts';
 
 export type ScrubDeps = {
   readonly disk: Disk;
   readonly logger: Logger;
   readonly clock: Clock;
+  readonly intervalMs: number;
+  readonly history: HistoryFile;
   /** The segments retained only for log readers, in order. They precede `segments`. */
   readonly oldSegments: () => readonly Segment[];
   /**
@@ -30,27 +34,26 @@ export type ScrubDeps = {
   readonly removeOldSegmentsThrough: (segment: Segment) => Promise<boolean>;
   /** In log order. The last one is the active segment. */
   readonly segments: () => readonly Segment[];
+  readonly lastSyncMark: () => SyncMark;
   readonly snapshots: () => readonly StoredSnapshot[];
-  /**
-   * Reports corruption in `path`. A snapshot at or after `through`, followed by compaction, repairs
-   * it.
-   */
-  readonly onDamage: (path: string, through: LogIndex) => void;
+  readonly onDamage: (file: Segment | StoredSnapshot, damage: Damage) => void;
+  /** Requests a snapshot at or after `through`, followed by compaction. */
+  readonly requestSnapshot: (through: LogIndex) => void;
   /** Reports an I/O error, after which the disk cannot be trusted. */
   readonly onDiskError: (error: unknown) => void;
 };
 
 /**
- * Repeatedly verifies the closed segments and the snapshots in the background, pausing between
+ * Repeatedly verifies the segments, the snapshots and the history in the background, pausing between
  * reads.
  */
 export class Scrubber {
   readonly #deps: ScrubDeps;
   /**
-   * Paths already reported. Without this, every pass would report a file again until it is
+   * Files already reported. Without this, every pass would report a file again until it is
    * repaired.
    */
-  readonly #reportedDamagedPaths = new Set<string>();
+  readonly #reported = new WeakSet<Segment | StoredSnapshot>();
   #isStopped = false;
   #timer: Timer | null = null;
   #wake: () => void = () => {};
@@ -74,7 +77,7 @@ export class Scrubber {
 
   async #run(): Promise<void> {
     for (;;) {
-      await this.#pause(limits.scrubPassIntervalMs);
+      await this.#pause(this.#deps.intervalMs);
       if (this.#isStopped) return;
       await this.#scrubAllFiles();
     }
@@ -83,11 +86,19 @@ export class Scrubber {
   async #scrubAllFiles(): Promise<void> {
     const old = this.#deps.oldSegments().length;
     const segments = [...this.#deps.oldSegments(), ...this.#deps.segments()];
+    const lastSyncMark = this.#deps.lastSyncMark();
     for (const [i, segment] of segments.entries()) {
-      const next = segments[i + 1];
-      if (next === undefined || this.#isStopped) break;
-      const damage = await this.#verifyFile(segment.path, (file) =>
-        this.#verifySegment(file, segment, next),
+      const next = segments[i + 1]?.header;
+      const end =
+        next === undefined
+          ? lastSyncMark
+          : {
+              offset: segment.fileBytes,
+              syncNumber: next.previousSyncNumber,
+              chainChecksum: next.previousChecksum,
+            };
+      const damage = await this.#verifyFile(segment, (file) =>
+        this.#verifySegment(file, segment, end),
       );
       if (damage === null) continue;
       if (await this.#deps.removeOldSegmentsThrough(segment)) {
@@ -97,20 +108,35 @@ export class Scrubber {
         continue;
       }
       const ends = segments.slice(old, i + 2).map(({ header }) => header.previousPosition.index);
-      this.#report(damage, 'segment is damaged', logIndex(Math.max(...ends)));
+      this.#report(segment, damage, 'segment is damaged', logIndex(Math.max(...ends)));
     }
-    for (const { path, meta } of [...this.#deps.snapshots()]) {
-      const damage = await this.#verifyFile(path, (file) => this.#verifySnapshot(file, path));
-      if (damage !== null) this.#report(damage, 'snapshot is damaged', meta.index);
+    for (const snapshot of [...this.#deps.snapshots()]) {
+      const damage = await this.#verifyFile(snapshot, (file) =>
+        this.#verifySnapshot(file, snapshot.path),
+      );
+      if (damage !== null)
+        this.#report(snapshot, damage, 'snapshot is damaged', snapshot.meta.index);
     }
+    await this.#scrubHistory();
+  }
+
+  async #scrubHistory(): Promise<void> {
+    const { history, logger, requestSnapshot } = this.#deps;
+    const damage = this.#isStopped
+      ? null
+      : await history.takeDamage(() => this.#pause(limits.scrubPauseMs));
+    if (damage === null) return;
+    logger.error({ ...damage }, 'saved history is damaged');
+    requestSnapshot(logIndex(1));
   }
 
   /** Returns `null` if the file is intact or has been removed in the meantime. */
   async #verifyFile(
-    path: string,
+    stored: Segment | StoredSnapshot,
     verify: (file: ReadableFile) => Promise<Damage | null>,
   ): Promise<Damage | null> {
-    if (this.#isStopped || this.#reportedDamagedPaths.has(path)) return null;
+    if (this.#isStopped || this.#reported.has(stored)) return null;
+    const { path } = stored;
     const file = await this.#deps.disk.open(path, 'read');
     if (file === null) return null;
     try {
@@ -124,7 +150,7 @@ export class Scrubber {
   async #verifySegment(
     file: ReadableFile,
     segment: Segment,
-    next: Segment,
+    end: SyncMark,
   ): Promise<Damage | null> {
     const { path, header, checksumSeed } = segment;
     const decoded = decodeHeader(await file.read(0, headerBytes));
@@ -132,29 +158,23 @@ export class Scrubber {
       const expected = `the header of segment ${header.segmentNumber}`;
       return { file: path, offset: 0, expected, found: decoded };
     }
-    const scanner = new SegmentScanner(
-      file,
-      await file.size(),
-      checksumSeed,
-      limits.scrubSliceBytes,
-    );
+    const scanner = new SegmentScanner(file, end.offset, checksumSeed, limits.scrubSliceBytes);
     const start = {
       offset: recordsOffset,
       syncNumber: header.previousSyncNumber,
       chainChecksum: header.previousChecksum,
     };
     const { lastSyncMark, chainBreak } = await scanner.followChecksumChain(start, () => {});
-    const { previousSyncNumber, previousChecksum } = next.header;
     if (
       this.#isStopped ||
-      (lastSyncMark.syncNumber === previousSyncNumber &&
-        lastSyncMark.chainChecksum === previousChecksum)
+      (lastSyncMark.syncNumber === end.syncNumber &&
+        lastSyncMark.chainChecksum === end.chainChecksum)
     )
       return null;
     return {
       file: path,
       offset: chainBreak?.offset ?? lastSyncMark.offset,
-      expected: `a record of sync ${lastSyncMark.syncNumber + 1}, because ${next.path} continues after sync ${previousSyncNumber}`,
+      expected: `a record of sync ${lastSyncMark.syncNumber + 1}, because the segment ends with sync ${end.syncNumber}`,
       found: chainBreak?.reason ?? 'zeros',
     };
   }
@@ -169,12 +189,13 @@ export class Scrubber {
     }
   }
 
-  #report(damage: Damage, what: string, through: LogIndex): void {
+  #report(file: Segment | StoredSnapshot, damage: Damage, what: string, through: LogIndex): void {
     if (this.#isStopped) return;
-    this.#reportedDamagedPaths.add(damage.file);
+    this.#reported.add(file);
     const advice = 'this node will write a new snapshot and remove the file; check the disk';
     this.#deps.logger.error({ ...damage, through, advice }, what);
-    this.#deps.onDamage(damage.file, through);
+    this.#deps.onDamage(file, damage);
+    this.#deps.requestSnapshot(through);
   }
 
   #throttle(file: DiskFile): ReadableFile {

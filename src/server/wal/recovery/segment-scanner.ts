@@ -1,7 +1,6 @@
 // Reads a segment in large chunks, either along the checksum chain or by searching for intact
 // records.
 import { crc32 } from 'node:zlib';
-import { assert } from '../../../base/index.ts';
 import type { ReadableFile } from '../../../io/interfaces/index.ts';
 import { readU64, toDataView } from '../format/fields.ts';
 import {
@@ -127,13 +126,17 @@ export class SegmentScanner {
    */
   async *findStrayRecords(from: number, minSync: number): AsyncGenerator<StrayRecord> {
     for (let at = from; at + recordHeaderBytes <= this.fileBytes; ) {
-      if (!this.#isBuffered(at, recordHeaderBytes)) await this.#loadWindow(at, recordHeaderBytes);
+      if (
+        !this.#isBuffered(at, recordHeaderBytes) &&
+        !(await this.#loadWindow(at, recordHeaderBytes))
+      )
+        return;
       const i = at - this.#windowOffset;
       const isHead =
         isPlausibleHeader(this.#view, i, this.fileBytes - at) &&
         readU64(this.#view, i + 32) >= minSync;
       const length = isHead ? recordBytes(this.#view.getUint32(i + 8, true)) : 0;
-      if (!this.#isBuffered(at, length)) await this.#loadWindow(at, length);
+      if (!this.#isBuffered(at, length) && !(await this.#loadWindow(at, length))) return;
       const record = isHead ? this.#parseRecord(at) : null;
       at += record === null ? 8 : length;
       if (record !== null) yield { ...record, endOffset: at };
@@ -174,7 +177,7 @@ export class SegmentScanner {
       at,
       Math.min(Math.max(length, this.#windowBytes), this.fileBytes - at),
     );
-    assert(bytes.length >= length, 'a file must not shrink while it is read');
+    if (bytes.length < length) return false;
     this.#windowOffset = at;
     this.#window = bytes;
     this.#view = toDataView(bytes);
