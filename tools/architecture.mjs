@@ -37,7 +37,7 @@ export const modules = {
   'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
   'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
   'server/values':          { kind: 'ported', may: ['base', 'core/tree', 'io/interfaces'], npm: [] },
-  'server/wal':             { kind: 'ported', may: ['base', 'core/raft', 'protocol', 'io/interfaces', 'server/values'], npm: [] },
+  'server/wal':             { kind: 'ported', may: ['base', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'server/values'], npm: [] },
   'server/peer':            { kind: 'ported', may: ['base', 'protocol', 'io/interfaces'], npm: [] },
   'server/peer/websocket':  { kind: 'system', may: ['base', 'protocol', 'io/interfaces', 'io/tls', 'server/peer'], npm: ['ws'] },
   'server/node':            { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/watch', 'protocol', 'io/interfaces', 'server/values'], npm: [] },

@@ -73,6 +73,7 @@ export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: 
   keys: [{ space: 'native', count: 1_000_000, form: null, start: null, skip: null, begin: null, ...write }],
   relay: [{ command: relayed }],
   connections: [{}],
+  lostValues: [{ recheck: 'all', from: 0 }],
   disconnect: [{ address: '127.0.0.1', port: 1 }],
   barrier: [{}],
   deleteTree: [{ path: '/many', from: null, upTo: null, limit: 1000, isCheck: true, ...write }, { allowedErrors: /^ERR_OVERLOADED/ }],

@@ -5,6 +5,7 @@ import { demote } from './commands/cluster/demote.ts';
 import { finishUpgrade } from './commands/cluster/finish-upgrade.ts';
 import { kick } from './commands/cluster/kick.ts';
 import { logLevel } from './commands/cluster/log-level.ts';
+import { lostKeys } from './commands/cluster/lost-keys.ts';
 import { members } from './commands/cluster/members.ts';
 import { promote } from './commands/cluster/promote.ts';
 import { clusterStatus } from './commands/cluster/status.ts';
@@ -52,7 +53,7 @@ export const commandGroups: readonly CommandGroup[] = [
   { title: 'Inspect the cluster', commands: [clusterStatus, members, clients, du, logLevel, self] },
   {
     title: 'Change the cluster',
-    commands: [access, promote, demote, kick, transfer, finishUpgrade],
+    commands: [access, promote, demote, kick, transfer, finishUpgrade, lostKeys],
   },
   { title: 'Move and recover data', commands: [undo, exportTree, importTree, backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },

@@ -5,6 +5,8 @@ import type {
   HistoryQuery,
   LeaseEntry,
   LogPosition,
+  LostValuesPage,
+  LostValuesQuery,
   MemberChange,
   NodeHome,
   NodeReport,
@@ -150,6 +152,21 @@ export class Admin {
       options,
     );
     return { after, through, changes };
+  }
+
+  /**
+   * Returns one page of the damaged values of which the connected node has found no copy. Used by `doozer lost-keys`.
+   *
+   * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async lostValues(query: LostValuesQuery, options: CallOptions = {}): Promise<LostValuesPage> {
+    const request = { ...query, kind: 'lostValues' } as const;
+    const {
+      kind: _kind,
+      tag: _tag,
+      ...page
+    } = await this.#send('Cannot list the lost values', request, options);
+    return page;
   }
 
   /**

@@ -134,7 +134,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           readinessProbe:
-            httpGet: { path: /readyz, port: doozer }
+            httpGet: { path: "/readyz?exclude=values-damaged", port: doozer }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 3

@@ -21,6 +21,8 @@ export const storageLimits = {
   shortSpaceGraceMs: 2000,
   /** How long a read waits for the repair of a damaged value before it fails. */
   valueRepairWaitMs: 2000,
+  /** How often a node checks that its value files exist and have their length. */
+  valueFileCheckMs: 3000,
   /** The values that a node loads ahead of one command. The command pauses for any further ones. */
   applyValueBytesMax: 4 * mib,
   /** Diverged states that a node saves for inspection. Further ones are not saved. */

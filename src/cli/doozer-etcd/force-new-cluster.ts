@@ -5,6 +5,7 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createDirectories } from '../../io/directories/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
+import { describeLostValue } from '../doozerd/lost-values.ts';
 import type { EtcdDataDirectory } from './data-directory.ts';
 import type { Warn } from './given.ts';
 import { createMarker } from './sync.ts';
@@ -43,6 +44,7 @@ export async function forceNewCluster(
         warn(
           `the former member at ${address} still runs; stop it, or it forms a second cluster if others return`,
         );
+    for (const lost of plan.lostValues) warn(describeLostValue(lost));
     const loss = plan.hasAllAcknowledgedWrites
       ? ''
       : ', and lacks any writes that only the others had';

@@ -16,6 +16,7 @@ import {
   recoveryFlags,
   recoverySettings,
 } from './command.ts';
+import { describeLostValue } from './lost-values.ts';
 import { settingValue } from './setting.ts';
 
 /**
@@ -130,6 +131,7 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
     ['log', `through ${formatPosition(getLogEnd(plan))}, revision ${plan.revisionBefore}`],
     ['voters', voters],
     ['holds', describeRetainedWrites(plan)],
+    ...plan.lostValues.map((lost): ReportLine => ['lost', describeLostValue(lost)]),
     ...others.map(
       ({ nodeId: id, address, responderDescription }): ReportLine => [
         'other',
@@ -143,13 +145,14 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
 
 function describeRetainedWrites({
   hasAllAcknowledgedWrites,
+  lostValues,
   hasLostFiles,
   lostThrough,
 }: EpochPlan): string {
   if (hasLostFiles)
     return 'the log shown above; files of this node were lost, and with them any later writes';
   if (hasAllAcknowledgedWrites)
-    return 'all acknowledged writes, because every majority included this node';
+    return `all acknowledged writes${lostValues.length > 0 ? ' except as listed below' : ''}, because every majority included this node`;
   return lostThrough === null
     ? 'the log shown above; an unknown number of writes that other nodes acknowledged without this one will be lost'
     : `the log shown above; this node once had entries up to ${formatPosition(lostThrough)}, which are lost`;

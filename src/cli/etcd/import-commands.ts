@@ -1,16 +1,15 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterError, limits, noSession } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import {
-  decodeReply,
-  type EtcdAction,
-  type EtcdImportedKey,
-  type EtcdOutcome,
-  type EtcdReason,
-  type ImportedAuth,
+import type {
+  EtcdAction,
+  EtcdImportedKey,
+  EtcdOutcome,
+  EtcdReason,
+  ImportedAuth,
 } from '../../core/tree/index.ts';
 import type { SnapshotLease } from '../../protocol/etcd/index.ts';
-import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
+import { relayEtcdAction } from './relay-action.ts';
 
 /** The cluster rejected a step of the import. */
 export class ImportRejected extends Error {
@@ -110,19 +109,10 @@ export class ImportCommands {
   }
 
   async #propose(action: EtcdAction): Promise<{ outcome: EtcdOutcome; etcdRevision: number }> {
-    const session = { session: noSession, seq: 0, ackedBelow: 0 };
-    const command = { kind: 'etcd', action } as const;
-    const bytes = encodeEnvelope({
-      origin: nilOrigin,
-      ...session,
-      by: null,
-      wallSeconds: 0,
-      command,
-    });
     const deadline = performance.now() + retryMs;
     for (let attempt = 0; ; attempt++) {
       try {
-        const reply = decodeReply(await this.#client.admin.relay(bytes));
+        const reply = await relayEtcdAction(this.#client, action);
         if (reply?.kind === 'etcd') return reply;
         throw new ImportRejected(reply?.kind === 'refused' ? reply.detail : notEnabled);
       } catch (error) {

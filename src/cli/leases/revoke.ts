@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { formatCount } from '../output/output.ts';
 import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findLeases, formatFilter, parseFilter } from './filter.ts';
@@ -37,9 +38,6 @@ export async function revokeSelected(context: CommandContext): Promise<number> {
   await context.print(`revoked ${formatCount(revoked, 'lease')}\n`, { revoked });
   return status.done;
 }
-
-const formatCount = (count: number, noun: string): string =>
-  `${count} ${noun}${count === 1 ? '' : 's'}`;
 
 async function confirm({ terminal }: CommandContext, leases: readonly LeaseEntry[]): Promise<void> {
   const files = leases.reduce((sum, lease) => sum + lease.files, 0);

@@ -40,6 +40,7 @@ const requests = {
   health: { retryRule: 'read', replyKind: 'health' },
   home: { retryRule: 'read', replyKind: 'home' },
   members: { retryRule: 'read', replyKind: 'members' },
+  lostValues: { retryRule: 'read', replyKind: 'lostValues' },
   connections: { retryRule: 'read', replyKind: 'connections' },
   disconnect: { retryRule: 'repeat', replyKind: 'connections', needsValidation: true },
   entries: { retryRule: 'read', replyKind: 'entries', needsValidation: true, isPatient: true },

@@ -20,6 +20,8 @@ export type NodeFacts = {
   readonly isImporting: boolean;
   /** True if the etcd port does not admit calls yet. */
   readonly isEtcdStarting: boolean;
+  readonly isRepairingValues: boolean;
+  readonly hasLostValues: boolean;
   readonly isDiskFull: boolean;
   readonly isQuotaFull: boolean;
   readonly isDiskQuotaFull: boolean;
@@ -33,9 +35,17 @@ export type NodeFacts = {
  * - `freshness`: as `cluster`, but normally so brief that requests wait instead of failing.
  * - `new-clients`: new connections. Existing ones are still served.
  * - `etcd`: every call of the etcd API.
+ * - `some-values`: requests for the values that are damaged.
  * - `new-data`: writes that add data. The node stays ready, so that deletes can reach it.
  */
-export type BlockedScope = 'all' | 'cluster' | 'freshness' | 'new-clients' | 'etcd' | 'new-data';
+export type BlockedScope =
+  | 'all'
+  | 'cluster'
+  | 'freshness'
+  | 'new-clients'
+  | 'etcd'
+  | 'some-values'
+  | 'new-data';
 
 /** A reason why a node cannot serve. Where an alarm reports the same state, the names are equal. */
 export type Obstacle = Alarm & { readonly blocks: BlockedScope };
@@ -148,6 +158,20 @@ const conditions: readonly ObstacleRule[] = [
     next: (advice) => `wait; if this persists, ${checkLog(advice)}`,
   },
   {
+    name: 'values-damaged',
+    blocks: 'some-values',
+    applies: ({ hasLostValues }) => hasLostValues,
+    cause: "values are damaged on this node's disk, and it has found no copy",
+    next: () => 'list them: `doozer lost-keys`',
+  },
+  {
+    name: 'repairing-values',
+    blocks: 'some-values',
+    applies: ({ isRepairingValues }) => isRepairingValues,
+    cause: "values are damaged on this node's disk, and their repair is not finished",
+    next: () => 'keep the other members running, and wait; if this persists: `doozer lost-keys`',
+  },
+  {
     name: 'disk-full',
     blocks: 'new-data',
     applies: ({ isDiskFull }) => isDiskFull,
@@ -196,7 +220,7 @@ export const obstacleNames: readonly string[] = conditions.map(({ name }) => nam
 /** The questions that callers ask about a node, each with the obstacles that make the answer no. */
 const needs = {
   /** May clients be routed to the node? */
-  ready: ['all', 'cluster', 'freshness', 'new-clients'],
+  ready: ['all', 'cluster', 'freshness', 'new-clients', 'some-values'],
   /** May etcd clients be routed to the node? */
   etcdReady: ['all', 'cluster', 'freshness', 'new-clients', 'etcd'],
   /** Can the node serve etcd reads from its own state? */
@@ -205,6 +229,8 @@ const needs = {
   requests: ['all', 'cluster'],
   /** Does the node see the cluster's changes as they happen? */
   changes: ['all', 'cluster', 'freshness'],
+  /** Can the node read all of its data? */
+  values: ['some-values'],
   /** Is there space for new data? */
   space: ['new-data'],
 } as const satisfies Record<string, readonly BlockedScope[]>;

@@ -42,7 +42,7 @@ export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-
 export { scanEtcdHash } from './etcd/hash.ts';
 export type { EtcdChange } from './etcd/history.ts';
 export { importedRevisionMax } from './etcd/import.ts';
-export type { EtcdKeyValue } from './etcd/key-value.ts';
+export { EtcdKeyValue } from './etcd/key-value.ts';
 export {
   createEtcdRequestLimits,
   type EtcdRequestLimits,
@@ -142,6 +142,7 @@ export {
   isLoaded,
   StoredEvent,
   StoredFile,
+  WrittenFile,
   wasLeased,
 } from './storage/stored.ts';
 export { scanUsage } from './subtree-usage.ts';
@@ -188,6 +189,6 @@ export {
   stateUsage,
   treeUsage,
 } from './usage.ts';
-export { takeValues, type ValueWalk, walkValuesRead } from './values.ts';
+export { differsByDigest, takeValues, type ValueWalk, walkValuesRead } from './values.ts';
 export type { FileMatch, Stat } from './views.ts';
 export { children, fileAt, isDirectory, stat, walk } from './views.ts';

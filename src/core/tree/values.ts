@@ -4,16 +4,31 @@ import type { EtcdKeys } from './etcd/history.ts';
 import type { EtcdKeyValue } from './etcd/key-value.ts';
 import { findRanks } from './etcd/ranges.ts';
 import type { EtcdCompare, EtcdTxn } from './etcd/types.ts';
+import { mixFileFields, sameDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
-import { bodyLength } from './storage/stored.ts';
+import { bodyLength, isLoaded, WrittenFile } from './storage/stored.ts';
 import type { Command, Compare, File, Operation, Relation } from './types.ts';
 
 /** No longer body is a number that a counter accepts. */
 export const counterBytesMax = 32;
 
-/** Returns true if the lengths alone show that a compared value is not equal to the operand. */
-export const differsInLength = (length: number, operand: Uint8Array, relation: Relation): boolean =>
-  length !== operand.length && (relation === 'equal' || relation === 'unequal');
+const isEquality = (relation: Relation): boolean => relation === 'equal' || relation === 'unequal';
+
+/** Returns true if the file stores a digest, and that proves that `body` is not its value. */
+export const differsByDigest = (file: File, body: Uint8Array): boolean =>
+  file instanceof WrittenFile &&
+  !sameDigest(file, mixFileFields(file.path, body, file.created, file.changed, file.lease, file));
+
+/** Returns true if a comparison needs no body, because the value cannot equal the operand. */
+export const isKnownToDiffer = (file: File, operand: Uint8Array, relation: Relation): boolean =>
+  isEquality(relation) &&
+  (bodyLength(file) !== operand.length || (!isLoaded(file) && differsByDigest(file, operand)));
+
+/** `essential` omits comparisons for equality, which need a value only if they contain a copy of it. */
+type Selection = 'all' | 'essential';
+
+const isSelected = (compare: Compare | EtcdCompare, selection: Selection): boolean =>
+  compare.kind === 'value' && (selection === 'all' || !isEquality(compare.relation));
 
 /** Yields once for each examined path or key: its file if the body is needed. */
 export type ValueWalk = Generator<File | undefined, void>;
@@ -21,14 +36,19 @@ export type ValueWalk = Generator<File | undefined, void>;
 const batchKeysMax = 4096;
 
 /** Finds the files whose bodies `apply` may read for `command`, whichever branch it takes. */
-export function* walkValuesRead(state: TreeState, command: Command): ValueWalk {
+export function* walkValuesRead(
+  state: TreeState,
+  command: Command,
+  selection: Selection = 'all',
+): ValueWalk {
   if (command.kind === 'count') yield findOperationValue(state, command);
   else if (command.kind === 'transaction') {
-    for (const compare of command.compares) yield findComparedValue(state, compare);
+    for (const compare of command.compares)
+      if (isSelected(compare, selection)) yield findComparedValue(state, compare);
     for (const operation of [...command.ifTrue, ...command.ifFalse])
       yield findOperationValue(state, operation);
   } else if (command.kind === 'etcd' && command.action.kind === 'txn' && state.etcd !== null) {
-    yield* walkEtcdTxn(state.etcd.keys, command.action);
+    yield* walkEtcdTxn(state.etcd.keys, command.action, selection);
   }
 }
 
@@ -49,7 +69,9 @@ type Files = Pick<TreeState, 'files'>;
 export function findComparedValue({ files }: Files, compare: Compare): File | undefined {
   if (compare.kind !== 'value') return undefined;
   const file = files.get(compare.path);
-  return differsInLength(bodyLength(file), compare.body, compare.relation) ? undefined : file;
+  return file === undefined || isKnownToDiffer(file, compare.body, compare.relation)
+    ? undefined
+    : file;
 }
 
 export function findOperationValue({ files }: Files, operation: Operation): File | undefined {
@@ -59,21 +81,25 @@ export function findOperationValue({ files }: Files, operation: Operation): File
 }
 
 export const findComparedEtcdValue = (kv: EtcdKeyValue, compare: EtcdCompare): File | undefined =>
-  compare.kind !== 'value' || differsInLength(kv.valueLength, compare.operand, compare.relation)
+  compare.kind !== 'value' ||
+  kv.file === null ||
+  isKnownToDiffer(kv.file, compare.operand, compare.relation)
     ? undefined
-    : (kv.file ?? undefined);
+    : kv.file;
 
-function* walkEtcdTxn(keys: EtcdKeys, txn: EtcdTxn): ValueWalk {
+function* walkEtcdTxn(keys: EtcdKeys, txn: EtcdTxn, selection: Selection): ValueWalk {
   for (const compare of txn.compares)
-    if (compare.kind === 'value') yield* walkEtcdCompare(keys, compare);
+    if (isSelected(compare, selection)) yield* walkEtcdCompare(keys, compare);
   for (const operation of [...txn.success, ...txn.failure]) {
-    if (operation.kind === 'txn') yield* walkEtcdTxn(keys, operation);
+    if (operation.kind === 'txn') yield* walkEtcdTxn(keys, operation, selection);
     else if (operation.kind === 'put' && operation.ignoreValue)
       yield keys.get(operation.key)?.file ?? undefined;
   }
 }
 
 function* walkEtcdCompare(keys: EtcdKeys, compare: EtcdCompare): ValueWalk {
+  // A digest for each key of a range takes too long here. `apply` pauses for these values itself.
+  if (compare.rangeEnd !== '' && isEquality(compare.relation)) return;
   const [from, to] = findRanks(keys, compare);
   for (let at = from; at < to; at += 64) {
     const kvs = keys.slice(at, Math.min(to, at + 64));

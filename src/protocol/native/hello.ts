@@ -34,7 +34,7 @@ import { memberAddress } from './values.ts';
  * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`;
  *   `enqueue`, and the behaviour version in the welcome.
  * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
- * - 13: `health` reports the capacity of the history, and `home` the vote of a seed.
+ * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`.
  */
 export const nativeProtocol = { newest: 13, oldest: 4 } as const;
 

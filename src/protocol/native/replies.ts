@@ -29,6 +29,7 @@ import {
   leaseEntry,
   level,
   lineage,
+  lostValue,
   membership,
   pastChange,
   position,
@@ -248,6 +249,16 @@ const kinds = {
   usage: kind(30, { tag, entries: list(usageEntry), next: orNull(text) }),
   /** Reply to `history`. See `HistoryPage`. */
   history: kind(31, { tag, after: whole, through: whole, changes: list(pastChange) }),
+  /** Reply to `lostValues`. See `LostValuesPage`. */
+  lostValues: kind(32, {
+    tag,
+    isBusy: flag,
+    isRepairing: flag,
+    blocksLog: flag,
+    pending: list(text),
+    total: whole,
+    values: list(lostValue),
+  }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

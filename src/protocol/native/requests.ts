@@ -245,6 +245,8 @@ const requests = {
     after: whole,
     includesBodies: flag,
   }),
+  /** Returns a page of this node's lost values. See `LostValuesQuery`. */
+  lostValues: kind(43, { tag, recheck: enumOf(['none', 'lost', 'all']), from: whole }),
 };
 
 /**

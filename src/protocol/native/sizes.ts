@@ -28,6 +28,11 @@ export function sizeHint(reply: NativeReply): number {
         (sum, { path }) => sum + overheadBytes + path.length,
         overheadBytes,
       );
+    case 'lostValues':
+      return reply.values.reduce(
+        (sum, { path }) => sum + overheadBytes + path.length,
+        overheadBytes + reply.pending.join().length,
+      );
     case 'history':
       return reply.changes.reduce(
         (sum, { path, previous }) =>

@@ -446,3 +446,35 @@ export type ReplicaReader = {
   /** The last log index that the replica has. */
   readonly index: LogIndex;
 };
+
+/** Selects a page of a node's lost values. */
+export type LostValuesQuery = {
+  /** Starts another attempt to repair the `lost` values, or the verification of `all` values. */
+  readonly recheck: 'none' | 'lost' | 'all';
+  /** The position of the first value to return. */
+  readonly from: number;
+};
+
+/** Some of the values that are damaged on a node's disk, and of which it has found no copy. */
+export type LostValuesPage = {
+  /** True while a verification or a search for copies is in progress. */
+  readonly isBusy: boolean;
+  /** True until every damaged value is durably repaired, or is known to have no copy. */
+  readonly isRepairing: boolean;
+  /** True if the node cannot apply its next log entry without a lost value. */
+  readonly blocksLog: boolean;
+  /** The reasons why the repair is not finished, such as a member that has not responded. */
+  readonly pending: readonly string[];
+  /** The number of values on all pages. */
+  readonly total: number;
+  readonly values: readonly LostValue[];
+};
+
+/** The lost value of a file, or of an old version of an etcd key. */
+export type LostValue = {
+  readonly path: string;
+  /** The file's revision, or 0 for an old version. */
+  readonly changed: number;
+  /** The etcd revision that replaced an old version, or `null` for a current value. */
+  readonly replacedAt: number | null;
+};

@@ -378,3 +378,5 @@ export const health: MsgpackCodec<NodeHealth> = {
       ...value,
     }),
 };
+
+export const lostValue = record({ path: text, changed: whole, replacedAt: orNull(whole) });

@@ -53,7 +53,7 @@ export {
 export { formatWallTime, type RestoredState, type RestoreTarget, restore } from './restore.ts';
 export type { RetentionPolicy } from './retention.ts';
 export { Spool } from './scratch/spool.ts';
-export { applyWithValues, type ScratchValues } from './scratch/values.ts';
+export type { ScratchValues } from './scratch/values.ts';
 export { seal, unseal } from './seal.ts';
 export { isStoredEnd, readStoredEnd } from './stored-end.ts';
 export {

@@ -26,6 +26,7 @@ import {
   epochFile,
   nameServiceFile,
   nodeFile,
+  type Path,
   rootPath,
 } from '../../core/paths/index.ts';
 import { hasQuorum, type Position, type SnapshotMeta } from '../../core/raft/index.ts';
@@ -34,6 +35,7 @@ import {
   type Change,
   type Command,
   etcdVersion,
+  type File,
   fileAt,
   jumpEtcdRevision,
   type KeySpaceState,
@@ -45,9 +47,16 @@ import {
 } from '../../core/tree/index.ts';
 import type { Disk, Logger, Random, RecoveredState } from '../../io/interfaces/index.ts';
 import { type EpochClaim, nilOrigin } from '../../protocol/index.ts';
-import { applyWithValues, type ClaimedEpoch, type EpochEnds } from '../backup/index.ts';
-import { LocalSnapshot } from '../values/index.ts';
-import { openWal, rebuiltIndex, type Wal } from '../wal/index.ts';
+import type { ClaimedEpoch, EpochEnds } from '../backup/index.ts';
+import { LocalSnapshot, setDamageMarker } from '../values/index.ts';
+import {
+  type AppliedLog,
+  applyLog,
+  openWal,
+  rebuiltIndex,
+  repairFromLog,
+  type Wal,
+} from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import { loadState } from './recovery.ts';
 
@@ -96,6 +105,8 @@ export type EpochPlan = {
   readonly lostThrough: { readonly index: number; readonly term: number } | null;
   /** True if the state file or the end of the log was lost, with an unknown number of entries. */
   readonly hasLostFiles: boolean;
+  /** The files whose lost values the log reads. One that was written from its lost value is deleted. */
+  readonly lostValues: readonly { readonly path: string; readonly isDeleted: boolean }[];
   /** The voters at the end of the log, including this node if it was one. */
   readonly voters: readonly NodeId[];
   /** The other members recorded in the data directory. None of them may still be running. */
@@ -147,7 +158,7 @@ export async function startEpoch(
       withdrawIntent = () => (interrupted === null ? intent.clear() : intent.record(interrupted));
     }
     const recovered = await wal.recover();
-    const before = await replayLog(wal, recovered);
+    const { state: before, lostReads, placeholderPaths } = await replayLog(wal, recovered);
     const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
     const from = requireLineage(before, membership, nodeId);
     // A rebuilt identity has no name yet.
@@ -169,6 +180,7 @@ export async function startEpoch(
         term: recovered.hardState.term,
         membership: soleMembership(nodeId, address),
         lineage: to,
+        deletedPaths: placeholderPaths,
         ...(known && { highestKnown: known }),
         ...ends,
       });
@@ -184,6 +196,10 @@ export async function startEpoch(
       revisionAfter: after.revision,
       lostThrough: recovered.suspect?.index === rebuiltIndex ? null : recovered.suspect,
       hasLostFiles: recovered.suspect?.index === rebuiltIndex,
+      lostValues: [...new Set(lostReads.map(({ path }) => path))].map((path) => ({
+        path,
+        isDeleted: placeholderPaths.includes(path),
+      })),
       voters: listVoters(membership),
       otherMembers: listOtherMembers(recovered, nodeId),
       isQuorum: (ids) =>
@@ -245,11 +261,23 @@ const unusableDirectoryError = (reason: string): ClusterError =>
 /**
  * Returns the state at the end of the log, including entries that may never have been committed.
  */
-async function replayLog(wal: Wal, recovered: RecoveredState): Promise<TreeState> {
-  let state = await loadState({ recovered, snapshots: wal.snapshots, values: wal.values });
-  for (const entry of recovered.entries)
-    state = (await applyWithValues(wal.values, state, entry)).state;
-  return state;
+async function replayLog(
+  { snapshots, values }: Wal,
+  recovered: RecoveredState,
+): Promise<AppliedLog> {
+  const state = await loadState({ recovered, snapshots, values });
+  // The new epoch discards the log, and with it the copies of damaged values.
+  const lostCount = await repairFromLog(values, listFiles(state), (file, body) => {
+    values.move(file, body);
+    return values.waitIfBacklogged();
+  });
+  await values.flush();
+  if (lostCount > 0 && values.files !== null) await setDamageMarker(values.files.disk, true);
+  return applyLog(values, state, recovered.entries);
+}
+
+function* listFiles({ files }: TreeState): Generator<File> {
+  for (const [, file] of files.entries()) yield file;
 }
 
 function requireLineage({ lineage }: TreeState, membership: Membership, nodeId: NodeId): Lineage {
@@ -300,6 +328,7 @@ export type NextEpochOptions = Partial<EpochEnds> & {
   readonly keySpaces: readonly KeySpaceState[] | null;
   /** True if the epoch accepts no writes until a majority of its seeds are voters. */
   readonly awaitsSeeds?: boolean;
+  readonly deletedPaths?: readonly Path[];
 };
 
 /** Returns the first state of the epoch that replaces a lost cluster, with one voter. */
@@ -347,6 +376,8 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
     const path = nameServiceFile(before.name, id);
     if (fileAt(state, path) !== null) state = command(state, { kind: 'delete', path, guard: -1 });
   }
+  for (const path of next.deletedPaths ?? [])
+    state = command(state, { kind: 'delete', path, guard: -1 });
   const body = utf8(String(index));
   state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
   for (const id of next.awaitsSeeds === true ? membership.voters : []) {

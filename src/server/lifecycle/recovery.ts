@@ -1,6 +1,7 @@
 import { emptyTree, type TreeState } from '../../core/tree/index.ts';
 import { loadHistory, type NodeDeps } from '../node/index.ts';
 import { loadSnapshot } from '../values/index.ts';
+import { findInLog } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 
@@ -19,7 +20,7 @@ export async function loadState(
   }
 }
 
-export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory'>;
+export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory' | 'findInLog'>;
 
 /** Like `loadState`, but also loads the history, and reports the progress of a starting node. */
 export async function loadStateAtStart(
@@ -36,7 +37,8 @@ export async function loadStateAtStart(
     const savedHistory =
       historyStore &&
       (await loadHistory(historyStore, recoveredState, options, { logger, wallMs }));
-    return { recoveredState, savedHistory };
+    const disk = store.values.files?.disk;
+    return { recoveredState, savedHistory, findInLog: disk && findInLog.bind(null, disk) };
   } finally {
     onLoadProgress?.(null);
   }

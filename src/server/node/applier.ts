@@ -39,6 +39,7 @@ export type ApplierDeps = CommonDeps & {
   readonly snapshotWriter: { readonly rewrite: () => void };
   readonly values: Values;
   readonly entryValues: EntryValues;
+  readonly valueRepair: { readonly onStateLoaded: () => void };
 };
 
 /**
@@ -174,7 +175,7 @@ export class Applier {
       const isPrepared =
         pausedChange === null
           ? entryValues.prepare(this.#state, change, this.#peek)
-          : entryValues.prepareToResume(this.#runner.filesNeededToResume);
+          : entryValues.prepareToResume(change, this.#runner.filesNeededToResume);
       if (!isPrepared) return;
       const result = this.#runner.run(this.#state, change);
       if (result !== null) {
@@ -242,6 +243,7 @@ export class Applier {
     this.history.resetTo(state);
     this.#setMembership(meta.membership, meta.membershipAt);
     this.#deps.keyGuard.load(state, meta.index);
+    this.#deps.valueRepair.onStateLoaded();
     this.watchHub.onHistoryReset();
     this.#notifyEtcd();
   }

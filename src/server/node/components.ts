@@ -55,6 +55,7 @@ import { SnapshotWriter } from './snapshots/writer.ts';
 import { BackgroundWork } from './values/background.ts';
 import { EntryValues } from './values/entry-values.ts';
 import { ValueMaintenance } from './values/maintenance.ts';
+import { PeerCopies } from './values/peer-copies.ts';
 import { ProposalGate } from './values/proposal-gate.ts';
 import { ValueRepair } from './values/repair.ts';
 import { BackupRelay } from './writes/backup-relay.ts';
@@ -110,7 +111,8 @@ export class Components implements CommonDeps {
   readonly entryValues: EntryValues = new EntryValues(this);
   readonly proposalGate: ProposalGate = new ProposalGate(this);
   readonly valueWork: BackgroundWork = new BackgroundWork(this);
-  readonly valueRepair: ValueRepair = new ValueRepair(this);
+  readonly valueRepair: ValueRepair;
+  readonly peerCopies: PeerCopies = new PeerCopies(this);
   readonly valueMaintenance: ValueMaintenance = new ValueMaintenance(this);
   readonly wallMs: (() => number) | null;
   readonly feed: Feed = new Feed(this);
@@ -143,6 +145,7 @@ export class Components implements CommonDeps {
     this.snapshotStore = deps.snapshotStore;
     this.historyStore = deps.historyStore ?? null;
     this.values = deps.values ?? new Values();
+    this.valueRepair = new ValueRepair(this, deps);
     this.timing = options.timing ?? defaultTiming;
     this.prng = createPrng(random.seed());
     this.raft = new Raft(createRaftOptions(this.options, this.prng, recovered, this.timing));

@@ -361,9 +361,9 @@ export class Loop {
       case 'beat':
         return rollbackDetector.onHeartbeat(from, message.start);
       case 'valuesWanted':
-        return this.#components.valueRepair.onRequest(from, message);
+        return this.#components.peerCopies.onRequest(from, message);
       case 'valuesFound':
-        return this.#components.valueRepair.onResponse(message);
+        return this.#components.peerCopies.onResponse(message);
       case 'backup':
         return this.#components.backupRelay.onMessage(message);
     }

@@ -45,6 +45,7 @@ import type { SnapshotReaders } from './snapshots/readers.ts';
 import { createNodeStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
+import type { ValueRepair } from './values/repair.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
 const termsToSkipMax = 2 ** 20;
@@ -76,7 +77,8 @@ export class Node {
   readonly feed: LogFeed;
   readonly snapshotReaders: Pick<SnapshotReaders, 'open'>;
   /** Loads the bodies of files that are only on disk. */
-  readonly values: Pick<Values, 'load' | 'hold'>;
+  readonly values: Pick<Values, 'load' | 'lost' | 'hold'>;
+  readonly valueRepair: Pick<ValueRepair, 'lost' | 'recheck'>;
   readonly #events: NodeEvents;
   readonly #components: Components;
   readonly #notifications: Notifications;
@@ -115,6 +117,7 @@ export class Node {
     this.feed = this.#components.feed;
     this.snapshotReaders = this.#components.snapshotReaders;
     this.values = this.#components.values;
+    this.valueRepair = this.#components.valueRepair;
     const { entries, snapshot } = deps.recovered;
     const recoveredThrough = entries.at(-1)?.index ?? snapshot.index;
     this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
@@ -129,6 +132,7 @@ export class Node {
       onDamage: this.#components.valueRepair.onDamage,
       onFatalError: (error) => this.#onFatalError(error),
     };
+    this.#components.valueRepair.onStateLoaded();
     links.start({
       onFrame: (from, boot, frame) => {
         if (this.#shutdownPhase !== 'stopped') this.#loop.onFrame(from, boot, frame);
@@ -521,6 +525,7 @@ export class Node {
       this.#nextHistorySweepAtMs = nowMs + sweepEveryMs;
       applier.evictExpiredHistory();
       this.#components.valueMaintenance.tick(nowMs);
+      this.#components.valueRepair.tick(nowMs);
     }
     const unconfirmed = rollbackDetector.heartbeatAndTryActivate(nowMs);
     if (unconfirmed !== null) {
@@ -594,6 +599,7 @@ export class Node {
     await diskSpace.stop();
     this.#components.logSender.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
+    this.#components.valueRepair.stop();
     await this.#components.valueWork.stop();
     await this.#components.historySaver.stop();
     await rollbackDetector.stop();

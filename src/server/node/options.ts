@@ -117,6 +117,8 @@ export type NodeDeps = {
   readonly wallMs?: () => number;
   /** Omitted if this node was started without a backup. */
   readonly backupCopier?: LocalCopier;
+  /** Omitted on a node without a disk. */
+  readonly findInLog?: FindValues | undefined;
   /** Omitted if this node was started without a backup. */
   readonly findInBackup?: FindValues | undefined;
   readonly recovered: RecoveredState;

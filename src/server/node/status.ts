@@ -51,7 +51,7 @@ export function createNodeStatus(
     leadingForMs: liveness.leadingForMs(nowMs),
     sinceVoterChangeMs: liveness.sinceVoterChangeMs(nowMs),
     digestComparison: { ownDivergence: components.quarantine.divergence, divergedPeers, dispute },
-    lostValues: components.valueRepair.lostValues,
+    valueDamage: components.valueRepair.damage,
     isDiskFull: components.diskSpace.isFull,
     diskWaitMs: own.diskWaitMs,
     isSuperseded: own.isSuperseded,

@@ -123,8 +123,7 @@ export type NodeStatus = {
   readonly hasBackup: boolean;
   /** True if the node rejected the latest snapshot because it does not fit into memory. */
   readonly isSnapshotTooLarge: boolean;
-  /** The values that are damaged on this node's disk and that no peer could supply, and a few of their names. */
-  readonly lostValues: { readonly count: number; readonly names: readonly string[] };
+  readonly valueDamage: ValueDamage;
   /** True if the node rejects large writes until its running snapshot is finished. */
   readonly isLogFull: boolean;
   /** How many more seeds must become voters before a new or restored cluster accepts writes. */
@@ -141,6 +140,21 @@ export type NodeStatus = {
   readonly isDataDirectoryOutdated: boolean;
   /** `null` if this node is a member or is joining as one. */
   readonly replica: ReplicaStatus | null;
+};
+
+/** The state of the repair of this node's values. */
+export type ValueDamage = {
+  /** True until every damaged value is durably repaired, or is known to have no copy. */
+  readonly isRepairing: boolean;
+  /** True while work is in progress that may change the other fields without an operator's help. */
+  readonly isBusy: boolean;
+  /** The number of values of which no copy was found, and a few of their paths or keys. */
+  readonly lostCount: number;
+  readonly lostNames: readonly string[];
+  /** The reasons why the repair is not finished, such as a member that has not responded. */
+  readonly pending: readonly string[];
+  /** True if the next entry cannot be applied without a lost value. */
+  readonly blocksLog: boolean;
 };
 
 export type KeysAtRisk = { readonly space: string; readonly isExhausted: boolean };

@@ -1,5 +1,6 @@
 import { assert, ClusterError, errorMessage, isDiskFull, must } from '../../base/index.ts';
 import type { StoredFile } from '../../core/tree/index.ts';
+import type { DiskFile } from '../../io/interfaces/index.ts';
 import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } from './files.ts';
 
 /** Values are written once this many bytes, or a quarter of the cache, have collected. */
@@ -153,15 +154,8 @@ export class ValueAppender {
     bytes,
     isLastOfFile: isLast,
   }: Batch): Promise<void> {
-    const { disk } = this.#files;
-    if (file.handle === null) {
-      await disk.makeDirectory(valuesDirectory);
-      // A crash may have left the directory's own entry unsynced.
-      await disk.syncDirectory('');
-      file.handle = must(await disk.open(file.path, 'create'), 'a new file must be open');
-      await disk.syncDirectory(valuesDirectory);
-    }
-    if (bytes > 0) await file.handle.write(offset, bodies);
+    const handle = file.handle ?? (await this.#create(file));
+    if (bytes > 0) await handle.write(offset, bodies);
     this.#unsynced = file;
     this.#unsyncedBytes += bytes;
     if (isLast || this.#unsyncedBytes >= syncEveryBytes) await this.#sync();
@@ -174,6 +168,22 @@ export class ValueAppender {
       this.#events.onWritten(owner);
     }
     file.isSealed = isLast;
+  }
+
+  async #create(file: ValueFile, mayRetry = true): Promise<DiskFile> {
+    const { disk } = this.#files;
+    await disk.makeDirectory(valuesDirectory);
+    // A crash may have left the directory's own entry unsynced.
+    await disk.syncDirectory('');
+    try {
+      file.handle ??= must(await disk.open(file.path, 'create'), 'a new file must be open');
+      await disk.syncDirectory(valuesDirectory);
+      return file.handle;
+    } catch (error) {
+      // If the directory was just deleted, this process may hold the only copy of its values.
+      if (mayRetry && !(await disk.exists(valuesDirectory))) return this.#create(file, false);
+      throw error;
+    }
   }
 
   /**

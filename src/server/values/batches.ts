@@ -1,6 +1,9 @@
 const batchBytes = 1024 * 1024;
 const batchItemsMax = 4096;
 
+export const isBatchFull = (itemCount: number, bytes: number): boolean =>
+  bytes >= batchBytes || itemCount >= batchItemsMax;
+
 /** Divides `items` into batches whose values are worth one read or one message. */
 export function* batchByBytes<T>(
   items: Iterable<T>,
@@ -10,7 +13,7 @@ export function* batchByBytes<T>(
   for (const item of items) {
     batch.push(item);
     bytes += getLength(item);
-    if (bytes < batchBytes && batch.length < batchItemsMax) continue;
+    if (!isBatchFull(batch.length, bytes)) continue;
     yield batch;
     [batch, bytes] = [[], 0];
   }

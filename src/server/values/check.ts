@@ -1,5 +1,6 @@
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
-import type { ValueFile, ValueFiles } from './files.ts';
+import { readByName } from './file-checks.ts';
+import { matchesLocation, type ValueFile, type ValueFiles, type ValueRead } from './files.ts';
 import { isLocalSnapshot, listSections, readSection } from './portable.ts';
 
 /** The damaged values of one file. */
@@ -25,7 +26,7 @@ export async function findDamagedValues(
     const reads = references
       .filter(({ fileNumber }) => scrubbing === null || files.has(fileNumber))
       .map((reference) => files.resolve(reference));
-    const found = await files.read(reads);
+    const found = await (scrubbing === null ? files.read(reads) : readFromDirectory(files, reads));
     for (const [i, { file, offset }] of reads.entries()) {
       if (found[i] !== null) continue;
       const entry = damaged.get(file) ?? { firstOffset: offset, count: 0 };
@@ -35,4 +36,20 @@ export async function findDamagedValues(
     if ((await scrubbing?.pause(reads.length)) === false) break;
   }
   return damaged;
+}
+
+/** Reads what a restart would read. Marks the files that were replaced while they were open. */
+async function readFromDirectory(
+  files: ValueFiles,
+  reads: readonly ValueRead[],
+): Promise<(Uint8Array | null)[]> {
+  const bodies = await readByName(files.disk, reads);
+  const found = reads.map((read, i) => {
+    const body = bodies[i];
+    return body !== undefined && matchesLocation(body, read) ? body : null;
+  });
+  const failed = reads.filter((_, i) => found[i] === null);
+  const fromHandles = failed.length === 0 ? [] : await files.read(failed);
+  for (const [i, { file }] of failed.entries()) file.isIncomplete ||= fromHandles[i] !== null;
+  return found;
 }

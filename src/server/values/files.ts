@@ -43,6 +43,8 @@ export class ValueFile implements ValueSource {
   unwrittenBytes = 0;
   /** True once no further value can get a location in this file. */
   isSealed = true;
+  /** True if the file in the directory is missing, replaced or too short. Its handle may still have the values. */
+  isIncomplete = false;
   /** When the file was deleted, or `null`. It stays readable until it is closed. */
   deletedAtMs: number | null = null;
   /** No value in this file was written before this revision. */
@@ -99,6 +101,8 @@ export class ValueFiles {
   readonly options: ValueOptions;
   blockingReadCount = 0;
   readCount = 0;
+  /** See `setDamageMarker`. */
+  hasDamageMarker = false;
   /** The size of the files that are not deleted. */
   bytes = 0;
   /** Includes deleted files that are still open. */
@@ -168,6 +172,11 @@ export class ValueFiles {
     file.isSealed = false;
     file.oldestRevision = Infinity;
     return file;
+  }
+
+  /** Keeps new files clear of the names of those that an operator may copy back from another volume. */
+  skipNumbers(): void {
+    this.#nextNumber += 10_000;
   }
 
   addBytes(file: ValueFile, bytes: number): void {

@@ -8,10 +8,13 @@
 // A value is evicted only after it was written (V1), and is verified on every read (V2). A snapshot
 // is published only after its values are synced, and a file is deleted only when no stored snapshot
 // refers to it (V3). Newer values need no sync, because recovery applies the log again.
-export { batchByBytes } from './batches.ts';
+export { batchByBytes, isBatchFull } from './batches.ts';
 export type { DamagedValues } from './check.ts';
 export { findDamagedValues } from './check.ts';
 export { ValueCleaner } from './cleaner.ts';
+export type { ValueSummary } from './copies.ts';
+export { createValueMatcher, findCopiesIn, isCopyOf, listCommandValues } from './copies.ts';
+export { findIncompleteFiles, readByName, setDamageMarker } from './file-checks.ts';
 export type { ValueFile, ValueOptions } from './files.ts';
 export {
   computeChecksum,
@@ -23,6 +26,6 @@ export {
 } from './files.ts';
 export { createSnapshotExpiredError, toPortableSnapshot } from './portable.ts';
 export type { ValueCensus } from './snapshots.ts';
-export { IncomingSnapshot, LocalSnapshot, loadSnapshot } from './snapshots.ts';
+export { IncomingSnapshot, LocalSnapshot, loadSnapshot, readSnapshot } from './snapshots.ts';
 export type { ValueCounts } from './values.ts';
-export { Values } from './values.ts';
+export { toRead, Values } from './values.ts';

@@ -1,5 +1,5 @@
 // Reads and writes the snapshots that refer to value files.
-import { isDiskFull } from '../../base/index.ts';
+import { isDiskFull, noBytes } from '../../base/index.ts';
 import {
   createSnapshotDecoder,
   type DecoderValues,
@@ -12,6 +12,7 @@ import {
 } from '../../core/tree/index.ts';
 import type { SnapshotSink, SnapshotSource } from '../../io/interfaces/index.ts';
 import type { ValueAppender } from './appender.ts';
+import { hasDamageMarker } from './file-checks.ts';
 import type { ValueFile } from './files.ts';
 import type { Values } from './values.ts';
 
@@ -80,15 +81,18 @@ export class LocalSnapshot {
     await this.finish(sink);
   }
 
-  /** A snapshot includes the previous value, which may be evicted at any time. */
+  /** A snapshot includes the previous value, which may be evicted at any time. A lost one counts as unknown. */
   #loadLastEvent(): Promise<Event | null> {
     const event = this.#state.lastEvent;
     if (event === null) return Promise.resolve(null);
     return new Promise((resolve, reject) => {
-      this.#values.load(eventFiles(event, true), (error) => {
-        if (error !== null) return reject(error);
-        const { kind, path, revision, by, wallSeconds, lease, body, previous } = event;
-        resolve({ kind, path, revision, by, wallSeconds, lease, body, previous });
+      const previousFiles = eventFiles(event, true).slice(eventFiles(event, false).length);
+      this.#values.load(previousFiles, (error) => {
+        const isLost = previousFiles.some((file) => this.#values.lost.has(file));
+        if (error !== null && !isLost) return reject(error);
+        const { kind, path, revision, by, wallSeconds, lease } = event;
+        const previous = error === null ? event.previous : null;
+        resolve({ kind, path, revision, by, wallSeconds, lease, body: noBytes, previous });
       });
     });
   }
@@ -158,7 +162,10 @@ const createDecoderValues = (
 ): DecoderValues => ({
   attach: (file, { fileNumber, offset, checksum }) => {
     const source = values.files?.getOrRegister(fileNumber) ?? null;
-    if (source !== null) referenced?.add(source);
+    if (source !== null) {
+      referenced?.add(source);
+      source.isIncomplete ||= !source.isSealed || offset + file.length > source.bytes;
+    }
     file.source = source;
     file.offset = offset;
     file.checksum = checksum;
@@ -199,6 +206,17 @@ export async function loadSnapshot(
     state = decoder.finish();
     values.snapshotBytes = sizeBytes;
   }
+  if ([...referenced].some(({ isIncomplete }) => isIncomplete)) values.files?.skipNumbers();
+  if (values.files !== null)
+    values.files.hasDamageMarker = await hasDamageMarker(values.files.disk);
   for (const file of found) if (!referenced.has(file)) await values.files?.discard(file);
   return state;
+}
+
+/** Like `loadSnapshot`, but modifies nothing. */
+export async function readSnapshot(values: Values, source: SnapshotSource): Promise<TreeState> {
+  const decoder = createSnapshotDecoder({ values: createDecoderValues(values, null) });
+  for (let offset = 0; offset < source.sizeBytes; offset += readBytes)
+    decoder.push(await source.read(offset, readBytes));
+  return decoder.finish();
 }

@@ -33,6 +33,8 @@ export class Values {
   /** `null` without a data directory. All values then stay in memory. */
   readonly files: ValueFiles | null;
   events: ValueEvents | null = null;
+  /** The damaged values of which no copy was found. A past one is only in the node's own history. */
+  lost: ReadonlyMap<File, { readonly isPast?: true }> = new Map();
   readonly #cache: ValueCache;
   readonly #appenders = new Set<ValueAppender>();
   /** New values and moved ones go to separate files, because the latter tend to live longer. */
@@ -245,7 +247,10 @@ export class Values {
       const found = await this.#sharedReads.read(missing);
       let next = 0;
       for (const i of bodies.keys()) bodies[i] ??= found[next++] ?? null;
-      const failed = missing.filter((_, i) => found[i] === null).map(toRead);
+      const unread = missing.filter((_, i) => found[i] === null);
+      const losses = unread.flatMap((file) => this.lost.get(file) ?? []);
+      if (losses.length > 0) throw lostValueError(losses.every(({ isPast }) => isPast));
+      const failed = unread.map(toRead);
       const [first] = failed;
       if (first === undefined) return bodies as Uint8Array[];
       const expired = failed.find(({ file }) => file.isExpired);
@@ -258,7 +263,19 @@ export class Values {
   }
 }
 
-const toRead = ({ source, offset, length, checksum }: StoredFile): ValueRead => ({
+/** Clients react to ERR_COMPACTED by reading the current state, instead of retrying for ever. */
+const lostValueError = (isPast: boolean): ClusterError =>
+  isPast
+    ? new ClusterError(
+        'ERR_COMPACTED',
+        'A replaced value is damaged on this node; read a later revision',
+      )
+    : new ClusterError(
+        'ERR_DISK_CORRUPT',
+        'Cannot read a value: it is damaged on this node, which has found no copy; run "doozer lost-keys"',
+      );
+
+export const toRead = ({ source, offset, length, checksum }: StoredFile): ValueRead => ({
   file: source as ValueFile,
   offset,
   length,

@@ -9,8 +9,10 @@
 export type { Identity } from './identity.ts';
 export { markRestore, readIdentity, readRestoreCommand } from './identity.ts';
 export type { IntentFile } from './intent.ts';
+export { findInLog } from './logged-values.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
+export { type AppliedLog, applyLog, repairFromLog } from './recovery/apply-log.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';
 export { checkDataDir } from './recovery/check.ts';
 export { isDamageError, isUnrecoverableError } from './recovery/corrupt.ts';

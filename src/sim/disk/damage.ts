@@ -116,6 +116,7 @@ export const damageValues: Damage = (disk) => {
     const how = below(4);
     if (how === 0) disk.directoryTree.loseEntry(each.location);
     else if (how === 1) each.file.unreadablePages.add(0);
+    else if (how === 2) each.file.truncateDurably(below(each.file.size));
     else flip(disk, each, each.file.nonZeroDurableSectors());
     recordDamage(disk, 'valueFilesDamaged', `values of ${each.path}`);
   }

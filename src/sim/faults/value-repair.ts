@@ -1,37 +1,42 @@
+import type { ValueFile } from '../../server/values/index.ts';
 import { checkStoredValues } from '../checkers/values.ts';
 import { listEvicted } from '../checkers/written-values.ts';
 import type { SimCluster } from '../cluster.ts';
+import { FileImage } from '../disk/image.ts';
 import type { Machine } from '../machine.ts';
 import { until } from '../until.ts';
 
 /** Covers the longest delay between two attempts at a repair. */
 const repairWithinMs = 70_000;
 
-/** Checks that each healed node can read all its values, after a repair if its disk was damaged. */
+/** Checks that each healed node has all its values on disk, after a repair if its disk was damaged. */
 export async function checkValuesReadable(
   cluster: SimCluster,
   core: readonly Machine[],
 ): Promise<void> {
   for (const machine of core) {
     if (machine.node === null) continue;
-    if (!machine.disk.wasCorrupted) checkStoredValues(machine.disk, machine.node.view());
-    else await awaitRepair(cluster, machine);
+    if (machine.disk.wasCorrupted) await awaitRepair(cluster, machine);
+    if (machine.node !== null) checkStoredValues(machine.disk, machine.node.view());
   }
 }
 
-function awaitRepair({ world }: SimCluster, machine: Machine): Promise<void> {
-  let isReadable = false;
-  let loadingNode: object | null = null;
-  const poll = (): boolean => {
+async function awaitRepair({ world }: SimCluster, machine: Machine): Promise<void> {
+  const hasAllFiles = (): boolean =>
+    machine.node !== null &&
+    listEvicted(machine.node.view()).every(
+      ({ source }) =>
+        machine.disk.directoryTree.find((source as ValueFile).path) instanceof FileImage,
+    );
+  await until(world, hasAllFiles, `${machine.name} has replaced its missing files`, repairWithinMs);
+  let verifyingNode: object | null = null;
+  const isRepaired = (): boolean => {
     machine.callNode((node) => {
-      if (loadingNode === node) return;
-      loadingNode = node;
-      node.values.load(listEvicted(node.view()), (error) => {
-        isReadable ||= error === null;
-        loadingNode = null;
-      });
+      if (verifyingNode !== node) node.valueRepair.recheck('all');
+      verifyingNode = node;
     });
-    return isReadable;
+    const damage = machine.node === verifyingNode ? machine.node?.status().valueDamage : undefined;
+    return damage?.lostCount === 0 && !damage.isBusy && !damage.isRepairing;
   };
-  return until(world, poll, `${machine.name} has repaired its values`, repairWithinMs);
+  await until(world, isRepaired, `${machine.name} has repaired its values`, repairWithinMs);
 }

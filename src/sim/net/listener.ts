@@ -124,12 +124,12 @@ const toGrpcWire = (end: Endpoint): GrpcWire => ({
 function tapped(
   server: Server,
   tap: NativeTap | null,
-): Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'isReady'> {
+): Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'notReadyReason'> {
   if (tap === null) return server;
   return {
     errors: server.errors,
     memory: server.memory,
-    isReady: () => server.isReady(),
+    notReadyReason: (excluded) => server.notReadyReason(excluded),
     openNativeSession: (hello, sink, ...rest) => {
       const answer: typeof sink.sendReply = (reply) => {
         tap.onReply(sink, reply);

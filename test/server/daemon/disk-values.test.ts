@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
@@ -6,6 +6,7 @@ import { get, put, when } from '../../../src/client/connect/index.ts';
 import { eventually, until } from '../../support/until.ts';
 import {
   blockingReads,
+  damage,
   readMetric,
   sampleValue,
   tinyValueCache,
@@ -38,18 +39,6 @@ async function awaitSnapshot(daemon) {
     async () => (await readMetric(daemon, 'doozer_log_tail_bytes')) < 60_000,
     'a snapshot',
   );
-}
-
-/** Flips a bit of a value in the file that holds it. */
-function damage(directory, value) {
-  for (const file of valueFiles(directory)) {
-    const bytes = readFileSync(file);
-    const at = bytes.indexOf(value);
-    if (at === -1) continue;
-    bytes[at + 100] ^= 1;
-    return writeFileSync(file, bytes, { flag: 'r+' });
-  }
-  throw new Error('the value is not on disk');
 }
 
 test('a node whose data fits into the cache writes no value files', async () => {
@@ -139,6 +128,8 @@ test('a member finds a flipped bit and a missing file without a request, and rep
 
 test('a replica with a damaged value loads its data again', async () => {
   const member = await nodes.start('a', options);
+  await fill(await only(member));
+  await awaitSnapshot(member);
   const wal = { ...options.wal, valueScrubIntervalMs: 0 };
   const replica = await nodes.start('r', {
     ...options,
@@ -146,33 +137,10 @@ test('a replica with a damaged value loads its data again', async () => {
     isReplica: true,
     attach: [member.address],
   });
-  await fill(await only(member));
   await awaitSnapshot(replica);
   damage(nodes.data('r'), sampleValue(20));
   await until(() => existsSync(join(nodes.data('r'), 'aside')), 'the data is set aside');
   await eventually(async () => expectData(await only(replica)));
-});
-
-test('on a single node, a damaged value fails only its own requests until it is written again', async () => {
-  const daemon = await nodes.start('a', options);
-  const client = await only(daemon);
-  await fill(client);
-  await awaitSnapshot(daemon);
-  damage(nodes.data('a'), sampleValue(20));
-  const corrupt = { code: 'ERR_DISK_CORRUPT' };
-  const compare = {
-    compares: [when.value('/data/20', '=', sampleValue(20))],
-    ifTrue: [put('/x', '')],
-  };
-  await expect(client.transact(compare)).rejects.toMatchObject(corrupt);
-  await expect(client.get('/data/20')).rejects.toMatchObject(corrupt);
-  const alarm = async () =>
-    (await client.health()).alarms.find(({ name }) => name === 'values-damaged');
-  await until(async () => (await alarm()) !== undefined, 'the alarm');
-  expect((await alarm()).cause).toContain('"/data/20"');
-  await client.set('/data/20', sampleValue(20), -1);
-  await expectData(client);
-  await until(async () => (await alarm()) === undefined, 'the alarm clears');
 });
 
 test('an idle node frees the space of deleted values, also in files that hold live ones', async () => {

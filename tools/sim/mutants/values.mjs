@@ -24,6 +24,12 @@ export const values = [
     edits: [['if (!files.every(isLoaded))', 'if (false)']],
   },
   {
+    id: 'value-file-missed',
+    bug: 'a running node does not notice that a value file is gone',
+    file: 'src/server/values/file-checks.js',
+    edits: [['bytes >= writtenBytes', 'true']],
+  },
+  {
     id: 'value-unsynced',
     bug: 'a snapshot is published before its values are synced (V3)',
     file: 'src/server/values/appender.js',

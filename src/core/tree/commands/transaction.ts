@@ -14,7 +14,7 @@ import type {
   Relation,
   Reply,
 } from '../types.ts';
-import { differsInLength, findComparedValue, findOperationValue } from '../values.ts';
+import { findComparedValue, findOperationValue, isKnownToDiffer } from '../values.ts';
 import type { Refusal } from './guards.ts';
 import { applyWrite, isRefusal } from './operations.ts';
 
@@ -121,9 +121,9 @@ function evaluateCompare({ files }: Draft, compare: Compare): boolean {
   }
 }
 
-/** Reads the body only if its length does not decide the comparison. */
+/** Reads the body only if its length and digest do not decide the comparison. */
 export const matchesValue = (file: File, operand: Uint8Array, relation: Relation): boolean =>
-  differsInLength(bodyLength(file), operand, relation)
+  isKnownToDiffer(file, operand, relation)
     ? relation === 'unequal'
     : matchesRelation(compareBytes(file.body, operand), relation);
 

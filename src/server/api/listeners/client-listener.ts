@@ -87,7 +87,7 @@ export class ClientListener {
         ['/peer', (request, socket, head) => this.#upgradePeer(request, socket, head)],
         ['/client', (request, socket, head) => this.#upgradeClient(request, socket, head)],
       ]),
-      getNotReadyReason: () => server.notReadyReason(),
+      getNotReadyReason: (excluded) => server.notReadyReason(excluded),
       metrics: this.metrics,
       authenticateMetricsRequest: (request, response, then) =>
         authenticateMetricsRequest({ server, clock }, request, response, then),

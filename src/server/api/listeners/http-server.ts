@@ -29,7 +29,7 @@ export type HttpServerDeps = SocketMemoryDeps & {
   /** Returns the handler for an upgrade path that same-origin browser pages may also use. */
   readonly findPageUpgradeHandler?: (path: string) => UpgradeHandler | undefined;
   /** Returns why the node is not ready, or `null` if it is. The etcd port has its own probes and metrics. */
-  readonly getNotReadyReason?: () => string | null;
+  readonly getNotReadyReason?: (excludedObstacles: readonly string[]) => string | null;
   readonly metrics?: Metrics | null;
   /** Calls `then` if the client may read the metrics, and otherwise sends an error response. */
   readonly authenticateMetricsRequest?: (
@@ -191,7 +191,8 @@ function routeRequest(
   if (path === '/livez') {
     sendText(response, 200, 'live\n');
   } else if (path === '/readyz' && deps.getNotReadyReason) {
-    const reason = deps.getNotReadyReason();
+    const query = new URLSearchParams(parseTarget(request).query);
+    const reason = deps.getNotReadyReason(query.getAll('exclude'));
     sendText(response, reason === null ? 200 : 503, `${reason ?? 'ready'}\n`);
   } else if (path === '/metrics' && deps.metrics && deps.authenticateMetricsRequest) {
     const { metrics } = deps;

@@ -225,8 +225,9 @@ export class Server {
   }
 
   /** Returns a short reason why clients should not be routed to this node, or `null` if it is ready. */
-  notReadyReason(): string | null {
-    const obstacle = firstObstacle(this.obstacles(), 'ready');
+  notReadyReason(excluded: readonly string[] = []): string | null {
+    const obstacles = this.obstacles().filter(({ name }) => !excluded.includes(name));
+    const obstacle = firstObstacle(obstacles, 'ready');
     return obstacle && formatObstacle(obstacle);
   }
 

@@ -170,7 +170,7 @@ export class ScratchValues {
  *
  * @throws LaterReleaseError
  */
-export async function applyWithValues(
+async function applyWithValues(
   values: Values,
   state: TreeState,
   entry: Entry,

@@ -69,6 +69,13 @@ export class DigestExchange {
     return this.#agreedDigests;
   }
 
+  /** Returns the members that have reported a state after `index`. */
+  listPeersBeyond(index: number): NodeId[] {
+    return [...this.#claimsByPeer.values()]
+      .filter(({ points }) => points.some((point) => point.index > index))
+      .map(({ node }) => node);
+  }
+
   /**
    * Records a checkpoint. Call when the tree reaches an index at which all nodes compare digests.
    */

@@ -60,13 +60,16 @@ export class Quarantine {
 
   /**
    * Starts the quarantine because this node needs a damaged value that no peer still has. The
-   * peers' later states do not need it.
+   * peers' later states do not need it. Does nothing unless there is such a state.
    */
   onValueLost(): void {
-    const { applier, id, logger, raft } = this.#deps;
-    const majorityVoters = raft.membership.voters.filter((voter) => voter !== id);
-    if (this.#divergence !== null || majorityVoters.length === 0) return;
+    const { applier, digestExchange, id, logger, options, raft } = this.#deps;
     const { index } = applier.applied;
+    const ahead = digestExchange.listPeersBeyond(index);
+    if (this.#divergence !== null || (ahead.length === 0 && !options.isLogCommitted)) return;
+    const majorityVoters = [...new Set([...ahead, ...raft.membership.voters])].filter(
+      (it) => it !== id,
+    );
     logger.error({ index }, 'cannot repair a damaged value: this node replaces its whole state');
     this.#enter({ index, ownDigest: 'damaged', majorityDigest: 'intact', majorityVoters });
   }

@@ -91,6 +91,7 @@ export class SnapshotWriter {
   #startedAfterShrinking = false;
   /** True if the stored snapshot must be replaced, even if nothing has been applied since. */
   #isRewriteDue = false;
+  #isRunningRewrite = false;
   #isCancelled = false;
   /** True if a reader or a peer is waiting for the snapshot that is being written. */
   #isAwaited = false;
@@ -103,6 +104,11 @@ export class SnapshotWriter {
 
   get isBusy(): boolean {
     return this.#runningWrite !== null;
+  }
+
+  /** True from a call of `rewrite` until its snapshot is durable. */
+  get isRewriting(): boolean {
+    return this.#isRewriteDue || (this.isBusy && this.#isRunningRewrite);
   }
 
   onCommitted(entries: readonly Entry[]): void {
@@ -355,10 +361,10 @@ export class SnapshotWriter {
     const { log, logger, counters, owner } = this.#deps;
     const { index } = meta;
     const snapshot = new LocalSnapshot(this.#deps.values, state);
-    const isRewrite = this.#isRewriteDue;
+    this.#isRunningRewrite = this.#isRewriteDue;
     this.#isRewriteDue = false;
     const stats = await this.#writeWithRetry(snapshot, meta);
-    this.#isRewriteDue ||= isRewrite && stats === null;
+    this.#isRewriteDue ||= this.#isRunningRewrite && stats === null;
     if (stats === null) return;
     this.#deps.valueMaintenance.onSnapshotWritten(state, snapshot.census);
     this.#logBytesCoveredBySnapshot = Math.max(

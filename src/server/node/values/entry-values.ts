@@ -10,11 +10,11 @@ import {
   walkValuesRead,
 } from '../../../core/tree/index.ts';
 import { toChange } from '../../../protocol/index.ts';
-import type { Values } from '../../values/index.ts';
+import { findCopiesIn, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 
 type EntryValuesDeps = Pick<CommonDeps, 'clock' | 'logger' | 'owner'> & {
-  readonly valueRepair: { readonly isRunning: boolean };
+  readonly valueRepair: { readonly isExamining: boolean };
   readonly values: Values;
   readonly quarantine: { readonly onValueLost: () => void };
 };
@@ -30,7 +30,6 @@ const lookAheadEntries = 64;
 const lookAheadBytes = 4 * 1024 * 1024;
 /** After this many failed attempts, each of which waited for a repair, the value counts as lost. */
 const attemptsMax = 3;
-const advice = 'start the other members; without one, restore the cluster from a backup';
 
 /** Loads the values that applying an entry reads, so that `apply` never waits for the disk. */
 export class EntryValues {
@@ -39,6 +38,8 @@ export class EntryValues {
   #currentLoadToken: object | null = null;
   #loaded: LoadedValues | null = null;
   #failureCount = 0;
+  /** The entry whose values could not all be loaded in advance. */
+  #failedIndex = 0;
 
   constructor(deps: EntryValuesDeps) {
     this.#deps = deps;
@@ -50,6 +51,10 @@ export class EntryValues {
 
   get isAwaitingRepair(): boolean {
     return this.#failureCount > 0;
+  }
+
+  get isBlocked(): boolean {
+    return this.#failureCount >= attemptsMax;
   }
 
   /** Runs `applyEntries` with the values of the last load in memory. */
@@ -67,7 +72,9 @@ export class EntryValues {
    */
   prepare(state: TreeState, change: Change, peek: (nth: number) => Entry | null): boolean {
     if (!this.#deps.values.hasValueFiles) return true;
-    const files = listChangeValues(state, change);
+    // A transaction asks for the values that it really reads, which may not include the damaged one.
+    const isOptional = this.#failureCount > 0 && !isCounter(change);
+    const files = isOptional ? [] : listChangeValues(state, change);
     if (this.#confirmLoaded(files)) return true;
     // After a failure, a later entry's damaged value must not hold up this one.
     for (let nth = 1, bytes = 0; nth <= lookAheadEntries && this.#failureCount === 0; nth++) {
@@ -78,14 +85,14 @@ export class EntryValues {
       }
       if (entry === null || bytes > lookAheadBytes) break;
     }
-    this.#load(files, true);
+    this.#load(change, files, true);
     return false;
   }
 
   /** Like `prepare`, for a paused entry. It may read any amount, so it bypasses the cache. */
-  prepareToResume(files: readonly File[]): boolean {
+  prepareToResume(change: Change, files: readonly File[]): boolean {
     if (this.#confirmLoaded(files)) return true;
-    this.#load(files, false);
+    this.#load(change, files, false);
     return false;
   }
 
@@ -102,7 +109,7 @@ export class EntryValues {
     return true;
   }
 
-  #load(files: readonly File[], caches: boolean): void {
+  #load(change: Change, files: readonly File[], caches: boolean): void {
     const { clock, logger, owner, quarantine, valueRepair, values } = this.#deps;
     const pending = {};
     this.#currentLoadToken = pending;
@@ -118,15 +125,24 @@ export class EntryValues {
         this.#loaded = { files, bodies: files.map(({ body }) => body), caches };
         return resume();
       }
+      this.#failedIndex = change.index;
       if (++this.#failureCount === attemptsMax)
-        logger.error({ error: error.message, advice }, 'the next entry needs a damaged value');
+        logger.error({ error: error.message }, 'the next entry needs a damaged value');
       // Repairing a large tree takes a while, but far less than replacing it.
-      if (this.#failureCount >= attemptsMax && !valueRepair.isRunning) quarantine.onValueLost();
+      if (this.#failureCount >= attemptsMax && !valueRepair.isExamining) quarantine.onValueLost();
       clock.after(this.#failureCount === 1 ? 0 : limits.valueRepairWaitMs, resume);
     };
-    values.load(files, onLoaded, caches);
+    const load = (): void => values.load(files, onLoaded, caches);
+    if (change.index !== this.#failedIndex) return load();
+    // A comparison for equality needs a value only if its operand is a copy of it.
+    const copies = findCopiesIn(change.body, files);
+    for (const [file, body] of copies) if (values.lost.has(file)) values.move(file, body);
+    values.withBodies([...copies.keys()], [...copies.values()], load, false);
   }
 }
+
+const isCounter = ({ body }: Change): boolean =>
+  body.kind === 'command' && body.envelope.command.kind === 'count';
 
 const listChangeValues = (state: TreeState, { body }: Change): File[] =>
   body.kind === 'command' ? takeValues(walkValuesRead(state, body.envelope.command)).files : [];

@@ -5,16 +5,32 @@ import {
   type EtcdKeyValue,
   eventFiles,
   type File,
+  type StoredFile,
   type TreeState,
 } from '../../../core/tree/index.ts';
 import type { History } from '../../../core/watch/index.ts';
 import type { ValueIdentity } from '../../../protocol/index.ts';
+import type { WantedValue } from './sources.ts';
 
 export type NamedFile = Omit<ValueIdentity, 'length'> & {
   readonly file: File | null;
   /** True if the value was found in the node's own history, which no snapshot includes. */
   readonly isPast?: true;
+  /** For a value that is only in the etcd history, the etcd revision that replaced it. */
+  readonly replacedAt?: number;
 };
+
+export type StoredValue = NamedFile & { readonly file: StoredFile };
+
+export function toWantedValue({
+  isEtcd,
+  name,
+  changed,
+  currentAt,
+  file,
+}: StoredValue): WantedValue {
+  return { isEtcd, name, changed, currentAt, length: file.length, checksum: file.checksum };
+}
 
 const changesPerStep = 256;
 
@@ -34,8 +50,8 @@ export function* listValues(state: TreeState, history: History): Generator<Named
   if (etcd !== null) {
     for (const kv of etcd.keys) yield nameVersion(kv);
     for (let at = etcd.history.startPosition; at < etcd.history.endPosition; at += changesPerStep) {
-      for (const { previous } of etcd.history.slice(at, at + changesPerStep))
-        if (previous !== null) yield nameVersion(previous);
+      for (const { kv, previous } of etcd.history.slice(at, at + changesPerStep))
+        if (previous !== null) yield { ...nameVersion(previous), replacedAt: kv.modRevision };
     }
   }
   for (let at = history.oldestEventRevision as number; at <= revision; at++) {

@@ -43,7 +43,7 @@ export class ValueMaintenance {
 
   /** Call once a second. */
   tick(nowMs: number): void {
-    const { applier, diskSpace, snapshotWriter, valueRepair, values, valueWork } = this.#deps;
+    const { applier, diskSpace, snapshotWriter, values, valueWork } = this.#deps;
     const { files } = values;
     if (!diskSpace.isFull) values.resumeAdoption();
     if (files === null || !values.hasValueFiles) return;
@@ -53,7 +53,6 @@ export class ValueMaintenance {
       // The cleaner may have stopped for lack of this space.
       if (diskSpace.isFull) this.#freeableBytes += freedBytes;
     });
-    valueRepair.tick(nowMs);
     this.#scrubber.tick(files, nowMs);
     const liveBytes = this.#estimateLiveBytes(applier.state);
     this.#peakLiveBytes = Math.max(this.#peakLiveBytes, liveBytes);

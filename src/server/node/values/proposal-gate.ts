@@ -24,8 +24,8 @@ type HeldProposal = Omit<Write, 'inSession'> & { readonly submit: () => void };
 const releasedAtOnceMax = 256;
 
 /**
- * Makes a sole voter load the values that a command reads before it proposes the command. No peer
- * could repair a damaged one, so the entry would stop the node for good instead of failing one request.
+ * Loads the values without which a command cannot be applied, before it is proposed. If one had no
+ * copy anywhere, the entry would stop every node instead of failing one request.
  * Later proposals wait too if they must keep their order.
  */
 export class ProposalGate {
@@ -63,8 +63,8 @@ export class ProposalGate {
 
   #needsLoad(command: Command): boolean {
     const { applier, values } = this.#deps;
-    if (!values.hasValueFiles || applier.state.membership.voters.length > 1) return false;
-    const { files, isLast } = takeValues(walkValuesRead(applier.state, command));
+    if (!values.hasValueFiles) return false;
+    const { files, isLast } = takeValues(walkValuesRead(applier.state, command, 'essential'));
     return !isLast || !files.every(isLoaded);
   }
 
@@ -75,7 +75,7 @@ export class ProposalGate {
       this.#isReleasing = next !== null;
       if (next === null) return;
       if (this.#needsLoad(next.command))
-        return this.#loadNextBatch(next, walkValuesRead(applier.state, next.command));
+        return this.#loadNextBatch(next, walkValuesRead(applier.state, next.command, 'essential'));
       this.#held.removeOldest();
       this.#submitGuarded(next);
     }

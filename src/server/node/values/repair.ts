@@ -1,239 +1,244 @@
-import { isDiskFull, limits, type NodeId, noBytes } from '../../../base/index.ts';
-import { diskValuesVersion, isLoaded, StoredFile } from '../../../core/tree/index.ts';
-import { type NodeMessage, peerVersionFor } from '../../../protocol/index.ts';
-import { batchByBytes, matchesLocation, type ValueFile, type Values } from '../../values/index.ts';
-import type { Applier } from '../applier.ts';
-import type { CommonDeps } from '../common.ts';
-import type { BackgroundWork } from './background.ts';
-import { findValue, listValues, type NamedFile } from './identities.ts';
+import { limits } from '../../../base/index.ts';
+import {
+  findIncompleteFiles,
+  setDamageMarker,
+  type ValueFile,
+  type ValueFiles,
+} from '../../values/index.ts';
+import type { NodeDeps } from '../options.ts';
+import type { ValueDamage } from '../types.ts';
+import { CopySearch } from './copy-search.ts';
+import type { StoredValue } from './identities.ts';
+import { RepairPass, type RepairPassDeps, type Unrepaired } from './repair-pass.ts';
 
-type ValueRepairDeps = CommonDeps & {
-  readonly applier: Applier;
+type ValueRepairDeps = RepairPassDeps & {
+  readonly entryValues: { readonly isBlocked: boolean };
   readonly quarantine: { readonly onValueLost: () => void };
-  readonly snapshotWriter: { readonly rewrite: () => void };
-  readonly values: Values;
-  readonly valueWork: BackgroundWork;
+  readonly snapshotWriter: { readonly isRewriting: boolean; readonly rewrite: () => void };
 };
 
-type Wanted = Extract<NodeMessage, { kind: 'valuesWanted' }>;
-type Found = Extract<NodeMessage, { kind: 'valuesFound' }>;
-type StoredValue = NamedFile & { readonly file: StoredFile };
-
-/** The values of a file that no peer could supply. */
-type Loss = {
-  readonly names: readonly string[];
-  readonly count: number;
-  readonly delayMs: number;
-  readonly retryAtMs: number;
-};
-
-/** The delay before another attempt, which doubles because each one walks the whole tree. */
-const retryMsMin = 1000;
+/** Each pass walks the whole tree, so the next one waits this many times as long as that took. */
+const retryDelayFactor = 20;
 const retryMsMax = 60_000;
-const responseMsMax = 1000;
-/** A batch ends at 1 MiB or with one larger value, so only a faulty peer asks for more. */
-const responseBytesMax = limits.etcdRequestBytesCeiling + 1024 * 1024;
+/** The time that peers get to connect, before the node searches the backup and reports a loss. */
+const peerGraceMs = 5000;
 const reportedNamesMax = 3;
 
 /**
- * Replaces damaged values with copies from other members, and supplies such copies. Damage rarely
- * hits one value alone, so every live value of the affected file is verified.
+ * Repairs damaged values, and keeps the list of those without a copy. Damage rarely hits one value
+ * alone, so every live value of the affected file is verified.
  */
 export class ValueRepair {
+  /** The values of the current state, including its etcd history, for which no copy was found. */
+  lost: readonly StoredValue[] = [];
   readonly #deps: ValueRepairDeps;
-  /** The files that the next pass examines. */
+  readonly #logSearch: CopySearch | undefined;
+  readonly #backupSearch: CopySearch | undefined;
+  /** The files that the next pass verifies. */
   #suspects = new Set<ValueFile>();
+  #unrepaired: Unrepaired = new Map();
+  #unrepairedFiles = new Set<ValueFile>();
+  #pending: readonly string[] = [];
   #isRunning = false;
+  /** Passes are numbered from 1. */
+  #startedPass = 0;
+  #finishedPass = 0;
+  #requestedPass = 0;
+  /** The pass that examines the latest report of new damage. */
+  #examiningPass = 0;
   readonly #passWaiters = new Set<() => void>();
-  readonly #unrepairedByFile = new Map<ValueFile, Loss>();
-  #lastRequestNumber = 0;
-  #pendingPeerFetch: { readonly n: number; readonly onFound: (found: Found) => void } | null = null;
-  readonly #peersBeingServed = new Set<NodeId>();
+  #damagedSinceMs: number | null = null;
+  #retryAtMs = Number.POSITIVE_INFINITY;
+  #fileCheckAtMs = 0;
+  /** Until the stored snapshot is replaced, a restart would undo the repair. */
+  #snapshot: 'current' | 'outdated' | 'requested' = 'current';
 
-  constructor(deps: ValueRepairDeps) {
+  constructor(
+    deps: ValueRepairDeps,
+    { findInLog, findInBackup }: Pick<NodeDeps, 'findInLog' | 'findInBackup'>,
+  ) {
     this.#deps = deps;
+    this.#logSearch = findInLog && new CopySearch(deps, 'the log', findInLog);
+    this.#backupSearch = findInBackup && new CopySearch(deps, 'the backup', findInBackup);
   }
 
-  /** The values that are damaged and could not be repaired, with a few of their paths or keys. */
-  get lostValues(): { readonly count: number; readonly names: readonly string[] } {
-    const losses = [...this.#unrepairedByFile.values()];
-    const count = losses.reduce((sum, loss) => sum + loss.count, 0);
-    return { count, names: losses.flatMap(({ names }) => names).slice(0, reportedNamesMax) };
+  /** True from a report of new damage until the peers have been asked once. */
+  get isExamining(): boolean {
+    return this.#finishedPass < this.#examiningPass;
   }
 
-  get isRunning(): boolean {
-    return this.#isRunning;
+  get damage(): ValueDamage {
+    const pending = this.#pending;
+    const isReported = pending.length === 0 || this.#isGraceOver;
+    const lost = isReported ? this.lost : [];
+    const isSaving = this.#snapshot !== 'current';
+    return {
+      isRepairing: this.isExamining || pending.length > 0 || (isSaving && lost.length === 0),
+      isBusy: this.#finishedPass < this.#requestedPass || this.#isSearching || !isReported,
+      lostCount: lost.length,
+      lostNames: lost.slice(0, reportedNamesMax).map(({ name }) => name),
+      pending,
+      blocksLog: this.#deps.entryValues.isBlocked,
+    };
   }
 
-  /** Starts a repair. Resolves when it has ended, or after `limits.valueRepairWaitMs`. */
+  /** Call at startup and whenever the state is replaced. */
+  onStateLoaded(): void {
+    const { files } = this.#deps.values;
+    for (const file of files?.list() ?? [])
+      if (file.isIncomplete || files?.hasDamageMarker) this.#examine(file);
+  }
+
+  /** Starts a repair. Resolves when the value is worth another read, or after `limits.valueRepairWaitMs`. */
   readonly onDamage = async (file: ValueFile): Promise<void> => {
-    const { valueWork } = this.#deps;
-    if (file.deletedAtMs !== null || this.#unrepairedByFile.has(file)) return;
-    this.#queueFileForRepair(file);
+    if (file.deletedAtMs !== null) return;
+    if (!this.#unrepairedFiles.has(file)) this.#examine(file);
+    this.#suspects.add(file);
+    this.#requestPass();
     let waiter = (): void => {};
-    await valueWork.pause(limits.valueRepairWaitMs, (wake) => {
+    await this.#deps.valueWork.pause(limits.valueRepairWaitMs, (wake) => {
       waiter = wake;
       this.#passWaiters.add(wake);
     });
     this.#passWaiters.delete(waiter);
   };
 
-  tick(nowMs: number): void {
-    for (const [file, { retryAtMs }] of this.#unrepairedByFile) {
-      if (nowMs >= retryAtMs && !this.#isRunning) this.#suspects.add(file);
+  /** Tries the lost values again at once. With `all`, it verifies every other value too. */
+  recheck(scope: 'lost' | 'all'): void {
+    const { values } = this.#deps;
+    if (!values.hasValueFiles) return;
+    if (scope === 'all') {
+      for (const file of values.files?.list() ?? []) this.#suspects.add(file);
+      this.#backupSearch?.retryAtOnce();
     }
-    for (const file of this.#suspects) this.#queueFileForRepair(file);
+    this.#requestPass();
   }
 
-  onRequest(from: NodeId, request: Wanted): void {
-    if (this.#deps.applier.isFrozen || this.#peersBeingServed.has(from)) return;
-    this.#peersBeingServed.add(from);
-    this.#deps.valueWork.start(async () => {
-      await this.#respond(from, request);
-      this.#peersBeingServed.delete(from);
+  /** Call once a second. */
+  tick(nowMs: number): void {
+    const { snapshotWriter, values, valueWork } = this.#deps;
+    const { files } = values;
+    if (this.#snapshot === 'requested' && !snapshotWriter.isRewriting) this.#snapshot = 'current';
+    if (nowMs >= this.#retryAtMs) this.#startPass();
+    if (files === null || nowMs < this.#fileCheckAtMs) return;
+    this.#fileCheckAtMs = Number.POSITIVE_INFINITY;
+    valueWork.start(async () => {
+      for (const file of await findIncompleteFiles(files)) this.#examine(file);
+      await this.#updateMarker(files);
+      this.#fileCheckAtMs = nowMs + limits.valueFileCheckMs;
     });
   }
 
-  onResponse(found: Found): void {
-    if (this.#pendingPeerFetch?.n === found.n) this.#pendingPeerFetch.onFound(found);
+  stop(): void {
+    this.#logSearch?.cancel();
+    this.#backupSearch?.cancel();
   }
 
-  #queueFileForRepair(file: ValueFile): void {
+  get #isSearching(): boolean {
+    return this.#logSearch?.isRunning === true || this.#backupSearch?.isRunning === true;
+  }
+
+  get #isGraceOver(): boolean {
+    const nowMs = this.#deps.clock.now();
+    return nowMs - (this.#damagedSinceMs ?? nowMs) >= peerGraceMs;
+  }
+
+  async #updateMarker(files: ValueFiles): Promise<void> {
+    const isDamaged = this.lost.length > 0 || this.damage.isRepairing;
+    if (files.hasDamageMarker !== isDamaged && (await setDamageMarker(files.disk, isDamaged)))
+      files.hasDamageMarker = isDamaged;
+  }
+
+  #examine(file: ValueFile): void {
+    if (file.isIncomplete && !this.#suspects.has(file))
+      this.#deps.logger.error(
+        { file: file.path },
+        'a value file is missing, replaced or too short',
+      );
     this.#suspects.add(file);
+    this.#examiningPass = this.#startedPass + 1;
+    this.#requestPass();
+  }
+
+  readonly #requestPass = (): void => {
+    this.#requestedPass = this.#startedPass + 1;
+    this.#startPass();
+  };
+
+  #startPass(): void {
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#deps.valueWork.start(async () => {
-      while (this.#suspects.size > 0) {
-        const suspects = this.#suspects;
+    const { clock, values, valueWork } = this.#deps;
+    valueWork.start(async () => {
+      do {
+        // Reports that arrive together share a pass.
+        if (!(await valueWork.pause(0))) return;
+        const startMs = clock.now();
+        const pass = new RepairPass(this.#deps, this.#suspects, this.#unrepaired);
         this.#suspects = new Set();
-        const byFile = await this.#findValuesIn(suspects);
-        if (byFile === null) return;
-        for (const [suspect, stored] of byFile) await this.#repairFile(suspect, stored);
-      }
+        this.#startedPass++;
+        if (!(await pass.run())) return;
+        this.#finishPass(pass, clock.now() - startMs - pass.waitedMs);
+        if (values.files !== null) await this.#updateMarker(values.files);
+      } while (this.#startedPass < this.#requestedPass);
       this.#isRunning = false;
-      for (const wake of [...this.#passWaiters]) wake();
+      if (!this.#isSearching) for (const wake of [...this.#passWaiters]) wake();
     });
   }
 
-  /** Returns `null` if the node has stopped. */
-  async #findValuesIn(suspects: Set<ValueFile>): Promise<Map<ValueFile, StoredValue[]> | null> {
-    const { applier, valueWork } = this.#deps;
-    const byFile = new Map([...suspects].map((file): [ValueFile, StoredValue[]] => [file, []]));
-    const seen = new Set<StoredFile>();
-    if (!(await valueWork.pause(0))) return null;
-    for (const named of listValues(applier.state, applier.history)) {
-      if (valueWork.isSliceOver && !(await valueWork.pause(0))) return null;
-      const { file } = named;
-      if (!(file instanceof StoredFile) || file.source === null) continue;
-      const source = file.source as ValueFile;
-      if (!byFile.has(source) || !source.hasWritten(file.offset) || seen.has(file)) continue;
-      seen.add(file);
-      byFile.get(source)?.push({ ...named, file });
-    }
-    return byFile;
-  }
-
-  async #repairFile(suspect: ValueFile, stored: readonly StoredValue[]): Promise<void> {
-    const { values, valueWork } = this.#deps;
-    const unrepaired: StoredValue[] = [];
-    let repaired = 0;
-    for (const batch of batchByBytes(stored, ({ file }) => file.length)) {
-      const copies = await values.readCopies(batch.map(({ file }) => file));
-      const damaged = batch.filter((_, i) => copies[i] === null);
-      const missing = damaged.length === 0 ? [] : await this.#replaceDurably(damaged);
-      repaired += damaged.length - missing.length;
-      unrepaired.push(...missing);
-      if (!(await valueWork.pause(0))) return;
-    }
-    this.#recordOutcome(suspect, repaired, unrepaired);
-  }
-
-  #recordOutcome(suspect: ValueFile, repaired: number, unrepaired: readonly StoredValue[]): void {
-    const { clock, counters, logger, options, quarantine, snapshotWriter } = this.#deps;
-    const lost = unrepaired.filter(({ isPast }) => isPast !== true);
-    const before = this.#unrepairedByFile.get(suspect);
-    const names = lost.slice(0, reportedNamesMax).map(({ name }) => name);
-    if (repaired > 0 || lost.length !== (before?.count ?? 0))
-      logger.error(
-        { file: suspect.path, repaired, lost: lost.length, names },
-        'values are damaged',
-      );
+  #finishPass(pass: RepairPass, durationMs: number): void {
+    const { clock, counters, logger, options, quarantine, values } = this.#deps;
+    const unrepaired = [...pass.unrepaired.values()];
+    const withoutCopy = unrepaired.filter(({ file }) => !pass.unwritten.has(file));
+    const lost = withoutCopy.filter(({ isPast }) => isPast !== true);
+    const repaired = pass.repaired.size;
+    const hasChanged = repaired > 0 || lost.length !== this.lost.length;
+    const isFirstAttempt = this.isExamining;
+    this.#finishedPass = this.#startedPass;
+    this.#unrepaired = pass.unrepaired;
+    this.#unrepairedFiles = new Set(unrepaired.map(({ file }) => file.source as ValueFile));
+    this.lost = lost;
     counters.valuesRepaired += repaired;
-    const delayMs = Math.min(before === undefined ? retryMsMin : 2 * before.delayMs, retryMsMax);
-    const loss = { names, count: lost.length, delayMs, retryAtMs: clock.now() + delayMs };
-    if (unrepaired.length > 0 && suspect.deletedAtMs === null)
-      this.#unrepairedByFile.set(suspect, loss);
-    else this.#unrepairedByFile.delete(suspect);
-    // The stored snapshot still refers to the damaged copies.
-    if (repaired > 0) snapshotWriter.rewrite();
+    if (hasChanged) {
+      const names = lost.slice(0, reportedNamesMax).map(({ name }) => name);
+      if (repaired + lost.length === 0) logger.info({}, 'no damaged value is in use any more');
+      else logger.error({ repaired, lost: lost.length, names }, 'values are damaged');
+    }
+    const isUrgent = lost.length + pass.unwritten.size > 0;
+    this.#damagedSinceMs = isUrgent ? (this.#damagedSinceMs ?? clock.now()) : null;
+    this.#searchFurther(pass, withoutCopy);
+    const isSettled = (this.#pending.length === 0 && !this.#isSearching) || this.#isGraceOver;
+    values.lost = new Map(isSettled ? withoutCopy.map((it) => [it.file, it]) : []);
+    this.#saveRepairs(hasChanged || isFirstAttempt, repaired > 0);
+    const delayMs = isFirstAttempt || repaired > 0 ? 0 : retryDelayFactor * durationMs;
+    const retryMs = isUrgent || isFirstAttempt ? Math.min(delayMs, retryMsMax) : retryMsMax;
+    this.#retryAtMs = unrepaired.length > 0 ? clock.now() + retryMs : Number.POSITIVE_INFINITY;
     // A replica has no peers to ask, so it loads a snapshot again.
-    if (lost.length > 0 && options.isLogCommitted === true) quarantine.onValueLost();
+    if (lost.length > 0 && !this.#isSearching && options.isLogCommitted) quarantine.onValueLost();
   }
 
-  async #replaceDurably(damaged: readonly StoredValue[]): Promise<readonly StoredValue[]> {
-    const { values } = this.#deps;
-    const verifyWrites = values.createLostWriteCheck();
-    try {
-      const missing = await this.#replace(damaged);
-      await values.flush();
-      verifyWrites();
-      return missing;
-    } catch (error) {
-      if (isDiskFull(error)) return damaged;
-      throw error;
-    }
+  #searchFurther({ silentPeers, unwritten }: RepairPass, withoutCopy: StoredValue[]): void {
+    const { lost } = this;
+    const { addresses } = this.#deps.raft.membership;
+    this.#logSearch?.update(withoutCopy, this.#requestPass);
+    const isLastResort = !this.#isSearching && (silentPeers.size === 0 || this.#isGraceOver);
+    if (isLastResort || lost.length === 0) this.#backupSearch?.update(lost, this.#requestPass);
+    const silent = lost.length === 0 ? [] : [...silentPeers];
+    this.#pending = [
+      ...(unwritten.size > 0
+        ? [`the disk has no space for ${unwritten.size} repaired values`]
+        : []),
+      ...silent.map((peer) => `the member at ${addresses.get(peer) ?? peer} has not responded`),
+      ...[this.#logSearch, this.#backupSearch].flatMap((it) => it?.explainPending(lost) ?? []),
+    ];
   }
 
-  /** Writes new copies, from memory or from a peer. Returns the values that remain damaged. */
-  async #replace(damaged: readonly StoredValue[]): Promise<StoredValue[]> {
-    const { id, links, raft, values } = this.#deps;
-    let missing = damaged.filter(({ file }) => !file.isLoaded);
-    for (const { file } of damaged) if (file.isLoaded) values.move(file, file.body);
-    for (const peer of raft.membership.addresses.keys()) {
-      const isAble = (links.getProtocolVersion(peer) ?? 0) >= peerVersionFor(diskValuesVersion);
-      if (missing.length === 0 || peer === id || !isAble) continue;
-      const bodies = await this.#fetch(peer, missing);
-      missing = missing.filter(({ file }, i) => {
-        const body = bodies[i];
-        if (body === undefined || !matchesLocation(body, file)) return true;
-        values.move(file, body);
-        return false;
-      });
-    }
-    return missing;
-  }
-
-  async #fetch(peer: NodeId, wanted: readonly StoredValue[]): Promise<readonly Uint8Array[]> {
-    const { outbox, raft, valueWork } = this.#deps;
-    const n = ++this.#lastRequestNumber;
-    const identities = wanted.map(({ file, ...named }) => ({ ...named, length: file.length }));
-    let bodies: readonly Uint8Array[] = [];
-    await valueWork.pause(responseMsMax, (wake) => {
-      const onFound = (found: Found): void => {
-        bodies = found.bodies;
-        wake();
-      };
-      this.#pendingPeerFetch = { n, onFound };
-      outbox.add(peer, { kind: 'valuesWanted', term: raft.term, n, identities });
-      outbox.flush();
-    });
-    this.#pendingPeerFetch = null;
-    return bodies;
-  }
-
-  async #respond(to: NodeId, { n, identities }: Wanted): Promise<void> {
-    const { applier, outbox, raft, values } = this.#deps;
-    let bytesLeft = responseBytesMax;
-    const files = identities.map((identity) => {
-      bytesLeft -= identity.length;
-      return bytesLeft < 0 ? null : findValue(applier.state, applier.history, identity);
-    });
-    const inMemory = files.map((file) => (isLoaded(file) ? (file?.body ?? noBytes) : null));
-    const onDisk = files.filter((_, i) => inMemory[i] === null) as StoredFile[];
-    const copies = onDisk.length === 0 ? [] : await values.readCopies(onDisk);
-    let next = 0;
-    const bodies = inMemory.map((body) => body ?? copies[next++] ?? noBytes);
-    outbox.add(to, { kind: 'valuesFound', term: raft.term, n, bodies });
-    outbox.flush();
+  /** The stored snapshot refers to the damaged copies, even of values that were replaced since. */
+  #saveRepairs(isOutdated: boolean, hasNewCopies: boolean): void {
+    if (isOutdated) this.#snapshot = 'outdated';
+    // A snapshot lets the log drop the segments that are being searched.
+    if (this.#snapshot !== 'outdated' || (this.#logSearch?.isRunning && !hasNewCopies)) return;
+    this.#snapshot = 'requested';
+    this.#deps.snapshotWriter.rewrite();
   }
 }

@@ -1,12 +1,9 @@
 // Checks a data directory for an operator. Uses the same code as recovery, but modifies nothing.
-
 import { getAdvice, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
-import { findDamagedValues, ValueFiles } from '../../values/index.ts';
 import { describeChange, openExisting, withFile } from '../files.ts';
 import { dataDirNames, tailCopyPath } from '../format/layout.ts';
-import { readLayout } from '../format/snapshot-format.ts';
 import { readHardState, type SavedState } from '../hard-state.ts';
 import { HistoryFile } from '../history-file.ts';
 import { type Identity, readIdentity } from '../identity.ts';
@@ -15,9 +12,9 @@ import { type RejoinNote, readRejoinNote } from '../rejoin.ts';
 import { readSeedVote } from '../seed-vote.ts';
 import { isGap, listSegments } from '../segments.ts';
 import { listSnapshots, type StoredSnapshot } from '../snapshot-list.ts';
-import { createSnapshotSource } from '../snapshots.ts';
 import { findBootHistoryDamage } from '../starts.ts';
 import { wasDataDirUsed } from '../used.ts';
+import { checkValues } from './check-values.ts';
 import { CorruptError, type Damage, isLaterRelease, rejoinAsNewAdvice } from './corrupt.ts';
 import { type ExaminedDataDir, examineDataDir } from './examine.ts';
 import { canRebuild } from './rebuild.ts';
@@ -129,8 +126,11 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
       problems.push({ ...error.damage, verdict: 'unusable', means: error.advice });
     }
   }
-  const latest = snapshots?.intact.at(-1);
-  if (latest !== undefined) problems.push(...(await checkValues(disk, latest.path)));
+  const latest = snapshots?.intact.findLast(
+    ({ meta }) => meta.index === (examined?.snapshot ?? meta).index,
+  );
+  if (latest !== undefined)
+    problems.push(...(await checkValues(disk, latest.path, examined?.entries ?? [])));
   return {
     folder: disk.name,
     verdict: worstVerdict(problems),
@@ -193,22 +193,6 @@ async function listMinorProblems(disk: Disk, { lineage }: Identity): Promise<Dat
     problems.push({ ...history, verdict: 'damaged', means });
   }
   return problems;
-}
-
-async function checkValues(disk: Disk, snapshotPath: string): Promise<DataDirProblem[]> {
-  const files = await ValueFiles.open(disk);
-  const damaged = await withFile(await openExisting(disk, snapshotPath, 'read'), async (file) => {
-    const source = createSnapshotSource(file, snapshotPath, await readLayout(file, snapshotPath));
-    return findDamagedValues(source, files);
-  }).finally(() => files.close());
-  return [...damaged].map(([{ path }, { count, firstOffset }]) => ({
-    file: path,
-    offset: firstOffset,
-    expected: 'the values that the snapshot refers to',
-    found: count === 1 ? 'a damaged or missing value' : `${count} damaged or missing values`,
-    verdict: 'damaged',
-    means: 'the node starts and fetches them from another member; without one, they cannot be read',
-  }));
 }
 
 const singleSlotDamage = {

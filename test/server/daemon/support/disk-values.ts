@@ -1,5 +1,5 @@
 // Helpers for real nodes whose values are on disk.
-import { readdirSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createPrng } from '../../../../src/base/index.ts';
 
@@ -27,3 +27,15 @@ export const valueFileBytes = (directory) =>
     (sum, file) => sum + (statSync(file, { throwIfNoEntry: false })?.size ?? 0),
     0,
   );
+
+/** Flips a bit of a value in the file that holds it. */
+export function damage(directory, value) {
+  for (const file of valueFiles(directory)) {
+    const bytes = readFileSync(file);
+    const at = bytes.indexOf(value);
+    if (at === -1) continue;
+    bytes[at + 100] ^= 1;
+    return writeFileSync(file, bytes, { flag: 'r+' });
+  }
+  throw new Error('the value is not on disk');
+}

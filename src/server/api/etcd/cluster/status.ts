@@ -25,7 +25,8 @@ export const statusService: ServiceFactory = (context) => [
     if (action !== 'GET' && call.client.scope?.userAccess) return call.fail(call.permissionError);
     if (action === 'ACTIVATE') return call.fail(alarmActivationError);
     // An alarm lasts as long as its cause, so DEACTIVATE reports that it cleared none.
-    const alarms = action === 'GET' && alarm !== 'CORRUPT' ? listAlarms(context) : [];
+    const active = action === 'GET' ? listAlarms(context) : [];
+    const alarms = active.filter((it) => alarm === 'NONE' || it.alarm === alarm);
     call.respond({ header: context.header(), alarms });
   }),
   unary(methods.defragment, (call) =>
@@ -45,10 +46,15 @@ function listAlarms(context: ServiceContext): AlarmMember[] {
     .obstacles()
     .filter(({ blocks }) => blocks === 'new-data')
     .map(({ name }) => quotaByObstacle.get(name)?.limitedBy ?? status.id);
-  return [...new Set(full)].map((member) => ({
-    memberId: context.getMemberId(member),
-    alarm: 'NOSPACE',
-  }));
+  const alarms = [...new Set(full)].map(
+    (member): AlarmMember => ({
+      memberId: context.getMemberId(member),
+      alarm: 'NOSPACE',
+    }),
+  );
+  if (firstObstacle(context.obstacles(), 'values') !== null)
+    alarms.push({ memberId: context.getMemberId(status.id), alarm: 'CORRUPT' });
+  return alarms;
 }
 
 function listErrors(context: ServiceContext): string[] {

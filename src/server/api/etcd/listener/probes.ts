@@ -34,7 +34,10 @@ const liveness: Check = {
 };
 const dataCorruption: Check = {
   name: 'data_corruption',
-  findFailure: (obstacles) => explain(obstacles.find(({ name }) => name === 'condemned')),
+  findFailure: (obstacles) =>
+    explain(
+      obstacles.find(({ name }) => name === 'condemned') ?? firstObstacle(obstacles, 'values'),
+    ),
 };
 /** Not part of readiness, because spares and replicas serve every call. */
 const nonLearner: Check = {
@@ -44,6 +47,10 @@ const nonLearner: Check = {
 const freeSpace: Check = {
   name: 'NOSPACE',
   findFailure: (obstacles) => firstObstacle(obstacles, 'space') && 'ALARM NOSPACE',
+};
+const intactValues: Check = {
+  name: 'CORRUPT',
+  findFailure: (obstacles) => firstObstacle(obstacles, 'values') && 'ALARM CORRUPT',
 };
 
 const checksByPath: Readonly<Record<string, readonly Check[]>> = {
@@ -97,7 +104,9 @@ export class Probes {
 
   #sendHealth(query: URLSearchParams, response: TextResponse): void {
     const read = query.get('serializable') === 'true' ? serializableRead : linearizableRead;
-    this.#run([...withoutExcluded([freeSpace], query), read], response, (results) => {
+    // kubeadm uses the serializable form for liveness, and a restart would only set back a repair.
+    const alarms = read === serializableRead ? [freeSpace] : [freeSpace, intactValues];
+    this.#run([...withoutExcluded(alarms, query), read], response, (results) => {
       const reason = findFirstFailure(results) ?? '';
       const isHealthy = reason === '';
       this.healthCounts[isHealthy ? 'successes' : 'failures'] += 1;

@@ -1,4 +1,5 @@
 import { limits } from '../../../../base/index.ts';
+import { EtcdKeyValue } from '../../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -27,6 +28,7 @@ type StreamWatch = TrackedWatch & {
 const compactedIdsMax = 256;
 
 const tooLargeReason = `the events of one revision exceed ${limits.etcdResponseBytesMax} bytes; watch with fragment`;
+const lostValueReason = 'a value of these events is damaged, and no copy was found';
 
 /** The Watch service. */
 export const watchService: ServiceFactory = (context) => [
@@ -159,6 +161,8 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     bytes: number,
   ): void {
     if (this.#cancelIfDenied(entry)) return;
+    // Failing the stream would make the client resume at the same events for ever.
+    if (this.#hasLostValue(events)) return this.#endCompacted(entry, through + 1, lostValueReason);
     const header = this.#context.header(through);
     entry.hadNoEventThisInterval = false;
     this.#context.stats.sentEventCount += events.length;
@@ -169,6 +173,13 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     else if (bytes <= limits.etcdResponseBytesMax) this.#call.send(response);
     // A compaction is the only result after which every client reloads instead of resuming.
     else this.#endCompacted(entry, through + 1, tooLargeReason);
+  }
+
+  #hasLostValue(events: readonly WatchEvent[]): boolean {
+    const { lost } = this.#context.node.values;
+    const isLost = (kv: WatchEvent['kv']): boolean =>
+      kv instanceof EtcdKeyValue && kv.file !== null && lost.has(kv.file);
+    return lost.size > 0 && events.some(({ kv, prevKv }) => isLost(kv) || isLost(prevKv));
   }
 
   #cancelWatch(watchId: bigint): void {

@@ -86,7 +86,7 @@ export class AlarmMonitor {
       ...checkDigests(status),
       ...limitAlarms.map((alarm): AlarmCondition => ({ ...alarm, raiseAfterMs: 0 })),
       ...checkKeyBackup(status),
-      ...checkValues(status),
+      ...checkValues(status, getAdvice(host.program)),
       ...checkLocalNode(status, host),
       ...(evaluateClusterHealth(node, host)?.alarms ?? []).map(
         ({ name, cause, next }): AlarmCondition => ({
@@ -123,14 +123,24 @@ const createCondition = (
   raiseAfterMs = 0,
 ): readonly AlarmCondition[] => [{ name, cause, next, raiseAfterMs }];
 
-function checkValues({ lostValues: { count, names } }: NodeStatus): readonly AlarmCondition[] {
-  if (count === 0) return [];
-  const examples = names.map((name) => JSON.stringify(name)).join(', ');
-  return createCondition(
-    'values-damaged',
-    `no member could supply ${count === 1 ? 'a value that is' : `${count} values that are`} damaged on this node's disk: ${examples}${count > names.length ? ' and others' : ''}`,
-    'start the other members; without one, write these keys again from a backup, and compact the etcd history. Then replace the disk',
-  );
+function checkValues({ valueDamage }: NodeStatus, advice: Advice): readonly AlarmCondition[] {
+  const { blocksLog, lostCount, lostNames, pending } = valueDamage;
+  if (lostCount === 0) return [];
+  const examples = lostNames.map((name) => JSON.stringify(name)).join(', ');
+  const causes = [
+    `no copy was found of ${lostCount === 1 ? 'a value that is' : `${lostCount} values that are`} damaged on this node's disk: ${examples}${lostCount > lostNames.length ? ' and others' : ''}`,
+    ...pending,
+    ...(blocksLog ? ['the node cannot apply its log without them'] : []),
+  ];
+  const steps = [
+    'start any stopped member, and put back any file that is missing from "values" in the data directory',
+    ...(blocksLog
+      ? [`if no member can apply its log, stop them all and continue with one: ${advice.newEpoch}`]
+      : []),
+    'list the keys: `doozer lost-keys`',
+    'to give them up: `doozer lost-keys --drop`',
+  ];
+  return createCondition('values-damaged', causes.join('; '), steps.join('; '));
 }
 
 function checkDigests({ digestComparison }: NodeStatus): readonly AlarmCondition[] {

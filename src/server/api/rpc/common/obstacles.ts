@@ -45,6 +45,8 @@ export function listObstacles(
     isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
     isImporting: (node.view().etcd?.importId ?? 0) !== 0,
     isEtcdStarting,
+    isRepairingValues: status.valueDamage.isRepairing,
+    hasLostValues: status.valueDamage.lostCount > 0,
     isDiskFull: status.isDiskFull,
     isDiskQuotaFull: status.disk !== null && isQuotaReached(status.disk),
     isQuotaFull: memory !== null && isQuotaReached(memory),

@@ -190,7 +190,7 @@ export const writtenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
   by && { name: by.name, address: by.address, time: wallSeconds * 1000 };
 
 const treeIndependentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
-  ...(['status', 'home', 'health', 'logLevel', 'transfer'] as const),
+  ...(['status', 'home', 'health', 'logLevel', 'transfer', 'lostValues'] as const),
   ...(['self', 'ping', 'credit', 'cancel', 'connections', 'disconnect'] as const),
 ]);
 

@@ -24,7 +24,7 @@ import type { NativeSession } from './session.ts';
 import { estimateReply } from './sizes.ts';
 
 export type NativeConnectionDeps = {
-  readonly server: Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'isReady'>;
+  readonly server: Pick<Server, 'openNativeSession' | 'errors' | 'memory' | 'notReadyReason'>;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Overrides the default limit in tests. */
@@ -80,7 +80,8 @@ export class NativeConnection implements Connection {
       messageTimeoutMs: deps.partialMessageTimeoutMs,
       onStillPaused: () => {
         // The clients of a node that cannot serve should time out and move to another.
-        if (deps.server.isReady()) wire.reportProgress?.();
+        if (deps.server.notReadyReason(['values-damaged', 'repairing-values']) === null)
+          wire.reportProgress?.();
       },
       onStalled: (reason) => {
         this.drop(closeCodes.refused, reason);

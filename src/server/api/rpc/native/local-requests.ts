@@ -1,14 +1,24 @@
-import { truncateForMessage } from '../../../../base/index.ts';
+import { must, truncateForMessage } from '../../../../base/index.ts';
 import type { NativeReply, NativeRequest, NodeHealth } from '../../../../protocol/native/index.ts';
 import { candidateName } from '../auth/node-admission.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
 import { type ClientPort, disconnect, listConnectionReports } from '../common/open-connections.ts';
 import { createNodeReport, homeReply, type NodeInfo } from './answers.ts';
+import { readLostValues } from './lost-values.ts';
 
 /** A request about this node itself, which is served synchronously. */
 export type LocalRequest = Extract<
   NativeRequest,
-  { readonly kind: 'status' | 'health' | 'logLevel' | 'home' | 'connections' | 'disconnect' }
+  {
+    readonly kind:
+      | 'status'
+      | 'health'
+      | 'logLevel'
+      | 'home'
+      | 'lostValues'
+      | 'connections'
+      | 'disconnect';
+  }
 >;
 
 export type LocalRequestDeps = {
@@ -55,6 +65,15 @@ export function handleLocalRequest(
     }
     case 'home':
       return homeReply(tag, node, nodeInfo);
+    case 'lostValues':
+      return {
+        kind,
+        tag,
+        ...readLostValues(
+          must(client.operatorNode, 'only an operator may list lost values'),
+          request,
+        ),
+      };
     case 'connections':
       return { kind, tag, connections: listConnectionReports(client, clientPorts) };
     case 'disconnect': {

@@ -253,11 +253,13 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'health':
       case 'logLevel':
       case 'home':
+      case 'lostValues':
       case 'connections':
       case 'disconnect':
         if (this.#authorize(request, getRequiredPermission(request, this.client))) {
           const reply = handleLocalRequest(request, this.client, this.#deps);
-          if (reply.kind === 'connections') this.#respondWhenMemoryAllows(reply);
+          if (reply.kind === 'connections' || reply.kind === 'lostValues')
+            this.#respondWhenMemoryAllows(reply);
           else this.#respond(reply);
         }
         return;

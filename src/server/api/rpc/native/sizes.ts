@@ -79,6 +79,7 @@ export function estimateReply(reply: NativeReply): number {
   else if (reply.kind === 'history') itemCount += reply.changes.length;
   else if (reply.kind === 'decided') itemCount += reply.results.length;
   else if (reply.kind === 'connections') itemCount += reply.connections.length;
+  else if (reply.kind === 'lostValues') itemCount += reply.values.length;
   return itemCount * estimates.responseItem + sizeHint(reply);
 }
 

@@ -130,7 +130,7 @@ export class WebListener {
         path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined,
       upgradeHandlerByPath: new Map(),
       findPageUpgradeHandler: this.#sockets.findUpgradeHandler,
-      getNotReadyReason: () => deps.server.notReadyReason(),
+      getNotReadyReason: (excluded) => deps.server.notReadyReason(excluded),
       metrics: deps.metrics,
       authenticateMetricsRequest: (request, response, then) =>
         authenticateMetricsRequest(deps, request, response, then),

@@ -1,0 +1,97 @@
+// Finds the values of which no member has a copy.
+import { setTimeout as delay } from 'node:timers/promises';
+import { ClusterError } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { LostValue, LostValuesPage } from '../../protocol/native/index.ts';
+import { collectHealth, surveyCluster, withNodeClient } from '../operators/survey.ts';
+import { CliError } from '../output/cli-error.ts';
+import { withProgress } from '../output/progress.ts';
+import type { CommandContext } from '../subcommand.ts';
+
+export type Losses = {
+  readonly values: readonly LostValue[];
+  /** The reasons why a copy may still exist, or why more may be lost. */
+  readonly doubts: readonly string[];
+  /** The members that responded and still have damaged values. */
+  readonly damagedMembers: readonly string[];
+  readonly blocksLog: boolean;
+  readonly replicas: readonly string[];
+};
+
+const pollMs = 100;
+const callOptions = { timeoutMs: 30_000 };
+
+/** @param scope  `all` makes each member read all of its values first. */
+export async function findLosses(context: CommandContext, scope: 'all' | 'lost'): Promise<Losses> {
+  const survey = await surveyCluster(context);
+  if (survey.isConnectedToOtherCluster === true)
+    throw new CliError(
+      'Error: the addresses lead to more than one cluster; "doozer status" lists them',
+    );
+  const { freshestHealth: leader, responsesByAddress } = survey;
+  const doubts: string[] = [];
+  const damagedMembers: string[] = [];
+  const noteResult = (address: string, { isRepairing, pending, total }: LostValuesPage): void => {
+    doubts.push(...pending.map((reason) => `${address}: ${reason}`));
+    if (isRepairing || total > 0) damagedMembers.push(address);
+  };
+  return withProgress(context.terminal, async (show) => {
+    const onWait = (): void => show(() => 'verifying values and searching for copies');
+    const checkFollower = async (address: string): Promise<void> => {
+      try {
+        const response = responsesByAddress.get(address);
+        if (response?.kind === 'none') throw new ClusterError('ERR_UNREACHABLE', response.reason);
+        noteResult(
+          address,
+          await withNodeClient(context, address, (it) => recheck(it, scope, onWait)),
+        );
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+        doubts.push(`cannot check the member at ${address}: ${explain(error)}`);
+      }
+    };
+    const followers = leader.members.filter(({ id }) => id !== leader.nodeId);
+    await Promise.all(followers.map(({ address }) => checkFollower(address)));
+    // The leader comes last, so that it can fetch whatever the others have found.
+    const page = await withNodeClient(context, leader.address, async (client) =>
+      readAllPages(client, await recheck(client, scope, onWait)),
+    ).catch((error: unknown) => {
+      if (!(error instanceof ClusterError)) throw error;
+      throw new CliError(`Error: cannot check the member at ${leader.address}: ${explain(error)}`);
+    });
+    noteResult(leader.address, page);
+    if (leader.role !== 'leader') doubts.push('the cluster has no leader');
+    const listed = collectHealth(responsesByAddress).flatMap(({ replicas }) => replicas ?? []);
+    const replicas = [...new Set(listed.map(({ address }) => address))];
+    return { values: page.values, doubts, damagedMembers, blocksLog: page.blocksLog, replicas };
+  });
+}
+
+const explain = ({ code, message }: ClusterError): string =>
+  code === 'ERR_UNKNOWN_VERB' ? 'it runs a release before 0.5.0; upgrade it' : message;
+
+async function recheck(
+  { admin }: Client,
+  scope: 'all' | 'lost',
+  onWait: () => void,
+): Promise<LostValuesPage> {
+  let page = await admin.lostValues({ recheck: scope, from: 0 }, callOptions);
+  while (page.isBusy) {
+    onWait();
+    await delay(pollMs);
+    page = await admin.lostValues({ recheck: 'none', from: 0 }, callOptions);
+  }
+  return page;
+}
+
+/** Starts again if the list changes meanwhile. */
+async function readAllPages({ admin }: Client, first: LostValuesPage): Promise<LostValuesPage> {
+  let [values, page] = [[...first.values], first];
+  while (values.length < page.total) {
+    const { total } = page;
+    page = await admin.lostValues({ recheck: 'none', from: values.length }, callOptions);
+    if (page.total === total) values.push(...page.values);
+    else values = [];
+  }
+  return { ...page, values };
+}
