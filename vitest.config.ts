@@ -24,7 +24,10 @@ const unitTests = [
   inDirectories('server/{autopilot,node,values,wal,api/rpc}'),
 ];
 /** These run whole nodes on simulated time. */
-const simulatedTests = [inDirectories('{sim,server/backup,server/lifecycle}')];
+const simulatedTests = [
+  inDirectories('{sim,server/backup,server/lifecycle}'),
+  'test/**/damaged-files.test.ts',
+];
 
 const cores = availableParallelism();
 

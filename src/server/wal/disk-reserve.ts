@@ -1,8 +1,10 @@
 // Monitors free disk space and maintains the reserve file, which holds back space for use when the
 // disk is full.
+
 import { isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
 import type { Values } from '../values/index.ts';
+import { isFileMissing } from './files.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
@@ -121,8 +123,8 @@ export class DiskReserve {
       await file?.close();
       this.#hasReserve = file !== null;
     } catch (error) {
-      // Another writer used the space in the meantime. The next check detects that.
-      if (!isDiskFull(error)) throw error;
+      // Another writer used the space or removed the file. The next check detects that.
+      if (!isDiskFull(error) && !isFileMissing(error)) throw error;
     }
   }
 }

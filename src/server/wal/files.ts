@@ -103,7 +103,13 @@ export async function writeAtomically(disk: Disk, path: string, bytes: Uint8Arra
     await file.write(0, [bytes]);
     await file.sync();
   });
-  await disk.rename(tempPath, path);
+  try {
+    await disk.rename(tempPath, path);
+  } catch (error) {
+    if (!isFileMissing(error)) throw error;
+    // Something else removed the temporary file.
+    return writeAtomically(disk, path, bytes);
+  }
   await disk.syncDirectory(parentDirectory(path));
 }
 

@@ -85,8 +85,11 @@ export class HardStateFile {
       if (damage === null) return;
       report(damage);
       await writeAtomically(disk, dataDirNames.hardState, bytes);
+      const reopened = await disk.open(dataDirNames.hardState, 'write');
+      // The next check finds a file that was removed again.
+      if (reopened === null) return;
       const replaced = this.#file;
-      this.#file = await openExisting(disk, dataDirNames.hardState, 'write');
+      this.#file = reopened;
       await replaced.close();
     });
   }

@@ -15,7 +15,7 @@ import type { Values } from '../values/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 import { EntryReader } from './entry-reader.ts';
 import type { LogExtent } from './extent.ts';
-import { findChange, syncSubdirectory } from './files.ts';
+import { findChange, isFileMissing, syncSubdirectory } from './files.ts';
 import { dataDirNames, nextMarkerOffset, recordsOffset, ringSlotOffset } from './format/layout.ts';
 import { isAtLeastAsUpToDate } from './format/position.ts';
 import { restartKind, truncateKind } from './format/record.ts';
@@ -422,7 +422,15 @@ export class DiskLog implements LogStore {
       restartPosition: this.#lastRestartPosition,
       previousSyncNumber: this.#lastSyncMark.syncNumber,
       previousChecksum: this.#lastSyncMark.chainChecksum,
+    }).catch((error: unknown) => {
+      if (!isFileMissing(error)) throw error;
+      return null;
     });
+    // The file was removed before it got its number.
+    if (segment === null) {
+      await prepared.file.close();
+      return this.#rollSegment(await this.#takeSegment());
+    }
     const { segmentNumber } = segment.header;
     await this.#activeFile.write(nextMarkerOffset, [
       encodeNextMarker({

@@ -46,6 +46,7 @@ import { rebuildLostFiles } from './recovery/rebuild.ts';
 import type { ScannedLog } from './recovery/recovery.ts';
 import { repairLog } from './recovery/repair.ts';
 import { finishTailRewrite, rewriteTail } from './recovery/rewrite-tail.ts';
+import { rebuiltIndex } from './recovery/start-rules.ts';
 import {
   clearRejoinNote,
   moveDataAside,
@@ -503,7 +504,7 @@ function logRecoveryFindings(logger: Logger, { scannedLog, suspect }: ExaminedDa
     };
     logger.info(fields, 'torn end of the log was truncated');
   }
-  if (suspect === null) return;
+  if (suspect === null || suspect.index === rebuiltIndex) return;
   const fields = { suspectIndex: suspect.index, suspectTerm: suspect.term };
   logger.error(fields, 'node is suspect until its log catches up to the lost entries');
 }

@@ -124,6 +124,12 @@ async function damageRunning(kind: FileKind, fault: string, size: number): Promi
   await expectRecovered(site, victim);
 }
 
+function listFaults({ directory, isExpendable, isOpen }: FileKind): string[] {
+  // Their files have rows of their own.
+  if (directory !== undefined && !isExpendable) return ['deleted'];
+  return Object.keys(faults).filter((fault) => isOpen || fault !== 'cut short');
+}
+
 const clusterSizes = {
   member: [1, 3],
   replica: [1],
@@ -136,9 +142,9 @@ const clusterSizes = {
 for (const kind of fileKinds) {
   for (const size of clusterSizes[kind.scene]) {
     describe(`${kind.name} with ${size === 1 ? 'one voter' : 'three voters'}`, () => {
-      const names = Object.keys(faults);
+      const names = listFaults(kind);
       test.each(names)('%s while stopped', (fault) => damageStopped(kind, fault, size));
-      test.each([...names, 'replaced'])('%s while running', (fault) =>
+      test.each(kind.isOpen ? [...names, 'replaced'] : names)('%s while running', (fault) =>
         damageRunning(kind, fault, size),
       );
     });
@@ -199,12 +205,43 @@ describe('a sole node', () => {
     },
   );
 
+  test('retains its value files if the snapshot and a segment that it covered are missing', async () => {
+    const site = new Site();
+    const victim = site.addMachine({ wal: { readableBytes: 1_000_000 } });
+    await site.start(victim);
+    await fill(site);
+    await site.stop(victim);
+    for (const path of ['snapshots', 'log/00000003.seg']) site.remove(victim, path);
+    const before = listValueFiles(site, victim);
+    await expect(site.startEpoch(victim, false)).rejects.toThrow('no snapshot covers it');
+    await site.start(victim);
+    expect(site.refusals.get(victim)).toContain('no snapshot covers it');
+    expect(listValueFiles(site, victim)).toEqual(before);
+  });
+
   test('rewrites its files if it is stopped just after their removal', async () => {
     const site = new Site();
     const { victim } = await scenes.member(site, 1);
     for (const name of ['node', 'state', 'log', 'snapshots']) site.remove(victim, name);
     await site.stop(victim);
     await site.start(victim);
+    await expectRecovered(site, victim);
+  });
+
+  test.each([
+    'log/prepared',
+    'log/prepared.part',
+    'snapshots/next.part',
+    'reserve.part',
+    'node.part',
+  ])('keeps running if %s is removed just before it is renamed', async (path) => {
+    const site = new Site();
+    const { victim } = await scenes.member(site, 1);
+    for (const name of ['node', 'log', 'reserve']) site.remove(victim, name);
+    const { directoryTree } = victim.disk;
+    await site.until(() => directoryTree.find(path)?.isDirty === true);
+    site.remove(victim, path);
+    await site.pass(10_000);
     await expectRecovered(site, victim);
   });
 

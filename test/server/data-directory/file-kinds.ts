@@ -14,6 +14,8 @@ export type FileKind = {
   readonly directory?: string;
   /** True if a stopped node without peers may lose data, provided that it says so. */
   readonly hasData?: boolean;
+  /** True if the node writes to it through an open descriptor. Such a file gets further faults. */
+  readonly isOpen?: boolean;
   /** True if no start reads its contents, so that a running node need not replace it at once. */
   readonly isExpendable?: boolean;
 };
@@ -22,13 +24,21 @@ const segment = /^log\/\d+\.seg$/;
 
 export const fileKinds: readonly FileKind[] = [
   { name: 'node', pattern: /^node$/, scene: 'member' },
-  { name: 'state', pattern: /^state$/, scene: 'member' },
+  { name: 'state', isOpen: true, pattern: /^state$/, scene: 'member' },
   { name: 'starts', pattern: /^starts$/, scene: 'member' },
   { name: 'an old segment', isExpendable: true, pattern: segment, at: 1, scene: 'member' },
   { name: 'a middle segment', pattern: segment, at: -2, scene: 'member', hasData: true },
-  { name: 'the last segment', pattern: segment, at: -1, scene: 'member', hasData: true },
+  {
+    name: 'the last segment',
+    isOpen: true,
+    pattern: segment,
+    at: -1,
+    scene: 'member',
+    hasData: true,
+  },
   {
     name: 'the preallocated segment',
+    isOpen: true,
     isExpendable: true,
     pattern: /^log\/prepared$/,
     scene: 'member',

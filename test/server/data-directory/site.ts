@@ -29,7 +29,7 @@ const noop = (): void => {};
 const logger = { error: noop, info: noop, debug: noop, child: () => logger };
 
 export const reserveBytes = 20_480;
-export const scrubIntervalMs = 8000;
+export const scrubIntervalMs = 6000;
 
 const defaults: InstanceOptions = {
   clusterName: 'sim',
@@ -93,7 +93,7 @@ export class Site extends Stage {
       disk,
       store,
       observer: new Proxy({}, { get: () => noop }),
-      options: { ...defaults, ...options },
+      options: { ...defaults, ...options, wal: { ...defaults.wal, ...options.wal } },
       getClockPace: () => steadyPace,
       onExit: (_, error) => void (error && this.refusals.set(machine, error.message)),
       onViolation: (violation) => {

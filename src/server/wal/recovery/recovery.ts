@@ -401,7 +401,7 @@ export function entriesAfter(
     const damage = {
       file: image.segments[0]?.path ?? lastSegment.path,
       offset: 0,
-      expected: `a log that starts at index ${snapshot.index + 1}, after the latest intact snapshot`,
+      expected: `a log that starts at index ${snapshot.index + 1}, ${snapshot.index === 0 ? `because "${dataDirNames.snapshots}" has no snapshot` : 'after the latest intact snapshot'}`,
       found: `a log that starts at index ${earliestPosition.index + 1}`,
     };
     throw dataLostError(damaged ?? damage, 'some data of this node is lost');
