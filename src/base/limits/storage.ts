@@ -27,6 +27,13 @@ export const storageLimits = {
   applyValueBytesMax: 4 * mib,
   /** Diverged states that a node saves for inspection. Further ones are not saved. */
   divergedStatesMax: 4,
+  /** Files in `damaged/`. Further ones are not saved. */
+  damagedFilesMax: 8,
+  /** Copies in `aside/` that a node retains although the cluster has all their data. */
+  redundantCopiesMax: 1,
+  /** Redundant files in `aside/` and `damaged/` may take this share of the free disk space. */
+  leftoverPercentMax: 10,
+  leftoverCheckMs: 5000,
   /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */
   logKeptBytes: 8 * mib,
   /** A node writes a snapshot after this many log bytes. */
@@ -55,6 +62,10 @@ export const storageLimits = {
    * Space reserved in the data directory for the next segment or a snapshot when the disk fills up.
    */
   diskReserveBytes: 8 * mib,
+  /** Space reserved for a start on a full disk. */
+  startReserveBytes: mib,
+  /** Preallocation leaves this much free for the lock and other small files. */
+  smallFilesBytes: 256 * kib,
   /**
    * A leader rejects `set` requests when its free disk space falls below `diskLowBytes`, and
    * accepts them again once the space reaches `diskClearBytes`.

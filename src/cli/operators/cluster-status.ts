@@ -49,6 +49,7 @@ export type MemberStatus = {
   readonly silentMs: number | null;
   readonly diskFreeBytes: number | null;
   readonly dataBytes: number | null;
+  readonly directoryUsage: NonNullable<Health['directoryUsage']> | null;
   /** The recent mean time to sync the log. */
   readonly syncMs: number | null;
   /**
@@ -167,7 +168,10 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     writes,
     sinceCommitMs: freshestHealth.sinceCommitMs,
     failureTolerance,
-    problems,
+    // A full disk is the cause of a member's lag and of its empty slot.
+    problems: problems.toSorted(
+      (a, b) => Number(b.name === 'disk-full') - Number(a.name === 'disk-full'),
+    ),
     leader: hasLeader ? freshestHealth.nodeId : null,
     term: freshestHealth.term,
     commitIndex,
@@ -218,6 +222,7 @@ function memberStatus(
     silentMs: member.silentMs,
     diskFreeBytes: own?.diskFreeBytes ?? null,
     dataBytes: own?.dataBytes ?? null,
+    directoryUsage: own?.directoryUsage ?? null,
     syncMs: own?.syncMs ?? null,
     clockAheadMs:
       answer.kind === 'health' && answer.clockOffset && clock

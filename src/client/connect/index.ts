@@ -30,6 +30,7 @@ export type {
   BackupHealth,
   ClockPair,
   ConnectionReport,
+  DirectoryUsage,
   HistoryPage,
   HistoryQuery,
   LeaseEntry,

@@ -1,4 +1,4 @@
-import type { LogIndex } from '../../base/index.ts';
+import type { Lineage, LogIndex } from '../../base/index.ts';
 
 /** The space available for a node's data. */
 export type DiskSpace = {
@@ -15,6 +15,16 @@ export type DiskSpace = {
   readonly neededBytes?: number;
   /** The size of the deleted files that are still open for readers. */
   readonly heldBytes?: number;
+};
+
+/** The state of a node that has a leader, and has lost neither entries nor values. */
+export type LeftoverFacts = {
+  /** The cluster and epoch that the node is in. */
+  readonly lineage: Lineage;
+  /** True if the node has caught up with the leader. */
+  readonly isCaughtUp: boolean;
+  /** See `DiskSpace`. */
+  readonly isShort: boolean;
 };
 
 /** Maintenance of a data directory. It has a single caller, and calls must not overlap. */
@@ -37,6 +47,8 @@ export type DiskMaintenance = {
    * Returns false if there is nothing to free.
    */
   readonly releaseReservedSpace: () => Promise<boolean>;
+  /** Deletes earlier contents of the data directory that are redundant and exceed their limits. */
+  readonly pruneLeftovers?: (facts: LeftoverFacts) => Promise<void>;
   /**
    * Starts scrubbing old data in the background. Calls `damaged` when data is unreadable. To repair
    * it, take a snapshot at or after `through` and compact the log up to that index. A further call

@@ -10,6 +10,14 @@ type LimitUsage = {
   readonly max: number;
 };
 
+/** The disk space that the parts of a data directory take, in bytes. */
+export type DirectorySizes = Readonly<
+  Record<'log' | 'snapshots' | 'values' | 'history' | 'leftovers' | 'other', number>
+> & {
+  /** The absolute paths of the directories with earlier data, which the node does not use. */
+  readonly leftoverPaths: readonly string[];
+};
+
 /**
  * Status and operator controls of the process and machine that a node runs in. Shared by all node
  * instances of a process.
@@ -23,6 +31,7 @@ export type Host = {
   readonly diskUsage: () => {
     readonly freeBytes: number | null;
     readonly dataBytes: number | null;
+    readonly sizes?: DirectorySizes | null;
   };
   /** Returns how much of the node's limits its clients use, or `null` before it accepts clients. */
   readonly clientLoad?: () => {

@@ -5,9 +5,9 @@
 export type { Clock, Timer } from './clock.ts';
 export type { Dial, Socket } from './connection.ts';
 export type { Disk, DiskFile, DiskLock, FileRange, ReadableFile } from './disk.ts';
-export type { DiskMaintenance, DiskSpace } from './disk-maintenance.ts';
+export type { DiskMaintenance, DiskSpace, LeftoverFacts } from './disk-maintenance.ts';
 export type { HistoryStore } from './history-store.ts';
-export type { Host } from './host.ts';
+export type { DirectorySizes, Host } from './host.ts';
 export type {
   LogReadResult,
   LogReadStart,

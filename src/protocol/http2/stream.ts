@@ -158,8 +158,9 @@ export class Stream implements GrpcStream, HttpStream, Linked<Stream> {
   }
 
   refuse(): void {
-    this.reset(http2Errors.refusedStream);
+    if (!this.#isClosedOnWire) this.reset(http2Errors.refusedStream);
     this.end(grpcCodes.resourceExhausted);
+    this.#sender.scheduleFlush();
   }
 
   end(code: number, message = ''): void {

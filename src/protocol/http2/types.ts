@@ -24,7 +24,7 @@ export type GrpcStream = {
   /** Starts a message whose `length` bytes follow through `sendPart`. */
   beginMessage(length: number): void;
   sendPart(bytes: Uint8Array): void;
-  /** Ends a call that has not started with a reset, which leaves no state behind. */
+  /** Ends a call that had no effect with a reset, which leaves no state behind. */
   refuse(): void;
   /**
    * Ends the call with a gRPC status, after the queued messages. Every call must be ended, even a

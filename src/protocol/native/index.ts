@@ -24,6 +24,7 @@ export type {
   BackupHealth,
   ClockPair,
   ConnectionReport,
+  DirectoryUsage,
   HistoryPage,
   HistoryQuery,
   LeaseEntry,

@@ -418,6 +418,26 @@ export type NodeHealth = {
   readonly program?: string | null;
   /** The factor by which a long election timeout stretches the node's other timeouts. */
   readonly timeoutScale?: number | null;
+  /** `null` without a data directory. */
+  readonly directoryUsage?: DirectoryUsage | null;
+};
+
+/** The disk space of a node by its use. All parts but `heldBytes` add up to `dataBytes`. */
+export type DirectoryUsage = {
+  /** The snapshot, and the current values in the value files. */
+  readonly liveBytes: number;
+  /** The saved recent changes, and the values of the etcd history in the value files. */
+  readonly historyBytes: number;
+  /** The log, including the preallocated segment. */
+  readonly logBytes: number;
+  /** Replaced values whose space is not freed yet. */
+  readonly deadBytes: number;
+  /** Deleted files that are still open for readers. */
+  readonly heldBytes: number;
+  /** Copies of earlier data, which the node does not use. */
+  readonly leftoverBytes: number;
+  /** The reserves, and all other files. */
+  readonly otherBytes: number;
 };
 
 /** The data's estimated usage of memory or disk space, and its quota. */

@@ -361,6 +361,18 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
   historyCapacity: sinceVersion(13, record({ bytes: whole, changes: orNull(whole) })),
   program: sinceVersion(13, text),
   timeoutScale: sinceVersion(13, whole),
+  directoryUsage: sinceVersion(
+    13,
+    record({
+      liveBytes: whole,
+      historyBytes: whole,
+      logBytes: whole,
+      deadBytes: whole,
+      heldBytes: whole,
+      leftoverBytes: whole,
+      otherBytes: whole,
+    }),
+  ),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -375,6 +387,7 @@ export const health: MsgpackCodec<NodeHealth> = {
       historyCapacity: null,
       program: null,
       timeoutScale: null,
+      directoryUsage: null,
       ...value,
     }),
 };

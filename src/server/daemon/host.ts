@@ -1,15 +1,14 @@
-import { readdir, stat } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { getAdvice, type ServerProgram } from '../../base/index.ts';
 import { Alarms } from '../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
 import { createFreeSpaceReader, type ProcessLogger } from '../../io/system/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
+import { measureDataDirectory } from './directory-sizes.ts';
 import { LogWriteTimes } from './timed-log.ts';
 
-/** How often the data directory is measured, and the maximum number of files examined. */
+/** How often the data directory is measured. */
 const measureEveryMs = 5000;
-const filesMax = 1000;
 
 export type HostDeps = {
   readonly program?: ServerProgram | undefined;
@@ -30,7 +29,8 @@ export class ProcessHost implements Host {
   clientLoad: NonNullable<Host['clientLoad']> = () => null;
   readonly #deps: HostDeps;
   readonly #startedAtMs: number;
-  #diskUsage: { readonly freeBytes: number | null; readonly dataBytes: number | null };
+  #diskUsage: ReturnType<Host['diskUsage']>;
+  #loggedDiskFullAdvice: string | null = null;
   #readFreeBytes: (() => Promise<number | null>) | null = null;
   #timer: Timer | null = null;
   #isStopped = false;
@@ -43,6 +43,11 @@ export class ProcessHost implements Host {
     const { logger, program = 'doozerd' } = deps;
     this.program = program;
     this.alarms = new Alarms(({ name, cause, next }, state) => {
+      if (name === 'disk-full') {
+        // Its figures change all the time, and the log may be on the same disk.
+        if (state === 'raised' && next === this.#loggedDiskFullAdvice) return;
+        this.#loggedDiskFullAdvice = state === 'raised' ? next : null;
+      }
       const hint = next.includes('`doozer ') ? getAdvice(program).commandHint : null;
       if (state === 'raised')
         logger.error({ alarm: name, cause, next, ...(hint && { hint }) }, 'alarm');
@@ -57,11 +62,11 @@ export class ProcessHost implements Host {
     if (dataDirectory === null || this.#isStopped) return;
     const directory = resolve(dataDirectory);
     this.#readFreeBytes ??= createFreeSpaceReader(directory);
-    const [freeBytes, dataBytes] = await Promise.all([
+    const [freeBytes, measured] = await Promise.all([
       this.#readFreeBytes().catch(() => null),
-      measureDiskUsage(directory, { filesRemaining: filesMax }).catch(() => null),
+      measureDataDirectory(directory).catch(() => null),
     ]);
-    this.#diskUsage = { freeBytes, dataBytes };
+    this.#diskUsage = { freeBytes, dataBytes: null, ...measured };
     this.#timer = clock.after(measureEveryMs, () => void this.startMeasuringDisk());
   }
 
@@ -97,22 +102,4 @@ export class ProcessHost implements Host {
   readonly backupStatus = () => this.backupHealth;
   readonly logLevel = () => this.#deps.logger.level;
   readonly setLogLevel: Host['setLogLevel'] = (level) => this.#deps.logger.setLevel(level);
-}
-
-/**
- * Returns the disk usage of the files under `directory`. Files that disappear meanwhile are
- * skipped.
- */
-async function measureDiskUsage(
-  directory: string,
-  budget: { filesRemaining: number },
-): Promise<number> {
-  let bytes = 0;
-  for (const entry of await readdir(directory, { withFileTypes: true })) {
-    if (budget.filesRemaining-- <= 0) break;
-    const path = join(directory, entry.name);
-    if (entry.isDirectory()) bytes += await measureDiskUsage(path, budget).catch(() => 0);
-    else bytes += ((await stat(path).catch(() => null))?.blocks ?? 0) * 512;
-  }
-  return bytes;
 }

@@ -18,6 +18,7 @@ import { createServer } from './create-server.ts';
 import type { BootstrapPermission } from './discovery.ts';
 import { handOver } from './hand-over.ts';
 import { Joiner } from './joiner.ts';
+import { LeftoverPruner } from './leftover-pruner.ts';
 import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
 import { scaleTimeout } from './query.ts';
@@ -54,6 +55,7 @@ export class NodeInstance {
   readonly #nodeFilePublisher: NodeFilePublisher;
   readonly #etcdEnabler: EtcdEnabler | null;
   readonly #retentionCompactor: RetentionCompactor | null;
+  readonly #leftoverPruner: LeftoverPruner;
   readonly #alarmMonitor: AlarmMonitor | null;
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
@@ -109,6 +111,14 @@ export class NodeInstance {
       { node, clock, logger, isLoading: (id) => this.#links.isLoading?.(id) === true },
       { promoteAfterMs: limits.promoteAfterMs, ...options },
     );
+    this.#leftoverPruner = new LeftoverPruner({
+      node,
+      log: store.log,
+      clock,
+      logger,
+      getLineage: () => this.#lineage,
+      onFatalError: (error) => this.#halt(error),
+    });
     this.#alarmMonitor = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
     this.#nodeFilePublisher = new NodeFilePublisher({
       node,
@@ -195,6 +205,7 @@ export class NodeInstance {
     this.#membershipController.stop();
     await this.#announcer?.stop();
     await this.#listener.stop();
+    await this.#leftoverPruner.stop();
     await this.#node.stop();
     await this.#links.stop();
     await this.#storeUpdates.catch(() => {});
@@ -342,6 +353,7 @@ export class NodeInstance {
     this.#membershipController.start();
     this.#nodeFilePublisher.start();
     this.#alarmMonitor?.start();
+    this.#leftoverPruner.start();
     this.#announcer?.start();
     this.#retentionCompactor?.start();
     const etcdEnabled = this.#etcdEnabler?.start();
@@ -518,6 +530,7 @@ export class NodeInstance {
       if (this.#lineage === null) return;
       await this.#store.setAsideForRejoin(
         createRejoinNote(this.#deps, this.#lineage, joinAddresses),
+        this.#node.isLogContinuedByPeers(),
       );
     });
   }
@@ -555,6 +568,7 @@ export class NodeInstance {
    * further.
    */
   #halt(error: unknown): void {
+    void this.#leftoverPruner.stop();
     this.#membershipController.stop();
     this.#nodeFilePublisher.stop();
     this.#alarmMonitor?.stop();

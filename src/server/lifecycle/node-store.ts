@@ -63,7 +63,7 @@ export type NodeStore = {
   readonly saveLineage: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
   readonly clearRejoinNote: () => Promise<void>;
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
-  readonly setAsideForRejoin: (note: RejoinNote) => Promise<void>;
+  readonly setAsideForRejoin: (note: RejoinNote, isContinued: boolean) => Promise<void>;
   /**
    * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
    * See `Wal.resumeFromOutdatedCopy`.
@@ -262,10 +262,10 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
       await wal.intent.clear();
     },
     clearRejoinNote: () => wal.clearRejoinNote(),
-    setAsideForRejoin: async (rejoin) => {
+    setAsideForRejoin: async (rejoin, isContinued) => {
       assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');
       await wal.writeRejoinNote(rejoin);
-      await wal.moveDataAside();
+      await wal.moveDataAside(isContinued);
     },
     resumeOutdatedCopy: (term, known) => wal.resumeFromOutdatedCopy(term, known),
     stop: () => wal.stop(),

@@ -35,7 +35,7 @@ export type ReplicaFeedDeps = {
   /** @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED */
   readonly connect: (address: string, signal: AbortSignal) => Promise<Client>;
   /** Called when the replica's data no longer matches the cluster and must be reloaded. */
-  readonly requestReload: (reason: string) => void;
+  readonly requestReload: (reason: string, isContinued?: boolean) => void;
   /** Called when the replica is still empty and every configured source has rejected it. */
   readonly onRejectedByAllSources: (reason: ClusterError) => void;
   readonly onFatalError: (error: unknown) => void;
@@ -212,7 +212,7 @@ export class ReplicaFeed implements PeerLinks {
       }
       if (checkReplicaMemory(node(), health) === 'reload') {
         const reason = 'the data fits into this replica again';
-        this.#deps.requestReload(reason);
+        this.#deps.requestReload(reason, true);
         throw unusableSource(reason);
       }
       return client;

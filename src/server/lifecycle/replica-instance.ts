@@ -5,6 +5,7 @@ import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
 import { EtcdEnabler } from '../autopilot/index.ts';
 import { defaultNodeOptions, Replica } from '../node/index.ts';
 import { createServer } from './create-server.ts';
+import { LeftoverPruner } from './leftover-pruner.ts';
 import { type NodeStore, openStore } from './node-store.ts';
 import { connectAs, type QueryTarget, scaleTimeout } from './query.ts';
 import { type LoadedState, loadStateAtStart } from './recovery.ts';
@@ -26,6 +27,7 @@ export class ReplicaInstance {
   readonly #store: NodeStore;
   readonly #feed: ReplicaFeed;
   readonly #listener: Listener;
+  readonly #leftoverPruner: LeftoverPruner;
   readonly #alarmMonitor: AlarmMonitor | null;
   readonly #etcdEnabler: EtcdEnabler | null;
   readonly #upstream: ReplicaUpstream;
@@ -76,7 +78,7 @@ export class ReplicaInstance {
           openTimeoutMs: connectTimeoutMs,
           signal,
         }),
-      requestReload: (reason) => this.#setDataAsideAndRestart(reason),
+      requestReload: (reason, isContinued) => this.#setDataAsideAndRestart(reason, isContinued),
       onRejectedByAllSources: (reason) => this.#rejectEnded(reason),
       onFatalError: (error) => this.#halt(error),
     });
@@ -114,10 +116,18 @@ export class ReplicaInstance {
       this.#upstream,
     );
     this.node.onDiverged(() =>
-      this.#setDataAsideAndRestart("its state differs from the majority's"),
+      this.#setDataAsideAndRestart("its state differs from the majority's", true),
     );
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
     this.#listener = env.createListener({ server: this.server, logger });
+    this.#leftoverPruner = new LeftoverPruner({
+      node: this.node,
+      log: store.log,
+      clock,
+      logger,
+      getLineage: () => this.#lineage ?? this.#store.rejoinNote?.lineage ?? null,
+      onFatalError: (error) => this.#halt(error),
+    });
     this.#alarmMonitor = env.host
       ? new AlarmMonitor({ node: this.node, clock, host: env.host })
       : null;
@@ -165,6 +175,7 @@ export class ReplicaInstance {
     const data = options.dataDirectory ?? 'none';
     logger.info({ address, cluster: options.clusterName, data }, 'listening');
     this.#alarmMonitor?.start();
+    this.#leftoverPruner.start();
     void this.#etcdEnabler?.start();
   }
 
@@ -211,14 +222,17 @@ export class ReplicaInstance {
       .catch((error: unknown) => this.#halt(error));
   }
 
-  #setDataAsideAndRestart(reason: string): void {
+  #setDataAsideAndRestart(reason: string, isContinued = false): void {
     if (this.#stopping !== null) return;
     this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
     const lineage = this.#lineage;
     this.#stopping = this.#stop({ kind: 'restart' }, async () => {
       if (lineage === null) return;
       const addresses = [...this.node.status().membership.addresses.values()];
-      await this.#store.setAsideForRejoin(createRejoinNote(this.#deps, lineage, addresses));
+      await this.#store.setAsideForRejoin(
+        createRejoinNote(this.#deps, lineage, addresses),
+        isContinued,
+      );
     });
   }
 
@@ -238,6 +252,7 @@ export class ReplicaInstance {
     this.#etcdEnabler?.stop();
     this.#alarmMonitor?.stop();
     await this.#listener.stop();
+    await this.#leftoverPruner.stop();
     this.#lifetime.abort();
     await this.node.stop();
     await this.#feed.stop();
@@ -247,6 +262,7 @@ export class ReplicaInstance {
 
   /** Halts after a disk failure or a broken invariant. */
   #halt(error: unknown): void {
+    void this.#leftoverPruner.stop();
     this.#alarmMonitor?.stop();
     this.#rejectEnded(error);
     this.#lifetime.abort(error);

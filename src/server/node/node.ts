@@ -61,6 +61,7 @@ type LifecycleMethod =
   | 'start'
   | 'stop'
   | 'drain'
+  | 'isLogContinuedByPeers'
   | 'olderCopyPlan'
   | 'otherAddresses'
   | 'setReportedMembers';
@@ -403,6 +404,11 @@ export class Node {
       this.#components.quarantine.divergence === null &&
       !this.#components.rollbackDetector.isDataDirectoryOutdated
     );
+  }
+
+  /** See `RollbackDetector.isLogContinuedByPeers`. */
+  isLogContinuedByPeers(): boolean {
+    return this.#components.rollbackDetector.isLogContinuedByPeers;
   }
 
   /**

@@ -53,6 +53,8 @@ export function createNodeStatus(
     digestComparison: { ownDivergence: components.quarantine.divergence, divergedPeers, dispute },
     valueDamage: components.valueRepair.damage,
     isDiskFull: components.diskSpace.isFull,
+    diskSpace: components.diskSpace.space,
+    lacksSnapshotSpace: components.snapshotReceiver.awaitedDiskBytes > 0,
     diskWaitMs: own.diskWaitMs,
     isSuperseded: own.isSuperseded,
     memory: components.quota.status('memory'),

@@ -9,6 +9,7 @@ import type {
 } from '../../base/index.ts';
 import type { Position, RaftView } from '../../core/raft/index.ts';
 import type { Reply, View } from '../../core/tree/index.ts';
+import type { DiskSpace } from '../../io/interfaces/index.ts';
 import type { DigestComparison } from './integrity/digest-comparison.ts';
 
 /** Callbacks for the outcome of a command. Exactly one of them is called, once (N2). */
@@ -102,6 +103,10 @@ export type NodeStatus = {
   readonly digestComparison: DigestComparison;
   /** True if the disk is full. The node then rejects writes that add data while it is leader. */
   readonly isDiskFull: boolean;
+  /** The result of the latest check of the disk. */
+  readonly diskSpace?: DiskSpace;
+  /** True if the node cannot catch up until its disk has space for a snapshot. */
+  readonly lacksSnapshotSpace?: boolean;
   /** How long the current log write has taken, or 0 if there is none. */
   readonly diskWaitMs: number;
   /** True if another cluster was restored from this one's backup, and has replaced it. */

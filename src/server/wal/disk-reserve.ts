@@ -38,7 +38,6 @@ export class DiskReserve {
   readonly #deps: ReserveDeps;
   #isFull = false;
   #checkCount = 0;
-  #hasReserve: boolean | null = null;
   #pendingFill: Promise<void> = Promise.resolve();
   #isStopped = false;
 
@@ -71,12 +70,9 @@ export class DiskReserve {
     if (isShort) await openSnapshots.closeReplaced();
     if (lacking > 0 && hasSpaceFor(limits.diskClearBytes)) preallocator.retry(nextSegmentBytes());
     this.#checkCount++;
-    if (
-      !this.#isFull &&
-      this.#checkCount >= refillFromCheck &&
-      hasSpaceFor(limits.diskClearBytes)
-    ) {
-      await this.#refill();
+    if (this.#isFull || this.#checkCount >= refillFromCheck) {
+      this.#pendingFill = this.#refill(freeBytes ?? Infinity);
+      await this.#pendingFill;
     }
     const heldBytes = openSnapshots.heldBytes + (values.files?.heldBytes ?? 0);
     return { isFull: this.#isFull, isShort, freeBytes, neededBytes, heldBytes };
@@ -87,15 +83,9 @@ export class DiskReserve {
     if (await oldSegments.shrinkTo(0)) return true;
     await this.#pendingFill;
     if (!(await disk.exists(dataDirNames.reserve))) return false;
-    this.#hasReserve = false;
     await disk.remove(dataDirNames.reserve);
     await disk.syncDirectory('');
     return true;
-  }
-
-  /** Records that the log may have used up the reserve file by turning it into a segment. */
-  markPossiblyConsumed(): void {
-    this.#hasReserve = null;
   }
 
   async stop(): Promise<void> {
@@ -103,25 +93,22 @@ export class DiskReserve {
     await this.#pendingFill.catch(() => undefined);
   }
 
-  #refill(): Promise<void> {
-    this.#pendingFill = this.#fill();
-    return this.#pendingFill;
+  async #refill(freeBytes: number): Promise<void> {
+    const { reserveBytes } = this.#deps;
+    if (reserveBytes === 0) return;
+    // A start on a full disk leaves a little less than it found, which must do for the next one.
+    const startBytes = Math.min(limits.startReserveBytes, freeBytes - limits.smallFilesBytes / 4);
+    if (startBytes >= limits.smallFilesBytes)
+      await this.#createIfMissing(dataDirNames.startReserve, Math.min(startBytes, reserveBytes));
+    if (!this.#isFull && freeBytes >= limits.diskClearBytes)
+      await this.#createIfMissing(dataDirNames.reserve, reserveBytes);
   }
 
-  async #fill(): Promise<void> {
-    const { disk, reserveBytes } = this.#deps;
-    if (reserveBytes === 0 || this.#isStopped) return;
-    this.#hasReserve ??= await disk.exists(dataDirNames.reserve);
-    if (this.#hasReserve) return;
+  async #createIfMissing(path: string, bytes: number): Promise<void> {
+    const { disk } = this.#deps;
+    if (this.#isStopped || (await disk.exists(path))) return;
     try {
-      const file = await createZeroFilled(
-        disk,
-        dataDirNames.reserve,
-        reserveBytes,
-        () => this.#isStopped,
-      );
-      await file?.close();
-      this.#hasReserve = file !== null;
+      await (await createZeroFilled(disk, path, bytes, () => this.#isStopped))?.close();
     } catch (error) {
       // Another writer used the space or removed the file. The next check detects that.
       if (!isDiskFull(error) && !isFileMissing(error)) throw error;

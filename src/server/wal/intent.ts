@@ -1,11 +1,13 @@
 // Records an operation that replaces a node's data, from before its first slow step until it is
 // complete. `doozerd restore` marks the identity file instead, which earlier releases respect too.
-import { ClusterError, concatBytes, formatShellCommand, isDiskFull } from '../../base/index.ts';
+
+import { ClusterError, concatBytes, formatShellCommand } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
 import { readWrapped, writeWrapped } from './format/envelope.ts';
 import { encodeFlag, encodeText } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
+import { retryWithSpace } from './startup-space.ts';
 
 export type Intent = {
   /** True if a starting node repeats the operation. It must then only not bootstrap an empty cluster. */
@@ -45,11 +47,7 @@ export class IntentFile {
       encodeText(remedy),
     ]);
     const write = () => writeWrapped(this.#disk, dataDirNames.intent, format, body);
-    await write().catch(async (error: unknown) => {
-      if (!isDiskFull(error)) throw error;
-      await this.#disk.remove(dataDirNames.reserve);
-      await write();
-    });
+    await retryWithSpace(this.#disk, write);
   }
 
   async clear(): Promise<void> {

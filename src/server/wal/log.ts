@@ -23,6 +23,7 @@ import { RecordBatch } from './format/record-batch.ts';
 import { encodeNextMarker, encodeRingEntry, ringEntryBytes } from './format/segment-header.ts';
 import type { HardStateFile } from './hard-state.ts';
 import type { HistoryFile } from './history-file.ts';
+import { pruneLeftovers } from './leftovers.ts';
 import type { FileCheck } from './monitor/file-monitor.ts';
 import { SegmentRepair } from './monitor/segment-repair.ts';
 import { OldSegments } from './old-segments.ts';
@@ -147,6 +148,7 @@ export class DiskLog implements LogStore {
       return this.#reserve.checkAndMaintainSpace(awaitedBytes);
     },
     releaseReservedSpace: () => this.#reserve.releaseReservedSpace(),
+    pruneLeftovers: (facts) => pruneLeftovers(this.#deps.disk, this.#deps.logger, facts),
     startScrubbing: (damaged) => this.#startScrubbing(damaged),
   };
 
@@ -167,7 +169,6 @@ export class DiskLog implements LogStore {
       const change = await findChange(disk, dataDirNames.reserve, reserveBytes);
       if (change === null || this.#reserve.isFull) return;
       if (change.found !== 'no file') await disk.remove(dataDirNames.reserve);
-      this.#reserve.markPossiblyConsumed();
     },
   ];
 
@@ -413,7 +414,6 @@ export class DiskLog implements LogStore {
     const { disk, logger, lineage } = this.#deps;
     assert(this.#batch.isEmpty, 'a sync must not span segments');
     const { header } = this.#activeSegment;
-    this.#reserve.markPossiblyConsumed();
     const segment = await activateSegment(disk, prepared, {
       nodeId: header.nodeId,
       lineage: lineage(),

@@ -6,6 +6,7 @@ import { encodeText, readNodeId } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
 import { encodeLineage, readLineage } from './identity.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
+import { spareFilePaths } from './startup-space.ts';
 
 /**
  * The note that a removed node writes before it moves its data aside. While the note exists, the
@@ -84,12 +85,15 @@ const movedNames = [
 
 /**
  * Durably moves the node's data to `aside/<n>`, leaving the lock file and the rejoin note.
- * Idempotent: after a crash, calling it again completes the move.
+ * Idempotent: after a crash, calling it again completes the move. Returns the directory, or `null`
+ * if there was nothing to move.
  */
-export async function moveDataAside(disk: Disk): Promise<void> {
+export async function moveDataAside(disk: Disk): Promise<string | null> {
   const existing: string[] = [];
   for (const name of movedNames) if (await disk.exists(name)) existing.push(name);
-  if (existing.length === 0) return;
+  if (existing.length === 0) return null;
+  // The new node needs this space for its first files.
+  for (const path of spareFilePaths) if (await disk.exists(path)) await disk.remove(path);
   const target = `${dataDirNames.aside}/${await nextAsideNumber(disk, existing)}`;
   await disk.makeDirectory(target);
   for (const name of existing) {
@@ -97,6 +101,7 @@ export async function moveDataAside(disk: Disk): Promise<void> {
     await disk.syncDirectory(target);
     await disk.syncDirectory('');
   }
+  return target;
 }
 
 /**

@@ -1,5 +1,5 @@
 // Preallocates the next segment, and falls back to the reserve file when the disk is full.
-import { assert, isDiskFull } from '../../base/index.ts';
+import { assert, ClusterError, isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
 import { createFile, isFileMissing, parentDirectory } from './files.ts';
 import { dataDirNames, headerBytes, preparedSegmentPath } from './format/layout.ts';
@@ -65,6 +65,15 @@ async function clearHeader(file: DiskFile): Promise<void> {
   if (block.every((byte) => byte === 0)) return;
   await file.write(0, [zeros.subarray(0, headerBytes)]);
   await file.sync();
+}
+
+/** Fails like a full disk, because filling it even briefly would make other writes fail. */
+async function checkSpaceFor(disk: Disk, size: number): Promise<void> {
+  const freeBytes = (await disk.getFreeBytes?.()) ?? Infinity;
+  if (freeBytes >= size + Math.min(size, limits.smallFilesBytes)) return;
+  const message = `Cannot allocate a log segment of ${size} bytes: only ${freeBytes} are free`;
+  const cause = Object.assign(new Error(message), { code: 'ENOSPC' });
+  throw new ClusterError('ERR_DISK_FAILED', message, { cause });
 }
 
 /** Fills the next segment with zeros while the log writes to the current one. */
@@ -238,6 +247,7 @@ export class SegmentPreallocator {
       await leftover.close();
       await this.#disk.remove(preparedSegmentPath);
     }
+    if (!this.#isTakingSegment) await checkSpaceFor(this.#disk, size);
     const file = await createZeroFilled(
       this.#disk,
       preparedSegmentPath,

@@ -3,7 +3,6 @@ import {
   assert,
   type BootNumber,
   bootNumber,
-  isDiskFull,
   limits,
   logIndex,
   must,
@@ -37,6 +36,7 @@ import { createHardState, type HardStateFile, openHardState } from './hard-state
 import { HistoryFile } from './history-file.ts';
 import { encodeIdentity, type Identity, readIdentity } from './identity.ts';
 import { IntentFile } from './intent.ts';
+import { markContinued } from './leftovers.ts';
 import { DiskLog } from './log.ts';
 import { FileMonitor } from './monitor/file-monitor.ts';
 import { SmallFiles } from './monitor/small-files.ts';
@@ -58,6 +58,7 @@ import { SeedVote } from './seed-vote.ts';
 import { createFirstSegment, writeNextMarker } from './segments.ts';
 import { DiskSnapshotStore } from './snapshots.ts';
 import { encodeBootHistory, readBootHistory } from './starts.ts';
+import { freeSpaceForSmallFiles, retryWithSpace } from './startup-space.ts';
 import { wasDataDirUsed } from './used.ts';
 
 export type WalOptions = ValueOptions & {
@@ -103,13 +104,7 @@ export type WalDeps = {
  * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED
  */
 export async function openWal(deps: WalDeps): Promise<Wal> {
-  const lock = await deps.disk.lock(dataDirNames.lock).catch(async (error: unknown) => {
-    if (!isDiskFull(error)) throw error;
-    // Startup needs some disk space too. Delete the reserve file, which is recreated once there is
-    // space again.
-    await deps.disk.remove(dataDirNames.reserve);
-    return deps.disk.lock(dataDirNames.lock);
-  });
+  const lock = await retryWithSpace(deps.disk, () => deps.disk.lock(dataDirNames.lock));
   try {
     const wal = new Wal(deps, lock);
     if (deps.rebuildsLostFiles) await rebuildLostFiles(deps, walDefaults.firstSegmentBytes);
@@ -233,8 +228,7 @@ export class Wal {
     assert(this.#openStores === null, 'an open log must not be recovered again');
     const identity = this.#requireIdentity();
     const disk = this.#disk;
-    const free = (await disk.getFreeBytes?.()) ?? null;
-    if (free !== null && free < limits.diskLowBytes) await disk.remove(dataDirNames.reserve);
+    await freeSpaceForSmallFiles(disk);
     // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
     await this.#writeIdentity(identity);
     for (const directory of [dataDirNames.log, dataDirNames.snapshots])
@@ -365,9 +359,11 @@ export class Wal {
     return readRejoinNote(this.#disk);
   }
 
+  /** Closes the log, because the node's data is about to be set aside. */
   async writeRejoinNote(note: RejoinNote): Promise<void> {
     await this.#smallFiles.release(dataDirNames.rejoin);
-    return writeRejoinNote(this.#disk, note);
+    await this.#close();
+    await retryWithSpace(this.#disk, () => writeRejoinNote(this.#disk, note));
   }
 
   async clearRejoinNote(): Promise<void> {
@@ -385,10 +381,15 @@ export class Wal {
     return [...membership.addresses].filter(([id]) => id !== nodeId).map(([, address]) => address);
   }
 
-  /** Moves all data into a new numbered subdirectory. Afterwards the directory has no owner. */
-  async moveDataAside(): Promise<void> {
+  /**
+   * Moves all data into a new numbered subdirectory. Afterwards the directory has no owner.
+   *
+   * @param isContinued  true if the cluster's log is known to continue this node's committed entries.
+   */
+  async moveDataAside(isContinued = false): Promise<void> {
     await this.#close();
-    await moveDataAside(this.#disk);
+    const copy = await moveDataAside(this.#disk);
+    if (copy !== null && isContinued) await markContinued(this.#disk, copy);
     this.#identity = null;
   }
 

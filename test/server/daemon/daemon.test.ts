@@ -271,7 +271,7 @@ test('a removed node sets its data aside and rejoins as a spare under a new id',
   await until(async () => (await learners()).some((id) => id !== old), 'the node has rejoined');
   expect(await learners()).toHaveLength(1);
   expect(await learners()).not.toContain(old);
-  expect(readdirSync(nodes.data('b'))).toContain('aside');
+  expect(readdirSync(`${nodes.data('b')}/aside/1`).join()).toMatch(/continued|redundant/);
   await until(async () => {
     const again = await nodes.client(second);
     return (await again.self()) !== old;

@@ -273,3 +273,19 @@ test('the known addresses include those from which peers sent their boot histori
   deliverReport(starts, peer, 'M');
   expect(starts.otherMemberAddresses()).toContain('a:1');
 });
+
+test.each([
+  [
+    'was reverted',
+    (starts) => [deliverReport(starts, peer, 'N'), deliverReport(starts, peer, 'M')],
+  ],
+  ['may lack entries', (starts) => deliverReport(starts, peer, 'M', { isInDoubt: true })],
+  ['has discarded committed entries', (starts) => starts.onCommittedEntriesDiscarded()],
+])('the log does not count as continued by a peer that %s', (_, lose) => {
+  const { starts } = started(() => {}, soleMembership(peer, 'b:1'));
+  expect(starts.isLogContinuedByPeers).toBe(false);
+  deliverReport(starts, peer, 'M', { isWaiting: false });
+  expect(starts.isLogContinuedByPeers).toBe(true);
+  lose(starts);
+  expect(starts.isLogContinuedByPeers).toBe(false);
+});

@@ -5,6 +5,7 @@ import { encodeSnapshot, type TreeState } from '../../../src/core/tree/index.ts'
 import type { NodeMessage, PeerFrame } from '../../../src/protocol/index.ts';
 import { SnapshotReceiver } from '../../../src/server/node/snapshots/receiver.ts';
 import { SnapshotSender } from '../../../src/server/node/snapshots/sender.ts';
+import { Values, valueDefaults } from '../../../src/server/values/index.ts';
 import { idOf, letterOf } from '../../support/cluster.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeNodeStore, joined } from '../../support/fake-node-store.ts';
@@ -27,6 +28,7 @@ class TransferHarness {
   readonly arrived: string[] = [];
   commitIndex = 0;
   isWriting = false;
+  freeBytes = Infinity;
   /** How many copies of a chunk or an acknowledgement are delivered. */
   copies: (message: Chunk | Ack) => number = () => 1;
   /** The bandwidth of the links, which carry one frame at a time. */
@@ -84,6 +86,11 @@ class TransferHarness {
             return harness.isWriting;
           },
         },
+        values: new Values({
+          options: valueDefaults,
+          disk: { getFreeBytes: async () => this.freeBytes },
+        }),
+        valueMaintenance: { onSnapshotReceived: () => {} },
         outbox: { add: acked, flush: () => {} },
         owner: { wakeLoop: () => this.arrived.push(letter) },
       }),
@@ -250,6 +257,21 @@ test('starts no transfer while the receiver writes its own snapshot, and the sen
   harness.isWriting = false;
   await harness.clock.advance(2000);
   expect(harness.arrived).toEqual(['B']);
+});
+
+test('a receiver reports the space that it lacks, and leaves the store to its own snapshots', async () => {
+  const state = big(3);
+  const harness = await TransferHarness.of(state);
+  const receiver = harness.join('B');
+  harness.freeBytes = 1000;
+  harness.send('B', state);
+  await harness.clock.advance(1500);
+  expect(receiver.isReceivingOrAwaitingInstall).toBe(false);
+  expect(receiver.awaitedDiskBytes).toBeGreaterThan(harness.pieces[0].size);
+  harness.freeBytes = receiver.awaitedDiskBytes;
+  await harness.clock.advance(2000);
+  expect(harness.arrived).toEqual(['B']);
+  expect(receiver.awaitedDiskBytes).toBe(0);
 });
 
 /** Starts a transfer to B that stalls because its acknowledgements are lost. */

@@ -92,6 +92,48 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
+  test('starts repeatedly although the running node has used its reserve', async () => {
+    const fillable = new FillableDisk();
+    const { memory } = fillable;
+    const before = await openOn(fillable.disk);
+    await append(before, 1, 1);
+    await checkIsFull(before, 2);
+    await before.log.diskMaintenance.releaseReservedSpace();
+    await before.stop();
+    for (const spent of ['reserve.start', 'log/prepared']) {
+      expect(memory.paths()).toContain(spent);
+      const lock = async (path: string) => {
+        if (memory.paths().includes(spent)) throw noSpaceError(path);
+        return memory.lock(path);
+      };
+      const wal = await openWal({
+        disk: { ...fillable.disk, lock },
+        logger: recordingLogger(),
+        options: small,
+      });
+      expect((await wal.recover()).entries).toHaveLength(1);
+      await wal.stop();
+    }
+  });
+
+  test('counts a replaced snapshot that is open, and ends its reader when space is short', async () => {
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
+    const check = wal.log.diskMaintenance.checkSpaceAndRefillReserve;
+    await append(wal, 1, 2);
+    await writeSnapshot(wal.snapshots, metaAt(1, 1), utf8('old'));
+    const replaced = await wal.snapshots.openLatest();
+    await writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('newer'));
+    const current = await wal.snapshots.openLatest();
+    expect(await check()).toMatchObject({ isShort: false, heldBytes: 3 });
+    fillable.freeBytes = limits.diskAlarmBytes - 1;
+    expect(await check()).toMatchObject({ isFull: false, isShort: true, heldBytes: 0 });
+    await expect(replaced.read(0, 3)).rejects.toMatchObject({ code: 'ERR_OVERLOADED' });
+    expect(await current.read(0, 5)).toHaveLength(5);
+    expect(await check(2 ** 30)).toMatchObject({ isFull: true, neededBytes: 2 ** 30 });
+    await Promise.all([replaced.close(), current.close(), wal.stop()]);
+  });
+
   test('removes nothing if another process holds the lock', async () => {
     const fillable = new FillableDisk();
     const wal = await openOn(fillable.disk);

@@ -43,6 +43,9 @@ is reached.
   CLOCK   how far its clock is ahead of most members' clocks
   BEHIND  the maximum age of a replica's state; each replica is listed below its source
 
+The last table divides DATA into the LIVE data, its HISTORY, the LOG, DEAD values whose space is not freed yet,
+LEFTOVER copies of earlier data, and OTHER files. HELD is in addition to DATA: deleted files that are open for readers.
+
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
 "oldSecrets", "memory", "disk" and "shortEtcdHistoryMs".`,
@@ -112,7 +115,7 @@ function formatStatus(status: ClusterStatus): string {
 ${wrapText(formatLeader(status), 0)}
 
 ${formatTable([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...status.members.map(memberRow)])}
-${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatQuotas(status)}`;
+${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatDirectories(status.members)}${formatQuotas(status)}`;
 }
 
 /**
@@ -130,7 +133,17 @@ export function groupProblems(problems: readonly StatusProblem[]) {
   });
 }
 
-/** Printed last, so that the lines before it stay where scripts expect them. */
+function formatDirectories(members: readonly MemberStatus[]): string {
+  const parts = ['live', 'history', 'log', 'dead', 'held', 'leftover', 'other'] as const;
+  const rows = members.flatMap(({ address, directoryUsage: usage }) =>
+    usage ? [[...parts.map((part) => formatByteSize(usage[`${part}Bytes`])), address]] : [],
+  );
+  // The address is last, because scripts take a line that starts with it for the table of machines.
+  const header = [...parts.map((part) => part.toUpperCase()), 'DISK OF'];
+  return rows.length === 0 ? '' : `\n${formatTable([header, ...rows])}`;
+}
+
+/** Printed last, where scripts expect it. */
 function formatQuotas({ disk, memory }: ClusterStatus): string {
   return memory === null ? '' : `\n${formatQuota('disk', disk)}${formatQuota('memory', memory)}`;
 }

@@ -23,6 +23,11 @@ export const importingError = unavailable(
   'an import is in progress; if it was interrupted, repeat "doozer etcd import"',
 );
 
+/** A retry finds out whether the revision of the read is compacted. */
+export const valueExpiredError = unavailable(
+  'a value was replaced during this read, and the node has freed its disk space; read again',
+);
+
 export const deadlineError: EtcdError = {
   code: grpcCodes.deadlineExceeded,
   message: 'context deadline exceeded',
@@ -64,9 +69,8 @@ export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effe
       return etcdErrors.leaseNotFound;
     case 'ERR_ACCESS_DENIED':
       return etcdErrors.permissionDenied;
-    // The read outlasted one of its values. A retry finds out whether its revision is compacted.
     case 'ERR_COMPACTED':
-      return unavailable(error.message);
+      return valueExpiredError;
     case 'ERR_INTERNAL':
       return { code: grpcCodes.internal, message: error.message };
     default:

@@ -2,7 +2,7 @@ import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { type HistogramView, isVoter, listMembers } from '../../../base/index.ts';
 import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
-import { readSlots, type Server } from '../rpc/index.ts';
+import { getDirectoryUsage, readSlots, type Server } from '../rpc/index.ts';
 import type { LimitScope } from './connection-limiter.ts';
 import {
   type LabelledValues,
@@ -157,6 +157,8 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_log_tail_bytes', help: 'Size of the log after the latest snapshot', read: ({ counts }) => counts.logTailBytes },
   { name: 'doozer_snapshot_bytes', help: 'Size of the latest snapshot written since startup; 0 if none', read: ({ counts }) => counts.latestSnapshotBytes },
   { name: 'doozer_data_bytes', help: 'Size of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.diskUsage().dataBytes) },
+  { name: 'doozer_data_part_bytes', help: 'Disk space by use: live, history, log, dead, held, leftover or other', labels: ['part'],
+    read: ({ deps, status }) => directoryBytesByPart(deps, status) },
   { name: 'doozer_value_files_bytes', help: 'Size of the value files, including dead values', read: ({ counts }) => counts.values.fileBytes },
   { name: 'doozer_value_cache_bytes', help: 'Memory used by values that are also on disk', read: ({ counts }) => counts.values.cachedBytes },
   { name: 'doozer_memory_used_bytes', help: 'Estimated memory used by the tree, as counted against the quota', read: ({ status }) => valueOrNone(status.memory?.usedBytes) },
@@ -235,6 +237,15 @@ function secondsSince(
   const atMs = backup && of(backup);
   if (!server.host || atMs === null) return [];
   return [[{}, seconds(Math.max(0, server.host.wallClockMs() - atMs))]];
+}
+
+function directoryBytesByPart({ server }: MetricsDeps, status: NodeStatus): LabelledValues {
+  const usage = getDirectoryUsage(server.node.view(), status, server.host);
+  if (usage === null) return [];
+  return Object.entries(usage).map(([name, bytes]) => [
+    { part: name.replace(/Bytes$/, '') },
+    bytes,
+  ]);
 }
 
 function membersByPart({ raft: { membership } }: NodeStatus): LabelledValues {

@@ -16,6 +16,7 @@ export type {
   ClientConnection,
   ServerLimits,
 } from './common/client-connection.ts';
+export { getDirectoryUsage } from './common/disk-usage.ts';
 export { readSlots } from './common/health.ts';
 export { findFullestQuota, getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';

@@ -47,6 +47,7 @@ export class RollbackDetector {
    * from a later boot of that peer has arrived since.
    */
   readonly #hasSentFrameByOutdatedPeer = new Map<NodeId, boolean>();
+  #hasPeerLostEntries = false;
 
   /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
   constructor(deps: CommonDeps, store: BootHistoryStore, hasPast: boolean) {
@@ -68,6 +69,18 @@ export class RollbackDetector {
 
   get isDataDirectoryOutdated(): boolean {
     return this.#confirmation.phase === 'olderCopy';
+  }
+
+  /**
+   * True if a member has reported its starts, and nothing suggests that a peer was reverted. The
+   * cluster then has every entry that was committed on this node.
+   */
+  get isLogContinuedByPeers(): boolean {
+    const reports = this.#otherMembers(this.#deps.raft.membership).flatMap(
+      (id) => this.#startsReportByPeer.get(id) ?? [],
+    );
+    const areIntact = reports.every(({ isInDoubt, isOlderCopy }) => !isInDoubt && !isOlderCopy);
+    return reports.length > 0 && areIntact && !this.#hasPeerLostEntries;
   }
 
   /** Returns true if frames from this peer may be passed to the core. */
@@ -147,6 +160,7 @@ export class RollbackDetector {
       // arrived first on another link.
       if (known !== undefined && newest.nonce !== known.nonce && lacksStart(report.own, known)) {
         this.#hasSentFrameByOutdatedPeer.set(peer, false);
+        this.#hasPeerLostEntries = true;
         return `data directory: node ${peer} runs on an outdated copy, which lacks its start ${known.boot}`;
       }
     }
@@ -265,6 +279,7 @@ export class RollbackDetector {
    * without them.
    */
   onCommittedEntriesDiscarded(): void {
+    this.#hasPeerLostEntries = true;
     this.#markDataOutdated(
       'the other voters have discarded entries that are committed on this node',
       {

@@ -32,6 +32,7 @@ export type SnapshotReceiverDeps = CommonDeps & {
   };
   readonly snapshotStore: SnapshotStore;
   readonly values: Values;
+  readonly valueMaintenance: { readonly onSnapshotReceived: () => void };
   readonly snapshotWriter: { readonly isBusy: boolean; readonly onSnapshotInstalled: () => void };
 };
 
@@ -66,6 +67,8 @@ export class SnapshotReceiver {
   #isStopped = false;
   /** The index of the latest snapshot that did not fit into memory. */
   #tooLargeIndex: LogIndex | null = null;
+  /** The latest snapshot that did not fit on the disk, and the free space that it needs. */
+  #awaitingSpace: { readonly index: LogIndex; readonly bytes: number } | null = null;
   /** Serialises the processing of chunks. */
   #workQueue: Promise<void> = Promise.resolve();
 
@@ -87,6 +90,12 @@ export class SnapshotReceiver {
    */
   get isNeededSnapshotTooLarge(): boolean {
     return this.#tooLargeIndex !== null && this.#deps.applier.applied.index < this.#tooLargeIndex;
+  }
+
+  /** The free disk space that this node needs in order to catch up, or 0 if it lacks none. */
+  get awaitedDiskBytes(): number {
+    const awaiting = this.#awaitingSpace;
+    return awaiting === null || this.#isPast(awaiting.index) ? 0 : awaiting.bytes;
   }
 
   onChunk(from: NodeId, chunk: SnapshotChunk): void {
@@ -209,6 +218,10 @@ export class SnapshotReceiver {
       { index: this.#transfer?.meta.index ?? null },
       "disk is full: cannot store the leader's snapshot",
     );
+    if (this.#transfer !== null) {
+      const { meta, size } = this.#transfer;
+      this.#awaitingSpace = { index: meta.index, bytes: this.#estimateDiskBytes(size) };
+    }
     await this.#abort().catch(owner.onFatalError);
     this.#isSinkOpen = false;
   }
@@ -307,6 +320,7 @@ export class SnapshotReceiver {
   ): Promise<IncomingTransfer | null> {
     if (position !== 0 || meta === null || meta.index === this.#tooLargeIndex) return null;
     await this.#abort();
+    if (!(await this.#hasDiskSpaceFor(meta.index, size))) return null;
     if (this.#deps.snapshotWriter.isBusy || this.#isReservedForCore) return null;
     this.#received = null;
     this.#isSinkOpen = true;
@@ -323,6 +337,32 @@ export class SnapshotReceiver {
     return this.#transfer;
   }
 
+  /**
+   * A transfer that cannot finish would fill the disk, and keep this node from writing the
+   * snapshots that free space.
+   */
+  async #hasDiskSpaceFor(index: LogIndex, size: number): Promise<boolean> {
+    const { logger, values } = this.#deps;
+    const freeBytes = (await values.files?.disk.getFreeBytes?.()) ?? Infinity;
+    const neededBytes = this.#estimateDiskBytes(size);
+    const fits = freeBytes >= neededBytes;
+    if (!fits && this.awaitedDiskBytes === 0)
+      logger.error(
+        { index, freeBytes, neededBytes },
+        "disk is full: cannot store the leader's snapshot",
+      );
+    this.#awaitingSpace = fits ? null : { index, bytes: neededBytes };
+    return fits;
+  }
+
+  #estimateDiskBytes(snapshotBytes: number): number {
+    // An empty node has no segments yet, and would exit if the entries after the snapshot did not fit.
+    const isEmpty = this.#deps.applier.applied.index === 0;
+    const logBytes = isEmpty ? 2 * Math.min(snapshotBytes, limits.segmentBytes) : 0;
+    // A reference adds up to a sixteenth to the size of its value.
+    return Math.ceil((17 / 16) * snapshotBytes) + logBytes;
+  }
+
   async #finish(transfer: IncomingTransfer, state: TreeState): Promise<void> {
     await transfer.snapshot.finish();
     this.#progressAtMs = this.#deps.clock.now();
@@ -330,6 +370,7 @@ export class SnapshotReceiver {
     this.#isSinkOpen = false;
     this.#tooLargeIndex = null;
     this.#received = { meta: transfer.meta, state };
+    this.#deps.valueMaintenance.onSnapshotReceived();
   }
 
   async #abort(): Promise<void> {

@@ -15,6 +15,7 @@ type ValueMaintenanceDeps = CommonDeps &
   ValueScrubberDeps & {
     readonly applier: Applier;
     readonly diskSpace: { readonly isFull: boolean; readonly isShort: boolean };
+    readonly snapshotReceiver: { readonly isReceivingOrAwaitingInstall: boolean };
     readonly snapshotWriter: { readonly isBusy: boolean };
     readonly values: Values;
   };
@@ -24,15 +25,21 @@ const diedShareMax = 1 / 8;
 /** The cleaner leaves at least this share of the value files alive. */
 const liveShareMin = 2 / 3;
 
+const countLargeValueBytes = ({ largeValueBytes, etcd }: TreeState): number =>
+  largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
+
 /** Frees the space of dead values after each snapshot, and requests one when many have died. */
 export class ValueMaintenance {
   readonly #deps: ValueMaintenanceDeps;
   readonly #scrubber: ValueScrubber;
   #isMoving = false;
   #isSealing = false;
+  #wasFull = false;
   /** The largest size of the data and history since the last snapshot. */
   #peakLiveBytes = 0;
   #hasCleanedSinceStartup = false;
+  /** True if any part of the value files that exceeds the live data may be freeable. */
+  #isCensusDue = false;
   /** What the next snapshot can free, apart from the values that have died since the last one. */
   #freeableBytes = 0;
 
@@ -59,9 +66,21 @@ export class ValueMaintenance {
     // An earlier process may have left any amount of garbage.
     if (!this.#hasCleanedSinceStartup)
       this.#freeableBytes = Math.max(0, liveShareMin * files.bytes - this.#peakLiveBytes);
+    // The cleaner now tolerates less garbage, and only a snapshot tells it where that is.
+    if (diskSpace.isFull && !this.#wasFull) this.#isCensusDue = true;
+    this.#wasFull = diskSpace.isFull;
     if (this.#isMoving || this.#isSealing || snapshotWriter.isBusy) return;
-    if (this.#freeableBytes + this.#peakLiveBytes - liveBytes >= this.#getGainBytesMin(files))
+    // The incoming values are not part of the state yet, and would count as dead.
+    if (this.#deps.snapshotReceiver.isReceivingOrAwaitingInstall) return;
+    const diedBytes = this.#freeableBytes + this.#peakLiveBytes - liveBytes;
+    const excessBytes = this.#isCensusDue ? files.bytes - countLargeValueBytes(applier.state) : 0;
+    if (Math.max(diedBytes, excessBytes) >= this.#getGainBytesMin(files))
       valueWork.start(() => this.#requestSnapshot());
+  }
+
+  /** Call when another node's snapshot has arrived, which makes all earlier value files dead. */
+  onSnapshotReceived(): void {
+    this.#isCensusDue = true;
   }
 
   /** Call when the snapshot of `state` is durable. */
@@ -72,6 +91,7 @@ export class ValueMaintenance {
     this.#peakLiveBytes = this.#estimateLiveBytes(state);
     this.#freeableBytes = 0;
     this.#hasCleanedSinceStartup = true;
+    this.#isCensusDue = false;
     if (census.size > 0) valueWork.start(() => this.#clean(state.revision, census));
   }
 

@@ -3,7 +3,10 @@ import type { DiskSpace } from '../../../io/interfaces/index.ts';
 import type { CommonDeps } from '../common.ts';
 import type { SnapshotWriter } from '../snapshots/writer.ts';
 
-export type DiskSpaceMonitorDeps = CommonDeps & { readonly snapshotWriter: SnapshotWriter };
+export type DiskSpaceMonitorDeps = CommonDeps & {
+  readonly snapshotWriter: SnapshotWriter;
+  readonly snapshotReceiver: { readonly awaitedDiskBytes: number };
+};
 
 /** On a full disk, a snapshot is worth writing once it would cover this many log bytes. */
 const snapshotBytesMin = 1024 * 1024;
@@ -56,7 +59,7 @@ export class DiskSpaceMonitor {
     if (nowMs < this.#checkAtMs || this.#checking !== null) return;
     this.#checkAtMs = nowMs + limits.diskCheckMs;
     this.#checking = diskMaintenance
-      .checkSpaceAndRefillReserve()
+      .checkSpaceAndRefillReserve(this.#deps.snapshotReceiver.awaitedDiskBytes)
       .then((space) => this.#onChecked(space))
       .catch((error: unknown) => {
         if (!this.#isStopped) this.#deps.owner.onFatalError(error);

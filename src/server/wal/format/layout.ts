@@ -28,6 +28,8 @@ export const dataDirNames = {
   aside: 'aside',
   /** Space reserved for use when the disk is full. */
   reserve: 'reserve',
+  /** Space reserved for a start on a full disk. A running node never uses it. */
+  startReserve: 'reserve.start',
 } as const;
 
 const padded = (n: number, digits: number): string => String(n).padStart(digits, '0');

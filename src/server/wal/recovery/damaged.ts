@@ -1,13 +1,11 @@
 // Retains a limited number of corrupt files for diagnosis. Nothing depends on them.
-import { isDiskFull } from '../../../base/index.ts';
+import { isDiskFull, limits } from '../../../base/index.ts';
 import type { Disk, DiskFile, ReadableFile } from '../../../io/interfaces/index.ts';
 import { createFile, parentDirectory, withFile } from '../files.ts';
 import { dataDirNames } from '../format/layout.ts';
 import { ErrorMaskingFile } from './unreadable.ts';
 
 const chunkBytes = 1024 * 1024;
-
-const damagedFilesMax = 8;
 
 const baseName = (path: string): string => path.slice(parentDirectory(path).length + 1);
 
@@ -17,7 +15,7 @@ const baseName = (path: string): string => path.slice(parentDirectory(path).leng
  */
 export async function copyToDamaged(disk: Disk, path: string, suffix: string): Promise<void> {
   await disk.makeDirectory(dataDirNames.damaged);
-  if ((await disk.list(dataDirNames.damaged)).length >= damagedFilesMax) return;
+  if ((await disk.list(dataDirNames.damaged)).length >= limits.damagedFilesMax) return;
   const copy = `${dataDirNames.damaged}/${baseName(path)}-${suffix}`;
   if (await disk.exists(copy)) return;
   const source = await disk.open(path, 'read');
@@ -42,12 +40,21 @@ async function copyBytes(source: ReadableFile, target: DiskFile): Promise<void> 
   await target.sync();
 }
 
-/** Moves `path` to the `damaged` directory, or removes it if the limit has been reached. */
-export async function moveToDamaged(disk: Disk, path: string): Promise<void> {
+/**
+ * Moves `path` to the `damaged` directory. At the limit it is removed instead, unless it may be the
+ * only copy of some entries.
+ */
+export async function moveToDamaged(
+  disk: Disk,
+  path: string,
+  { mayBeOnlyCopy = false } = {},
+): Promise<void> {
   await disk.makeDirectory(dataDirNames.damaged);
-  const isAtLimit = (await disk.list(dataDirNames.damaged)).length >= damagedFilesMax;
-  if (isAtLimit) await disk.remove(path);
-  else await disk.rename(path, `${dataDirNames.damaged}/${baseName(path)}`);
+  const names = await disk.list(dataDirNames.damaged);
+  let name = baseName(path);
+  for (let n = 2; names.includes(name); n++) name = `${baseName(path)}-${n}`;
+  if (names.length >= limits.damagedFilesMax && !mayBeOnlyCopy) await disk.remove(path);
+  else await disk.rename(path, `${dataDirNames.damaged}/${name}`);
   await disk.syncDirectory(dataDirNames.damaged);
   await disk.syncDirectory(parentDirectory(path));
 }

@@ -53,7 +53,7 @@ export async function rebuildLostFiles(
   if (isLogLost) {
     await disk.remove(tailCopyPath);
     for (const { path } of segmentFiles.slice(usableCount))
-      if (await disk.exists(path)) await moveToDamaged(disk, path);
+      if (await disk.exists(path)) await moveToDamaged(disk, path, { mayBeOnlyCopy: true });
     const last = segmentFiles[usableCount - 1];
     if (last === undefined) await createFirstSegment(deps, identity, end, segmentBytes);
     else await writeNextMarker(disk, last.path, null);

@@ -14,6 +14,7 @@ import { readWrapped, writeWrapped } from '../format/envelope.ts';
 import { encodeText, encodeU64 } from '../format/fields.ts';
 import { dataDirNames, recordsOffset, ringSlotOffset, tailCopyPath } from '../format/layout.ts';
 import { encodeRingEntry, ringEntryBytes } from '../format/segment-header.ts';
+import { retryWithSpace } from '../startup-space.ts';
 import { decodeVerified } from './corrupt.ts';
 import type { ScannedLog } from './recovery.ts';
 
@@ -46,7 +47,7 @@ export async function rewriteTail(disk: Disk, image: ScannedLog): Promise<void> 
       { offset: 0, bytes: head },
     ],
   };
-  await writeWrapped(disk, tailCopyPath, format, encode(tailCopy));
+  await retryWithSpace(disk, () => writeWrapped(disk, tailCopyPath, format, encode(tailCopy)));
   await writeInPlace(disk, tailCopy);
 }
 

@@ -9,12 +9,14 @@ import {
   splitProtobuf,
 } from '../../../../protocol/etcd/index.ts';
 import type { GrpcStream } from '../../../../protocol/http2/index.ts';
+import { valueExpiredError } from '../errors.ts';
 import { Http2MessageStream } from './http2-message-stream.ts';
 
 /** Decodes the requests of one gRPC call, and encodes its responses. */
 export class GrpcMessageStream extends Http2MessageStream<GrpcStream> {
   /** The length of a split response, until its first part. An error before that leaves no stub. */
   #unannouncedLength: number | null = null;
+  #isInsideMessage = false;
 
   protected decode(bytes: Uint8Array): unknown {
     return decodeProtobuf(this.method.request, bytes);
@@ -40,7 +42,8 @@ export class GrpcMessageStream extends Http2MessageStream<GrpcStream> {
     return parts;
   }
 
-  sendPart(bytes: Uint8Array): void {
+  sendPart(bytes: Uint8Array, isLast: boolean): void {
+    this.#isInsideMessage = !isLast;
     if (this.#unannouncedLength !== null) this.stream.beginMessage(this.#unannouncedLength);
     this.#unannouncedLength = null;
     this.stream.sendPart(bytes);
@@ -48,6 +51,9 @@ export class GrpcMessageStream extends Http2MessageStream<GrpcStream> {
   }
 
   end(error: EtcdError | null): void {
+    // Clients ignore the status after a partial message, but retry a refused call. A call that may
+    // have written never has this error.
+    if (this.#isInsideMessage && error === valueExpiredError) return this.stream.refuse();
     this.stream.end(error?.code ?? 0, error?.message);
   }
 }

@@ -3,6 +3,7 @@ import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts'
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
+import { createDiskFullAlarm } from './disk-usage.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
 import { checkQuotas, quotaAlarmNames } from './quota-alarms.ts';
 import { ServiceFileCounter } from './service-file-counter.ts';
@@ -209,13 +210,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
   const advice = getAdvice(host.program);
   const startVoters = `${movedAdvice(status, advice)}start the missing voters: ${advice.showStatus} lists them`;
   return [
-    ...(isDiskFull
-      ? createCondition(
-          'disk-full',
-          `less than ${limits.diskLowBytes} bytes are free, or there is no space for the next log segment, snapshot or value file`,
-          `free up space on the disk of the data directory, or ${advice.deleteData}`,
-        )
-      : []),
+    ...(isDiskFull ? [{ ...createDiskFullAlarm(status, host), raiseAfterMs: 0 }] : []),
     ...(syncMs >= limits.slowSyncMs
       ? createCondition(
           'disk-slow',

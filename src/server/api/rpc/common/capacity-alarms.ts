@@ -1,4 +1,5 @@
 // Alarms for the limits that a cluster or a node can fill: NAME-low near the limit, and NAME-full at it.
+
 import {
   type Advice,
   formatByteSize,
@@ -15,6 +16,7 @@ import {
   type TreeState,
 } from '../../../../core/tree/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
+import { mentionLeftovers } from './disk-usage.ts';
 
 export const capacityAlarmNames = [
   'leases-low',
@@ -210,11 +212,14 @@ function checkDiskSpace(host: Host): Alarm[] {
     100 * dataBytes >= limits.capacityAlarmPercent * (dataBytes + freeBytes);
   if (!isLow) return [];
   return [
-    {
-      name: 'disk-low',
-      cause: `less than ${formatByteSize(limits.diskAlarmBytes)} is free, or the data directory uses over ${limits.capacityAlarmPercent} % of the space available to it`,
-      next: `free up space on the disk of the data directory, or ${getAdvice(host.program).deleteData}`,
-    },
+    mentionLeftovers(
+      {
+        name: 'disk-low',
+        cause: `less than ${formatByteSize(limits.diskAlarmBytes)} is free, or the data directory uses over ${limits.capacityAlarmPercent} % of the space available to it`,
+        next: `free up space on the disk of the data directory, or ${getAdvice(host.program).deleteData}`,
+      },
+      host,
+    ),
   ];
 }
 

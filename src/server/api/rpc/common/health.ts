@@ -18,6 +18,7 @@ import {
   nativeProtocol,
 } from '../../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus, PeerStatus } from '../../../node/index.ts';
+import { getDirectoryUsage } from './disk-usage.ts';
 import type { ReplicaByConnection } from './feed-readers.ts';
 import { listObstacles } from './obstacles.ts';
 
@@ -70,6 +71,7 @@ export function getNodeHealth(
     historyCapacity: status.historyCapacity,
     program: host?.program ?? null,
     timeoutScale: node.timeoutScale,
+    directoryUsage: getDirectoryUsage(node.view(), status, host),
     etcd: etcd && {
       revision: etcd.revision,
       compactRevision: etcd.compactRevision,
