@@ -25,7 +25,12 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
     await fill(site);
     const [victim] = site.machines;
     if (kind?.directory === undefined || kind.directory === 'damaged') {
-      for (const path of ['node.part', 'snapshots/next.part', 'damaged/00000001.seg'])
+      for (const path of [
+        'node.part',
+        'snapshots/next.part',
+        'damaged/00000001.seg',
+        'values/damaged',
+      ])
         if (kind?.pattern.test(path)) site.putFile(victim, path, utf8('dzr-leftover'));
     }
     return { victim };
@@ -95,6 +100,10 @@ async function damageStopped(kind: FileKind, fault: string, size: number): Promi
     // The snapshot has the earlier writes.
     if (isLossReported && kind.hasData) site.acknowledged.length = 18;
   }
+  if (kind.hasValues) {
+    if (fault === 'corrupted') await site.pass(scrubIntervalMs + 2000);
+    if (size === 1) await site.dropLostKeys(victim);
+  }
   await expectRecovered(site, victim);
 }
 
@@ -108,6 +117,9 @@ async function damageRunning(kind: FileKind, fault: string, size: number): Promi
     fault === 'corrupted' || kind.name === 'an old segment' ? scrubIntervalMs + 2000 : 4000,
   );
   expect(site.refusals.get(victim)).toBeUndefined();
+  // A removed file is still open.
+  if (kind.hasValues && size === 1 && !['deleted', 'replaced'].includes(fault))
+    await site.dropLostKeys(victim);
   victim.cutPower();
   const { problems } = await site.check(victim);
   // Stray bytes in unused space look like a torn write, which a start clears.
@@ -219,6 +231,16 @@ describe('a sole node', () => {
     expect(listValueFiles(site, victim)).toEqual(before);
   });
 
+  test('loses nothing if all its files are removed while it runs', async () => {
+    const site = new Site();
+    const { victim } = await scenes.member(site, 1);
+    site.remove(victim, '');
+    await site.pass(5000);
+    await site.stop(victim);
+    await site.start(victim);
+    await expectRecovered(site, victim);
+  });
+
   test('rewrites its files if it is stopped just after their removal', async () => {
     const site = new Site();
     const { victim } = await scenes.member(site, 1);
@@ -274,7 +296,5 @@ test('the table has a row for every name in the layout', () => {
       ({ pattern, directory }) =>
         directory === name || (directory === undefined && pattern.test(name)),
     );
-  expect(Object.values(dataDirNames).filter((name) => name !== 'values' && !hasRow(name))).toEqual(
-    [],
-  );
+  expect(Object.values(dataDirNames).filter((name) => !hasRow(name))).toEqual([]);
 });

@@ -10,16 +10,19 @@ export type FileKind = {
   readonly at?: number;
   /** The state of the node that has such a file. Only a real daemon has those of `daemon`. */
   readonly scene: Scene;
-  /** Set for a whole directory. The empty path stands for all contents of the data directory. */
+  /** Set for a whole directory. */
   readonly directory?: string;
   /** True if a stopped node without peers may lose data, provided that it says so. */
   readonly hasData?: boolean;
+  /** True if a node without peers may lose single keys, provided that it lists them. */
+  readonly hasValues?: boolean;
   /** True if the node writes to it through an open descriptor. Such a file gets further faults. */
   readonly isOpen?: boolean;
   /** True if no start reads its contents, so that a running node need not replace it at once. */
   readonly isExpendable?: boolean;
 };
 
+const valueFile = /^values\/\d+\.val$/;
 const segment = /^log\/\d+\.seg$/;
 
 export const fileKinds: readonly FileKind[] = [
@@ -44,6 +47,22 @@ export const fileKinds: readonly FileKind[] = [
     scene: 'member',
   },
   { name: 'the snapshot', pattern: /^snapshots\/.*\.snap$/, scene: 'member' },
+  { name: 'an old value file', pattern: valueFile, at: 0, scene: 'member', hasValues: true },
+  {
+    name: 'the last value file',
+    pattern: valueFile,
+    at: -1,
+    scene: 'member',
+    hasValues: true,
+    isOpen: true,
+  },
+  { name: 'values/', pattern: /^values\//, directory: 'values', scene: 'member', hasValues: true },
+  {
+    name: 'the marker of damaged values',
+    pattern: /^values\/damaged$/,
+    scene: 'member',
+    isExpendable: true,
+  },
   { name: 'history', pattern: /^history$/, scene: 'member' },
   { name: 'reserve', pattern: /^reserve$/, scene: 'member' },
   {
@@ -82,13 +101,11 @@ export const fileKinds: readonly FileKind[] = [
 ];
 
 /** A new kind of file in one of these directories needs a row of its own. */
-const itemised = ['', 'log', 'snapshots', 'values', 'tls'];
+const itemised = ['log', 'snapshots', 'values', 'tls'];
 
 export function expectKnownKinds(paths: readonly string[]): void {
   const rows = fileKinds.filter(({ directory }) => !itemised.includes(directory));
-  const unknown = paths.filter(
-    (path) => !path.startsWith('values/') && !rows.some(({ pattern }) => pattern.test(path)),
-  );
+  const unknown = paths.filter((path) => !rows.some(({ pattern }) => pattern.test(path)));
   expect(unknown, 'files that the table lacks').toEqual([]);
 }
 

@@ -148,9 +148,11 @@ export class Site extends Stage {
     if (leader === undefined || leader.membership.outgoing !== null) return false;
     return this.machines.every((machine) => {
       if (!machine.isUp || machine.mayHaveLostEntries) return false;
-      const { appliedIndex, id, lineage } = machine.node.status();
+      const { appliedIndex, id, lineage, valueDamage } = machine.node.status();
       return (
         lineage?.clusterId === leader.lineage?.clusterId &&
+        !valueDamage.isRepairing &&
+        valueDamage.lostCount === 0 &&
         appliedIndex === leader.raft.lastPosition.index &&
         (this.replicas.has(machine) || leader.membership.voters.includes(id))
       );
@@ -180,6 +182,21 @@ export class Site extends Stage {
         found.set(path, Buffer.from(body).toString());
       return this.acknowledged.filter((path) => found.get(path) !== bodyOf(path));
     });
+  }
+
+  /** Sends the requests of `doozer lost-keys --drop` if the node reports lost values by itself. */
+  async dropLostKeys(machine: Machine): Promise<void> {
+    await this.until(() => !machine.node.status().valueDamage.isRepairing);
+    if (machine.node.status().valueDamage.lostCount === 0) return;
+    await this.withClient(machine, async (client) => {
+      const { values } = await client.admin.lostValues({ recheck: 'none', from: 0 });
+      for (const { path, changed } of values) {
+        await expect(client.get(path)).rejects.toThrow('damaged');
+        await client.delete(path, changed);
+        this.acknowledged = this.acknowledged.filter((other) => other !== path);
+      }
+    });
+    await this.untilHealthy();
   }
 
   readFiles({ disk }: Machine): Map<string, Uint8Array> {
