@@ -191,6 +191,9 @@ function stream(
   /** May be called within a scan, so it starts the next one later. */
   function onLoaded(error: ClusterError | null): void {
     if (error === null) context.clock.soon(resume);
+    // On `Unavailable`, etcdctl would start again for ever.
+    else if (error.code === 'ERR_DISK_CORRUPT')
+      call.fail({ ...toEtcdError(error), code: grpcCodes.dataLoss });
     else call.fail(toEtcdError(error));
   }
 

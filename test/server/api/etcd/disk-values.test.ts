@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
@@ -105,7 +105,8 @@ test('no read blocks on the disk', async () => {
 test('a damaged value fails only the calls that read it', async () => {
   const wait = vi.spyOn(limits, 'valueRepairWaitMs', 'get').mockReturnValue(10);
   onTestFinished(() => wait.mockRestore());
-  for (const file of valueFiles(directory)) {
+  const segments = readdirSync(join(directory, 'log')).filter((name) => /^\d+\.seg$/.test(name));
+  for (const file of [...valueFiles(directory), join(directory, 'log', segments[0])]) {
     writeFileSync(file, readFileSync(file, 'latin1').replace('dddd', 'oops'), {
       encoding: 'latin1',
       flag: 'r+',
@@ -115,6 +116,7 @@ test('a damaged value fails only the calls that read it', async () => {
     code: 14,
     message: expect.stringContaining('damaged'),
   });
+  await expect(client.call('snapshot', {})).rejects.toMatchObject({ code: 15 });
   lowerLoadLimit();
   const putIf = (result) =>
     client.call('txn', {
