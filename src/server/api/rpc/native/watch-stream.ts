@@ -3,6 +3,7 @@ import {
   type ClusterError,
   type ErrorBoundary,
   limits,
+  must,
   type Revision,
   revision,
 } from '../../../../base/index.ts';
@@ -200,6 +201,11 @@ export class NativeWatchStream implements AbandonableWait, Task {
   }
 
   #onLoaded(batch: EventBatch, error: ClusterError | null): void {
+    // A value of this batch is gone, so a client that resumes must start after it.
+    if (error?.code === 'ERR_COMPACTED')
+      return this.#endCompacted(
+        revisionAfter(must(batch.events.at(-1), 'a loaded batch must have events')),
+      );
     if (error !== null) {
       this.abandon();
       return this.#deps.sink.onError(error);
