@@ -22,6 +22,7 @@
 // A call that may have taken effect fails only with `request timed out`. An unexpected exception
 // fails one call, never the node.
 export { type CallDispatcher, ignoredInput } from './dispatcher.ts';
+export { valueExpiredError } from './errors.ts';
 export { etcdEstimates } from './flow/estimates.ts';
 export type { CallInput, EtcdPeer, MessageStream } from './message-stream.ts';
 export { EtcdServer } from './server.ts';

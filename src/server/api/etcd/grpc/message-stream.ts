@@ -9,7 +9,7 @@ import {
   splitProtobuf,
 } from '../../../../protocol/etcd/index.ts';
 import type { GrpcStream } from '../../../../protocol/http2/index.ts';
-import { valueExpiredError } from '../errors.ts';
+import { valueExpiredError } from '../index.ts';
 import { Http2MessageStream } from './http2-message-stream.ts';
 
 /** Decodes the requests of one gRPC call, and encodes its responses. */
