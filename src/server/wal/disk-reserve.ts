@@ -4,7 +4,7 @@
 import { isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
 import type { Values } from '../values/index.ts';
-import { isFileMissing } from './files.ts';
+import { isFileMissing, withFile } from './files.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
@@ -86,6 +86,20 @@ export class DiskReserve {
     await disk.remove(dataDirNames.reserve);
     await disk.syncDirectory('');
     return true;
+  }
+
+  /** Removes reserves that are too short, provided that the next space check can refill them. */
+  async removeTruncated(): Promise<void> {
+    const { disk, reserveBytes } = this.#deps;
+    for (const [path, bytes] of [
+      [dataDirNames.reserve, reserveBytes],
+      [dataDirNames.startReserve, Math.min(limits.startReserveBytes, reserveBytes)],
+    ] as const) {
+      const file = await disk.open(path, 'read');
+      if (file === null || (await withFile(file, () => file.size())) >= bytes) continue;
+      const freeBytes = (await disk.getFreeBytes?.()) ?? Infinity;
+      if (!this.isFull && freeBytes >= limits.diskClearBytes) await disk.remove(path);
+    }
   }
 
   async stop(): Promise<void> {

@@ -15,7 +15,7 @@ import type { Values } from '../values/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
 import { EntryReader } from './entry-reader.ts';
 import type { LogExtent } from './extent.ts';
-import { findChange, isFileMissing, syncSubdirectory } from './files.ts';
+import { isFileMissing, syncSubdirectory } from './files.ts';
 import { dataDirNames, nextMarkerOffset, recordsOffset, ringSlotOffset } from './format/layout.ts';
 import { isAtLeastAsUpToDate } from './format/position.ts';
 import { restartKind, truncateKind } from './format/record.ts';
@@ -163,13 +163,7 @@ export class DiskLog implements LogStore {
       for (const damage of found) report(damage);
       if (found.length > 0) this.#requestSnapshot(logIndex(1));
     },
-    // The reserve has no data, and is also missing after use. The next space check refills it.
-    async () => {
-      const { disk, reserveBytes } = this.#deps;
-      const change = await findChange(disk, dataDirNames.reserve, reserveBytes);
-      if (change === null || this.#reserve.isFull) return;
-      if (change.found !== 'no file') await disk.remove(dataDirNames.reserve);
-    },
+    () => this.#reserve.removeTruncated(),
   ];
 
   get hasFailed(): boolean {

@@ -127,7 +127,8 @@ async function damageRunning(kind: FileKind, fault: string, size: number): Promi
   expect(
     problems.filter(({ expected }) => !(mayHaveStrayBytes && expected.startsWith('zeros'))),
   ).toEqual([]);
-  expect(site.readFiles(victim).get('reserve')?.length).toBe(reserveBytes);
+  for (const name of ['reserve', 'reserve.start'])
+    expect(site.readFiles(victim).get(name)?.length).toBe(reserveBytes);
   if (!kind.isExpendable)
     expect([...site.readFiles(victim).keys()]).toContainEqual(expect.stringMatching(kind.pattern));
   resume?.();

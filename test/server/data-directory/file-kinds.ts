@@ -64,7 +64,7 @@ export const fileKinds: readonly FileKind[] = [
     isExpendable: true,
   },
   { name: 'history', pattern: /^history$/, scene: 'member' },
-  { name: 'reserve', pattern: /^reserve$/, scene: 'member' },
+  { name: 'the reserves', pattern: /^reserve(\.start)?$/, scene: 'member' },
   {
     name: 'leftovers of a crash',
     isExpendable: true,
