@@ -23,8 +23,9 @@ const firstLogName = '0000000000000000-0000000000000000.wal';
 /** Far more than the records that a restore writes. */
 const logHeadBytes = 256 * 1024;
 
+/** `starts` shows that a node has run here even if its identity file is lost. */
 const hasNodeFiles = (path: string): boolean =>
-  ['node', 'rejoin'].some((name) => existsSync(join(path, name)));
+  ['node', 'rejoin', 'starts'].some((name) => existsSync(join(path, name)));
 
 const hasLogFiles = (path: string): boolean =>
   existsSync(path) && readdirSync(path).some((name) => name.endsWith('.wal'));

@@ -22,7 +22,8 @@ export async function explainMistakenDirectory(
 ): Promise<string | null> {
   const names = await list(directory);
   if (names.some(isNodeFile)) return null;
-  if ((await list(join(directory, 'member/doozer'))).some(isNodeFile))
+  const nested = await list(join(directory, 'member/doozer'));
+  if (nested.some(isNodeFile) || nested.includes('starts'))
     return `it belongs to doozer-etcd; choose "${join(directory, 'member/doozer')}"`;
   const own = await findEtcdDatabase(directory, names);
   if (own !== null) return describeMigration(own, advice);

@@ -43,6 +43,15 @@ test('the advice for a directory in which both servers have run keeps the data',
   expect(await grpc(await start('a b')).get('k')).toBe('v');
 });
 
+test('the advice for a sole member without its identity file keeps the data', async () => {
+  const node = await start('a');
+  await grpc(node).put('k', 'v');
+  await node.stop();
+  rmSync(nodes.data('a/member/doozer/node'));
+  await expect(start('a')).rejects.toThrow('once with --force-new-cluster');
+  expect(await grpc(await start('a', { 'force-new-cluster': 'true' })).get('k')).toBe('v');
+});
+
 test('beside a quorum, a forced member exits, and a wiped one names the commands that bring it back', async () => {
   const urls = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
   const startMember = (i: number, state = 'new') =>
