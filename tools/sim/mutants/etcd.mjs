@@ -5,8 +5,8 @@ const bugs = [
   {
     id: 'etcd-range-is-local',
     bug: 'a linearizable range skips the read barrier',
-    file: `${api}/kv/service.js`,
-    edits: [['toRange(request), request.serializable)', 'toRange(request), true)']],
+    file: `${api}/kv/range.js`,
+    edits: [['else if (request.serializable)', 'else if (true)']],
   },
   {
     id: 'etcd-compaction-drops-its-revision',

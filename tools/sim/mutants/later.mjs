@@ -74,7 +74,7 @@ export const laterMutants = [
         edits: [['voters.length > 1 && voters.every(agrees)', '[...voters].every(agrees)']],
       },
       {
-        file: 'src/server/lifecycle/node-store.js',
+        file: 'src/server/wal/recovery/start-rules.js',
         edits: [
           ['if (suspect === null || suspect.index === anyIndex)', 'if (suspect !== undefined)'],
         ],

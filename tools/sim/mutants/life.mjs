@@ -37,8 +37,8 @@ export const life = [
     file: 'src/server/lifecycle/node-instance.js',
     edits: [
       [
-        'setAsideForRejoin(createRejoinNote(this.#deps, this.#lineage, joinAddresses))',
-        'setAsideForRejoin({ ...createRejoinNote(this.#deps, this.#lineage, joinAddresses), nodeId: this.#node.id })',
+        'setAsideForRejoin(createRejoinNote(this.#deps, this.#lineage, joinAddresses),',
+        'setAsideForRejoin({ ...createRejoinNote(this.#deps, this.#lineage, joinAddresses), nodeId: this.#node.id },',
       ],
     ],
   },
@@ -48,7 +48,7 @@ export const life = [
     file: 'src/server/lifecycle/node-store.js',
     edits: [
       [
-        'await wal.writeRejoinNote(rejoin);\n            await wal.moveDataAside();',
+        'await wal.writeRejoinNote(rejoin);\n            await wal.moveDataAside(isContinued);',
         'await wal.moveDataAside();\n            await wal.writeRejoinNote(rejoin);',
       ],
     ],

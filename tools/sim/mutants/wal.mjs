@@ -220,6 +220,6 @@ export const wal = [
     id: 'written-again-in-place',
     bug: 'recovery rewrites records in place, so a power failure can tear them',
     file: 'src/server/wal/recovery/rewrite-tail.js',
-    edits: [['await writeWrapped(disk, tailCopyPath, format, encode(tailCopy));', '']],
+    edits: [['writeWrapped(disk, tailCopyPath, format, encode(tailCopy))', 'Promise.resolve()']],
   },
 ];
