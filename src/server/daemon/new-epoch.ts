@@ -88,7 +88,7 @@ export async function newEpoch(
       random: systemRandom(),
       logger,
       ...known,
-      ...(request.isConfirmed && { remedy: request.remedy }),
+      ...(request.isConfirmed ? { remedy: request.remedy } : { isPreview: true }),
     },
     async ({ otherMembers, clusterName, isQuorum }) => {
       others = await Promise.all(

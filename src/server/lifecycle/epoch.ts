@@ -50,9 +50,10 @@ import { type EpochClaim, nilOrigin } from '../../protocol/index.ts';
 import type { ClaimedEpoch, EpochEnds } from '../backup/index.ts';
 import { LocalSnapshot, setDamageMarker } from '../values/index.ts';
 import {
-  type AppliedLog,
   applyLog,
   openWal,
+  previewRecovery,
+  type ReplayedLog,
   rebuiltIndex,
   repairFromLog,
   type Wal,
@@ -64,6 +65,8 @@ export type EpochDeps = {
   readonly disk: Disk;
   readonly random: Random;
   readonly logger: Logger;
+  /** Leaves out the startup repairs, which may discard damaged files. `decide` must then refuse. */
+  readonly isPreview?: boolean;
   /** How to finish after an interruption, until which no node starts. Absent for a dry run. */
   readonly remedy?: string;
   /**
@@ -147,7 +150,8 @@ export async function startEpoch(
   const { intent } = wal;
   let withdrawIntent: (() => Promise<void>) | null = null;
   try {
-    const { clusterName: storedName, nodeId } = await readOwner(wal);
+    const identity = await readOwner(wal);
+    const { clusterName: storedName, nodeId } = identity;
     if (deps.remedy !== undefined) {
       const interrupted = await intent.read();
       await intent.record({
@@ -157,13 +161,17 @@ export async function startEpoch(
       });
       withdrawIntent = () => (interrupted === null ? intent.clear() : intent.record(interrupted));
     }
-    const recovered = await wal.recover();
-    const { state: before, lostReads, placeholderPaths } = await replayLog(wal, recovered);
+    const {
+      state: before,
+      lostReads,
+      placeholderPaths,
+      recovered,
+    } = await (deps.isPreview ? previewRecovery(deps.disk, identity) : replayLog(wal));
     const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
     const from = requireLineage(before, membership, nodeId);
     // A rebuilt identity has no name yet.
     const clusterName = storedName || before.name;
-    if (storedName === '')
+    if (storedName === '' && !deps.isPreview)
       await wal.updateIdentity({
         clusterName,
         lineage: from,
@@ -235,7 +243,7 @@ export async function startEpoch(
   }
 }
 
-async function readOwner(wal: Wal): Promise<{ clusterName: string; nodeId: NodeId }> {
+async function readOwner(wal: Wal): Promise<NonNullable<Wal['identity']>> {
   const { identity } = wal;
   if (identity === null)
     throw unusableDirectoryError(
@@ -261,10 +269,9 @@ const unusableDirectoryError = (reason: string): ClusterError =>
 /**
  * Returns the state at the end of the log, including entries that may never have been committed.
  */
-async function replayLog(
-  { snapshots, values }: Wal,
-  recovered: RecoveredState,
-): Promise<AppliedLog> {
+async function replayLog(wal: Wal): Promise<ReplayedLog> {
+  const recovered = await wal.recover();
+  const { snapshots, values } = wal;
   const state = await loadState({ recovered, snapshots, values });
   // The new epoch discards the log, and with it the copies of damaged values.
   const lostCount = await repairFromLog(values, listFiles(state), (file, body) => {
@@ -273,7 +280,7 @@ async function replayLog(
   });
   await values.flush();
   if (lostCount > 0 && values.files !== null) await setDamageMarker(values.files.disk, true);
-  return applyLog(values, state, recovered.entries);
+  return { ...(await applyLog(values, state, recovered.entries)), recovered };
 }
 
 function* listFiles({ files }: TreeState): Generator<File> {

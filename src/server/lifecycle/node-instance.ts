@@ -552,7 +552,7 @@ export class NodeInstance {
         this.#membershipController.stop();
         this.#nodeFilePublisher.stop();
         if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
-        await this.#store.finishRepairs?.();
+        await Promise.all([this.#store.finishRepairs?.(), this.#node.valueRepair.settle()]);
       }
       await this.closeAllButStore();
       await prepareNext();

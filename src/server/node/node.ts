@@ -79,7 +79,7 @@ export class Node {
   readonly snapshotReaders: Pick<SnapshotReaders, 'open'>;
   /** Loads the bodies of files that are only on disk. */
   readonly values: Pick<Values, 'load' | 'lost' | 'hold'>;
-  readonly valueRepair: Pick<ValueRepair, 'lost' | 'recheck'>;
+  readonly valueRepair: Pick<ValueRepair, 'lost' | 'recheck' | 'settle'>;
   readonly #events: NodeEvents;
   readonly #components: Components;
   readonly #notifications: Notifications;

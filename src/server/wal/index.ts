@@ -13,10 +13,11 @@ export type { IntentFile } from './intent.ts';
 export { findInLog } from './logged-values.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
-export { type AppliedLog, applyLog, repairFromLog } from './recovery/apply-log.ts';
+export { applyLog, repairFromLog } from './recovery/apply-log.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';
 export { checkDataDir } from './recovery/check.ts';
 export { isDamageError, isUnrecoverableError } from './recovery/corrupt.ts';
+export { previewRecovery, type ReplayedLog } from './recovery/preview.ts';
 export { canRebuild } from './recovery/rebuild.ts';
 export {
   describeSoleVoterLoss,

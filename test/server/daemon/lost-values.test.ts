@@ -1,6 +1,8 @@
 import {
   cpSync,
   existsSync,
+  readdirSync,
+  readFileSync,
   renameSync,
   rmSync,
   statSync,
@@ -8,6 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { get, put, when } from '../../../src/client/connect/index.ts';
 import { eventually, until } from '../../support/until.ts';
@@ -22,6 +25,12 @@ const swap = (path, relation, operand) => ({
   ifTrue: [put(path, 'swapped')],
 });
 const readText = async (client, path) => Buffer.from((await client.get(path)).body).toString();
+
+const hashFiles = (directory) =>
+  readdirSync(directory, { recursive: true })
+    .filter((name) => statSync(join(directory, name)).isFile())
+    .map((name) => `${name} ${crc32(readFileSync(join(directory, name)))}`)
+    .sort();
 
 async function readSnapshot(client) {
   let bytes = 0;
@@ -136,6 +145,9 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
       expect((await cluster.run('status')).output).toContain('new-epoch'),
     );
     await cluster.restart(0, async () => {
+      const before = hashFiles(cluster.data());
+      expect((await runOfflineCommand('new-epoch', cluster.data())).output).toContain('/etcd/k3=');
+      expect(hashFiles(cluster.data())).toEqual(before);
       const { output } = await runOfflineCommand('new-epoch', '--yes', cluster.data());
       expect(output).toContain('/etcd/k3=, which the new epoch deletes');
     });

@@ -245,7 +245,7 @@ describe('a sole node', () => {
   test('rewrites its files if it is stopped just after their removal', async () => {
     const site = new Site();
     const { victim } = await scenes.member(site, 1);
-    for (const name of ['node', 'state', 'log', 'snapshots']) site.remove(victim, name);
+    for (const name of ['node', 'state', 'log', 'snapshots', 'values']) site.remove(victim, name);
     await site.stop(victim);
     await site.start(victim);
     await expectRecovered(site, victim);

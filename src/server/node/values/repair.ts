@@ -22,6 +22,7 @@ const retryDelayFactor = 20;
 const retryMsMax = 60_000;
 /** The time that peers get to connect, before the node searches the backup and reports a loss. */
 const peerGraceMs = 5000;
+const settlePollMs = 100;
 const reportedNamesMax = 3;
 
 /**
@@ -127,6 +128,16 @@ export class ValueRepair {
       await this.#updateMarker(files);
       this.#fileCheckAtMs = nowMs + limits.valueFileCheckMs;
     });
+  }
+
+  /** Waits a limited time until the values that only this process can still read are saved. */
+  async settle(): Promise<void> {
+    const { clock, snapshotWriter, values, valueWork } = this.#deps;
+    if (values.files === null || !values.hasValueFiles) return;
+    for (const file of await findIncompleteFiles(values.files)) this.#examine(file);
+    const endMs = clock.now() + limits.fileRepairMs;
+    while (this.isExamining || (this.#snapshot === 'requested' && snapshotWriter.isRewriting))
+      if (clock.now() >= endMs || !(await valueWork.pause(settlePollMs))) return;
   }
 
   stop(): void {
