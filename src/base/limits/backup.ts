@@ -57,6 +57,8 @@ export const backupLimits = {
   backupIncrementBytesMax: 16 * mib,
   /** The values that a search of the backup passes to the node in one iteration of its event loop. */
   backupSearchBatchBytes: mib / 4,
+  /** A search process that has not accepted its request after this long is killed. */
+  backupSearchStartMs: 60_000,
   /** Pairs of cluster time and wall-clock time that a copier retains. Older ones are dropped. */
   backupClocksMax: 4096,
   /** How often a standby copier polls, and how long without an upload before it takes over. */

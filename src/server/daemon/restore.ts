@@ -9,7 +9,7 @@ import {
   type NodeId,
   soleMembership,
 } from '../../base/index.ts';
-import { listKeySpacesOnHold, type TreeState } from '../../core/tree/index.ts';
+import { LaterReleaseError, listKeySpacesOnHold, type TreeState } from '../../core/tree/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { requireStoreOwner, supportsExclusiveClaims } from '../../io/object-store/index.ts';
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
@@ -82,7 +82,9 @@ export async function restoreInto(
   };
   const isRejection = (error: unknown): boolean =>
     error instanceof ClusterError &&
-    (error.code === 'ERR_BAD_ARGUMENT' || (error.code === 'ERR_STORE_REFUSED' && !hasFoundData));
+    (error.code === 'ERR_BAD_ARGUMENT' ||
+      error instanceof LaterReleaseError ||
+      (error.code === 'ERR_STORE_REFUSED' && !hasFoundData));
   const createState = async (nodeId: NodeId) => {
     const { backupStore, cluster, restored } = await readBackupState(
       { ...request, onProgress },

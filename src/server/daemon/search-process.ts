@@ -3,7 +3,7 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import {
   createValueSearch,
@@ -15,6 +15,7 @@ import { createCopierEnvironment } from './copier-environment.ts';
 import type { CopierProcessDeps, MessageToCopier } from './copier-process.ts';
 
 type MessageFromSearch =
+  | { readonly kind: 'started' }
   /** The process then waits for `continue`, so that only one batch is in the node's memory. */
   | { readonly kind: 'found'; readonly candidates: readonly ValueCandidate[] }
   | { readonly kind: 'finished' }
@@ -33,6 +34,8 @@ export const createForkedSearch =
     const send = (message: MessageToCopier) => child.connected && child.send(message, () => {});
     const kill = () => child.kill('SIGKILL');
     onAbort(signal, kill);
+    // After a downgrade of the package, the program ignores the request.
+    const startTimer = setTimeout(kill, limits.backupSearchStartMs);
     let delivery: Promise<unknown> = Promise.resolve();
     try {
       await new Promise<void>((resolve, reject) => {
@@ -43,7 +46,8 @@ export const createForkedSearch =
         child.on('exit', (status, killedBy) => onExit(killedBy ?? status));
         child.on('message', (message: MessageFromSearch) => {
           if (signal.aborted) return;
-          if (message.kind === 'finished') resolve();
+          if (message.kind === 'started') clearTimeout(startTimer);
+          else if (message.kind === 'finished') resolve();
           else if (message.kind === 'failed')
             reject(new ClusterError(message.code, message.reason));
           else
@@ -52,6 +56,7 @@ export const createForkedSearch =
         send({ kind: 'search', orders, query });
       });
     } finally {
+      clearTimeout(startTimer);
       offAbort(signal, kill);
       child.removeAllListeners('message');
       kill();
@@ -62,7 +67,7 @@ export const createForkedSearch =
 const exitError = (how: unknown): ClusterError =>
   new ClusterError(
     'ERR_STORE_UNREACHABLE',
-    `Cannot search the backup: the process exited early (${String(how)}); it may have run out of memory`,
+    `Cannot search the backup: the process exited early (${String(how)}); it may have run out of memory, or be from an earlier release than the node`,
   );
 
 /** Performs the search inside the forked process, which its parent then kills. */
@@ -76,6 +81,7 @@ export async function runSearchChild({
     send({ kind: 'found', candidates });
     await once(process, 'message');
   };
+  send({ kind: 'started' });
   try {
     const search = createValueSearch(await createCopierEnvironment(orders, () => orders.tls));
     await search(query, deliver, new AbortController().signal);
