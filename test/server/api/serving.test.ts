@@ -18,6 +18,7 @@ const outcomes = {
   freshness: { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'ok', stream: 'ended' },
   'new-clients': { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'ok', stream: 'open' },
   etcd: { ready: 'ok', etcd: 'fails', local: 'fails', unary: 'rejected', stream: 'open' },
+  'some-values': { ready: 'fails', etcd: 'ok', local: 'ok', unary: 'ok', stream: 'open' },
   'new-data': { ready: 'ok', etcd: 'ok', local: 'ok', unary: 'ok', stream: 'open' },
 } as const;
 
@@ -55,6 +56,11 @@ const hangDisk =
     await cluster.run(limits.memberUnresponsiveMs + 100);
   };
 
+const damageValues =
+  (damage: Partial<NodeStatus['valueDamage']>) =>
+  ({ node }: Fixture) =>
+    overrideStatus(node, { valueDamage: { ...node.status().valueDamage, ...damage } });
+
 const supersede = ({ node }: Fixture) => node.setSuperseded('restored elsewhere');
 
 // biome-ignore format: the table is easier to read with one state per row.
@@ -77,6 +83,8 @@ const states: readonly State[] = [
   { name: 'etcd-importing', blocks: 'etcd', enter: ({ cluster }) => commit(cluster, { kind: 'etcd', action: { kind: 'importBegin' } }) },
   { name: 'etcd-starting', blocks: 'etcd', verdict: 'healthy', isEtcdOnly: true,
     enter: ({ cluster, node }) => { cluster.fail.add('C'); vi.spyOn(node, 'view').mockReturnValue({ ...node.view(), etcd: null }); } },
+  { name: 'values-damaged', blocks: 'some-values', enter: damageValues({ lostCount: 1, lostNames: ['/a'] }) },
+  { name: 'repairing-values', blocks: 'some-values', enter: damageValues({ isRepairing: true }) },
   { name: 'disk-full', blocks: 'new-data', enter: ({ node }) => overrideStatus(node, { isDiskFull: true }) },
   { name: 'memory-full', blocks: 'new-data', voters: 'A', verdict: 'unhealthy',
     enter: ({ node }) => overrideStatus(node, { memory: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
@@ -118,6 +126,8 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
     const outcome = outcomes[blocks];
     const toProbe = (result: string) => (result === 'fails' ? `503 ${words}` : result);
     const unlessFull = (result: string) => (blocks === 'new-data' ? '503 ALARM NOSPACE' : result);
+    const unlessCorrupt = (failure: string, result: string) =>
+      blocks === 'some-values' ? `503 ${failure}` : result;
     const healths = nodes.map((each) => each.health());
     const responsesByAddress = new Map(
       healths.map((health) => [
@@ -157,9 +167,9 @@ test.each(states.map((state) => ({ voters: 'ABC', verdict: 'degraded', ...state 
       livez: ['ok', 'ok'],
       readyz: toProbe(outcome.ready),
       metric: outcome.ready === 'ok' ? 1 : 0,
-      etcdReadyz: toProbe(outcome.etcd),
-      etcdLocalReadyz: toProbe(outcome.local),
-      etcdHealth: unlessFull(toProbe(outcome.etcd)),
+      etcdReadyz: unlessCorrupt(words, toProbe(outcome.etcd)),
+      etcdLocalReadyz: unlessCorrupt(words, toProbe(outcome.local)),
+      etcdHealth: unlessCorrupt('ALARM CORRUPT', unlessFull(toProbe(outcome.etcd))),
       etcdHealthWithoutSpace: toProbe(outcome.etcd),
       etcdLocalHealth: unlessFull(toProbe(outcome.local)),
       unary: outcome.unary,

@@ -16,6 +16,7 @@ import { memoryDisk } from '../memory-disk.mjs';
 import { mutateBytes } from '../mutate.mjs';
 
 const { checkDataDir, openWal } = await load('server/wal/index');
+const { writeRejoinNote } = await load('server/wal/rejoin');
 
 const segmentBytes = 16 * 1024;
 const options = {
@@ -63,7 +64,7 @@ async function writeSeeds() {
   seeds.push(disk.contents());
   const meta = metaOf(applyAll(entries.slice(0, 5)));
   await writeSnapshot({ ...meta, index: 13, term: 2 });
-  await wal.writeRejoinNote({ lineage, clusterName: 'test', addresses: ['a:1', 'b:1'], nodeId });
+  await writeRejoinNote(disk, { lineage, clusterName: 'test', addresses: ['a:1', 'b:1'], nodeId });
   seeds.push(disk.contents());
   // A snapshot from the leader restarts the log.
   const snapshot = { ...meta, index: 30, term: 2 };

@@ -31,6 +31,13 @@ export const clusterRows: Row[] = [
     sh: sh`doozer -json finish-upgrade`,
   },
   {
+    name: 'look for lost keys in an intact cluster',
+    since: 'next',
+    given: { '/a': 'x' },
+    sh: sh`doozer -json lost-keys && doozer -json lost-keys -drop -yes`,
+    warns: /no lost keys were found/,
+  },
+  {
     name: 'add a voter, make it the leader, and remove the first node',
     since: '0.1.0',
     isSlow: true,
