@@ -62,6 +62,8 @@ export type PeerLinks = {
   readonly isLoading?: (peer: NodeId) => boolean;
   /** Returns the peers that only know the old secret. Absent if the links use no secrets. */
   readonly listOldSecretPeers?: () => readonly { readonly id: NodeId; readonly address: string }[];
+  /** Closes the incoming links of non-members, which must then pass the node's admission again. */
+  readonly closeLinksOfNonMembers?: () => void;
   /** Closes all links. No events are delivered afterwards. Idempotent. */
   readonly stop: () => Promise<void>;
 };

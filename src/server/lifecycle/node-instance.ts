@@ -106,6 +106,12 @@ export class NodeInstance {
     this.#joiner = this.#createJoiner();
     this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
     this.#listener = env.createListener({ server: this.server, logger });
+    node.onAuthChange(() => {
+      const { leader, membership } = node.status().raft;
+      // A node that is catching up may not know its leader as a member yet.
+      if (leader !== null && membership.addresses.has(leader))
+        this.#links.closeLinksOfNonMembers?.();
+    });
 
     this.#membershipController = new MembershipController(
       { node, clock, logger, isLoading: (id) => this.#links.isLoading?.(id) === true },

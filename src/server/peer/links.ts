@@ -226,6 +226,13 @@ export class Links implements PeerLinks {
     return link !== undefined && this.#sourceByLink.get(link) === source;
   }
 
+  closeLinksOfNonMembers(): void {
+    for (const link of this.#inbound) {
+      if (link.peer === null || !this.#memberAddressByPeer.has(link.peer.nodeId))
+        link.terminate('it is not a member, and must be admitted again');
+    }
+  }
+
   counts(): PeerCounts {
     return {
       framesSent: this.#framesSent,

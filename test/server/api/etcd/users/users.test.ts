@@ -4,6 +4,7 @@ import { allocateInitialMembers } from '../../../../../src/server/daemon/index.t
 import { startProgram } from '../../../../cli/program.ts';
 import { nodeTls, pemFiles } from '../../../../support/certificates.ts';
 import { until } from '../../../../support/until.ts';
+import { nodeB, TestPeer } from '../../../peer/websocket/support.ts';
 import { addUsers, appKeys, enableAuth, startNode } from './support.ts';
 
 const denied = { code: 'ERR_ACCESS_DENIED' };
@@ -136,6 +137,19 @@ it('admits a node without a secret only at an address that root has added', asyn
     'alice',
     'root',
   ]);
+});
+
+it('closes the peer link that a non-member has opened before auth enable', async () => {
+  const node = await startNode();
+  const outsider = await new TestPeer(nodeB, { clusterName: 'local' }).start();
+  const client = await connect({ addresses: [node.daemon.address] });
+  const id = await client.self();
+  await client.close();
+  outsider.links.setPeers(new Map([[id, node.daemon.address]]));
+  await until(() => outsider.links.connectedPeers().length === 1);
+  await enableAuth(node.grpc());
+  await until(() => outsider.links.lastErrorFor(id)?.includes('authentication is enabled'));
+  expect(outsider.links.connectedPeers()).toEqual([]);
 });
 
 it('enables authentication with a replica only if the nodes have a peer secret', async () => {
