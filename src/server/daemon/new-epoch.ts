@@ -205,6 +205,8 @@ async function queryMember<T>(
     onlyThese: true,
     clusterName,
     secret,
+    // With etcd's authentication, only a node may ask these questions without credentials.
+    client: 'doozerd',
     sessionLengthMs: null,
     openTimeoutMs: probeTimeoutMs,
     requestTimeoutMs: probeTimeoutMs,

@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { EtcdDataDirectory } from '../../../src/cli/doozer-etcd/data-directory.ts';
+import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { etcdVersion } from '../../support/etcd-process.ts';
 import { eventually } from '../../support/until.ts';
 import { grpc, lacks, nodes, start, startPair, stopAll } from './support.ts';
@@ -102,6 +103,25 @@ test('--force-new-cluster accepts a running minority, and acts once while it sta
   await restart(true);
   await expectVoters(a, 1);
   expect(await grpc(a).get('k')).toBe('v');
+});
+
+test('with authentication, --force-new-cluster tells a running minority from a quorum', async () => {
+  const urls = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
+  const cluster = urls.map((url, n) => `m${n}=${url}`).join();
+  const [a, b, c] = await Promise.all(
+    urls.map((url, n) =>
+      start(`m${n}`, { 'listen-peer-urls': url, 'initial-cluster': cluster, 'bcrypt-cost': '4' }),
+    ),
+  );
+  await expectVoters(a, 3);
+  await (await enableAuth(grpc(a))).put('k', 'v');
+  await a.stop();
+  const force = () => start('m0', { 'force-new-cluster': 'true' });
+  await expect(force()).rejects.toThrow(/members are running: \S+ \(\w+ of cluster "/);
+  await b.stop(true);
+  const root = await grpc(await force()).logIn('root', 'root-pw');
+  await c.stop(true);
+  expect(await root.get('k')).toBe('v');
 });
 
 test('saves a snapshot without a quorum, and starts from it with --wal-dir', async ({ skip }) => {
