@@ -1,5 +1,6 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { must } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { UsageError } from '../support/options.ts';
@@ -27,12 +28,14 @@ export async function drill(
   const fillMs = await fill(cluster, files);
   reporter.log(`${files} files were written in ${fillMs} ms`);
 
-  const killed = await underLoad(cluster, seconds, async () => {
-    const copiers = nodes.flatMap(getChildPids);
-    for (const pid of [...nodes.map(({ pid }) => pid), ...copiers]) killNow(pid);
-    await Promise.all(nodes.map((node) => node.ended));
-  });
+  const killed = await underLoad(cluster, seconds, () => killWithChildren(nodes));
   nodes = await restartEmpty(scratch, cluster, reporter, files);
+  await until('one cluster of three', 30_000, () =>
+    cluster.withClient([0], async (client) => {
+      const { membership } = await client.members();
+      return membership.addresses.size === nodeIndexes.length ? true : null;
+    }),
+  );
   const lost = await findLostWrites(cluster, killed);
   const oldestMs = Math.round(Math.max(0, ...lost.map((atMs) => killed.endMs - atMs)));
   reporter.result(
@@ -45,6 +48,10 @@ export async function drill(
     await Promise.all(nodes.map((node) => node.ended));
   });
   nodes = await restartEmpty(scratch, cluster, reporter, files);
+  await loseLeaderAfterFirstWrite(cluster, nodes);
+  reporter.result(
+    'the restored cluster survived the loss of its leader just after the first write',
+  );
   const lostByStop = await findLostWrites(cluster, stopped);
   expect(lostByStop.length === 0, `after SIGTERM nothing is missing, not ${lostByStop.length}`);
   reporter.result(`SIGTERM: all ${stopped.acknowledged.size} acknowledged writes are present`);
@@ -156,13 +163,23 @@ async function restartEmpty(
   );
   const took = Math.round(nowMs() - startMs);
   reporter.result(`all data directories lost: restored ${files} files ${took} ms after the start`);
-  await until('one cluster of three', 30_000, () =>
-    cluster.withClient([0], async (client) => {
-      const { membership } = await client.members();
-      return membership.addresses.size === nodeIndexes.length ? true : null;
-    }),
-  );
   return nodes;
+}
+
+/** The leader has restored the data, and was the only voter at first. */
+async function loseLeaderAfterFirstWrite(
+  cluster: DrillCluster,
+  nodes: readonly Doozerd[],
+): Promise<void> {
+  const write = (path: string) =>
+    until(`a write to ${path}`, timeoutMs, () =>
+      cluster.withClient(nodeIndexes, (client) => client.set(path, 'x', -1)),
+    );
+  await write('/first');
+  const leader = must(nodes[await cluster.leader(nodeIndexes)], 'the leader is one of the nodes');
+  await killWithChildren([leader]);
+  await write('/second');
+  expect((await cluster.get(nodeIndexes, '/first')) === 'x', 'the first write is present');
 }
 
 /** Returns the acknowledgement times of the writes that were lost. */
@@ -170,8 +187,14 @@ async function findLostWrites(
   cluster: DrillCluster,
   { acknowledged }: LoadResult,
 ): Promise<number[]> {
-  const found = await cluster.files([0], '/load');
+  const found = await cluster.files(nodeIndexes, '/load');
   return [...acknowledged].filter(([path]) => !found.has(path)).map(([, atMs]) => atMs);
+}
+
+async function killWithChildren(nodes: readonly Doozerd[]): Promise<void> {
+  const copiers = nodes.flatMap(getChildPids);
+  for (const pid of [...nodes.map(({ pid }) => pid), ...copiers]) killNow(pid);
+  await Promise.all(nodes.map((node) => node.ended));
 }
 
 /** Returns the pids of a node's child processes. */
