@@ -39,7 +39,7 @@ describe('an embedded node', () => {
     await again.close();
 
     // The node exits on its own without terminating the program.
-    writeFileSync(join(options.data, 'lock'), 'another process');
+    writeFileSync(join(options.data, 'lock'), 'lock ofAnotherProcess\n');
     expect(await second.ended).toMatchObject({ code: 'ERR_LOCKED' });
     await second.stop();
   });
