@@ -1,7 +1,7 @@
 // Searches the backup for copies of the values that a node has lost.
 import { hash } from 'node:crypto';
 import { ClusterError, type ClusterId, limits } from '../../../base/index.ts';
-import { computeChecksum } from '../../values/index.ts';
+import { createValueMatcher } from '../../values/index.ts';
 import { type SearchDeps, visitStoredValues } from './stored-values.ts';
 
 /** The lengths and checksums of the wanted values, in a form that is cheap to send to a process. */
@@ -28,9 +28,9 @@ export const searchCancelledError = (): ClusterError =>
 export const createValueSearch =
   (deps: SearchDeps): ValueSearch =>
   (query, onBatch, signal) => {
-    const matcher = new ValueMatcher(query);
+    const findCandidates = createCandidateFilter(query);
     return visitStoredValues(deps, query.cluster, async (values) => {
-      for (const batch of toBatches(matcher.match(values))) {
+      for (const batch of toBatches(findCandidates(values))) {
         if (signal.aborted) break;
         await onBatch(batch);
       }
@@ -51,33 +51,23 @@ function* toBatches(candidates: Iterable<ValueCandidate>): Generator<ValueCandid
   if (batch.length > 0) yield batch;
 }
 
-class ValueMatcher {
-  readonly #lengths: Int32Array;
-  readonly #distinctLengths: ReadonlySet<number>;
-  readonly #positionsByChecksum = new Map<number, number[]>();
-  /** Every full copy repeats the values that have not changed. */
-  readonly #offeredHashes = new Set<string>();
-
-  constructor({ checksums, lengths }: ValueQuery) {
-    this.#lengths = lengths;
-    this.#distinctLengths = new Set(lengths);
-    for (const [position, checksum] of checksums.entries()) {
-      const positions = this.#positionsByChecksum.get(checksum);
-      if (positions === undefined) this.#positionsByChecksum.set(checksum, [position]);
-      else positions.push(position);
-    }
-  }
-
-  *match(values: Iterable<Uint8Array>): Generator<ValueCandidate> {
+/** Offers each value once, although every full copy repeats those that have not changed. */
+function createCandidateFilter({
+  checksums,
+  lengths,
+}: ValueQuery): (values: Iterable<Uint8Array>) => Iterable<ValueCandidate> {
+  const match = createValueMatcher(
+    Array.from(lengths, (length, i) => ({ length, checksum: checksums[i] ?? 0 })),
+  );
+  const offeredHashes = new Set<string>();
+  return function* (values) {
     for (const body of values) {
-      if (!this.#distinctLengths.has(body.length)) continue;
-      const positions = this.#positionsByChecksum.get(computeChecksum(body));
-      if (positions === undefined) continue;
+      const positions = match(body);
+      if (positions.length === 0) continue;
       const digest = hash('sha256', body, 'base64');
-      if (this.#offeredHashes.has(digest)) continue;
-      this.#offeredHashes.add(digest);
-      for (const position of positions)
-        if (this.#lengths[position] === body.length) yield { position, body };
+      if (offeredHashes.has(digest)) continue;
+      offeredHashes.add(digest);
+      for (const position of positions) yield { position, body };
     }
-  }
+  };
 }

@@ -3,6 +3,7 @@ import { ClusterError, type ClusterId, type Lineage } from '../../../base/index.
 import { LaterReleaseError, SnapshotValueScanner } from '../../../core/tree/index.ts';
 import type { Logger } from '../../../io/interfaces/index.ts';
 import { decodeEntry, decodeEnvelope, decodeIncrement } from '../../../protocol/index.ts';
+import { listCommandValues } from '../../values/index.ts';
 import { isArchived } from '../archived.ts';
 import {
   type BackupStore,
@@ -98,7 +99,9 @@ async function* scanIncrement(deps: BackupStore, name: string): ObjectValues {
   yield await readListed(deps, name, (body) =>
     decodeIncrement(body).entries.flatMap((bytes) => {
       const entry = decodeEntry(bytes);
-      return entry.kind === 'command' ? listByteArrays(decodeEnvelope(entry.bytes).command) : [];
+      return entry.kind === 'command'
+        ? [...listCommandValues(decodeEnvelope(entry.bytes).command)]
+        : [];
     }),
   );
 }
@@ -111,12 +114,4 @@ async function readListed<T>(
   const decoded = await readObject(deps, name, decode);
   if (decoded === null) throw corruptObjectError(name, 'it is missing');
   return decoded;
-}
-
-/** Finds the values of any kind of command, including the operands of comparisons. */
-function listByteArrays(part: unknown): Uint8Array[] {
-  if (part instanceof Uint8Array) return [part];
-  return typeof part === 'object' && part !== null
-    ? Object.values(part).flatMap(listByteArrays)
-    : [];
 }
