@@ -22,7 +22,7 @@ import { LeftoverPruner } from './leftover-pruner.ts';
 import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
 import { scaleTimeout } from './query.ts';
-import type { LoadedState } from './recovery.ts';
+import { createDiskSearches, type LoadedState } from './recovery.ts';
 import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './removal.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
@@ -260,6 +260,7 @@ export class NodeInstance {
         log,
         snapshotStore,
         values: this.#store.values,
+        ...createDiskSearches(this.#store),
         // An in-memory node has no previous runs in which it could have acknowledged entries.
         ...(options.dataDirectory !== null && { bootHistoryStore }),
         links: this.#links,

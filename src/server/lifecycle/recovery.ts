@@ -20,7 +20,14 @@ export async function loadState(
   }
 }
 
-export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory' | 'findInLog'>;
+export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory'>;
+
+/** Returns the searches of the data directory for copies of damaged values. */
+export function createDiskSearches({ values }: NodeStore): Pick<NodeDeps, 'findInLog'> {
+  const disk = values.files?.disk;
+  if (disk === undefined) return {};
+  return { findInLog: findInLog.bind(null, disk) };
+}
 
 /** Like `loadState`, but also loads the history, and reports the progress of a starting node. */
 export async function loadStateAtStart(
@@ -37,8 +44,7 @@ export async function loadStateAtStart(
     const savedHistory =
       historyStore &&
       (await loadHistory(historyStore, recoveredState, options, { logger, wallMs }));
-    const disk = store.values.files?.disk;
-    return { recoveredState, savedHistory, findInLog: disk && findInLog.bind(null, disk) };
+    return { recoveredState, savedHistory };
   } finally {
     onLoadProgress?.(null);
   }

@@ -8,7 +8,7 @@ import { createServer } from './create-server.ts';
 import { LeftoverPruner } from './leftover-pruner.ts';
 import { type NodeStore, openStore } from './node-store.ts';
 import { connectAs, type QueryTarget, scaleTimeout } from './query.ts';
-import { type LoadedState, loadStateAtStart } from './recovery.ts';
+import { createDiskSearches, type LoadedState, loadStateAtStart } from './recovery.ts';
 import { createRejoinNote } from './removal.ts';
 import { ReplicaFeed } from './replica-feed.ts';
 import { ReplicaUpstream } from './replica-upstream.ts';
@@ -101,6 +101,7 @@ export class ReplicaInstance {
         log,
         snapshotStore,
         values: store.values,
+        ...createDiskSearches(store),
         links: this.#feed,
         ...(env.host && { wallMs: env.host.wallClockMs }),
         recovered,

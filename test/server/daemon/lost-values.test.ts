@@ -86,6 +86,13 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
     await cluster.expectValues();
   });
 
+  test('members that have run since they joined repair from their logs', async (context) => {
+    const cluster = await DamagedCluster.start(context, 3, { keepsLog: true });
+    await cluster.daemons[0].stop();
+    cluster.damageEverywhere(2, 3);
+    await eventually(() => cluster.expectValues(1));
+  });
+
   test('nothing is dropped while the backup is away, and its return repairs the values', async (context) => {
     const cluster = await DamagedCluster.start(context, 1, { hasBackup: true });
     const { url } = cluster.options.backup;
