@@ -61,6 +61,11 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
     });
     noteResult(leader.address, page);
     if (leader.role !== 'leader') doubts.push('the cluster has no leader');
+    const spares = leader.members.filter(({ slot }) => slot === null);
+    if (page.total > 0 && leader.emptySlots.length > spares.length)
+      doubts.push(
+        "a voter's slot is empty, and a removed member may have copies; start it with its data directory, or start its replacement",
+      );
     const listed = collectHealth(responsesByAddress).flatMap(({ replicas }) => replicas ?? []);
     const replicas = [...new Set(listed.map(({ address }) => address))];
     return { values: page.values, doubts, damagedMembers, blocksLog: page.blocksLog, replicas };

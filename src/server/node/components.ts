@@ -112,7 +112,7 @@ export class Components implements CommonDeps {
   readonly proposalGate: ProposalGate = new ProposalGate(this);
   readonly valueWork: BackgroundWork = new BackgroundWork(this);
   readonly valueRepair: ValueRepair;
-  readonly peerCopies: PeerCopies = new PeerCopies(this);
+  readonly peerCopies: PeerCopies;
   readonly valueMaintenance: ValueMaintenance = new ValueMaintenance(this);
   readonly wallMs: (() => number) | null;
   readonly feed: Feed = new Feed(this);
@@ -145,6 +145,7 @@ export class Components implements CommonDeps {
     this.snapshotStore = deps.snapshotStore;
     this.historyStore = deps.historyStore ?? null;
     this.values = deps.values ?? new Values();
+    this.peerCopies = new PeerCopies(this, deps);
     this.valueRepair = new ValueRepair(this, deps);
     this.timing = options.timing ?? defaultTiming;
     this.prng = createPrng(random.seed());

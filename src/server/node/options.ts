@@ -20,7 +20,7 @@ import type {
   SnapshotStore,
 } from '../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../protocol/index.ts';
-import type { Values } from '../values/index.ts';
+import type { AsideState, Values } from '../values/index.ts';
 import type { FindValues } from './values/sources.ts';
 
 /** The component on this node that uploads to the backup store. */
@@ -119,6 +119,8 @@ export type NodeDeps = {
   readonly backupCopier?: LocalCopier;
   /** Omitted on a node without a disk. */
   readonly findInLog?: FindValues | undefined;
+  /** Omitted on a node without a disk. */
+  readonly readAsideState?: (() => Promise<AsideState | null>) | undefined;
   /** Omitted if this node was started without a backup. */
   readonly findInBackup?: FindValues | undefined;
   readonly recovered: RecoveredState;

@@ -1,6 +1,13 @@
 // Recognises copies of damaged values.
-import { differsByDigest, type File, StoredFile } from '../../core/tree/index.ts';
+import { differsByDigest, type File, StoredFile, type TreeState } from '../../core/tree/index.ts';
 import { computeChecksum, matchesLocation } from './files.ts';
+
+/** The state that a removed node had before it rejoined. */
+export type AsideState = {
+  readonly state: TreeState;
+  /** Reads values of `state` without verifying them. */
+  readonly readBodies: (files: readonly (File | null)[]) => Promise<(Uint8Array | undefined)[]>;
+};
 
 /** A replaced etcd value may have no digest, and is then verified by its checksum alone. */
 export const isCopyOf = (file: StoredFile, body: Uint8Array): boolean =>

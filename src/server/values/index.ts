@@ -12,7 +12,7 @@ export { batchByBytes, isBatchFull } from './batches.ts';
 export type { DamagedValues } from './check.ts';
 export { findDamagedValues } from './check.ts';
 export { ValueCleaner } from './cleaner.ts';
-export type { ValueSummary } from './copies.ts';
+export type { AsideState, ValueSummary } from './copies.ts';
 export { createValueMatcher, findCopiesIn, isCopyOf, listCommandValues } from './copies.ts';
 export { findIncompleteFiles, readByName, setDamageMarker } from './file-checks.ts';
 export type { ValueFile, ValueOptions } from './files.ts';

@@ -15,7 +15,7 @@ import { describe, expect, test } from 'vitest';
 import { get, put, when } from '../../../src/client/connect/index.ts';
 import { eventually, until } from '../../support/until.ts';
 import { DamagedCluster } from './support/damaged-cluster.ts';
-import { readMetric, sampleValue, valueFiles } from './support/disk-values.ts';
+import { damage, readMetric, sampleValue, valueFiles } from './support/disk-values.ts';
 import { runOfflineCommand } from './support/test-nodes.ts';
 
 const corrupt = { code: 'ERR_DISK_CORRUPT' };
@@ -214,6 +214,21 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
     for (const i of [0, 1, 2]) {
       await cluster.expectValues(i, [2, 3, 4, 5]);
       expect(await readSnapshot(await cluster.client(i))).toBeGreaterThan(70_000);
+    }
+  });
+
+  test('a removed member prevents a drop, and supplies its values when it rejoins', async (context) => {
+    const cluster = await DamagedCluster.start(context, 3);
+    const { nodeId } = await (await cluster.client(2)).admin.health();
+    await cluster.restart(2, async () => {
+      await eventually(async () => expect((await cluster.run('kick', nodeId)).status).toBe(0));
+      for (const i of [0, 1]) for (const n of [2, 3]) damage(cluster.data(i), sampleValue(n));
+      const { errors } = await cluster.run('lost-keys', '--drop', '--yes');
+      expect(errors).toMatch(/removed member may have copies.*nothing was deleted/s);
+    });
+    for (const i of [0, 1, 2]) {
+      await cluster.awaitReadiness('ready', i);
+      await cluster.expectValues(i);
     }
   });
 

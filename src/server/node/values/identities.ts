@@ -82,7 +82,7 @@ const nameVersion = ({ key, modRevision, file }: EtcdKeyValue): NamedFile => ({
 /** Returns this node's file for a value that a peer named, or `null` if it no longer has one. */
 export function findValue(
   state: TreeState,
-  history: History,
+  history: History | null,
   identity: ValueIdentity,
 ): File | null {
   const file = identity.isEtcd ? findVersion(state, identity) : findFile(state, history, identity);
@@ -101,12 +101,13 @@ function findVersion({ etcd }: TreeState, { name, changed }: ValueIdentity): Fil
   return kv?.modRevision === changed ? kv.file : null;
 }
 
-function findFile(state: TreeState, history: History, identity: ValueIdentity): File | null {
+function findFile(state: TreeState, history: History | null, identity: ValueIdentity): File | null {
   const { changed, currentAt } = identity;
   const path = parsePath(identity.name);
   if (path === null) return null;
   const live = state.files.get(path);
   if (live?.changed === changed) return live;
+  if (history === null) return null;
   const view = history.viewAt(currentAt);
   const candidates = typeof view === 'string' ? [] : [view.files.get(path)];
   for (const revision of [changed, currentAt + 1]) {

@@ -1,9 +1,15 @@
-import { limits, type NodeId, noBytes } from '../../../base/index.ts';
-import { diskValuesVersion, isLoaded, type StoredFile } from '../../../core/tree/index.ts';
+import { ClusterError, limits, type NodeId, noBytes } from '../../../base/index.ts';
+import {
+  diskValuesVersion,
+  type File,
+  isLoaded,
+  type StoredFile,
+} from '../../../core/tree/index.ts';
 import { type NodeMessage, peerVersionFor } from '../../../protocol/index.ts';
-import type { ValueFile, Values } from '../../values/index.ts';
+import type { AsideState, ValueFile, Values } from '../../values/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
+import type { NodeDeps } from '../options.ts';
 import type { BackgroundWork } from './background.ts';
 import { findValue, type StoredValue, toWantedValue } from './identities.ts';
 
@@ -21,6 +27,7 @@ const responseBytesMax = limits.etcdRequestBytesCeiling + 1024 * 1024;
 /** The first wait is short, so that the next peer is asked soon. It grows for a slow link. */
 const responseMsMin = 1000;
 const responseMsMax = 16_000;
+const asidePollMs = 1000;
 
 /** Requests copies of damaged values from other members, and supplies such copies. */
 export class PeerCopies {
@@ -29,9 +36,12 @@ export class PeerCopies {
   #responseMs = responseMsMin;
   #pendingFetch: { readonly n: number; readonly onFound: (found: Found) => void } | null = null;
   readonly #peersBeingServed = new Set<NodeId>();
+  readonly #readAsideState: NodeDeps['readAsideState'];
+  #asideState: Promise<AsideState | null> | null = null;
 
-  constructor(deps: PeerCopiesDeps) {
+  constructor(deps: PeerCopiesDeps, { readAsideState }: Pick<NodeDeps, 'readAsideState'>) {
     this.#deps = deps;
+    this.#readAsideState = readAsideState;
   }
 
   /** Resolves with `null` if the peer does not respond. Calls must not overlap. */
@@ -70,22 +80,52 @@ export class PeerCopies {
   }
 
   async #respond(to: NodeId, { n, identities }: Wanted): Promise<void> {
-    const { applier, outbox, raft, values } = this.#deps;
+    const { applier, outbox, raft } = this.#deps;
+    const aside = await this.#loadAsideState();
+    const [state, history] = aside ? [aside.state, null] : [applier.state, applier.history];
     let bytesLeft = responseBytesMax;
     const files = identities.map((identity) => {
       bytesLeft -= identity.length;
-      return bytesLeft < 0 ? null : findValue(applier.state, applier.history, identity);
+      return bytesLeft < 0 ? null : findValue(state, history, identity);
     });
+    const found = await (aside?.readBodies(files) ?? this.#readBodies(files));
+    const bodies = found.map((body) => body ?? noBytes);
+    outbox.add(to, { kind: 'valuesFound', term: raft.term, n, bodies });
+    outbox.flush();
+  }
+
+  async #readBodies(files: readonly (File | null)[]): Promise<Uint8Array[]> {
+    const { values } = this.#deps;
     const inMemory = files.map((file) => (isLoaded(file) ? (file?.body ?? noBytes) : null));
     const onDisk = files.filter((_, i) => inMemory[i] === null) as StoredFile[];
     const copies = onDisk.length === 0 ? [] : await values.readCopies(onDisk);
-    let next = 0;
-    const bodies = inMemory.map((body) => body ?? copies[next++] ?? noBytes);
-    outbox.add(to, { kind: 'valuesFound', term: raft.term, n, bodies });
-    outbox.flush();
     // This node's own log may have what the peer needs.
     const damaged = onDisk.filter((file, i) => copies[i] === null && !values.lost.has(file));
     for (const source of new Set(damaged.map((file) => file.source as ValueFile)))
       void values.events?.onDamage(source);
+    let next = 0;
+    return inMemory.map((body) => body ?? copies[next++] ?? noBytes);
+  }
+
+  /**
+   * A leader that lacks a value cannot send its state to a rejoining node. Until that node has a
+   * state, it therefore supplies values from the one that it set aside.
+   */
+  async #loadAsideState(): Promise<AsideState | null> {
+    const { applier, logger, valueWork } = this.#deps;
+    const hasState = (): boolean => applier.state.lineage !== null;
+    if (hasState() || this.#readAsideState === undefined) return null;
+    if (this.#asideState !== null) return this.#asideState;
+    const loading = this.#readAsideState().catch((error: unknown) => {
+      if (!(error instanceof ClusterError)) throw error;
+      logger.error({ error: error.message }, 'cannot search the earlier data for damaged values');
+      return null;
+    });
+    this.#asideState = loading;
+    valueWork.start(async () => {
+      while (!hasState()) if (!(await valueWork.pause(asidePollMs))) break;
+      this.#asideState = null;
+    });
+    return loading;
   }
 }
