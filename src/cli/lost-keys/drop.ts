@@ -62,7 +62,10 @@ async function restoreFromReplica(
   const client = await context.connect();
   const sizeBefore = lost.size;
   const restore = async (replica: Client, value: LostValue): Promise<boolean> => {
-    const file = await replica.get(value.path);
+    const file = await replica.get(value.path).catch((error: unknown) => {
+      if (error instanceof ClusterError && error.code === 'ERR_DISK_CORRUPT') return null;
+      throw error;
+    });
     if (file === null || file.revision !== value.changed) return false;
     await client.set(
       value.path,

@@ -188,7 +188,9 @@ export class ReplicaFeed implements PeerLinks {
     const { clock, onRejectedByAllSources: onRejected, sources } = this.#deps;
     if (address !== null) {
       sources.recordFailure(address, clock.now());
-      if (error.retry === 'never') this.#permanentErrorByAddress.set(address, error);
+      // A source can send its state again once its damaged values are repaired or dropped.
+      const isPermanent = error.retry === 'never' && error.code !== 'ERR_DISK_CORRUPT';
+      if (isPermanent) this.#permanentErrorByAddress.set(address, error);
       else this.#permanentErrorByAddress.delete(address);
     }
     if (this.#lastPosition().index > 0) return;

@@ -1,4 +1,4 @@
-import { createPrng, type Lineage, previousIndex } from '../../base/index.ts';
+import { ClusterError, createPrng, type Lineage, previousIndex } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
@@ -13,6 +13,7 @@ import { createRejoinNote } from './removal.ts';
 import { ReplicaFeed } from './replica-feed.ts';
 import { ReplicaUpstream } from './replica-upstream.ts';
 import { SourceSelector } from './source-selector.ts';
+import { createSourceFinder } from './source-values.ts';
 import type { InstanceDeps, InstanceEnd, Listener } from './types.ts';
 
 const connectTimeoutMs = 2000;
@@ -63,6 +64,8 @@ export class ReplicaInstance {
     const replicaPrng = createPrng(random.seed());
     const sources = new SourceSelector(options.attach, address, replicaPrng);
     sources.setMembers(store.rejoinNote?.addresses ?? []);
+    const connect = (at: string, signal: AbortSignal): Promise<Client> =>
+      this.#connect({ addresses: [at], onlyThese: true, openTimeoutMs: connectTimeoutMs, signal });
     this.#feed = new ReplicaFeed({
       clock,
       prng: replicaPrng,
@@ -71,13 +74,7 @@ export class ReplicaInstance {
       sources,
       node: () => this.node,
       lineage: () => this.#lineage,
-      connect: (at, signal) =>
-        this.#connect({
-          addresses: [at],
-          onlyThese: true,
-          openTimeoutMs: connectTimeoutMs,
-          signal,
-        }),
+      connect,
       requestReload: (reason, isContinued) => this.#setDataAsideAndRestart(reason, isContinued),
       onRejectedByAllSources: (reason) => this.#rejectEnded(reason),
       onFatalError: (error) => this.#halt(error),
@@ -106,6 +103,11 @@ export class ReplicaInstance {
         ...(env.host && { wallMs: env.host.wallClockMs }),
         recovered,
         ...loaded,
+        findInSource: createSourceFinder(async (signal) => {
+          const source = this.node.status().replica?.sourceAddress;
+          if (source) return connect(source, signal);
+          throw new ClusterError('ERR_UNREACHABLE', 'the replica is not connected to any node');
+        }),
         historyStore: store.historyStore,
         events: {
           onFatalError: (error) => this.#halt(error),

@@ -123,6 +123,8 @@ export type NodeDeps = {
   readonly readAsideState?: (() => Promise<AsideState | null>) | undefined;
   /** Omitted if this node was started without a backup. */
   readonly findInBackup?: FindValues | undefined;
+  /** Only on a replica. */
+  readonly findInSource?: FindValues;
   readonly recovered: RecoveredState;
   /** The state in `recovered.snapshot`, or the empty tree at index 0. */
   readonly recoveredState: TreeState;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { get, put, when } from '../../../src/client/connect/index.ts';
-import { eventually, until } from '../../support/until.ts';
+import { until } from '../../support/until.ts';
 import {
   blockingReads,
   damage,
@@ -126,7 +126,7 @@ test('a member finds a flipped bit and a missing file without a request, and rep
   await until(async () => (await snapshotsWritten(restarted)) >= 1, 'the snapshot is replaced');
 });
 
-test('a replica with a damaged value loads its data again', async () => {
+test('a replica repairs a damaged value from its source', async () => {
   const member = await nodes.start('a', options);
   await fill(await only(member));
   await awaitSnapshot(member);
@@ -139,8 +139,8 @@ test('a replica with a damaged value loads its data again', async () => {
   });
   await awaitSnapshot(replica);
   damage(nodes.data('r'), sampleValue(20));
-  await until(() => existsSync(join(nodes.data('r'), 'aside')), 'the data is set aside');
-  await eventually(async () => expectData(await only(replica)));
+  await until(async () => (await readMetric(replica, 'doozer_values_repaired_total')) > 0);
+  await expectData(await only(replica));
 });
 
 test('an idle node frees the space of deleted values, also in files that hold live ones', async () => {

@@ -15,7 +15,13 @@ import { describe, expect, test } from 'vitest';
 import { get, put, when } from '../../../src/client/connect/index.ts';
 import { eventually, until } from '../../support/until.ts';
 import { DamagedCluster } from './support/damaged-cluster.ts';
-import { damage, readMetric, sampleValue, valueFiles } from './support/disk-values.ts';
+import {
+  damage,
+  readMetric,
+  sampleValue,
+  tinyValueCache,
+  valueFiles,
+} from './support/disk-values.ts';
 import { runOfflineCommand } from './support/test-nodes.ts';
 
 const corrupt = { code: 'ERR_DISK_CORRUPT' };
@@ -230,6 +236,26 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
       await cluster.awaitReadiness('ready', i);
       await cluster.expectValues(i);
     }
+  });
+
+  test('while its source lacks values, a damaged replica keeps its others, and a new one waits', async (context) => {
+    const cluster = await DamagedCluster.start(context, 1);
+    const options = { ...tinyValueCache, isReplica: true, attach: [cluster.daemons[0].address] };
+    await (await cluster.nodes.start('r', options)).stop();
+    cluster.damageEverywhere(2, 4);
+    damage(cluster.nodes.data('r'), sampleValue(2));
+    const { address } = await cluster.nodes.start('r', options);
+    const newReplica = cluster.nodes.start('new', options);
+    const client = await cluster.nodes.clientWith({ addresses: [address], onlyThese: true });
+    await expect(client.get('/data/2')).rejects.toMatchObject(corrupt);
+    await eventually(async () => {
+      const { pending } = await client.admin.lostValues({ recheck: 'none', from: 0 });
+      expect(pending.join()).toContain('source cannot be searched');
+    });
+    const { output } = await cluster.run('lost-keys', '--drop', '--yes');
+    expect(output).toContain('deleted 1 key, restored 1 from replicas');
+    await cluster.expectValues(0, [2]);
+    await newReplica;
   });
 
   test('a stopped member prevents a drop, and a replica supplies what the members lack', async (context) => {

@@ -104,7 +104,7 @@ export class RepairPass {
     damaged: readonly StoredValue[],
     bodies: Map<StoredFile, Uint8Array>,
   ): Promise<void> {
-    const { clock, id, peerCopies, raft, values } = this.#deps;
+    const { clock, id, options, peerCopies, raft, values } = this.#deps;
     let missing = damaged.filter(({ file }) => !bodies.has(file));
     const accept = (candidates: readonly (Uint8Array | undefined)[]): void => {
       missing = missing.filter(({ file }, i) => {
@@ -113,7 +113,8 @@ export class RepairPass {
         return !bodies.has(file);
       });
     };
-    for (const peer of raft.membership.addresses.keys()) {
+    // A replica has no links to the members.
+    for (const peer of options.isLogCommitted ? [] : raft.membership.addresses.keys()) {
       if (missing.length === 0 || peer === id || this.silentPeers.has(peer)) continue;
       const startMs = clock.now();
       const found = await peerCopies.fetch(peer, missing);

@@ -34,7 +34,8 @@ export class ValueRepair {
   lost: readonly StoredValue[] = [];
   readonly #deps: ValueRepairDeps;
   readonly #logSearch: CopySearch | undefined;
-  readonly #backupSearch: CopySearch | undefined;
+  /** A member searches the backup, and a replica its source. */
+  readonly #remoteSearch: CopySearch | undefined;
   /** The files that the next pass verifies. */
   #suspects = new Set<ValueFile>();
   #unrepaired: Unrepaired = new Map();
@@ -56,11 +57,17 @@ export class ValueRepair {
 
   constructor(
     deps: ValueRepairDeps,
-    { findInLog, findInBackup }: Pick<NodeDeps, 'findInLog' | 'findInBackup'>,
+    {
+      findInLog,
+      findInBackup,
+      findInSource,
+    }: Pick<NodeDeps, 'findInLog' | 'findInBackup' | 'findInSource'>,
   ) {
     this.#deps = deps;
     this.#logSearch = findInLog && new CopySearch(deps, 'the log', findInLog);
-    this.#backupSearch = findInBackup && new CopySearch(deps, 'the backup', findInBackup);
+    this.#remoteSearch = findInSource
+      ? new CopySearch(deps, "the replica's source", findInSource)
+      : findInBackup && new CopySearch(deps, 'the backup', findInBackup);
   }
 
   /** True from a report of new damage until the peers have been asked once. */
@@ -110,7 +117,7 @@ export class ValueRepair {
     if (!values.hasValueFiles) return;
     if (scope === 'all') {
       for (const file of values.files?.list() ?? []) this.#suspects.add(file);
-      this.#backupSearch?.retryAtOnce();
+      this.#remoteSearch?.retryAtOnce();
     }
     this.#requestPass();
   }
@@ -142,11 +149,11 @@ export class ValueRepair {
 
   stop(): void {
     this.#logSearch?.cancel();
-    this.#backupSearch?.cancel();
+    this.#remoteSearch?.cancel();
   }
 
   get #isSearching(): boolean {
-    return this.#logSearch?.isRunning === true || this.#backupSearch?.isRunning === true;
+    return this.#logSearch?.isRunning === true || this.#remoteSearch?.isRunning === true;
   }
 
   get #isGraceOver(): boolean {
@@ -224,8 +231,9 @@ export class ValueRepair {
     const delayMs = isFirstAttempt || repaired > 0 ? 0 : retryDelayFactor * durationMs;
     const retryMs = isUrgent || isFirstAttempt ? Math.min(delayMs, retryMsMax) : retryMsMax;
     this.#retryAtMs = unrepaired.length > 0 ? clock.now() + retryMs : Number.POSITIVE_INFINITY;
-    // A replica has no peers to ask, so it loads a snapshot again.
-    if (lost.length > 0 && !this.#isSearching && options.isLogCommitted) quarantine.onValueLost();
+    // A replica gives up its data only after a complete search, which shows that it can reload.
+    if (lost.length > 0 && this.#pending.length === 0 && options.isLogCommitted)
+      quarantine.onValueLost();
   }
 
   #searchFurther({ silentPeers, unwritten }: RepairPass, withoutCopy: StoredValue[]): void {
@@ -233,14 +241,14 @@ export class ValueRepair {
     const { addresses } = this.#deps.raft.membership;
     this.#logSearch?.update(withoutCopy, this.#requestPass);
     const isLastResort = !this.#isSearching && (silentPeers.size === 0 || this.#isGraceOver);
-    if (isLastResort || lost.length === 0) this.#backupSearch?.update(lost, this.#requestPass);
+    if (isLastResort || lost.length === 0) this.#remoteSearch?.update(lost, this.#requestPass);
     const silent = lost.length === 0 ? [] : [...silentPeers];
     this.#pending = [
       ...(unwritten.size > 0
         ? [`the disk has no space for ${unwritten.size} repaired values`]
         : []),
       ...silent.map((peer) => `the member at ${addresses.get(peer) ?? peer} has not responded`),
-      ...[this.#logSearch, this.#backupSearch].flatMap((it) => it?.explainPending(lost) ?? []),
+      ...[this.#logSearch, this.#remoteSearch].flatMap((it) => it?.explainPending(lost) ?? []),
     ];
   }
 
