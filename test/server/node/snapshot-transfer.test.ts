@@ -24,6 +24,7 @@ class TransferHarness {
   readonly stores = new Map<string, FakeNodeStore>();
   readonly pieces: Chunk[] = [];
   readonly ended: string[] = [];
+  readonly lostValues = new Map();
   /** Receivers that may install a snapshot in their next loop iteration. */
   readonly arrived: string[] = [];
   commitIndex = 0;
@@ -44,6 +45,8 @@ class TransferHarness {
       },
       applier: { isFrozen: false },
       snapshotStore: this.source.snapshots,
+      snapshotWriter: { rewriteUnreadable: () => {} },
+      values: { lost: this.lostValues },
       owner: {
         queueRaftInput: ({ to, isDelivered }) =>
           this.ended.push(`${letterOf(to)} ${isDelivered ? 'delivered' : 'given up'}`),
@@ -341,4 +344,16 @@ test('a late duplicate of the first chunk does not restart the transfer', async 
   expect(harness.ended).toEqual(['B delivered']);
   // Acknowledged chunks are not resent.
   expect(harness.pieces.slice(sent).every(({ position }) => position > 0)).toBe(true);
+});
+
+test('a sender with a lost value delays the next attempt', async () => {
+  const state = big(1);
+  const harness = await TransferHarness.of(state);
+  harness.lostValues.set({}, {});
+  harness.source.snapshots.openLatest = () => Promise.reject(new Error('a value is damaged'));
+  harness.send('B', state);
+  await harness.clock.advance(limits.diskRetryMs - 1);
+  expect(harness.ended).toEqual([]);
+  await harness.clock.advance(1);
+  expect(harness.ended).toEqual(['B given up']);
 });

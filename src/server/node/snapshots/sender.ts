@@ -10,6 +10,7 @@ import {
 import type { Message, ProgressView, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Clock, SnapshotSource, SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
+import type { Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { getTimeoutScale, type Timing } from '../options.ts';
 
@@ -20,6 +21,7 @@ export type SnapshotSenderDeps = CommonDeps & {
   readonly timing: Timing;
   readonly applier: { readonly isFrozen: boolean };
   readonly snapshotStore: SnapshotStore;
+  readonly values: Pick<Values, 'lost'>;
   readonly snapshotWriter: {
     readonly writeFresh: () => void;
     readonly rewriteUnreadable: () => void;
@@ -204,7 +206,7 @@ export class SnapshotSender {
   }
 
   async #run(to: NodeId, stream: OutgoingTransfer, atLeast: LogIndex): Promise<boolean> {
-    const { logger, snapshotStore, snapshotWriter } = this.#deps;
+    const { clock, logger, snapshotStore, snapshotWriter, values } = this.#deps;
     try {
       const source = await snapshotStore.openLatest();
       if (source === null) {
@@ -226,6 +228,10 @@ export class SnapshotSender {
       logger.error({ to, error: text }, 'cannot read the snapshot to send');
       const isReplaced = error instanceof ClusterError && error.code === 'ERR_OVERLOADED';
       if (!isReplaced) snapshotWriter.rewriteUnreadable();
+      // While a value is lost, each attempt sends everything before it in vain.
+      stream.meta = null;
+      if (values.lost.size > 0 && !stream.isEnded)
+        await stream.waitForProgress(clock, limits.diskRetryMs);
       return false;
     }
   }
