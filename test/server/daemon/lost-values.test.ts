@@ -92,6 +92,13 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
     await cluster.expectValues();
   });
 
+  test('a node repairs from the history that it saved', async (context) => {
+    const cluster = await DamagedCluster.start(context, 1, { savesHistory: true });
+    await cluster.restart(0, () => removeValues(cluster.data()));
+    await cluster.awaitReadiness('ready');
+    await cluster.expectValues();
+  });
+
   test('members that have run since they joined repair from their logs', async (context) => {
     const cluster = await DamagedCluster.start(context, 3, { keepsLog: true });
     await cluster.daemons[0].stop();

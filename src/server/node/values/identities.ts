@@ -5,6 +5,7 @@ import {
   type EtcdKeyValue,
   eventFiles,
   type File,
+  isLoaded,
   type StoredFile,
   type TreeState,
 } from '../../../core/tree/index.ts';
@@ -78,6 +79,14 @@ const nameVersion = ({ key, modRevision, file }: EtcdKeyValue): NamedFile => ({
   currentAt: 0,
   file,
 });
+
+/** Returns the body of the event that wrote `file`. Events that were loaded at startup have their own. */
+export function findInEvents(history: History, file: StoredFile): Uint8Array | undefined {
+  const event = history.eventAt(file.changed);
+  return typeof event !== 'string' && eventFiles(event, false).every(isLoaded)
+    ? event.body
+    : undefined;
+}
 
 /** Returns this node's file for a value that a peer named, or `null` if it no longer has one. */
 export function findValue(

@@ -11,7 +11,7 @@ import {
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
 import type { BackgroundWork } from './background.ts';
-import { listValues, type StoredValue } from './identities.ts';
+import { findInEvents, listValues, type StoredValue } from './identities.ts';
 import type { PeerCopies } from './peer-copies.ts';
 
 export type RepairPassDeps = CommonDeps & {
@@ -104,7 +104,7 @@ export class RepairPass {
     damaged: readonly StoredValue[],
     bodies: Map<StoredFile, Uint8Array>,
   ): Promise<void> {
-    const { clock, id, options, peerCopies, raft, values } = this.#deps;
+    const { applier, clock, id, options, peerCopies, raft, values } = this.#deps;
     let missing = damaged.filter(({ file }) => !bodies.has(file));
     const accept = (candidates: readonly (Uint8Array | undefined)[]): void => {
       missing = missing.filter(({ file }, i) => {
@@ -113,6 +113,7 @@ export class RepairPass {
         return !bodies.has(file);
       });
     };
+    accept(missing.map(({ file }) => findInEvents(applier.history, file)));
     // A replica has no links to the members.
     for (const peer of options.isLogCommitted ? [] : raft.membership.addresses.keys()) {
       if (missing.length === 0 || peer === id || this.silentPeers.has(peer)) continue;

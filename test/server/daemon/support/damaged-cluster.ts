@@ -23,7 +23,11 @@ export class DamagedCluster {
   daemons = [];
   #grpcClients = [];
 
-  static async start({ onTestFinished }, size, { keepsLog = false, hasBackup = false } = {}) {
+  static async start(
+    { onTestFinished },
+    size,
+    { keepsLog = false, hasBackup = false, savesHistory = false } = {},
+  ) {
     const cluster = new DamagedCluster();
     onTestFinished(() => cluster.#end());
     cluster.options = {
@@ -32,6 +36,7 @@ export class DamagedCluster {
       logKeptBytes: 0,
       minVoters: 1,
       etcd: '127.0.0.1:0',
+      ...(savesHistory && { eventSeconds: 86_400 }),
       ...(hasBackup && { backup: await createBackup(cluster.nodes.data('store')) }),
     };
     cluster.daemons = await cluster.nodes.voters(size, cluster.options);
