@@ -132,6 +132,7 @@ export class Wal {
   readonly #options: WalOptions;
   readonly #clock: Clock | null;
   readonly #lock: DiskLock;
+  readonly #isForNewEpoch: boolean;
   #identity: Identity | null = null;
   #values: Values | null = null;
   #openStores: { readonly log: DiskLog; readonly snapshots: DiskSnapshotStore } | null = null;
@@ -154,6 +155,7 @@ export class Wal {
       firstSegmentBytes: Math.min(firstSegmentBytes, segmentBytes),
     };
     this.#lock = lock;
+    this.#isForNewEpoch = deps.rebuildsLostFiles ?? false;
   }
 
   async loadIdentity(): Promise<void> {
@@ -260,7 +262,7 @@ export class Wal {
     const boot = bootNumber(hardState.state.boot + 1);
     await hardState.save({ term, votedFor, boot, suspect });
     logRecoveryFindings(this.#logger, found);
-    await repairLog(disk, scannedLog);
+    await repairLog(disk, scannedLog, this.#isForNewEpoch);
     await this.#rewriteNextSegmentMarker(scannedLog);
     await rewriteTail(disk, scannedLog);
     await snapshots.removeSnapshots(found.unrelatedSnapshots);

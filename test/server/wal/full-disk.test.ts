@@ -303,4 +303,36 @@ describe('a full disk', () => {
     expect(await fillable.disk.list('damaged')).toEqual([]);
     await reopened.stop();
   });
+
+  test('a new epoch retains every segment that it cannot use, or else removes none', async () => {
+    const { disk, memory } = new FillableDisk();
+    const wal = await openOn(disk);
+    await append(wal, 1, 20);
+    await wal.stop();
+    const listSegments = async () => (await disk.list('log')).filter((name) => /seg$/.test(name));
+    const segments = await listSegments();
+    expect(segments.length).toBeGreaterThan(2);
+    memory.rot('log/00000001.seg', 12_288 + 60);
+    await disk.makeDirectory('damaged');
+    for (let n = 0; n < limits.damagedFilesMax; n++)
+      await (await disk.open(`damaged/earlier-${n}`, 'create'))?.close();
+    const recover = async () => {
+      const deps = { disk, logger: recordingLogger(), options: small, rebuildsLostFiles: true };
+      const reopened = await openWal(deps);
+      await reopened.recover().finally(() => reopened.stop());
+    };
+    const failWrites = (prefix: string) => (operation: string) => {
+      if (operation.startsWith(`write ${prefix}`)) throw noSpaceError(prefix);
+    };
+
+    memory.watch = failWrites('damaged/');
+    await expect(recover()).rejects.toThrow('ENOSPC');
+    expect(await listSegments()).toEqual(segments);
+
+    // Only the first damaged segment needs space.
+    memory.watch = failWrites('damaged/00000002');
+    await recover();
+    const retained = (await disk.list('damaged')).flatMap((name) => name.match(/^\d+\.seg/) ?? []);
+    expect(retained).toEqual(segments);
+  });
 });

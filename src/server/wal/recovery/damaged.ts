@@ -11,11 +11,18 @@ const baseName = (path: string): string => path.slice(parentDirectory(path).leng
 
 /**
  * Copies `path` for diagnosis, unless a copy exists, the limit has been reached or the disk is
- * full.
+ * full. If it may be the only copy of some entries, the limit does not apply and a full disk is an
+ * error.
  */
-export async function copyToDamaged(disk: Disk, path: string, suffix: string): Promise<void> {
+export async function copyToDamaged(
+  disk: Disk,
+  path: string,
+  suffix: string,
+  { mayBeOnlyCopy = false } = {},
+): Promise<void> {
   await disk.makeDirectory(dataDirNames.damaged);
-  if ((await disk.list(dataDirNames.damaged)).length >= limits.damagedFilesMax) return;
+  const isAtLimit = (await disk.list(dataDirNames.damaged)).length >= limits.damagedFilesMax;
+  if (isAtLimit && !mayBeOnlyCopy) return;
   const copy = `${dataDirNames.damaged}/${baseName(path)}-${suffix}`;
   if (await disk.exists(copy)) return;
   const source = await disk.open(path, 'read');
@@ -28,6 +35,7 @@ export async function copyToDamaged(disk: Disk, path: string, suffix: string): P
     } catch (error) {
       if (!isDiskFull(error)) throw error;
       await disk.remove(copy);
+      if (mayBeOnlyCopy) throw error;
     }
   });
 }

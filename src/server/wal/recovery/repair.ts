@@ -3,7 +3,8 @@ import { openExisting, withFile } from '../files.ts';
 import { dataDirNames, ringSlotBytes, ringSlotOffset } from '../format/layout.ts';
 import { encodeRingEntry, ringEntryBytes } from '../format/segment-header.ts';
 import { writeNextMarker } from '../segments.ts';
-import { copyToDamaged } from './damaged.ts';
+import { retryWithSpace } from '../startup-space.ts';
+import { copyToDamaged, moveToDamaged } from './damaged.ts';
 import type { ScannedLog } from './recovery.ts';
 
 const chunkBytes = 1024 * 1024;
@@ -12,8 +13,15 @@ const chunkBytes = 1024 * 1024;
  * Makes the disk match the readable log. Removes the segments after the end and zeroes the rest of
  * the last segment, so that stale bytes are never mistaken for records. If a crash interrupts it,
  * the next recovery finds the same end.
+ *
+ * @param mayBeOnlyCopy  true if no peer will supply the unreadable entries again. All their
+ * segments are then retained in `damaged`, whatever its limit and the free space.
  */
-export async function repairLog(disk: Disk, image: ScannedLog): Promise<void> {
+export async function repairLog(
+  disk: Disk,
+  image: ScannedLog,
+  mayBeOnlyCopy: boolean,
+): Promise<void> {
   const { lastSegment, unusableSegments, damage, nonZeroEndOffset, truncatedTo, lastSyncMark } =
     image;
   // If a truncation record was lost, a slot in the ring of recent syncs records the truncation
@@ -23,8 +31,10 @@ export async function repairLog(disk: Disk, image: ScannedLog): Promise<void> {
     truncatedTo !== null && sync === lastSyncMark.syncNumber + 1;
   const staleSyncs = image.unreadableSyncNumbers.filter((sync) => !isKept(sync));
   if (damage !== null) {
-    for (const { path } of [lastSegment, ...unusableSegments]) {
-      await copyToDamaged(disk, path, `after-sync-${lastSyncMark.syncNumber}`);
+    const suffix = `after-sync-${lastSyncMark.syncNumber}`;
+    for (const { path } of mayBeOnlyCopy ? [lastSegment] : [lastSegment, ...unusableSegments]) {
+      const copy = () => copyToDamaged(disk, path, suffix, { mayBeOnlyCopy });
+      await (mayBeOnlyCopy ? retryWithSpace(disk, copy) : copy());
     }
     await disk.syncDirectory(dataDirNames.damaged);
   }
@@ -48,7 +58,9 @@ export async function repairLog(disk: Disk, image: ScannedLog): Promise<void> {
   if (lastSegment.nextMarker !== null) await writeNextMarker(disk, lastSegment.path, null);
   // Remove in reverse order, so that a crash cannot leave a gap.
   for (const { path } of unusableSegments.toReversed()) {
-    await disk.remove(path);
+    if (mayBeOnlyCopy && damage !== null && (await disk.exists(path)))
+      await moveToDamaged(disk, path, { mayBeOnlyCopy });
+    else await disk.remove(path);
     await disk.syncDirectory(dataDirNames.log);
   }
   if (nonZeroEndOffset === lastSyncMark.offset && staleSyncs.length === 0) return;
