@@ -1,5 +1,6 @@
 import { lstat, readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
+import { ClusterError, formatByteSize, formatShellCommand, isDiskFull } from '../../base/index.ts';
 import type { DirectorySizes } from '../../io/interfaces/index.ts';
 import { dataDirNames } from '../wal/index.ts';
 
@@ -36,6 +37,19 @@ export async function measureDataDirectory(
     await add(join(directory, name), partByName.get(name) ?? 'other');
   for (const path of await listImportedEtcdFiles(directory)) await add(path, 'leftovers');
   return { dataBytes, sizes: { ...sizes, leftoverPaths } };
+}
+
+/** Adds the copies of earlier data to an exit for lack of space, after which no alarm names them. */
+export async function explainFullDisk(error: unknown, directory: string | null): Promise<unknown> {
+  if (directory === null || !(error instanceof ClusterError) || !isDiskFull(error)) return error;
+  const sizes = (await measureDataDirectory(directory).catch(() => null))?.sizes;
+  if (sizes === undefined || sizes.leftoverPaths.length === 0) return error;
+  const remove = formatShellCommand(['rm', '-r', ...sizes.leftoverPaths]);
+  return new ClusterError(
+    error.code,
+    `${error.message}. Copies of earlier data take ${formatByteSize(sizes.leftovers)}: move them to another disk or, if the cluster lacks no data, delete them: \`${remove}\``,
+    { cause: error.cause },
+  );
 }
 
 /** `doozer-etcd` leaves an imported database beside the node's directory, `member/doozer`. */

@@ -36,6 +36,7 @@ import { type BudgetedOptions, withMemoryBudget } from './budget.ts';
 import { findClusterName } from './cluster-name.ts';
 import { CopierProcess, type CopierReportMessage } from './copier-process.ts';
 import { explainSuspiciousName, rejectMistakenDirectory } from './data-directory.ts';
+import { explainFullDisk } from './directory-sizes.ts';
 import { createSystemEnvironment, type SystemEnvironment } from './environment.ts';
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
 import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
@@ -272,7 +273,7 @@ class RunningDaemon implements Daemon {
       await this.#instance?.stop();
       this.#tls.stop();
       clearInterval(this.#processKeepAliveTimer);
-      throw error;
+      throw await this.#explain(error);
     }
     this.#copier?.start();
     const cleanUp = () => {
@@ -425,8 +426,13 @@ class RunningDaemon implements Daemon {
         this.#web = await this.#startWeb(instance);
       }
     } catch (error) {
-      if (!this.#stopController.signal.aborted) this.#rejectStopped(error);
+      if (!this.#stopController.signal.aborted) this.#rejectStopped(await this.#explain(error));
     }
+  }
+
+  #explain(error: unknown): Promise<unknown> {
+    const { dataDirectory, disk } = this.#options;
+    return explainFullDisk(error, disk?.name ?? dataDirectory);
   }
 
   async #startWeb(instance: NodeInstance | ReplicaInstance): Promise<WebListener | null> {

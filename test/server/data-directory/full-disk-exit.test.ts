@@ -1,0 +1,31 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { ClusterError } from '../../../src/base/index.ts';
+import type { Disk } from '../../../src/io/interfaces/index.ts';
+import { openDisk } from '../../../src/io/system/index.ts';
+import { TestNodes } from '../daemon/support/test-nodes.ts';
+
+test('a node that exits or cannot start for lack of space names its earlier data', async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const directory = nodes.data('0');
+  const real = await openDisk(directory);
+  let isFull = false;
+  const cause = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+  const failWhenFull = async () => {
+    if (isFull) throw new ClusterError('ERR_DISK_FAILED', `"${directory}" is full`, { cause });
+    return null;
+  };
+  const disk: Disk = { ...real, getFreeBytes: failWhenFull };
+  const options = { disk, writeLog: () => {} };
+  const daemon = await nodes.start('0', options);
+  mkdirSync(join(directory, 'aside/1'), { recursive: true });
+  writeFileSync(join(directory, 'aside/1/history'), 'x'.repeat(8192));
+
+  isFull = true;
+  const advice = /is full\. Copies of earlier data take .*`rm -r .*aside/;
+  await expect(daemon.stopped).rejects.toThrow(advice);
+  await daemon.stop();
+  await expect(nodes.start('0', options)).rejects.toThrow(advice);
+});
