@@ -27,6 +27,9 @@ export async function markContinued(disk: Disk, copy: string): Promise<void> {
   }
 }
 
+/** A mark is written after the move, so its directory is never that of an interrupted one. */
+export const leftoverMarkNames = [continuedName, redundantName];
+
 export async function pruneLeftovers(
   disk: Disk,
   logger: Logger,

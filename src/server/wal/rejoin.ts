@@ -5,6 +5,7 @@ import { readWrapped, writeWrapped } from './format/envelope.ts';
 import { encodeText, readNodeId } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
 import { encodeLineage, readLineage } from './identity.ts';
+import { leftoverMarkNames } from './leftovers.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 import { spareFilePaths } from './startup-space.ts';
 
@@ -106,7 +107,7 @@ export async function moveDataAside(disk: Disk): Promise<string | null> {
 
 /**
  * Returns the number of the target directory under `aside`. Reuses the directory of an interrupted
- * move, which contains neither an identity file nor any of the files still to be moved.
+ * move, which contains no identity file, no mark and none of the files still to be moved.
  */
 async function nextAsideNumber(disk: Disk, remaining: readonly string[]): Promise<number> {
   const newest = (await disk.list(dataDirNames.aside))
@@ -114,7 +115,7 @@ async function nextAsideNumber(disk: Disk, remaining: readonly string[]): Promis
     .filter(Number.isSafeInteger)
     .reduce((max, n) => Math.max(max, n), 0);
   if (newest === 0) return 1;
-  for (const name of [dataDirNames.identity, ...remaining]) {
+  for (const name of [dataDirNames.identity, ...leftoverMarkNames, ...remaining]) {
     if (await disk.exists(`${dataDirNames.aside}/${newest}/${name}`)) return newest + 1;
   }
   return newest;

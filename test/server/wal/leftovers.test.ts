@@ -54,6 +54,15 @@ test('retains the copies of other clusters and epochs, and those that are not co
   expect(await prune(disk, { isShort: true })).toEqual(['1', '2', '3', '4']);
 });
 
+test('a copy does not inherit the mark of one whose files an operator took away', async () => {
+  const disk = memoryDisk();
+  await setAside(disk);
+  await prune(disk);
+  for (const name of ['node', 'state', 'log', 'snapshots']) await disk.remove(`aside/1/${name}`);
+  await setAside(disk, false);
+  expect(await prune(disk, { isShort: true })).toEqual(['1', '2']);
+});
+
 test('deletes damaged segments only if they are of this epoch, and space is short', async () => {
   const disk = memoryDisk();
   await setAside(disk, false, earlier);
