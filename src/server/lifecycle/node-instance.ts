@@ -23,7 +23,12 @@ import type { NodeStore } from './node-store.ts';
 import { resolveOlderCopy } from './older-copy.ts';
 import { scaleTimeout } from './query.ts';
 import { createDiskSearches, type LoadedState } from './recovery.ts';
-import { confirmRemoved, createRejoinNote, PermanentRemovalError } from './removal.ts';
+import {
+  confirmRemoved,
+  createRejoinNote,
+  mayClusterLackEntry,
+  PermanentRemovalError,
+} from './removal.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,
@@ -46,6 +51,7 @@ export class NodeInstance {
   readonly #store: NodeStore;
   /** Set if the boot cluster or the seeds allowed this node to bootstrap the cluster. */
   readonly #bootstrapPermission: BootstrapPermission | null;
+  readonly #lastRecoveredIndex: number;
   readonly #node: Node;
   readonly #joiner: Joiner;
   readonly #links: PeerLinks;
@@ -86,6 +92,7 @@ export class NodeInstance {
     this.#deps = { ...deps, logger };
     // Only the node retains the recovered entries, so that they can be garbage-collected.
     this.#store = { ...store, recovered: { ...store.recovered, entries: [] } };
+    this.#lastRecoveredIndex = (store.recovered.entries.at(-1) ?? store.recovered.snapshot).index;
     this.#bootstrapPermission = permission;
     this.#lineage = loaded.recoveredState.lineage ?? store.lineage;
     this.ended = new Promise((resolve, reject) => {
@@ -537,9 +544,20 @@ export class NodeInstance {
       if (this.#lineage === null) return;
       await this.#store.setAsideForRejoin(
         createRejoinNote(this.#deps, this.#lineage, joinAddresses),
-        this.#node.isLogContinuedByPeers(),
+        await this.#isLogContinued(this.#lineage, joinAddresses),
       );
     });
+  }
+
+  /** Returns true if the cluster has every entry that may have been committed on this node. */
+  async #isLogContinued(lineage: Lineage, addresses: readonly string[]): Promise<boolean> {
+    const node = this.#node;
+    if (!node.isLogContinuedByPeers()) return false;
+    const { appliedIndex: index, appliedTerm: term } = node.view();
+    // The commit index is not stored, so any recovered entry may be committed.
+    const last =
+      index >= this.#lastRecoveredIndex ? { index, term } : node.status().raft.lastPosition;
+    return !(await mayClusterLackEntry(this.#deps, node.id, lineage, last, addresses));
   }
 
   /** Lets pending requests finish, and then ends with `error`. The data directory stays as it is. */
