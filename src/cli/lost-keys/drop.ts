@@ -33,7 +33,7 @@ export async function dropLosses(
   for (const address of current.size > 0 ? replicas : [])
     restored += await restoreFromReplica(context, address, current);
   const deleted = await countWrites([...current], async ({ path, changed }) => {
-    await client.delete(path, changed);
+    await client.delete(path, { ifRevision: changed });
     return true;
   });
   const paths = new Set(values.map(({ path }) => path));
@@ -91,7 +91,7 @@ async function restoreFromReplica(
   return sizeBefore - lost.size;
 }
 
-/** Skips the keys that a client has written again in the meantime. */
+/** Skips the keys that a client has written or deleted in the meantime. */
 async function countWrites(
   values: readonly LostValue[],
   write: (value: LostValue) => Promise<boolean>,

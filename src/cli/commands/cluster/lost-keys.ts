@@ -44,8 +44,9 @@ version. --drop ends with {"deleted", "restored", "compactedAt"}.`,
     for (const doubt of doubts) context.printNotice(`doozer: ${doubt}`);
     if (values.length === 0) return reportNoLoss(context, losses);
     if (isDropping) return drop(context, losses);
+    const restores = losses.replicas.length > 0 ? ', which first restores what a replica has' : '';
     context.printNotice(
-      `doozer: no copy was found of ${formatCount(values.length, 'value')}; write the keys again if you can, then run "doozer lost-keys --drop"`,
+      `doozer: the members found no copy of ${formatCount(values.length, 'value')}; write the keys again if you can, then run "doozer lost-keys --drop"${restores}`,
     );
     return status.not;
   },
@@ -91,7 +92,10 @@ async function drop(context: CommandContext, losses: Losses): Promise<number> {
   return status.done;
 }
 
-async function confirm({ flags, terminal }: CommandContext, { values }: Losses): Promise<void> {
+async function confirm(
+  { flags, terminal }: CommandContext,
+  { replicas, values }: Losses,
+): Promise<void> {
   if (isFlagOn(flags, 'yes')) return;
   if (terminal.prompt === undefined)
     throw new CliError(
@@ -100,7 +104,7 @@ async function confirm({ flags, terminal }: CommandContext, { values }: Losses):
   const keys = formatCount(values.filter(({ replacedAt }) => replacedAt === null).length, 'key');
   const compacts = values.some(({ path }) => etcdPathToKey(path) !== null);
   const answer = await terminal.prompt(
-    `Permanently delete ${keys}${compacts ? ' and compact the etcd history' : ''}? [y/N] `,
+    `Permanently delete ${keys}${replicas.length > 0 ? ' (except any that a replica has)' : ''}${compacts ? ' and compact the etcd history' : ''}? [y/N] `,
   );
   if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
 }
