@@ -117,8 +117,8 @@ export type NodeDeps = {
   readonly wallMs?: () => number;
   /** Omitted if this node was started without a backup. */
   readonly backupCopier?: LocalCopier;
-  /** Omitted on a node without a disk. */
-  readonly findInLog?: FindValues | undefined;
+  /** Searches the log and the data in `aside/`. Omitted on a node without a disk. */
+  readonly findOnDisk?: FindValues | undefined;
   /** Omitted on a node without a disk. */
   readonly readAsideState?: (() => Promise<AsideState | null>) | undefined;
   /** Omitted if this node was started without a backup. */

@@ -22,6 +22,9 @@ export function* listCommandValues(command: unknown): Generator<Uint8Array> {
 
 export type ValueSummary = { readonly length: number; readonly checksum: number };
 
+/** Receives a candidate, with its position in the list of wanted values. */
+export type OnValueFound = (position: number, body: Uint8Array) => Promise<void>;
+
 /** Returns a function that gives the positions in `wanted` with the length and checksum of a body. */
 export function createValueMatcher(
   wanted: readonly ValueSummary[],

@@ -12,7 +12,7 @@ export { batchByBytes, isBatchFull } from './batches.ts';
 export type { DamagedValues } from './check.ts';
 export { findDamagedValues } from './check.ts';
 export { ValueCleaner } from './cleaner.ts';
-export type { AsideState, ValueSummary } from './copies.ts';
+export type { AsideState, OnValueFound, ValueSummary } from './copies.ts';
 export { createValueMatcher, findCopiesIn, isCopyOf, listCommandValues } from './copies.ts';
 export { findIncompleteFiles, readByName, setDamageMarker } from './file-checks.ts';
 export type { ValueFile, ValueOptions } from './files.ts';
@@ -25,6 +25,7 @@ export {
   valuesDirectory,
 } from './files.ts';
 export { createSnapshotExpiredError, toPortableSnapshot } from './portable.ts';
+export { findInPortableSnapshot, findInSnapshot } from './snapshot-search.ts';
 export type { ValueCensus } from './snapshots.ts';
 export { IncomingSnapshot, LocalSnapshot, loadSnapshot, readSnapshot } from './snapshots.ts';
 export type { ValueCounts } from './values.ts';

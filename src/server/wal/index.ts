@@ -14,7 +14,7 @@ export { findInLog } from './logged-values.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';
 export { applyLog, repairFromLog } from './recovery/apply-log.ts';
-export { readAsideState } from './recovery/aside-state.ts';
+export { findAside, readAsideState } from './recovery/aside-values.ts';
 export type { DataDirProblem, DataDirReport, DataDirVerdict } from './recovery/check.ts';
 export { checkDataDir } from './recovery/check.ts';
 export { isDamageError, isUnrecoverableError } from './recovery/corrupt.ts';

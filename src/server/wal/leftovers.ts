@@ -18,6 +18,19 @@ const deletedPath = `${aside}/deleted`;
 
 type Leftover = { readonly path: string; readonly bytes: number };
 
+/** Returns the paths of the copies in `aside/`, the latest first. */
+export async function listAsideCopies(disk: Disk): Promise<string[]> {
+  const numbers = (await disk.list(aside)).filter((name) => /^\d+$/.test(name));
+  return numbers.sort((a, b) => Number(b) - Number(a)).map((number) => `${aside}/${number}`);
+}
+
+export const openForReading = (disk: Disk, copy: string): Disk => ({
+  ...disk,
+  open: (path, how) => disk.open(`${copy}/${path}`, how),
+  list: (path) => disk.list(`${copy}/${path}`),
+  exists: (path) => disk.exists(`${copy}/${path}`),
+});
+
 /** Needs no sync, because a copy without the mark is only retained for longer. */
 export async function markContinued(disk: Disk, copy: string): Promise<void> {
   try {
@@ -60,10 +73,8 @@ async function removeCopy(disk: Disk, path: string): Promise<void> {
 
 /** Marks the copies that have become redundant, and returns all such copies, the latest first. */
 async function listRedundantCopies(disk: Disk, facts: LeftoverFacts): Promise<Leftover[]> {
-  const numbers = (await disk.list(aside)).filter((name) => /^\d+$/.test(name));
   const copies: Leftover[] = [];
-  for (const number of numbers.sort((a, b) => Number(b) - Number(a))) {
-    const path = `${aside}/${number}`;
+  for (const path of await listAsideCopies(disk)) {
     const names = await disk.list(path);
     const isNew = facts.isCaughtUp && names.includes(continuedName);
     if (!isNew && !names.includes(redundantName)) continue;
@@ -76,8 +87,7 @@ async function listRedundantCopies(disk: Disk, facts: LeftoverFacts): Promise<Le
 
 /** A restore or a new epoch may have dropped writes that a copy from before it still has. */
 async function hasOnlyDataOf(disk: Disk, copy: string, lineage: Lineage): Promise<boolean> {
-  const inCopy: Disk = { ...disk, open: (path, how) => disk.open(`${copy}/${path}`, how) };
-  const identity = await readIdentity(inCopy).catch(ignoreUnreadable);
+  const identity = await readIdentity(openForReading(disk, copy)).catch(ignoreUnreadable);
   if (!identity?.lineage || !sameLineage(identity.lineage, lineage)) return false;
   const redundant = await listRedundantFiles(disk, `${copy}/${damaged}`, lineage);
   return redundant.length === (await disk.list(`${copy}/${damaged}`)).length;

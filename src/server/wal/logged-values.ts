@@ -3,7 +3,12 @@
 import { ClusterError } from '../../base/index.ts';
 import type { Disk, ReadableFile } from '../../io/interfaces/index.ts';
 import { decodeEntry, toChange } from '../../protocol/index.ts';
-import { createValueMatcher, listCommandValues, type ValueSummary } from '../values/index.ts';
+import {
+  createValueMatcher,
+  listCommandValues,
+  type OnValueFound,
+  type ValueSummary,
+} from '../values/index.ts';
 import { withFile } from './files.ts';
 import { recordsOffset } from './format/layout.ts';
 import { entryKind } from './format/record.ts';
@@ -17,7 +22,7 @@ const windowBytes = 256 * 1024;
 export async function findInLog(
   disk: Disk,
   wanted: readonly ValueSummary[],
-  onFound: (position: number, body: Uint8Array) => Promise<void>,
+  onFound: OnValueFound,
   signal?: AbortSignal,
 ): Promise<void> {
   const match = createValueMatcher(wanted);

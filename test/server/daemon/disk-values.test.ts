@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { get, put, when } from '../../../src/client/connect/index.ts';
-import { until } from '../../support/until.ts';
+import { eventually, until } from '../../support/until.ts';
 import {
   blockingReads,
   damage,
@@ -141,6 +141,24 @@ test('a replica repairs a damaged value from its source', async () => {
   damage(nodes.data('r'), sampleValue(20));
   await until(async () => (await readMetric(replica, 'doozer_values_repaired_total')) > 0);
   await expectData(await only(replica));
+});
+
+test("a replica loads its data again if its source's snapshot lacks the damaged value", async () => {
+  const member = await nodes.start('a', { minVoters: 1 });
+  // This makes the member write its only snapshot.
+  for await (const _ of (await (await only(member)).admin.state()).pieces);
+  const wal = { ...options.wal, valueScrubIntervalMs: 0, readableBytes: 0, segmentBytes: 16_384 };
+  const replica = await nodes.start('r', {
+    ...options,
+    wal,
+    isReplica: true,
+    attach: [member.address],
+  });
+  await fill(await only(member));
+  await awaitSnapshot(replica);
+  damage(nodes.data('r'), sampleValue(20));
+  await until(() => existsSync(join(nodes.data('r'), 'aside')), 'the data is set aside');
+  await eventually(async () => expectData(await only(replica)));
 });
 
 test('an idle node frees the space of deleted values, also in files that hold live ones', async () => {

@@ -99,6 +99,20 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
     await cluster.expectValues();
   });
 
+  test('a node repairs from the data that it once set aside', async (context) => {
+    const cluster = await DamagedCluster.start(context, 1);
+    await cluster.restart(0, () => {
+      for (const name of ['snapshots', 'values'])
+        cpSync(join(cluster.data(), name), join(cluster.data(), 'aside/1', name), {
+          recursive: true,
+        });
+      damage(join(cluster.data(), 'aside/1'), sampleValue(2));
+      removeValues(cluster.data());
+    });
+    expect((await cluster.run('lost-keys')).output).toBe('/data/2\n');
+    await cluster.expectValues(0, [2]);
+  });
+
   test('members that have run since they joined repair from their logs', async (context) => {
     const cluster = await DamagedCluster.start(context, 3, { keepsLog: true });
     await cluster.daemons[0].stop();

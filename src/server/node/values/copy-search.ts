@@ -14,7 +14,7 @@ export type CopySearchDeps = Pick<CommonDeps, 'clock' | 'logger'> & {
 const retryMsMin = 2000;
 const retryMsMax = 300_000;
 
-/** Repairs values from the log, the backup or a source. A search is slow, so each value gets only one. */
+/** Repairs values from the disk, the backup or a source. A search is slow, so each value gets only one. */
 export class CopySearch {
   readonly #deps: CopySearchDeps;
   readonly #place: string;

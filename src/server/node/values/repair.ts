@@ -33,7 +33,7 @@ export class ValueRepair {
   /** The values of the current state, including its etcd history, for which no copy was found. */
   lost: readonly StoredValue[] = [];
   readonly #deps: ValueRepairDeps;
-  readonly #logSearch: CopySearch | undefined;
+  readonly #diskSearch: CopySearch | undefined;
   /** A member searches the backup, and a replica its source. */
   readonly #remoteSearch: CopySearch | undefined;
   /** The files that the next pass verifies. */
@@ -58,13 +58,13 @@ export class ValueRepair {
   constructor(
     deps: ValueRepairDeps,
     {
-      findInLog,
+      findOnDisk,
       findInBackup,
       findInSource,
-    }: Pick<NodeDeps, 'findInLog' | 'findInBackup' | 'findInSource'>,
+    }: Pick<NodeDeps, 'findOnDisk' | 'findInBackup' | 'findInSource'>,
   ) {
     this.#deps = deps;
-    this.#logSearch = findInLog && new CopySearch(deps, 'the log', findInLog);
+    this.#diskSearch = findOnDisk && new CopySearch(deps, 'the data directory', findOnDisk);
     this.#remoteSearch = findInSource
       ? new CopySearch(deps, "the replica's source", findInSource)
       : findInBackup && new CopySearch(deps, 'the backup', findInBackup);
@@ -148,12 +148,12 @@ export class ValueRepair {
   }
 
   stop(): void {
-    this.#logSearch?.cancel();
+    this.#diskSearch?.cancel();
     this.#remoteSearch?.cancel();
   }
 
   get #isSearching(): boolean {
-    return this.#logSearch?.isRunning === true || this.#remoteSearch?.isRunning === true;
+    return this.#diskSearch?.isRunning === true || this.#remoteSearch?.isRunning === true;
   }
 
   get #isGraceOver(): boolean {
@@ -239,7 +239,7 @@ export class ValueRepair {
   #searchFurther({ silentPeers, unwritten }: RepairPass, withoutCopy: StoredValue[]): void {
     const { lost } = this;
     const { addresses } = this.#deps.raft.membership;
-    this.#logSearch?.update(withoutCopy, this.#requestPass);
+    this.#diskSearch?.update(withoutCopy, this.#requestPass);
     const isLastResort = !this.#isSearching && (silentPeers.size === 0 || this.#isGraceOver);
     if (isLastResort || lost.length === 0) this.#remoteSearch?.update(lost, this.#requestPass);
     const silent = lost.length === 0 ? [] : [...silentPeers];
@@ -248,7 +248,7 @@ export class ValueRepair {
         ? [`the disk has no space for ${unwritten.size} repaired values`]
         : []),
       ...silent.map((peer) => `the member at ${addresses.get(peer) ?? peer} has not responded`),
-      ...[this.#logSearch, this.#remoteSearch].flatMap((it) => it?.explainPending(lost) ?? []),
+      ...[this.#diskSearch, this.#remoteSearch].flatMap((it) => it?.explainPending(lost) ?? []),
     ];
   }
 
@@ -256,7 +256,7 @@ export class ValueRepair {
   #saveRepairs(isOutdated: boolean, hasNewCopies: boolean): void {
     if (isOutdated) this.#snapshot = 'outdated';
     // A snapshot lets the log drop the segments that are being searched.
-    if (this.#snapshot !== 'outdated' || (this.#logSearch?.isRunning && !hasNewCopies)) return;
+    if (this.#snapshot !== 'outdated' || (this.#diskSearch?.isRunning && !hasNewCopies)) return;
     this.#snapshot = 'requested';
     this.#deps.snapshotWriter.rewrite();
   }
