@@ -84,8 +84,10 @@ export const storageLimits = {
   diskRetryMs: 5000,
   /** How often a running node verifies that its files still exist and are complete. */
   fileCheckMs: 2000,
-  /** A damaged file that is not rewritten after this time raises an alarm, and delays a stop no longer. */
+  /** A damaged file that is not rewritten after this time raises an alarm. */
   fileRepairMs: 20_000,
+  /** The part of `stopMs` for which a stopping node waits for repairs. It then reports a failure. */
+  stopRepairMs: 5000,
   /** The scrubber reads old segments and snapshots in chunks of this size, pausing after each. */
   scrubSliceBytes: 64 * kib,
   scrubPauseMs: 20,

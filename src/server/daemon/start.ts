@@ -415,6 +415,7 @@ class RunningDaemon implements Daemon {
     try {
       for (;;) {
         const end = await instance.ended;
+        if (end.kind === 'stopped' && end.failure) return this.#rejectStopped(end.failure);
         if (end.kind === 'stopped' || this.#stopController.signal.aborted) return;
         this.#web?.stop();
         instance = await (end.kind === 'restart'

@@ -1,4 +1,11 @@
-import { type Lineage, limits, type Membership, type NodeId } from '../../base/index.ts';
+import {
+  ClusterError,
+  getAdvice,
+  type Lineage,
+  limits,
+  type Membership,
+  type NodeId,
+} from '../../base/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { LogStore, PeerLinks, RecoveredState } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
@@ -9,6 +16,7 @@ import {
   RetentionCompactor,
 } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
+import { valuesDirectory } from '../values/index.ts';
 import { keepAddressCurrent } from './address-update.ts';
 import { type Announcer, createAnnouncer } from './announcer.ts';
 import { createBackupFinder } from './backup-values.ts';
@@ -573,19 +581,37 @@ export class NodeInstance {
     this.#lifetime.abort();
     try {
       await this.#announcer?.stop();
+      let failure: ClusterError | null = null;
       if (end.kind === 'stopped') {
         this.#membershipController.stop();
         this.#nodeFilePublisher.stop();
         if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
-        await Promise.all([this.#store.finishRepairs?.(), this.#node.valueRepair.settle()]);
+        failure = await this.#finishRepairs();
       }
       await this.closeAllButStore();
       await prepareNext();
       await this.#store.stop();
-      this.#resolveEnded(end);
+      this.#resolveEnded(failure === null ? end : { kind: 'stopped', failure });
     } catch (error) {
       this.#rejectEnded(error);
     }
+  }
+
+  /** Returns an error if files are still damaged, because only this process may have their data. */
+  async #finishRepairs(): Promise<ClusterError | null> {
+    const { logger, options } = this.#deps;
+    const [damaged = [], hasSavedValues] = await Promise.all([
+      this.#store.finishRepairs?.(),
+      this.#node.valueRepair.settle(),
+    ]);
+    const files = hasSavedValues ? damaged : [...damaged, valuesDirectory];
+    if (files.length === 0) return null;
+    // The deadline of the shutdown may end the process before it reports the error.
+    logger.error({ files }, 'stopping with damaged files');
+    return new ClusterError(
+      'ERR_DISK_CORRUPT',
+      `The node stopped before it had repaired ${files.join(', ')} in "${options.dataDirectory}"; stop no other member, and see what is lost: ${getAdvice(options.program).checkDirectory}`,
+    );
   }
 
   /**

@@ -72,7 +72,7 @@ export type NodeStore = {
   /** True if the directory contains data from before a removal. */
   readonly hasDataAside?: boolean;
   /** See `Wal.finishRepairs`. */
-  readonly finishRepairs?: () => Promise<void>;
+  readonly finishRepairs?: () => Promise<string[]>;
   readonly stop: () => Promise<void>;
 };
 

@@ -205,7 +205,8 @@ export type Environment = {
  * removed the node.
  */
 export type InstanceEnd =
-  | { readonly kind: 'stopped' }
+  /** `failure` is set if the data directory lacks data that the node had. */
+  | { readonly kind: 'stopped'; readonly failure?: Error }
   | { readonly kind: 'restart' }
   | { readonly kind: 'removed'; readonly joinAddresses: readonly string[] };
 

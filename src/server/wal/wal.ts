@@ -336,9 +336,12 @@ export class Wal {
     this.#monitor.start();
   }
 
-  /** Call before the node stops, because a repair may need a snapshot of its state. */
-  async finishRepairs(): Promise<void> {
-    await this.#monitor?.settle();
+  /**
+   * Returns the files that remain damaged. Call before the node stops, because a repair may need a
+   * snapshot of its state.
+   */
+  async finishRepairs(): Promise<string[]> {
+    return (await this.#monitor?.settle()) ?? [];
   }
 
   openSeedVote(seeds: readonly string[]): Promise<SeedVote> {

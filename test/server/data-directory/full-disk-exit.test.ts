@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
@@ -6,15 +6,19 @@ import type { Disk } from '../../../src/io/interfaces/index.ts';
 import { openDisk } from '../../../src/io/system/index.ts';
 import { TestNodes } from '../daemon/support/test-nodes.ts';
 
+const noSpaceError = (path: string) =>
+  new ClusterError('ERR_DISK_FAILED', `"${path}" is full`, {
+    cause: Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }),
+  });
+
 test('a node that exits or cannot start for lack of space names its earlier data', async () => {
   const nodes = new TestNodes();
   onTestFinished(() => nodes.end());
   const directory = nodes.data('0');
   const real = await openDisk(directory);
   let isFull = false;
-  const cause = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
   const failWhenFull = async () => {
-    if (isFull) throw new ClusterError('ERR_DISK_FAILED', `"${directory}" is full`, { cause });
+    if (isFull) throw noSpaceError(directory);
     return null;
   };
   const disk: Disk = { ...real, getFreeBytes: failWhenFull };
@@ -28,4 +32,18 @@ test('a node that exits or cannot start for lack of space names its earlier data
   await expect(daemon.stopped).rejects.toThrow(advice);
   await daemon.stop();
   await expect(nodes.start('0', options)).rejects.toThrow(advice);
+});
+
+test('a stop fails if the node had no space to replace a removed file', async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const real = await openDisk(nodes.data('0'));
+  let isFull = false;
+  const open: Disk['open'] = (path, how) =>
+    isFull && path === 'starts.part' ? Promise.reject(noSpaceError(path)) : real.open(path, how);
+  const daemon = await nodes.start('0', { disk: { ...real, open }, writeLog: () => {} });
+  isFull = true;
+  rmSync(join(nodes.data('0'), 'starts'));
+  await daemon.stop();
+  await expect(daemon.stopped).rejects.toThrow('stopped before it had repaired starts');
 });

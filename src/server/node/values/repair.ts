@@ -137,14 +137,15 @@ export class ValueRepair {
     });
   }
 
-  /** Waits a limited time until the values that only this process can still read are saved. */
-  async settle(): Promise<void> {
+  /** Returns false if values that only this process may be able to read are not saved in time. */
+  async settle(): Promise<boolean> {
     const { clock, snapshotWriter, values, valueWork } = this.#deps;
-    if (values.files === null || !values.hasValueFiles) return;
+    if (values.files === null || !values.hasValueFiles) return true;
     for (const file of await findIncompleteFiles(values.files)) this.#examine(file);
-    const endMs = clock.now() + limits.fileRepairMs;
+    const endMs = clock.now() + limits.stopRepairMs;
     while (this.isExamining || (this.#snapshot === 'requested' && snapshotWriter.isRewriting))
-      if (clock.now() >= endMs || !(await valueWork.pause(settlePollMs))) return;
+      if (clock.now() >= endMs || !(await valueWork.pause(settlePollMs))) return false;
+    return true;
   }
 
   stop(): void {

@@ -46,15 +46,14 @@ export class FileMonitor {
     );
   }
 
-  /** Checks the files now, and waits a limited time for their repair. */
-  async settle(): Promise<void> {
-    const { clock, logger } = this.#deps;
-    const endMs = clock.now() + limits.fileRepairMs;
+  /** Checks the files now, and waits a limited time for their repair. Returns those still damaged. */
+  async settle(): Promise<string[]> {
+    const { clock } = this.#deps;
+    const endMs = clock.now() + limits.stopRepairMs;
     for (;;) {
       await this.#runPass();
       const files = [...this.#damagedSinceMs.keys()];
-      if (files.length === 0 || this.#isStopped) return;
-      if (clock.now() >= endMs) return logger.error({ files }, 'stopping with damaged files');
+      if (files.length === 0 || this.#isStopped || clock.now() >= endMs) return files;
       await new Promise<void>((resolve) => clock.after(settlePollMs, resolve));
     }
   }
