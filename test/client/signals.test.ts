@@ -72,6 +72,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   observe: (client, bounds) => client.observe('/a', bounds).next(),
   health: (client, bounds) => client.health(bounds),
   logLevel: (client, bounds) => client.logLevel(null, bounds),
+  lostValues: (client, bounds) => client.admin.lostValues({ recheck: 'none', from: 0 }, bounds),
   connections: (client, bounds) => client.admin.connections(bounds),
   disconnect: (client, bounds) => client.admin.disconnect('10.0.0.7', bounds),
   leases: (client, bounds) => client.admin.leases(bounds),
