@@ -136,7 +136,9 @@ export async function saveFirstEntry(membership: Membership, store: NodeStore): 
   const { log, recovered } = store;
   assert(isLogEmpty(recovered), 'E1: a cluster is bootstrapped only on an empty log');
   const lastPosition = { index: logIndex(1), term: term(1) };
-  const hardState = { term: lastPosition.term, votedFor: membership.voters[0] ?? null };
+  // An abandoned restore may have stored a later term.
+  const currentTerm = term(Math.max(lastPosition.term, recovered.hardState.term));
+  const hardState = { term: currentTerm, votedFor: membership.voters[0] ?? null };
   const entries = [{ ...lastPosition, time: noTime, kind: 'membership' as const, membership }];
   await log.save({ snapshot: null, hardState, truncateFrom: null, entries, lastPosition });
   return { ...store, recovered: { ...recovered, hardState, entries } };

@@ -123,14 +123,16 @@ export class Joiner {
       { deps, nodeId: node.id, values: store.values, intent: store.intent },
       signal,
     );
+    const { hardState, suspect } = store.recovered;
+    // A node without entries cannot campaign, so its own vote is from an interrupted bootstrap.
+    const ownTerm = hardState.votedFor === node.id && suspect === null ? hardState.term : 0;
     return run({
       deps,
       nodeId: node.id,
       attach: (addresses) => this.#attach(attachAttemptMs, addresses),
       belongsToCluster,
-      // A non-zero term means that another node treats this one as a member and will replicate to
-      // it.
-      mayBootstrap: () => node.status().raft.term === 0,
+      // Any other term means that another node treats this one as a member and will replicate to it.
+      mayBootstrap: () => node.status().raft.term === ownTerm,
       seedVote: store.seedVote,
       backup,
     }).finally(() => backup.close());
