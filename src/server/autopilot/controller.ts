@@ -72,6 +72,7 @@ export class MembershipController {
    * the path of their `state` file.
    */
   readonly #downVotersWithBlockedStateFile = new Set<NodeId>();
+  #lastChange = { index: 0, seenAtMs: 0 };
   #timer: Timer | null = null;
   #isStepInFlight = false;
   #lastTransferAtMs = Number.NEGATIVE_INFINITY;
@@ -109,6 +110,8 @@ export class MembershipController {
     const status = node.status();
     const view = node.view();
     this.#trackCaughtUp(status, clock.now());
+    const { index } = status.raft.membershipAt;
+    if (index !== this.#lastChange.index) this.#lastChange = { index, seenAtMs: clock.now() };
     if (this.#isStepInFlight || status.phase !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
     const decision = this.#decide(status, view);
@@ -191,6 +194,7 @@ export class MembershipController {
       slots: readSlots(view),
       leadingForMs: status.leadingForMs ?? 0,
       sinceVoterChangeMs: status.sinceVoterChangeMs,
+      sinceChangeMs: nowMs - this.#lastChange.seenAtMs,
       transferAttempts: this.#transferAttempts,
       markedDown: markedDown(view, [...membership.voters, ...membership.learners]),
     };

@@ -72,7 +72,9 @@ function updateAddress(
   id: NodeId,
   entry: RosterEntry,
 ): MembershipDecision | null {
-  if ((view.otherMembers.get(id)?.silentMs ?? 0) < limits.memberUnresponsiveMs) return null;
+  const silentMs = view.otherMembers.get(id)?.silentMs ?? 0;
+  // A member that has just announced its old address again needs time to respond there.
+  if (Math.min(silentMs, view.sinceChangeMs) < limits.memberUnresponsiveMs) return null;
   const current = getAddress(state, id);
   const listed = listPeerAddresses(entry.peerUrls);
   const [address] = listed;

@@ -35,6 +35,8 @@ export type MembershipView = {
   readonly leadingForMs: number;
   /** The time since the voters last changed. Adding or removing a learner does not reset it. */
   readonly sinceVoterChangeMs: number;
+  /** The time since any change of the membership, including one of an address. */
+  readonly sinceChangeMs: number;
   /** How many leadership transfers this node has attempted. */
   readonly transferAttempts: number;
   /** Members that the membership controller marked as down in /ctl/node/ID/state. */

@@ -2,6 +2,7 @@
 // members drive membership changes.
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
+import { createRosterWrite } from '../../../src/core/roster/index.ts';
 import { Cluster, idOf } from '../../support/cluster.ts';
 
 test('a spare fills an empty slot once it has been caught up for long enough', async () => {
@@ -126,4 +127,24 @@ test('removes a dead spare, but gives a new one the full timeout to connect', as
   cluster.isolate('C');
   await cluster.until(() => cluster.learners() === '', 'C is dropped', 5000);
   expect(cluster.voters()).toBe('AB');
+});
+
+test('a member that announces its old address again has time to respond before it is moved back', async () => {
+  const cluster = await Cluster.of('AB', { controller: { silenceMs: 0 } });
+  await cluster.attach('C');
+  const id = idOf('C');
+  const getAddress = () => cluster.status('A').membership.addresses.get(id);
+  const address = getAddress();
+  const peerUrls = ['http://mistyped:1'];
+  const entries = [
+    { memberId: 7n, peerUrls, addedAs: null, nodeId: id, addressWhenListed: address.toLowerCase() },
+  ];
+  const roster = { entries, removedNodeIds: [], removedAddresses: [] };
+  cluster.propose('A', createRosterWrite(cluster.node('A').view(), roster));
+  cluster.isolate('C');
+  await cluster.until(() => getAddress() === 'mistyped:1', 'C is dialled at its listed address');
+  await cluster.change({ kind: 'setAddress', id, address });
+  await cluster.run(limits.memberUnresponsiveMs / 2);
+  expect(getAddress()).toBe(address);
+  await cluster.until(() => getAddress() === 'mistyped:1', 'C is moved back');
 });
