@@ -18,7 +18,8 @@ export const createProgress = (lastIndex: LogIndex): FollowerProgress => ({
   sentCommitIndex: noIndex,
   needsEmptyAppend: false,
   ackedReadRound: 0,
-  catchUpTargetIndex: noIndex,
+  // The commit index of a new leader may be far behind, or 0 after a restart.
+  catchUpTargetIndex: lastIndex,
   hasFinishedCatchUpRound: false,
   pendingRemoval: null,
   flow: { mode: 'probe', isPaused: false },
@@ -41,10 +42,14 @@ export function recordReply(p: FollowerProgress, boot: BootNumber, commitIndex: 
   p.ticksSinceReply = 0;
   if (!p.hasReplied) {
     p.hasReplied = true;
-    p.catchUpTargetIndex = commitIndex;
-    p.hasFinishedCatchUpRound = false;
+    restartCatchUp(p, commitIndex);
   }
   return true;
+}
+
+function restartCatchUp(p: FollowerProgress, commitIndex: LogIndex): void {
+  p.hasFinishedCatchUpRound = false;
+  if (commitIndex > p.catchUpTargetIndex) p.catchUpTargetIndex = commitIndex;
 }
 
 function resetProgress(p: FollowerProgress): void {
@@ -143,8 +148,7 @@ export function toSnapshot(
   snapshotIndex: LogIndex,
   commitIndex: LogIndex,
 ): void {
-  p.hasFinishedCatchUpRound = false;
-  p.catchUpTargetIndex = commitIndex;
+  restartCatchUp(p, commitIndex);
   p.flow = { mode: 'snapshot', snapshotIndex, ticksSinceDelivery: null };
 }
 

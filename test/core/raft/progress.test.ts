@@ -128,7 +128,7 @@ describe('boot', () => {
 
 describe('catching up', () => {
   test('a round ends when the follower reaches the commit index from its start', () => {
-    const p = createProgress(logIndex(10));
+    const p = createProgress(logIndex(6));
     recordReply(p, boot, logIndex(8));
     acknowledge(p, logIndex(7), one);
     finishCatchUpRound(p, logIndex(9));
@@ -137,6 +137,16 @@ describe('catching up', () => {
     finishCatchUpRound(p, logIndex(9));
     expect(isCaughtUp(p, 50)).toBe(true);
     expect(p.catchUpTargetIndex).toBe(9);
+  });
+
+  test('a restarted leader, which knows no commit index, waits for the log that it started with', () => {
+    const p = createProgress(logIndex(10));
+    recordReply(p, boot, logIndex(0));
+    for (const matched of [1, 9, 10]) {
+      acknowledge(p, logIndex(matched), one);
+      finishCatchUpRound(p, logIndex(0));
+      expect(isCaughtUp(p, 50)).toBe(matched === 10);
+    }
   });
 
   test('an unresponsive follower is not caught up', () => {
