@@ -49,12 +49,13 @@ test('dials an updated URL once the member is unresponsive, and lists it until t
   const entries = [
     { memberId: 'ff', nodeId: b, peerUrls: ['http://new:1'], addressWhenListed: 'b:1' },
   ];
-  const decide = (silentMs, address) =>
+  const decide = (silentMs, address, sinceChangeMs = 60_000) =>
     decideRosterStep(
-      { voters: [a], learners: [b], otherMembers: new Map([[b, { silentMs }]]) },
+      { voters: [a], learners: [b], otherMembers: new Map([[b, { silentMs }]]), sinceChangeMs },
       stateWith({ entries }, address),
     );
   expect(decide(10, 'b:1')).toBeNull();
+  expect(decide(limits.memberUnresponsiveMs, 'b:1', 10)).toBeNull();
   expect(decide(limits.memberUnresponsiveMs, 'b:1').change).toEqual({
     kind: 'setAddress',
     id: b,
