@@ -1,6 +1,6 @@
 // Removes lost values from the cluster's state, with ordinary writes.
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterError, noLease } from '../../base/index.ts';
+import { ClusterError, limits, noLease } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LostValue } from '../../protocol/native/index.ts';
 import { relayEtcdAction } from '../etcd/relay-action.ts';
@@ -67,12 +67,11 @@ async function restoreFromReplica(
       throw error;
     });
     if (file === null || file.revision !== value.changed) return false;
-    await client.set(
-      value.path,
-      file.body,
-      value.changed,
-      file.lease === noLease ? {} : { lease: file.lease },
-    );
+    const lease = file.lease === noLease ? {} : { lease: file.lease };
+    // A guard also accepts a key that was just deleted, but `ifRevision` needs a transaction.
+    if (file.body.length > limits.transactionBytesMax / 2)
+      await client.set(value.path, file.body, value.changed, lease);
+    else await client.set(value.path, file.body, { ...lease, ifRevision: value.changed });
     return lost.delete(value);
   };
   try {
