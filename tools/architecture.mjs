@@ -23,6 +23,7 @@ export const modules = {
   'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/roster':            { kind: 'pure',   may: ['base', 'core/paths', 'core/tree'], npm: [] },
   'core/watch':             { kind: 'pure',   may: ['base', 'core/paths', 'core/tree'], npm: [] },
+  'core/undo':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   protocol:                 { kind: 'pure',   may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree'], npm: ['msgpackr', '@bufbuild/protobuf'] },
   'protocol/http2':         { kind: 'pure',   may: ['base'], npm: [] },
   'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
@@ -42,7 +43,7 @@ export const modules = {
   'server/peer/websocket':  { kind: 'system', may: ['base', 'protocol', 'io/interfaces', 'io/tls', 'server/peer'], npm: ['ws'] },
   'server/node':            { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/watch', 'protocol', 'io/interfaces', 'server/values'], npm: [] },
   'server/autopilot':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'io/interfaces', 'server/node'], npm: [] },
-  'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'io/async', 'server/values'], npm: [] },
+  'server/backup':          { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/undo', 'core/watch', 'protocol', 'io/interfaces', 'io/async', 'server/values'], npm: [] },
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
   'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'client', 'server/api/rpc'], npm: [] },
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
@@ -58,7 +59,7 @@ export const modules = {
   'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories'], npm: [] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
-  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
+  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values'], npm: [] },
 };
 

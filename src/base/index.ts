@@ -24,6 +24,15 @@ export {
   sameBytes,
   utf8,
 } from './bytes.ts';
+export {
+  type ChangeTag,
+  changeIdHint,
+  changeNonceLimit,
+  formatChangeId,
+  getRevisionBeforeChange,
+  isChangeId,
+  type WriteSource,
+} from './change-id.ts';
 export { parseDuration } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {

@@ -181,9 +181,13 @@ async function open(
 ): Promise<Client> {
   const options = await createConnectOptions(flags, terminal);
   const { connect } = await import('../client/connect/index.ts');
-  return connect({ ...options, client: program, signal, openTimeoutMs }).catch((error: unknown) => {
-    throw withDefaultAddressHint(error, flags, terminal);
-  });
+  const client = await connect({ ...options, client: program, signal, openTimeoutMs }).catch(
+    (error: unknown) => {
+      throw withDefaultAddressHint(error, flags, terminal);
+    },
+  );
+  client.admin.beginChange();
+  return client;
 }
 
 /** Builds the connection options from the flags and the environment. */

@@ -155,6 +155,22 @@ export class Admin {
   }
 
   /**
+   * Makes this client's later writes one change, which `doozer undo` reverts together, until the next
+   * call. Use another client for writes that do not belong to it.
+   */
+  beginChange(): void {
+    this.#requests.beginChange();
+  }
+
+  /**
+   * Returns the id for `doozer undo --change`. It is `null` before `beginChange`, and if the cluster
+   * still awaited `doozer finish-upgrade` when the client connected.
+   */
+  getChangeId(): string | null {
+    return this.#requests.getChangeId();
+  }
+
+  /**
    * Returns one page of the damaged values of which the connected node has found no copy. Used by `doozer lost-keys`.
    *
    * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too old.

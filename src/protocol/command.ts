@@ -1,7 +1,9 @@
 import {
   AssertionError,
   bootNumber,
+  type ChangeTag,
   decodeAsciiRange,
+  isChangeId,
   keyForms,
   type NodeId,
   noLease,
@@ -52,12 +54,12 @@ import { encode, type Writer } from './writer.ts';
  * The encoding of a command in a log entry, little-endian:
  *
  *    0  u8    format version, 1
- *    1  u8    kind, with flags 0x80 (has session fields) and 0x40 (has an author)
+ *    1  u8    kind, with flags 0x80 (has session fields), 0x40 (has an author) and 0x20 (has a change tag)
  *    2  16    origin: node id
  *   18  u64   origin: boot
  *   26  u64   origin: n
- *   34        with 0x80: u64 session, u64 seq, u64 ackedBelow; with 0x40: u32 seconds since 1970, the author
- *             (`author.ts`); then the kind's own fields
+ *   34        with 0x80: u64 session, u64 seq, u64 ackedBelow; with 0x40: u32 seconds since 1970, the author;
+ *             with 0x20: the tag; then the kind's own fields
  *
  * The origin has the same offset in every version, so a node can identify the proposer of a newer
  * command that it cannot decode.
@@ -67,6 +69,8 @@ const originAt = 2;
 const commandAt = 34;
 const sessionFlag = 0x80;
 const authorFlag = 0x40;
+const changeTagFlag = 0x20;
+const kindMask = 0x1f;
 
 const path: BinaryCodec<Path> = { write: putAscii, read: (from) => from.path(false) as Path };
 /** Like `path`, but may end with a slash, because `create` completes the last name. */
@@ -244,7 +248,7 @@ export const nilOrigin: Origin = {
 
 /** Encodes a command and its metadata. An `unreadable` command cannot be encoded. */
 export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
-  const { command, origin, session, by } = envelope;
+  const { command, origin, session, by, changeTag } = envelope;
   if (command.kind === 'unreadable') {
     throw new AssertionError('cannot encode an unreadable command');
   }
@@ -252,7 +256,12 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
   const { number, write } = commands.kindOf(it);
   return encode((to) => {
     to.u8(formatVersion);
-    to.u8(number | (session === noSession ? 0 : sessionFlag) | (by === null ? 0 : authorFlag));
+    to.u8(
+      number |
+        (session === noSession ? 0 : sessionFlag) |
+        (by === null ? 0 : authorFlag) |
+        (changeTag === undefined ? 0 : changeTagFlag),
+    );
     to.ascii(origin.node);
     to.u64(origin.boot);
     to.u64(origin.n);
@@ -265,6 +274,7 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
       to.u32(envelope.wallSeconds);
       putAuthor(to, by);
     }
+    if (changeTag !== undefined) putChangeTag(to, changeTag);
     write(to, it);
   });
 }
@@ -319,10 +329,26 @@ function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   const hasAuthor = (number & authorFlag) !== 0;
   const wallSeconds = hasAuthor ? from.u32() : 0;
   const by = hasAuthor ? readAuthor(from) : null;
-  const it = commands.read(number & ~(sessionFlag | authorFlag), from);
+  const changeTag = (number & changeTagFlag) === 0 ? undefined : readChangeTag(from);
+  const it = commands.read(number & kindMask, from);
   from.expectEnd();
   const command: Command = it.kind === 'leasedSet' ? { ...it, kind: 'set' } : it;
-  return { origin, session, seq, ackedBelow, by, wallSeconds, command };
+  return { origin, session, seq, ackedBelow, by, wallSeconds, changeTag, command };
+}
+
+/* A change's id is ASCII with a u8 length prefix. A connection is a length of 0 followed by a u32. */
+
+function putChangeTag(to: Writer, tag: ChangeTag): void {
+  if (typeof tag === 'string') return putShort(to, tag);
+  to.u8(0);
+  to.u32(tag);
+}
+
+function readChangeTag(from: Reader): ChangeTag {
+  const length = from.u8();
+  if (length === 0) return from.u32();
+  const id = decodeAsciiRange(from.bytes, from.skip(length), length);
+  return isChangeId(id) ? id : from.fail('invalid change id');
 }
 
 /* An author is encoded as its name and address, each as ASCII with a u8 length prefix. */

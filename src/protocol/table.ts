@@ -24,10 +24,16 @@ type Fields = {
   };
 };
 
-/** The object type that a field table describes. */
+type OptionalNames<F extends Fields> = {
+  [Name in keyof F]: undefined extends ReturnType<F[Name]['read']> ? Name : never;
+}[keyof F];
+
+/** The object type that a field table describes. A field that may be read as `undefined` is optional. */
 export type RecordOf<F extends Fields> = {
-  readonly [Name in keyof F]: ReturnType<F[Name]['read']>;
-};
+  readonly [Name in Exclude<keyof F, OptionalNames<F>>]: ReturnType<F[Name]['read']>;
+} & { readonly [Name in OptionalNames<F>]?: ReturnType<F[Name]['read']> };
+
+type Values = { readonly [name: string]: unknown };
 
 type Kinds = {
   readonly [kind: string]: {
@@ -70,7 +76,7 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
     }));
     const last = parts.filter(({ isOmitted }) => isOmitted !== undefined).reverse();
     /** Returns the number of trailing fields to omit. */
-    const countOmitted = (value: RecordOf<F>, to: To): number => {
+    const countOmitted = (value: Values, to: To): number => {
       const first = last.findIndex(({ name, isOmitted }) => isOmitted?.(value[name], to) !== true);
       return first < 0 ? last.length : first;
     };
@@ -79,7 +85,8 @@ export function createTableHelpers<To extends RecordWriter, From extends RecordR
        * Writes the fields after `first` and `second`. `read` expects that its caller has already
        * consumed those.
        */
-      write(to: To, value: RecordOf<F>, first?: string | number, second?: number): void {
+      write(to: To, record: RecordOf<F>, first?: string | number, second?: number): void {
+        const value = record as Values;
         const length = parts.length - (last.length === 0 ? 0 : countOmitted(value, to));
         to.beginList(length + (first === undefined ? 0 : 1) + (second === undefined ? 0 : 1));
         if (first !== undefined) to.writeRecordTag(first);

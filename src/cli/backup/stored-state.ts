@@ -3,4 +3,5 @@ export {
   createTemporaryDisk,
   openBackupStore,
   readBackupState,
+  replayBackupWrites,
 } from '../../server/daemon/index.ts';

@@ -1,13 +1,14 @@
 // Commands that copy and move files within the tree: `cp` and `mv`.
+
 import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
+import { findBlockingFiles } from '../../core/paths/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
 import { isClaim } from '../files/claims.ts';
 import {
   directoryPrefix,
-  findObstacles,
   formatFileCount,
   listFiles,
   obstacleError,
@@ -223,7 +224,7 @@ async function checkTarget(
       throw new CliError(`Error: ${path} already exists; nothing was changed`, status.mismatch);
     }
   }
-  const [obstacle] = findObstacles(new Set(existingRevisionByPath.keys()), wanted);
+  const [obstacle] = findBlockingFiles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
   return { targetPaths: [...wanted], existingRevisionByPath };
 }

@@ -13,8 +13,8 @@ export const undo: Subcommand = {
     },
     {
       name: 'change',
-      valuePlaceholder: 'revisions',
-      description: 'undo only this change from the list, such as 42-57',
+      valuePlaceholder: 'id',
+      description: 'undo only this change, such as 41:0a1b2c3d or 42-57',
     },
     {
       name: 'deleted',
@@ -51,18 +51,19 @@ With --to, restores the files that were deleted since then, reverts those that w
 were created. The old state comes from the history, or else from the backup. For etcd keys, write a revision as
 etcd:REVISION or doozer:REVISION, because the two are counted separately.
 
-Without --to, lists the recent changes. --change undoes one of them, and skips the files that were changed again later.
+Without --to, lists the recent changes. Each command is one change. For clients that do not name their changes, such as
+etcd's, the list guesses from their pauses. --change undoes one change, and skips the files that were changed again later.
 
-The command prints its plan and asks before it writes, so a script needs --yes. It never changes /ctl, or a file that has
-or had a lease, such as a lock. It prints the commands that finish an interrupted undo and that reverse it. Exit status 1:
-some files were skipped because another client wrote them meanwhile.
+The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
+"doozer run", and files with a lease, such as locks. It prints the commands that finish an interrupted undo and that reverse
+it. Exit status 1: another client wrote some files meanwhile, or nothing could be undone.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",
-"event", "files", "path", "by"}.`,
+"event", "files", "path", "by", "id", "guess", "deleted"}.`,
   examples: [
     'doozer undo /config',
-    'doozer undo /config --change 42-57',
+    'doozer undo /config --change 41:0a1b2c3d',
     "doozer undo /config --to '10 minutes ago'",
     'doozer undo --etcd-prefix /app/ --to etcd:1200 --dry-run',
   ],

@@ -1,8 +1,9 @@
 // Compares the input of `doozer import` with the cluster.
 import type { ChangeSize, Client } from '../../client/index.ts';
+import { findBlockingFiles } from '../../core/paths/index.ts';
 import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
-import { directoryPrefix, findObstacles, obstacleError, walkPrefixResuming } from './listing.ts';
+import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
 import { StoredLists } from './stored-lists.ts';
 
 export type ImportChange = {
@@ -88,7 +89,7 @@ export async function planImport(
       for (const change of surplus) deletions.set(change.path, change);
     }
   }
-  const obstacles = findObstacles(others, new Set(writes.keys()));
+  const obstacles = findBlockingFiles(others, new Set(writes.keys()));
   for (const path of obstacles) {
     if (!deletions.has(path))
       throw obstacleError(

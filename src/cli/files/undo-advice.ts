@@ -16,8 +16,8 @@ export type IntendedChange = {
   readonly moved?: { readonly source: string; readonly target: string };
 };
 
-/** With more top-level directories than this, one command covers the whole tree. */
-const separateDirectoriesMax = 16;
+/** A command names at most this many paths. Beyond that, it names a common directory. */
+const separatePathsMax = 16;
 
 /**
  * Runs `work` after printing the command that undoes it, so that the command is known even if this
@@ -33,19 +33,31 @@ export async function withUndo<T>(
     return work(() => undefined);
   const client = await context.connect();
   const revision = await client.revision();
-  const command = formatDoozerCommand(context, ...listUndoWords(change, revision));
+  const id = client.admin.getChangeId();
+  const words =
+    id === null
+      ? listWordsWithoutId(change, revision)
+      : ['undo', ...listScopes(change), '--change', id];
+  const command = formatDoozerCommand(context, ...words);
   const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();
+  if (id === null && !moved)
+    context.printNotice(
+      'doozer: warning: that also undoes what other clients change there from now on; "doozer finish-upgrade" makes it exact',
+    );
   const result = await work(printUndo);
-  if (moved) return result;
+  if (id === null && moved) return result;
   // The change has succeeded, so a failure of this check must not fail the command.
   const oldest = await findOldestRevision(client).catch((error: unknown) => {
     if (error instanceof ClusterError) return 1;
     throw error;
   });
   if (oldest > revision + 1) {
+    const otherwise = moved
+      ? `; without one, run: ${formatDoozerCommand(context, ...listWordsWithoutId(change, revision))}`
+      : '';
     context.printNotice(
-      `doozer: warning: the history no longer reaches back to revision ${revision}, so the undo may need a backup`,
+      `doozer: warning: the history no longer reaches back to revision ${revision}, so the undo may need a backup${otherwise}`,
     );
   }
   return result;
@@ -60,16 +72,22 @@ export function formatDoozerCommand({ flags }: CommandContext, ...words: string[
   return formatShellCommand(['doozer', ...cluster, ...words]);
 }
 
-function listUndoWords(
-  { addedPaths = [], deletedPaths = [], deletedGlob, moved, overwrittenPaths = [] }: IntendedChange,
-  revision: number,
-): string[] {
+/** For a cluster that records no ids, because it awaits `finish-upgrade`. */
+function listWordsWithoutId(change: IntendedChange, revision: number): string[] {
+  const { addedPaths = [], deletedGlob, deletedPaths = [], moved, overwrittenPaths = [] } = change;
   if (moved) return ['mv', '-T', moved.target, moved.source];
-  const scopes = findScopes([...deletedPaths, ...overwrittenPaths, ...addedPaths]);
-  if (deletedGlob) scopes.push(deletedGlob.replace(/\/\*\*$/, '') || '/');
-  // Restoring only the missing files leaves the later changes of other clients alone.
+  const paths = [...deletedPaths, ...overwrittenPaths, ...addedPaths];
+  const scopes = !deletedGlob && paths.length <= separatePathsMax ? paths : listScopes(change);
+  // Restoring only the missing files leaves the later writes of other clients alone.
   const isDeletion = addedPaths.length + overwrittenPaths.length === 0;
   return ['undo', ...scopes, '--to', `doozer:${revision}`, ...(isDeletion ? ['--deleted'] : [])];
+}
+
+function listScopes(change: IntendedChange): string[] {
+  const { addedPaths = [], deletedGlob, deletedPaths = [], moved, overwrittenPaths = [] } = change;
+  if (moved) return [moved.source, moved.target];
+  const scopes = findScopes([...deletedPaths, ...overwrittenPaths, ...addedPaths]);
+  return deletedGlob ? [...scopes, deletedGlob.replace(/\/\*\*$/, '') || '/'] : scopes;
 }
 
 const isAtOrBelow = (path: string, directory: string): boolean =>
@@ -85,7 +103,7 @@ export function findScopes(paths: readonly string[]): string[] {
     let scope = scopes.get(top) ?? path;
     while (!isAtOrBelow(path, scope)) scope = parentOf(scope);
     scopes.set(top, scope);
-    if (scopes.size > separateDirectoriesMax) return ['/'];
+    if (scopes.size > separatePathsMax) return ['/'];
   }
   return [...scopes.values()];
 }

@@ -1,7 +1,6 @@
 // Receives everything that a parser finds in a document, and turns its keys into paths.
 import { limits, utf8 } from '../../base/index.ts';
-import { parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
-import { findFileAbove } from '../files/listing.ts';
+import { findFileAbove, parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
 import { type DocumentEntry, InputError, quoteKey } from './format.ts';
 
 export type DocumentReadOptions = {

@@ -4,10 +4,12 @@ import type { Terminal } from '../terminal.ts';
 const initialDelayMs = 1000;
 const refreshIntervalMs = 200;
 
+export type ProgressReporter = (line: () => string) => void;
+
 /** Runs `work` with a progress line, which is shown only on a terminal and is erased at the end. */
 export async function withProgress<T>(
   { showProgressLine }: Pick<Terminal, 'showProgressLine'>,
-  work: (show: (line: () => string) => void) => Promise<T>,
+  work: (show: ProgressReporter) => Promise<T>,
 ): Promise<T> {
   let nextMs = performance.now() + initialDelayMs;
   let isShown = false;

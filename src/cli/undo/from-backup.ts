@@ -1,7 +1,7 @@
 // Plans an undo by comparing a state from the backup with the cluster.
 import { ClusterError, type Lineage, sameLineage } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
-import { comparePaths, type Path } from '../../core/paths/index.ts';
+import { comparePaths, type Glob, type Path } from '../../core/paths/index.ts';
 import type { RestoredState, StoredFile } from '../../server/backup/index.ts';
 import { readBackup } from '../backup/action.ts';
 import type { PastPoint } from '../backup/restore-point.ts';
@@ -38,15 +38,15 @@ export async function planFromBackup(
 ): Promise<void> {
   const { walkRestoredFiles } = await import('../../server/backup/index.ts');
   const client = await context.connect();
+  const pairFiles = (glob: Glob): AsyncGenerator<FilePair> =>
+    pairByPath(
+      walkRestoredFiles(restored, glob),
+      walkResuming((after) => client.walk(glob.text, { after })),
+    );
   let count = 0;
   await withProgress(context.terminal, async (show) => {
     for (const selector of selectors) {
-      const { glob } = selector;
-      const currentFiles = walkResuming((after) => client.walk(glob.text, { after }));
-      for await (const { current, path, stored } of pairByPath(
-        walkRestoredFiles(restored, glob),
-        currentFiles,
-      )) {
+      for await (const { current, path, stored } of pairFiles(selector.glob)) {
         count++;
         show(() => `${count} files compared`);
         if (
@@ -60,6 +60,16 @@ export async function planFromBackup(
           body: await plan.bodies.add(stored.body),
         };
         await plan.add(path, past, current);
+      }
+    }
+    for (const { etcdTwins } of plan.unchangedArguments) {
+      for (const { glob, matches, prefix } of etcdTwins) {
+        for await (const { current, path, stored } of pairFiles(glob)) {
+          const isPermanent = !stored?.lease && !current?.lease;
+          if (stored?.revision === current?.revision || !isPermanent || !matches(path)) continue;
+          plan.changedEtcdTwins.add(prefix);
+          break;
+        }
       }
     }
   });

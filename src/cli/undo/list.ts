@@ -1,5 +1,7 @@
 // `doozer undo` without a target: lists the recent changes to choose from.
+import { getRevisionBeforeChange } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { type Change, ChangeGrouper, formatRange } from '../../core/undo/index.ts';
 import { formatTimestamp, writtenByField } from '../../protocol/native/index.ts';
 import { allGiven } from '../arguments/flags.ts';
 import { formatFileCount } from '../files/listing.ts';
@@ -9,35 +11,49 @@ import { jsonLine } from '../output/output.ts';
 import { formatAuthor } from '../output/records.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { type BulkChange, groupBulkChanges } from './bulk-changes.ts';
+import { adviseOnEtcdKeys } from './empty-plan.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes.ts';
 import type { Selection } from './selection.ts';
 
-/** The list has this many of the latest changes, of the largest writes, and of the largest deletions. */
+/** The list has this many changes of each kind that `selectNotable` looks for. */
 const shownCount = 8;
+const shownPerDirectoryMax = 3;
 
-export async function listBulkChanges(
+export async function listChanges(
   context: CommandContext,
   source: Client,
   selection: Selection,
 ): Promise<void> {
   const { flags, isJson, printNotice, terminal } = context;
   const { after, changes } = await readHistory(source, selection.enclosingGlob, null, false);
-  const all = await groupBulkChanges(changes, selection.matches);
+  const grouper = new ChangeGrouper();
+  for await (const record of changes) if (selection.isListed(record.path)) grouper.add(record);
+  const all = grouper.finish();
   const shown = isJson ? all : selectNotable(all);
   if (isJson) await terminal.write(all.map(toJsonLine).join(''));
   else if (all.length > 0)
     await terminal.write(
       formatTable([['CHANGE', 'TIME', 'WHAT', 'WHERE', 'BY'], ...shown.map(toRow)]),
     );
-  if (all.length === 0) printNotice('doozer: the history has no changes to these files');
+  if (all.length === 0) {
+    printNotice('doozer: the history has no changes to these files');
+    for (const argument of selection.arguments) {
+      const advice = await adviseOnEtcdKeys(source, argument, null);
+      if (advice !== null) printNotice(`doozer: ${advice}`);
+    }
+  }
   if (shown.length < all.length)
     printNotice(
       `doozer: these are the latest and the largest of ${all.length} changes; --json lists all`,
     );
-  if (all[0]?.first.revision === after + 1 && after > 0)
+  if (shown.some(isGuess))
     printNotice(
-      `doozer: warning: change ${formatRange(all[0])} is the oldest in the history, so it may have begun earlier`,
+      'doozer: a guess joins the writes that one client sent without a pause; check its plan before you confirm',
+    );
+  const incomplete = shown.find((change) => mayPredate(change, after));
+  if (incomplete !== undefined)
+    printNotice(
+      `doozer: warning: change ${formatId(incomplete)} may have begun before the history`,
     );
   if (after > 0)
     printNotice(
@@ -66,43 +82,73 @@ async function adviseOnNamespace(
   context.printNotice(`doozer: to return ${name} to ${goal}, run: ${command}`);
 }
 
-function selectNotable(all: readonly BulkChange[]): BulkChange[] {
-  const bySize = all
-    .filter(({ fileCount }) => fileCount > 1)
-    .sort((a, b) => a.fileCount - b.fileCount);
+const mayPredate = ({ first, id }: Change, start: number): boolean =>
+  start > 0 && (id === null ? first.revision === start + 1 : getRevisionBeforeChange(id) < start);
+
+const countFiles = ({ deletedCount, writtenCount }: Change): number => writtenCount + deletedCount;
+
+/** Selects the latest changes, those that a counter or a queue would push out, and the largest. */
+function selectNotable(all: readonly Change[]): Change[] {
+  const largest = (count: (change: Change) => number): Change[] =>
+    all.filter((change) => count(change) > 1).sort((a, b) => count(a) - count(b));
   const lists = [
     all,
-    ...['set', 'delete'].map((kind) => bySize.filter(({ first }) => first.kind === kind)),
+    withoutRepeats(all.filter(({ id }) => id !== null)),
+    withoutRepeats(all.filter(({ id }) => id === null)),
+    largest(({ writtenCount }) => writtenCount),
+    largest(({ deletedCount }) => deletedCount),
   ];
   const notable = new Set(lists.flatMap((list) => list.slice(-shownCount)));
   return all.filter((change) => notable.has(change));
 }
 
-const formatRange = ({ first, last }: BulkChange): string =>
-  first === last ? `${first.revision}` : `${first.revision}-${last.revision}`;
+/** Keeps the latest change of each place, and only a few of each directory. */
+function withoutRepeats(changes: readonly Change[]): Change[] {
+  const placesByDirectory = new Map<string, Set<string>>();
+  const kept = changes.toReversed().filter((change) => {
+    const place = formatPlace(change);
+    const places = placesByDirectory.get(toDirectory(place)) ?? new Set();
+    if (places.has(place) || places.size === shownPerDirectoryMax) return false;
+    placesByDirectory.set(toDirectory(place), places.add(place));
+    return true;
+  });
+  return kept.reverse();
+}
 
-const formatPlace = ({ fileCount, pathPrefix }: BulkChange): string =>
-  fileCount === 1 ? pathPrefix : pathPrefix.slice(0, pathPrefix.lastIndexOf('/') + 1);
+const toDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/') + 1);
 
-const verbs = { set: 'wrote', delete: 'deleted' } as const;
+const formatPlace = (change: Change): string =>
+  countFiles(change) === 1 ? change.pathPrefix : toDirectory(change.pathPrefix);
 
-function toRow(change: BulkChange): string[] {
-  const { by, kind } = change.first;
-  const what = `${verbs[kind]} ${formatFileCount(change.fileCount)}`;
+const formatId = (change: Change): string => change.id ?? formatRange(change);
+
+const isGuess = ({ id }: Change): boolean => id === null;
+
+function describeWrites({ deletedCount, writtenCount }: Change): string {
+  if (writtenCount === 0) return `deleted ${formatFileCount(deletedCount)}`;
+  return `wrote ${formatFileCount(writtenCount)}${deletedCount === 0 ? '' : `, deleted ${deletedCount}`}`;
+}
+
+function toRow(change: Change): string[] {
+  const { by } = change.first;
   return [
-    formatRange(change),
+    formatId(change),
     by ? formatTimestamp(by.time) : '-',
-    what,
+    describeWrites(change),
     formatPlace(change),
-    formatAuthor(by),
+    `${formatAuthor(by)}${isGuess(change) ? ' (guess)' : ''}`,
   ];
 }
 
-const toJsonLine = (change: BulkChange): string =>
+/** `change` is a range, which scripts for release 0.4.0 expect. */
+const toJsonLine = (change: Change): string =>
   jsonLine({
     change: formatRange(change),
-    event: change.first.kind === 'set' ? 'set' : 'del',
-    files: change.fileCount,
+    event: change.writtenCount === 0 ? 'del' : 'set',
+    files: countFiles(change),
     path: formatPlace(change),
     ...writtenByField(change.first.by),
+    id: formatId(change),
+    guess: isGuess(change),
+    deleted: change.deletedCount,
   });

@@ -1,22 +1,25 @@
-// Decides what an undo does with each file, and in which order.
+// What one run of `doozer undo` is going to write, and what it skips.
 import { limits } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
-import { findObstacles } from '../files/listing.ts';
+import { decideUndo, orderUndo, type PastVersion } from '../../core/undo/index.ts';
 import type { FileChangeStep } from '../files/steps.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { BodyStore, StoredBody } from './body-store.ts';
+import type { SelectedArgument, Selection } from './selection.ts';
 
-export type PastFile = {
-  readonly created: number;
-  readonly isLeased: boolean;
-  readonly body: StoredBody;
-};
+export type PastFile = PastVersion & { readonly body: StoredBody };
+
+export type SkipReason = 'leased' | 'changedLater' | 'createdLater' | 'supervisor';
 
 /** `past` and `current` are `null` where the file does not exist. */
 export type PlannedChange = {
   readonly path: string;
   readonly past: PastFile | null;
-  readonly current: { readonly revision: number; readonly body: StoredBody } | null;
+  readonly current: {
+    readonly created: number;
+    readonly revision: number;
+    readonly body: StoredBody;
+  } | null;
 };
 
 export const describeAction = ({
@@ -36,12 +39,34 @@ export function checkFileCount(count: number): void {
 export class UndoPlan {
   readonly bodies: BodyStore;
   readonly changes: PlannedChange[] = [];
-  readonly skippedPaths = { leased: [] as string[], changedLater: [] as string[] };
+  readonly skippedPaths: Readonly<Record<SkipReason, string[]>> = {
+    leased: [],
+    changedLater: [],
+    createdLater: [],
+    supervisor: [],
+  };
+  /** The files that have changed, but are in their earlier state again. */
+  unchangedCount = 0;
+  /** The permanent files that cannot return, because a file with a lease has their path. */
+  blockedByLeaseCount = 0;
+  /** The files that were created after the target, and deleted again. */
+  createdAndDeletedCount = 0;
+  /** The arguments that select none of the added files. */
+  readonly unchangedArguments: Set<SelectedArgument>;
+  /** The prefixes of the etcd twins that differ from the backup. */
+  readonly changedEtcdTwins = new Set<string>();
+  readonly #selection: Selection;
   readonly #isOnlyDeleted: boolean;
 
-  constructor(bodies: BodyStore, isOnlyDeleted: boolean) {
+  constructor(bodies: BodyStore, selection: Selection, isOnlyDeleted: boolean) {
     this.bodies = bodies;
+    this.unchangedArguments = new Set(selection.arguments);
+    this.#selection = selection;
     this.#isOnlyDeleted = isOnlyDeleted;
+  }
+
+  get skippedCount(): number {
+    return Object.values(this.skippedPaths).reduce((sum, { length }) => sum + length, 0);
   }
 
   /** Compares the two versions of a file. `isChangedLater` protects the current one. */
@@ -51,58 +76,53 @@ export class UndoPlan {
     current: FileContent | null,
     isChangedLater = false,
   ): Promise<void> {
+    for (const argument of this.unchangedArguments) {
+      if (argument.selectors.some(({ matches }) => matches(path)))
+        this.unchangedArguments.delete(argument);
+    }
     if (this.#isOnlyDeleted && (past === null || past.created === current?.created)) return;
-    if (await this.#isSame(past, current)) return;
-    const { changedLater, leased } = this.skippedPaths;
-    // Any file with a lease may be a lock, and a released lock's lease may still be alive.
-    if (past?.isLeased || current?.lease) leased.push(path);
-    else if (isChangedLater || (this.#isOnlyDeleted && current !== null)) changedLater.push(path);
+    const decision = decideUndo(
+      past,
+      current && { created: current.created, isLeased: Boolean(current.lease) },
+      {
+        hasSameBody: await this.#hasSameBody(past, current),
+        isChangedLater: isChangedLater || (this.#isOnlyDeleted && current !== null),
+      },
+    );
+    if (decision === 'same') this.unchangedCount += 1;
+    else if (decision !== 'write') this.skippedPaths[decision].push(path);
+    else if (this.#selection.isProtected(path)) this.skippedPaths.supervisor.push(path);
     else {
       const stored = current && {
+        created: current.created,
         revision: current.revision,
         body: await this.bodies.add(current.body),
       };
       this.changes.push({ path, past, current: stored });
     }
-    checkFileCount(this.changes.length + leased.length + changedLater.length);
+    if (decision === 'leased' && past?.isLeased === false) this.blockedByLeaseCount += 1;
+    checkFileCount(this.changes.length + this.skippedCount);
   }
 
-  /**
-   * Files return in the order of their creation, so that a watcher never sees one before an older one
-   * that it refers to. Deletions come last, unless they make room for a write.
-   */
+  addCreatedAndDeleted(path: string): void {
+    if (this.#selection.isProtected(path)) return;
+    if (this.#isOnlyDeleted) this.skippedPaths.createdLater.push(path);
+    else this.createdAndDeletedCount += 1;
+  }
+
   async *listSteps(): AsyncGenerator<FileChangeStep> {
-    const writes = this.changes.filter(({ past }) => past !== null);
-    writes.sort((a, b) => (a.past?.created ?? 0) - (b.past?.created ?? 0));
-    const deletions = this.changes.filter(({ past }) => past === null);
-    const toPaths = (changes: readonly PlannedChange[]) => new Set(changes.map(({ path }) => path));
-    const obstacles =
-      deletions.length === 0 ? new Set() : findObstacles(toPaths(deletions), toPaths(writes));
-    const selectDeletions = (isObstacle: boolean) =>
-      deletions.filter(({ path }) => obstacles.has(path) === isObstacle);
-    for (const { current, past, path } of [
-      ...selectDeletions(true),
-      ...writes,
-      ...selectDeletions(false),
-    ]) {
+    for (const { current, past, path } of orderUndo(this.changes)) {
       const revision = current?.revision ?? 0;
       if (past === null) yield { remove: { path, revision } };
-      else
-        yield {
-          write: {
-            path,
-            revision,
-            body: await this.bodies.read(past.body),
-            mustExist: current !== null,
-          },
-        };
+      else {
+        const body = await this.bodies.read(past.body);
+        yield { write: { path, revision, body, mustExist: current !== null } };
+      }
     }
   }
 
-  async #isSame(past: PastFile | null, current: FileContent | null): Promise<boolean> {
-    if (past === null || current === null) return past === current;
-    if (past.body.length !== current.body.length || past.isLeased !== Boolean(current.lease))
-      return false;
+  async #hasSameBody(past: PastFile | null, current: FileContent | null): Promise<boolean> {
+    if (past === null || past.body.length !== current?.body.length) return false;
     return Buffer.compare(await this.bodies.read(past.body), current.body) === 0;
   }
 }

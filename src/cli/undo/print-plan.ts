@@ -15,8 +15,16 @@ const actions = ['restore', 'revert', 'delete'] as const;
 const skipReasons = {
   leased: 'has or had a lease',
   changedLater: 'was changed again later',
+  createdLater: 'was deleted, but did not exist yet at that time',
+  supervisor: 'belongs to "doozer run"',
   conflict: 'was changed during the undo, or another file is in its way',
 } as const;
+
+const shortenedSkips = [
+  ['leased', 'with a lease'],
+  ['supervisor', 'of "doozer run"'],
+  ['createdLater', 'that did not exist yet'],
+] as const;
 
 export const formatSkipped = (
   path: string,
@@ -25,12 +33,12 @@ export const formatSkipped = (
 ): string =>
   isJson ? jsonLine({ path, action: 'skip', reason }) : `skip ${path}: it ${skipReasons[reason]}\n`;
 
-export function summarisePlan({ changes, skippedPaths }: UndoPlan): string {
+export function summarisePlan({ changes, skippedCount }: UndoPlan): string {
   const counts = actions.map(
     (action) =>
       `${changes.filter((change) => describeAction(change) === action).length} to ${action}`,
   );
-  return `${counts.join(', ')}, ${skippedPaths.leased.length + skippedPaths.changedLater.length} skipped`;
+  return `${counts.join(', ')}, ${skippedCount} skipped`;
 }
 
 export async function printPlan(
@@ -48,10 +56,13 @@ export async function printPlan(
         yield await formatChange(plan, change, { isDryRun, isJson });
       yield formatRest(changes.length, `to ${action}`);
     }
-    const { changedLater, leased } = plan.skippedPaths;
-    for (const path of leased.slice(0, shownMax)) yield formatSkipped(path, 'leased', isJson);
-    yield formatRest(leased.length, 'with a lease');
-    for (const path of changedLater) yield formatSkipped(path, 'changedLater', isJson);
+    for (const [reason, what] of shortenedSkips) {
+      const paths = plan.skippedPaths[reason];
+      for (const path of paths.slice(0, shownMax)) yield formatSkipped(path, reason, isJson);
+      yield formatRest(paths.length, what);
+    }
+    for (const path of plan.skippedPaths.changedLater)
+      yield formatSkipped(path, 'changedLater', isJson);
   }
   await writeBuffered(terminal, formatAll());
   for (const { past, path } of plan.changes) {

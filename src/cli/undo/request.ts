@@ -1,4 +1,9 @@
-import { truncateForMessage } from '../../base/index.ts';
+import { changeIdHint, truncateForMessage } from '../../base/index.ts';
+import {
+  type ChangeReference,
+  getRevisionBefore,
+  parseChangeReference,
+} from '../../core/undo/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -8,8 +13,10 @@ import { isEtcdSelector, type Selection } from './selection.ts';
 export type UndoRequest = {
   readonly selection: Selection;
   readonly target: PastPoint;
-  /** The last revision of the one change to undo, which directly follows `target`. `null` undoes all changes. */
-  readonly changeEnd: number | null;
+  /** The one change to undo, which follows `target`. `null` undoes all changes. */
+  readonly change: ChangeReference | null;
+  /** The value of --to if it is only a number, which may have been meant as minutes. */
+  readonly bareRevision: string | null;
 };
 
 /** Parses --to or --change. Returns `null` if neither is given. */
@@ -18,12 +25,17 @@ export function parseUndoRequest(
   selection: Selection,
 ): UndoRequest | null {
   const { flags } = context;
-  const [to, change] = [lastGiven(flags, 'to'), lastGiven(flags, 'change')];
+  const [to, change] = [lastGiven(flags, 'to'), parseChange(context)];
   if (to !== null && change !== null)
     throw new CliError('doozer: give either --to or --change', status.usage);
-  if (to !== null)
-    return { selection, target: parseTarget(context, selection, to), changeEnd: null };
-  if (change !== null) return { selection, ...parseChange(change) };
+  if (to !== null) {
+    const bareRevision = isBareRevision(to) ? to.trim() : null;
+    return { selection, target: parseTarget(context, selection, to), change, bareRevision };
+  }
+  if (change !== null) {
+    const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
+    return { selection, target, change, bareRevision: null };
+  }
   const unused = ['yes', 'deleted'].find((name) => isFlagOn(flags, name));
   if (unused === undefined) return null;
   throw new CliError(
@@ -58,11 +70,16 @@ function parseTarget(
     : target;
 }
 
-function parseChange(text: string): Omit<UndoRequest, 'selection'> {
-  const [, first, last = first] = /^([1-9][0-9]{0,14})(?:-([0-9]{1,15}))?$/.exec(text.trim()) ?? [];
-  if (Number(first) <= Number(last))
-    return { target: { kind: 'revision', revision: Number(first) - 1 }, changeEnd: Number(last) };
+/** Returns the change that --change names, or `null` if it is not given. */
+export function parseChange({ flags }: CommandContext): ChangeReference | null {
+  const text = lastGiven(flags, 'change');
+  if (text === null) return null;
+  const change = parseChangeReference(text);
+  if (change !== null) return change;
   throw new CliError(
-    `Error: invalid --change ${JSON.stringify(truncateForMessage(text))}: expected revisions such as 42 or 42-57; omit it to list the recent changes`,
+    `Error: invalid --change ${JSON.stringify(truncateForMessage(text))}: expected ${changeIdHint}, or revisions such as 42-57; omit it to list the recent changes`,
   );
 }
+
+export const formatChange = (change: ChangeReference): string =>
+  change.kind === 'id' ? change.id : `${change.first}-${change.last}`;

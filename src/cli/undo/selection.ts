@@ -5,10 +5,12 @@ import {
   compileGlob,
   etcdDirectory,
   etcdPathPrefix,
+  etcdPathToKey,
   type Glob,
   isInEtcd,
   type Path,
 } from '../../core/paths/index.ts';
+import { isSupervisorRecord } from '../../core/undo/index.ts';
 import { allGiven } from '../arguments/flags.ts';
 import { checkPathArgument, parsePathArgument } from '../arguments/path-argument.ts';
 import { directoryPrefix, isClusterPath, rejectClusterPath } from '../files/listing.ts';
@@ -18,10 +20,27 @@ import { isClusterScopedCustomResource, listNamespaceGlobs } from './kubernetes.
 
 export type Selector = { readonly glob: Glob; readonly matches: (path: string) => boolean };
 
+/** Selects the etcd keys that have the name of a path. `prefix` is the value for --etcd-prefix. */
+type EtcdTwin = Selector & { readonly prefix: string };
+
+/** One path or option of the command. */
+export type SelectedArgument = {
+  readonly words: readonly string[];
+  readonly selectors: readonly Selector[];
+  readonly etcdTwins: readonly EtcdTwin[];
+};
+
 export type Selection = {
+  readonly arguments: readonly SelectedArgument[];
   /** They may overlap. */
   readonly selectors: readonly Selector[];
   readonly matches: (path: string) => boolean;
+  /** True for a record of `doozer run`, unless an argument is exactly its path. */
+  readonly isProtected: (path: string) => boolean;
+  /** True for a selected file that is not protected. */
+  readonly isListed: (path: string) => boolean;
+  /** The arguments that an empty variable may have shortened. */
+  readonly pathsWithEmptyName: readonly string[];
   /** Matches all selected files, and possibly others. */
   readonly enclosingGlob: string;
   /** The arguments and options that select the same files again. */
@@ -29,15 +48,26 @@ export type Selection = {
 };
 
 export function parseSelection({ flags }: CommandContext, paths: readonly string[]): Selection {
-  const prefixes = allGiven(flags, 'etcd-prefix');
-  const namespaces = allGiven(flags, 'kubernetes-namespace');
-  const selectors = [
-    ...paths.flatMap(listPathGlobs).map((text) => createSelector(text, isClusterPath)),
-    ...prefixes.map(selectEtcdPrefix),
-    ...namespaces
-      .flatMap(listNamespaceGlobs)
-      .map((text) => createSelector(text, isClusterScopedCustomResource)),
+  const given: SelectedArgument[] = [
+    ...paths.map((path) => ({
+      words: [path],
+      selectors: listPathGlobs(path).map((text) => createSelector(text, isClusterPath)),
+      etcdTwins: listEtcdTwins(path),
+    })),
+    ...allGiven(flags, 'etcd-prefix').map((prefix) => ({
+      words: ['--etcd-prefix', prefix],
+      selectors: [selectEtcdPrefix(prefix)],
+      etcdTwins: [],
+    })),
+    ...allGiven(flags, 'kubernetes-namespace').map((name) => ({
+      words: ['--kubernetes-namespace', name],
+      selectors: listNamespaceGlobs(name).map((text) =>
+        createSelector(text, isClusterScopedCustomResource),
+      ),
+      etcdTwins: [],
+    })),
   ];
+  const selectors = given.flatMap((argument) => argument.selectors);
   if (selectors.length === 0) {
     const line =
       'doozer: undo needs a path, --etcd-prefix or --kubernetes-namespace; "doozer undo /" lists the changes to all files';
@@ -46,15 +76,17 @@ export function parseSelection({ flags }: CommandContext, paths: readonly string
   const commonPrefix = selectors
     .map(({ glob }) => glob.literalPrefix)
     .reduce((prefix, next) => prefix.slice(0, commonPrefixLength(prefix, next)));
+  const matches = (path: string): boolean => selectors.some((selector) => selector.matches(path));
+  const isProtected = (path: string): boolean => isSupervisorRecord(path) && !paths.includes(path);
   return {
+    arguments: given,
     selectors,
-    matches: (path) => selectors.some(({ matches }) => matches(path)),
+    matches,
+    isProtected,
+    isListed: (path) => matches(path) && !isProtected(path),
+    pathsWithEmptyName: paths.filter((path) => path !== '/' && path.endsWith('/')),
     enclosingGlob: `${commonPrefix}**`,
-    words: [
-      ...paths,
-      ...prefixes.flatMap((prefix) => ['--etcd-prefix', prefix]),
-      ...namespaces.flatMap((name) => ['--kubernetes-namespace', name]),
-    ],
+    words: given.flatMap(({ words }) => words),
   };
 }
 
@@ -67,6 +99,19 @@ function listPathGlobs(given: string): string[] {
   const path = parsePathArgument(given);
   const below = `${directoryPrefix(path)}**`;
   return path === '/' || path === etcdDirectory ? [below] : [path, below];
+}
+
+/** The files `/app` and `/app/x` have the names of the keys `/app`, `/app/x`, `app` and `app/x`. */
+function listEtcdTwins(given: string): EtcdTwin[] {
+  const path = given.replace(/\/?[^/]*[*?].*|\/$/, '');
+  if (path === '' || isInEtcd(path)) return [];
+  return [path, path.slice(1)].map((prefix) => ({
+    ...createSelector(
+      `${etcdPathPrefix(prefix)}**`,
+      (file) => !`${etcdPathToKey(file as Path)}/`.startsWith(`${prefix}/`),
+    ),
+    prefix,
+  }));
 }
 
 function selectEtcdPrefix(prefix: string): Selector {

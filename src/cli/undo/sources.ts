@@ -1,21 +1,20 @@
 // Finds the old state: in the history of the connected node, in that of another member, or in the backup.
 import { ClusterError, must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { getRevisionBefore, isUndoable } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
-import type { PastPoint } from '../backup/restore-point.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { planChangeFromBackup } from './change-from-backup.ts';
 import { planFromBackup, readTargetState } from './from-backup.ts';
 import { planFromHistory } from './from-history.ts';
+import { withLongestHistory } from './members.ts';
 import type { UndoPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
 export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revision: number };
-
-/** How long another member has to respond. */
-const memberTimeoutMs = 3000;
 
 /** Fills `plan`. @throws CliError with the reasons, if no source has the target. */
 export async function fillPlan(
@@ -23,8 +22,6 @@ export async function fillPlan(
   request: UndoRequest,
   plan: UndoPlan,
 ): Promise<PlanOrigin> {
-  const { changeEnd, selection, target } = request;
-  const client = await context.connect();
   const tryHistory = (source: Client): Promise<number | null> =>
     planFromHistory(context, source, request, plan).catch((error: unknown) => {
       const code = error instanceof ClusterError ? error.code : null;
@@ -34,26 +31,37 @@ export async function fillPlan(
   let historyReason =
     'no node responded with a history; those before release 0.4.0 offer only "doozer history --at"';
   const revision =
-    (await tryHistory(client)) ??
-    (await withLongestHistory(context, selection.enclosingGlob, (source, start) => {
-      if (start !== null)
-        historyReason = `it starts later; its oldest state is --to doozer:${start}`;
-      return tryHistory(source);
+    (await tryHistory(await context.connect())) ??
+    (await withLongestHistory(context, request.selection.enclosingGlob, async (source, start) => {
+      const found = await tryHistory(source);
+      if (found === null && start !== null)
+        historyReason = await describeShortHistory(source, request, start);
+      return found;
     }));
   if (revision !== null) return { source: 'history', revision };
 
   const fail = (backupReason: string): never => {
     throw new CliError(
-      `Error: neither the history nor the backup provides the state at ${describeTarget(target)}; nothing was changed\n  history: ${historyReason}\n  backup: ${backupReason}`,
+      `Error: neither the history nor the backup provides ${describeTarget(request)}; nothing was changed\n  history: ${historyReason}\n  backup: ${backupReason}`,
     );
   };
+  return { source: 'backup', revision: await fillFromBackup(context, request, plan, fail) };
+}
+
+async function fillFromBackup(
+  context: CommandContext,
+  { change, selection, target }: UndoRequest,
+  plan: UndoPlan,
+  fail: (reason: string) => never,
+): Promise<number> {
+  const client = await context.connect();
   const url =
     lastGiven(context.flags, 'backup') ??
     (await client.admin.health()).backup?.store ??
     fail('the node runs without one; if there is one, name it with --backup');
-  if (changeEnd !== null)
+  if (change?.kind === 'range')
     fail(
-      'it cannot single out one change; give that revision to --to, and add --deleted for a deletion',
+      'it can single out a change only by its id; give that revision to --to, and add --deleted for a deletion',
     );
   const lineage = must(
     (await client.admin.members()).lineage,
@@ -62,7 +70,7 @@ export async function fillPlan(
   context.printNotice(
     `doozer: the history does not reach back that far; reading the backup at ${url}`,
   );
-  const restored = await readTargetState(context, url, lineage, target).catch((error: unknown) => {
+  const explain = (error: unknown): never => {
     if (!(error instanceof ClusterError)) throw error;
     const advice = error.code.startsWith('ERR_STORE_')
       ? ' (--backup and --backup-key tell this command how to read it)'
@@ -70,52 +78,43 @@ export async function fillPlan(
     return fail(
       `${error.message.replace(/--at (?=[0-9]+(?![0-9-]))/g, '--to doozer:').replaceAll('--at ', '--to ')}${advice}`,
     );
-  });
+  };
+  if (change?.kind === 'id') {
+    const { id } = change;
+    await planChangeFromBackup(context, { url, lineage }, { id, selection }, plan).catch(explain);
+    return getRevisionBefore(change);
+  }
+  const restored = await readTargetState(context, url, lineage, target).catch(explain);
   try {
     await planFromBackup(context, restored, selection, plan);
-    return { source: 'backup', revision: restored.state.revision };
+    return restored.state.revision;
   } finally {
     await restored.values.close();
   }
 }
 
-/**
- * Calls `use` with the node whose history of `glob` starts first, and with the revision of that start.
- * A node that joined or fell behind recently has less history than the others.
- */
-export async function withLongestHistory<T>(
-  context: CommandContext,
-  glob: string,
-  use: (source: Client, start: number | null) => Promise<T>,
-): Promise<T> {
-  const client = await context.connect();
-  const { membership } = await client.admin.members();
-  const others = await keepFulfilled(
-    [...membership.addresses.values()].map((address) =>
-      context.connectTo(address, memberTimeoutMs),
-    ),
-  );
-  try {
-    const [longest] = (
-      await keepFulfilled(
-        [client, ...others].map(async (source) => ({
-          source,
-          start: (await readHistory(source, glob, null, false)).after,
-        })),
-      )
-    ).sort((a, b) => a.start - b.start);
-    return await use(longest?.source ?? client, longest?.start ?? null);
-  } finally {
-    await Promise.all(others.map((other) => other.close()));
+/** Undoing only the end of a change must be the user's decision, so this names that part. */
+async function describeShortHistory(
+  source: Client,
+  { change, selection }: UndoRequest,
+  start: number,
+): Promise<string> {
+  let [first, last] = [0, 0];
+  if (change?.kind === 'id') {
+    const { changes } = await readHistory(source, selection.enclosingGlob, null, false);
+    for await (const record of changes) {
+      if (record.source?.tag !== change.id || !isUndoable(record)) continue;
+      if (selection.isListed(record.path))
+        [first, last] = [first || record.revision, record.revision];
+    }
   }
+  return first === 0
+    ? `it starts later; its oldest state is --to doozer:${start}`
+    : `it may lack the first writes of the change; to undo the rest, use --change ${first}-${last}`;
 }
 
-const keepFulfilled = async <T>(promises: readonly Promise<T>[]): Promise<T[]> =>
-  (await Promise.allSettled(promises)).flatMap((result) =>
-    result.status === 'fulfilled' ? [result.value] : [],
-  );
-
-function describeTarget(target: PastPoint): string {
-  if (target.kind === 'time') return formatTimestamp(target.wallMs);
-  return `${target.kind === 'etcdRevision' ? 'etcd ' : ''}revision ${target.revision}`;
+function describeTarget({ change, target }: UndoRequest): string {
+  if (change?.kind === 'id') return `all of change ${change.id}`;
+  if (target.kind === 'time') return `the state at ${formatTimestamp(target.wallMs)}`;
+  return `the state at ${target.kind === 'etcdRevision' ? 'etcd ' : ''}revision ${target.revision}`;
 }

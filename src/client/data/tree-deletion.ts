@@ -31,6 +31,8 @@ export type TreeDeletionDeps = {
   readonly fetchHealth: () => Promise<NodeHealth>;
   readonly fetchUsage: (request: RequestFields<'usage'>) => Promise<ReplyTo<'usage'>>;
   readonly fetchRevision: () => Promise<number>;
+  /** Returns the id for the deletion's writes, or `null` if the cluster records none. */
+  readonly getChangeId: () => Promise<string | null>;
   /** Called after each step that deleted files, with the total so far. */
   readonly onProgress?: ((deleted: number) => void) | undefined;
 };
@@ -77,6 +79,7 @@ export class TreeDeletion {
   readonly #path: string;
   readonly #hasRevisionGuard: boolean;
   #deletableRevisionMax: number;
+  #changeId: string | null = null;
   #isFile = false;
   #usesTransactionFallback = false;
 
@@ -114,7 +117,8 @@ export class TreeDeletion {
     }
     // The undo would not restore a later write, so that is kept.
     this.#deletableRevisionMax = Math.min(this.#deletableRevisionMax, revision);
-    const undo = formatUndoCommand(path, revision);
+    this.#changeId = await this.#deps.getChangeId();
+    const undo = formatUndoCommand(path, this.#changeId, revision);
     const warning = `${suspicion}, and all files in it are deleted. If you mean that, ${remedy}. Otherwise run: ${undo} (${leasedFilesCaveat})`;
     return { warning, undo };
   }
@@ -143,6 +147,7 @@ export class TreeDeletion {
     try {
       this.#isFile = this.#path !== '/' && (await this.#deps.isFile(this.#path));
       this.#usesTransactionFallback = this.#isFile;
+      this.#changeId ??= await this.#deps.getChangeId();
       // Check the whole subtree first, so that an existing conflict leaves it intact.
       const conflict = this.#hasRevisionGuard ? await this.#runPass(true) : null;
       const firstKept = conflict ?? (await this.#runPass(false));
@@ -186,6 +191,7 @@ export class TreeDeletion {
         upTo: Number.isFinite(this.#deletableRevisionMax) ? this.#deletableRevisionMax : null,
         limit: limits.deleteTreeStepFilesMax,
         isCheck,
+        changeId: this.#changeId ?? undefined,
       });
       this.#deletableRevisionMax = Math.min(this.#deletableRevisionMax, step.revision - step.count);
       return step;
@@ -213,7 +219,13 @@ export class TreeDeletion {
         const { revision } =
           ifTrue.length === 0
             ? { revision: at }
-            : await this.#deps.transact({ kind: 'transact', compares: [], ifTrue, ifFalse: [] });
+            : await this.#deps.transact({
+                kind: 'transact',
+                compares: [],
+                ifTrue,
+                ifFalse: [],
+                changeId: this.#changeId ?? undefined,
+              });
         const firstKept = newer[0]?.path ?? null;
         const next = files[limit - 1]?.path ?? null;
         return { revision, count: ifTrue.length, kept: newer.length, firstKept, next };
@@ -255,6 +267,10 @@ export async function deleteTree(
     fetchHealth: async () => (await requests.send(action, { kind: 'health' }, options)).health,
     fetchUsage: (request) => requests.send(action, request, options),
     fetchRevision: () => requests.fetchRevision(options),
+    getChangeId: async () => {
+      if (!requests.deps.connections.isConnected) await requests.fetchRevision(options);
+      return requests.getChangeId() ?? requests.createChangeId();
+    },
     onProgress,
   };
   const upTo =

@@ -29,6 +29,9 @@ export async function findUndoObstacle(
 /** Part of every warning about such a deletion. */
 export const leasedFilesCaveat = 'an undo does not restore files with a lease';
 
-/** Returns the command that restores the files that were at `path` at `revision`. */
-export const formatUndoCommand = (path: string, revision: number): string =>
-  formatShellCommand(['doozer', 'undo', path, '--to', `doozer:${revision}`, '--deleted']);
+/** Returns the command that undoes a deletion at `path`. Without an id, it restores the files of `revision`. */
+export function formatUndoCommand(path: string, changeId: string | null, revision: number): string {
+  const target =
+    changeId === null ? ['--to', `doozer:${revision}`, '--deleted'] : ['--change', changeId];
+  return formatShellCommand(['doozer', 'undo', path, ...target]);
+}

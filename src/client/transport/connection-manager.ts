@@ -78,6 +78,7 @@ export class ConnectionManager {
   #expectedLineage: Lineage | null;
   #lastFailure: ClusterError | null = null;
   #behaviourVersion = 0;
+  #welcomeRevision = 0;
 
   constructor(deps: ConnectionManagerDeps, options: ConnectionManagerOptions) {
     this.#deps = deps;
@@ -102,6 +103,11 @@ export class ConnectionManager {
   /** The cluster's behaviour version when the client last connected, or 0 if it is unknown. */
   get behaviourVersion(): number {
     return this.#behaviourVersion;
+  }
+
+  /** The revision of the node when the client last connected, or 0 if it is unknown. */
+  get welcomeRevision(): number {
+    return this.#welcomeRevision;
   }
 
   /** The last connection error, if any. */
@@ -301,6 +307,7 @@ export class ConnectionManager {
     this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
     this.#connection = connection;
     this.#behaviourVersion = welcome.behaviourVersion ?? 0;
+    this.#welcomeRevision = welcome.revision ?? 0;
     this.#failedDialRounds = 0;
     this.#lastFailure = null;
     if (clusterId !== null) this.#expectedLineage = { clusterId, epoch, epochId };

@@ -1,4 +1,4 @@
-import type { Revision } from '../../base/index.ts';
+import { changeNonceLimit, formatChangeId, type Revision } from '../../base/index.ts';
 import {
   checkDecodable,
   checkDuration,
@@ -27,6 +27,9 @@ type CallOverrides<Kind extends RequestKind> = Pick<
   readonly defaultTimeoutMs?: number;
 };
 
+/** The behaviour version from which the cluster records the ids of changes. */
+const changeTagsVersion = 6;
+
 /** Sends the requests of one client, and tracks the highest revision in their responses. */
 export class Requests {
   readonly deps: Required<CallDeps>;
@@ -35,6 +38,8 @@ export class Requests {
   readonly pendingWork: PendingWork;
   readonly #diagnostics: Diagnostics | null;
   #highestSeenRevision = 0;
+  /** The change that all writes belong to. Its id is created late, so that it has a recent revision. */
+  #change: { id: string | null } | null = null;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
     this.pendingWork = new PendingWork(deps.clock);
@@ -57,6 +62,24 @@ export class Requests {
 
   readonly onRevision = (revision: number): number => this.recordRevision(revision);
 
+  beginChange(): void {
+    this.#change = { id: null };
+  }
+
+  getChangeId(): string | null {
+    if (this.#change === null) return null;
+    this.#change.id ??= this.createChangeId();
+    return this.#change.id;
+  }
+
+  /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
+  createChangeId(): string | null {
+    const { connections, prng } = this.deps;
+    if (connections.behaviourVersion < changeTagsVersion) return null;
+    const revision = Math.max(this.#highestSeenRevision, connections.welcomeRevision);
+    return formatChangeId(revision, prng.below(changeNonceLimit));
+  }
+
   createCall<Kind extends RequestKind>(
     errorPrefix: string,
     request: RequestFields<Kind>,
@@ -69,9 +92,10 @@ export class Requests {
       ? (overrides.defaultTimeoutMs ?? this.defaultTimeoutMs)
       : checkDuration(timeoutMs, 'timeoutMs');
     const { onRevision } = this;
+    const changeId = this.#change && requestRules[request.kind].hasChangeId && this.getChangeId();
     const plan = {
       errorPrefix,
-      request,
+      request: changeId ? { changeId, ...request } : request,
       signal,
       timeoutMs: ms,
       isTimeoutExtensible,

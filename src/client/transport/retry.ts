@@ -21,6 +21,8 @@ type RequestRule = {
   readonly needsValidation?: true;
   /** The response may take a long time, so silence does not suggest a dead connection. */
   readonly isPatient?: true;
+  /** The request can name the change that it belongs to. */
+  readonly hasChangeId?: true;
 };
 
 /** The retry rule and expected reply for each kind of request. Watches have their own rules. */
@@ -52,13 +54,18 @@ const requests = {
   change: { retryRule: 'once', replyKind: 'members', needsValidation: true },
   transfer: { retryRule: 'once', replyKind: 'members', needsValidation: true },
   finishUpgrade: { retryRule: 'repeat', replyKind: 'members' },
-  set: { retryRule: 'session', replyKind: 'revision' },
-  delete: { retryRule: 'session', replyKind: 'revision' },
-  deleteTree: { retryRule: 'session', replyKind: 'deleted' },
+  set: { retryRule: 'session', replyKind: 'revision', hasChangeId: true },
+  delete: { retryRule: 'session', replyKind: 'revision', hasChangeId: true },
+  deleteTree: { retryRule: 'session', replyKind: 'deleted', hasChangeId: true },
   nop: { retryRule: 'session', replyKind: 'revision' },
-  create: { retryRule: 'session', replyKind: 'created' },
-  count: { retryRule: 'session', replyKind: 'counted' },
-  transact: { retryRule: 'session', replyKind: 'decided', needsValidation: true },
+  create: { retryRule: 'session', replyKind: 'created', hasChangeId: true },
+  count: { retryRule: 'session', replyKind: 'counted', hasChangeId: true },
+  transact: {
+    retryRule: 'session',
+    replyKind: 'decided',
+    needsValidation: true,
+    hasChangeId: true,
+  },
   grant: { retryRule: 'session', replyKind: 'lease' },
   enqueue: { retryRule: 'session', replyKind: 'enqueued' },
   revoke: { retryRule: 'session', replyKind: 'revision' },

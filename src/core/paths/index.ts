@@ -11,6 +11,7 @@ export {
 } from './etcd.ts';
 export type { Glob } from './glob.ts';
 export { compileGlob } from './glob.ts';
+export { findBlockingFiles, findFileAbove } from './obstacles.ts';
 export type { Path, PathBytes } from './path.ts';
 export {
   ancestorPaths,

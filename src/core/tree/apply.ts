@@ -42,6 +42,7 @@ import {
   type Change,
   type Command,
   type CommandEnvelope,
+  changeTagsVersion,
   deadlinesVersion,
   deleteTreeVersion,
   diskValuesVersion,
@@ -106,6 +107,7 @@ function applyEnvelope(
   }
   const isReadable =
     (given.by === null || behaviourVersion >= authorsVersion) &&
+    (given.changeTag === undefined || behaviourVersion >= changeTagsVersion) &&
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
     (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
     (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&
@@ -186,7 +188,7 @@ function finishCommand(
 }
 
 /**
- * Returns what earlier releases decode from an envelope that has an author or an unknown command.
+ * Returns what earlier releases decode from an envelope that has a later field or an unknown command.
  */
 const toUnreadable = ({ origin }: CommandEnvelope): CommandEnvelope => ({
   ...{ origin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship },

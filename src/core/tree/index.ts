@@ -167,6 +167,7 @@ export type {
 } from './types.ts';
 export {
   authorsVersion,
+  changeTagsVersion,
   deadlinesVersion,
   deleteTreeVersion,
   diskValuesVersion,

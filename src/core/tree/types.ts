@@ -1,5 +1,6 @@
 import type {
   BootNumber,
+  ChangeTag,
   ClusterTime,
   ErrorCode,
   KeyForm,
@@ -218,8 +219,10 @@ export const largeEtcdRequestsVersion = 5;
 export const rosterVersion = 5;
 /** The behaviour version that added etcd's users and roles. */
 export const etcdUsersVersion = 5;
+/** The behaviour version from which a command records the change or the connection that sent it. */
+export const changeTagsVersion = 6;
 /** The highest behaviour version that this release supports. */
-export const newestVersion = 5;
+export const newestVersion = 6;
 
 /**
  * The limits that `apply` enforces. They are replicated state, so they never depend on a node's
@@ -284,6 +287,8 @@ export type CommandEnvelope = Authorship & {
   readonly session: SessionId;
   readonly seq: number;
   readonly ackedBelow: number;
+  /** Only the history uses it. Absent for the cluster's own commands, and before `changeTagsVersion`. */
+  readonly changeTag?: ChangeTag | undefined;
   readonly command: Command;
 };
 

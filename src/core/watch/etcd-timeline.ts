@@ -1,4 +1,4 @@
-import { must, Ring } from '../../base/index.ts';
+import { type ChangeTag, must, Ring } from '../../base/index.ts';
 import {
   type Author,
   type Authorship,
@@ -7,8 +7,11 @@ import {
   type TreeState,
 } from '../tree/index.ts';
 
-/** The author and time of an etcd revision, and the tree's revision after it. */
-export type EtcdCommit = Authorship & { readonly treeRevision: number };
+/** The sender and time of an etcd revision, and the tree's revision after it. */
+export type EtcdCommit = Authorship & {
+  readonly treeRevision: number;
+  readonly tag?: ChangeTag | undefined;
+};
 
 export type SavedEtcdTimeline = {
   /** Latest first. */
@@ -26,6 +29,7 @@ export class EtcdTimeline {
   #treeRevisions = new Ring<number>(0);
   #authors = new Ring<Author>(0);
   #wallSeconds = new Ring<number>(0);
+  #tags = new Ring<ChangeTag>(0);
   /** No client wrote `oldestRevision` or an earlier one after this Unix time. 0 if unknown. */
   startSeconds = 0;
   /** The last etcd revision whose entry had other events too, so that its changes cannot be numbered. */
@@ -43,7 +47,8 @@ export class EtcdTimeline {
     const treeRevision = this.#treeRevisions.at(etcdRevision);
     if (treeRevision === null) return null;
     const wallSeconds = this.#wallSeconds.at(etcdRevision) ?? 0;
-    return { treeRevision, by: this.#authors.at(etcdRevision), wallSeconds };
+    const tag = this.#tags.at(etcdRevision) ?? undefined;
+    return { treeRevision, by: this.#authors.at(etcdRevision), wallSeconds, tag };
   }
 
   /** Returns the tree's revision after `etcdRevision`. Before the timeline, it only preserves their order. */
@@ -66,21 +71,23 @@ export class EtcdTimeline {
 
   /** `saved` must end at the etcd revision of `state`. */
   resetTo({ etcd, revision }: TreeState, saved?: SavedEtcdTimeline): void {
-    const commits = saved?.commits.length
+    const commits: readonly EtcdCommit[] = saved?.commits.length
       ? saved.commits
       : [{ ...noAuthorship, treeRevision: revision }];
     const oldest = (etcd?.revision ?? 0) - commits.length + 1;
     this.#treeRevisions = new Ring(oldest);
     this.#authors = new Ring(oldest);
     this.#wallSeconds = new Ring(oldest);
+    this.#tags = new Ring(oldest);
     this.startSeconds = 0;
     this.lastMixedRevision = saved?.lastMixedRevision ?? 0;
     if (etcd === null) return;
-    for (const commit of commits.toReversed()) this.#append(commit.treeRevision, commit);
+    for (const commit of commits.toReversed())
+      this.#append(commit.treeRevision, commit, commit.tag);
   }
 
   /** Call with the result of every entry. */
-  record(state: TreeState, events: readonly Event[]): void {
+  record(state: TreeState, events: readonly Event[], tag?: ChangeTag): void {
     const { etcd } = state;
     if (etcd === null) return;
     const step = etcd.revision - (this.#treeRevisions.endIndex - 1);
@@ -91,17 +98,19 @@ export class EtcdTimeline {
     const { history, revision } = etcd;
     if (events.length > 1 && events.length !== history.endPosition - history.findPosition(revision))
       this.lastMixedRevision = revision;
-    this.#append(state.revision, first);
+    this.#append(state.revision, first, tag);
   }
 
-  #append(treeRevision: number, { by, wallSeconds }: Authorship): void {
+  #append(treeRevision: number, { by, wallSeconds }: Authorship, tag?: ChangeTag): void {
     this.#treeRevisions.push(treeRevision);
     this.#authors.push(by);
     this.#wallSeconds.push(wallSeconds);
+    this.#tags.push(tag ?? null);
     if (this.#treeRevisions.endIndex - this.oldestRevision <= this.#lengthMax) return;
     this.#treeRevisions.shift();
     this.#authors.shift();
     this.#wallSeconds.shift();
+    this.#tags.shift();
     this.startSeconds = this.#wallSeconds.at(this.oldestRevision) || this.startSeconds;
   }
 }

@@ -1,4 +1,11 @@
-import { assert, must, type Revision, Ring } from '../../base/index.ts';
+import {
+  assert,
+  type ChangeTag,
+  must,
+  type Revision,
+  Ring,
+  type WriteSource,
+} from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import { type Event, eventBodyBytes, type File, type TreeState, type View } from '../tree/index.ts';
 import { EtcdTimeline, type SavedEtcdTimeline } from './etcd-timeline.ts';
@@ -29,6 +36,8 @@ export type HistoryOptions = {
 export type SavedHistory = {
   /** Latest first. */
   readonly events: readonly Event[];
+  /** The source of each event. */
+  readonly sources: readonly (WriteSource | undefined)[];
   readonly startSeconds: number;
   readonly etcdTimeline: SavedEtcdTimeline;
 };
@@ -85,20 +94,20 @@ export class History {
   }
 
   /** Replaces `push` for a change with too many events to add at once. Discards all earlier events. */
-  skip(state: TreeState, events: readonly Event[]): void {
-    this.etcdTimeline.record(state, events);
+  skip(state: TreeState, events: readonly Event[], tag?: ChangeTag): void {
+    this.etcdTimeline.record(state, events, tag);
     this.#restartAt(state);
   }
 
   #restartAt(state: TreeState, saved?: SavedHistory): void {
     const { revision } = state;
-    const { events = [], startSeconds = 0 } = saved ?? {};
+    const { events = [], sources = [], startSeconds = 0 } = saved ?? {};
     const earlier = events.slice(1).reverse();
     this.#startRevision = revision - events.length;
     this.#startSeconds = startSeconds;
     this.#events = new PastEvents(revision - earlier.length);
-    for (const event of earlier) this.#events.push(event);
-    this.#events.push(events[0] ?? state.lastEvent);
+    for (const event of earlier) this.#events.push(event, sources[revision - event.revision]);
+    this.#events.push(events[0] ?? state.lastEvent, sources[0]);
     this.#views = new PastViews(state, {
       get: (key) => this.current.leases.get(key),
       scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
@@ -119,16 +128,18 @@ export class History {
    * Adds the events of one change and the resulting state. A read at any of their revisions returns
    * that state, so the change appears atomic.
    */
-  push(state: TreeState, events: readonly Event[]): void {
+  push(state: TreeState, events: readonly Event[], tag?: ChangeTag): void {
     const before = this.current;
     const bytesBefore = this.#readableRevisionsBytes;
     let newest = before.revision;
-    this.etcdTimeline.record(state, events);
+    this.etcdTimeline.record(state, events, tag);
     this.#events.recordIfBulkDelete(events);
+    const source =
+      tag !== undefined && events.length > 1 ? { tag, firstRevision: newest + 1 } : tag;
     for (const event of events) {
       newest++;
       assert(event.revision === newest, 'T1: the history must have no gaps');
-      this.#events.push(event);
+      this.#events.push(event, source);
       this.#readableRevisionsBytes += viewBytes + this.#events.sizeAt(newest);
     }
     assert(state.revision === newest, 'T1: the last event must have the revision of the state');
@@ -227,6 +238,11 @@ export class History {
     const requested = Math.max(1, revision);
     if (requested > this.current.revision) return 'future';
     return this.#events.at(requested) ?? 'compacted';
+  }
+
+  /** Returns the request that caused a retained event, if it was recorded. */
+  sourceAt(revision: number): WriteSource | undefined {
+    return this.#events.sourceAt(revision);
   }
 
   /**

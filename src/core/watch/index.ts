@@ -10,6 +10,7 @@ export {
   type PastChangesQuery,
   type PastEvent,
   scanPastChanges,
+  toPastEvent,
 } from './past-changes.ts';
 export type { PinStep } from './pins.ts';
 export {

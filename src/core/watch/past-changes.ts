@@ -1,6 +1,6 @@
 // Pages through the changes after a point in the past. Those of etcd keys come from the etcd history
 // where that reaches further back than the node's events, as it does after a very large deletion.
-import { limits, must, noLease } from '../../base/index.ts';
+import { limits, must, noLease, type WriteSource } from '../../base/index.ts';
 import { etcdDirectory, etcdKeyToPath, type Glob, type Path } from '../paths/index.ts';
 import {
   type Authorship,
@@ -25,6 +25,7 @@ export type PastEvent = Authorship & {
   readonly path: Path;
   readonly revision: number;
   readonly isLeased: boolean;
+  readonly source: WriteSource | undefined;
   /** Use only the body of `file`. A snapshot of the etcd history omits its other fields. */
   readonly previous: {
     readonly file: File;
@@ -144,17 +145,22 @@ function* readEvents(history: History, after: number): ChangeReader {
   for (let through = after; ; through++) {
     const event = history.eventAt(through + 1);
     if (through < history.startRevision || !(event instanceof StoredEvent)) return through;
-    const { by, file, lease, path, previousFile: old, revision, wallSeconds } = event;
-    yield {
-      kind: file === null ? 'delete' : 'set',
-      path,
-      revision,
-      by,
-      wallSeconds,
-      isLeased: lease !== noLease,
-      previous: old && { file: old, created: old.created, isLeased: wasLeased(event) },
-    };
+    yield toPastEvent(event, history.sourceAt(event.revision));
   }
+}
+
+export function toPastEvent(event: StoredEvent, source: WriteSource | undefined): PastEvent {
+  const { by, file, lease, path, previousFile: old, revision, wallSeconds } = event;
+  return {
+    kind: file === null ? 'delete' : 'set',
+    path,
+    revision,
+    by,
+    wallSeconds,
+    isLeased: lease !== noLease,
+    source,
+    previous: old && { file: old, created: old.created, isLeased: wasLeased(event) },
+  };
 }
 
 function* readEtcdChanges({ current, etcdTimeline }: History, after: number): ChangeReader {
@@ -167,6 +173,8 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
     const end = history.findPosition(revision + 1);
     const count = Math.min(end - history.findPosition(revision), commit.treeRevision - through);
     through = commit.treeRevision - count;
+    const { tag } = commit;
+    const source = tag === undefined ? undefined : { tag, firstRevision: through + 1 };
     for (let at = end - count; at < end; at += etcdSliceLength) {
       for (const { kv, previous } of history.slice(at, Math.min(end, at + etcdSliceLength))) {
         yield {
@@ -176,6 +184,7 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
           by: commit.by,
           wallSeconds: commit.wallSeconds,
           isLeased: kv.lease !== 0n,
+          source,
           previous: previous && {
             file: must(previous.file, 'a replaced version must have a value'),
             created:

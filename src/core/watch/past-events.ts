@@ -1,4 +1,4 @@
-import { must, Ring } from '../../base/index.ts';
+import { type ChangeTag, must, Ring, type WriteSource } from '../../base/index.ts';
 import { commonPrefixLength, type Path } from '../paths/index.ts';
 import {
   type CompactEvent,
@@ -28,6 +28,8 @@ export class PastEvents {
   readonly #previousFiles: Ring<File>;
   /** Caches each event's size, which is cheaper than reading an old event again. */
   readonly #sizes: Ring<number>;
+  /** A bare tag stands for a request with one event, which saves an object for most writes. */
+  readonly #sources: Ring<WriteSource | ChangeTag>;
   /** For each deleted path, the revision of its last delete event. */
   readonly #deleteRevisionByPath = new Map<Path, number>();
   /** The changes that `#deleteRevisionByPath` omits, each with its last revision. */
@@ -38,6 +40,7 @@ export class PastEvents {
     this.#compactEvents = new Ring(first);
     this.#previousFiles = new Ring(first);
     this.#sizes = new Ring(first);
+    this.#sources = new Ring(first);
   }
 
   /** The oldest revision whose event is retained. */
@@ -58,19 +61,26 @@ export class PastEvents {
   }
 
   /** `event` is `null` for the initial revision, which has no event. */
-  push(event: Event | null): void {
+  push(event: Event | null, source?: WriteSource | ChangeTag): void {
     const { trace: compact, before } = event === null ? noTrace : compactEvent(event);
     if (event !== null && event.kind !== 'set' && event.revision > this.#lastBulkDeleteRevision) {
       this.#deleteRevisionByPath.set(event.path, event.revision);
     }
     this.#compactEvents.push(compact);
     this.#previousFiles.push(before);
+    this.#sources.push(source ?? null);
     this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
   }
 
   at(revision: number): Event | null {
     const compact = this.#compactEvents.at(revision);
     return compact === null ? null : expandEvent(compact, this.#previousFiles.at(revision));
+  }
+
+  sourceAt(revision: number): WriteSource | undefined {
+    const source = this.#sources.at(revision);
+    if (source === null) return undefined;
+    return typeof source === 'object' ? source : { tag: source, firstRevision: revision };
   }
 
   /** See `History.lastDeleteRevision`. */
@@ -101,6 +111,7 @@ export class PastEvents {
     this.#compactEvents.shift();
     this.#previousFiles.shift();
     this.#sizes.shift();
+    this.#sources.shift();
     return compact?.wallSeconds ?? 0;
   }
 }

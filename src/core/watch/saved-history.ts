@@ -1,6 +1,6 @@
 // Encodes the history before a snapshot as a series of blocks (docs/internals/wal-format.md). The
 // latest changes come first, so any leading part of the series is a valid, shorter history.
-import { ClusterError, type LeaseId, type Revision } from '../../base/index.ts';
+import { ClusterError, type LeaseId, type Revision, type WriteSource } from '../../base/index.ts';
 import type { Path } from '../paths/index.ts';
 import {
   AuthorReader,
@@ -8,6 +8,7 @@ import {
   AuthorWriter,
   ByteReader,
   ByteWriter,
+  changeTagsVersion,
   eventFiles,
   type File,
   noAuthorship,
@@ -17,8 +18,11 @@ import {
 } from '../tree/index.ts';
 import type { EtcdCommit } from './etcd-timeline.ts';
 import { estimateRetainedEvent, type History, type SavedHistory } from './history.ts';
+import { TagReader, TagWriter } from './saved-tags.ts';
 
 const blockKinds = { events: 1, start: 2, etcdCommits: 3 } as const;
+/** Added to the kind of a block whose records end with a tag. Releases up to 0.4.0 cannot read those. */
+const tagsFlag = 0x10;
 const eventKinds = ['set', 'delete', 'nop'] as const;
 /** A block ends at either size, so that encoding it takes about a millisecond. */
 const blockBytes = 512 * 1024;
@@ -37,13 +41,14 @@ export function* listHistoryBlocks(
   bytesMax: number,
 ): Generator<HistoryBlock, void> {
   const writer = new ByteWriter();
+  const hasTags = history.current.behaviourVersion >= changeTagsVersion;
   const createBlock: BlockFactory = (kind, revision, files, writeRecords) => ({
     files,
     encode: () => {
       writer.clear();
-      writer.byte(blockKinds[kind]);
+      writer.byte(blockKinds[kind] | (hasTags ? tagsFlag : 0));
       writer.varint(revision);
-      writeRecords(writer, new AuthorWriter());
+      writeRecords(writer, new AuthorWriter(), hasTags ? new TagWriter() : null);
       return writer.toBytes();
     },
   });
@@ -55,7 +60,7 @@ type BlockFactory = (
   kind: keyof typeof blockKinds,
   latestRevision: number,
   files: readonly File[],
-  writeRecords: (writer: ByteWriter, authors: AuthorWriter) => void,
+  writeRecords: (writer: ByteWriter, authors: AuthorWriter, tags: TagWriter | null) => void,
 ) => HistoryBlock;
 
 function* listCommitBlocks(
@@ -64,13 +69,14 @@ function* listCommitBlocks(
   createBlock: BlockFactory,
 ): Generator<HistoryBlock, void> {
   for (let revision = latest; etcdTimeline.at(revision) !== null; revision -= blockRecordsMax) {
-    yield createBlock('etcdCommits', revision, [], (writer, authors) => {
+    yield createBlock('etcdCommits', revision, [], (writer, authors, tags) => {
       writer.varint(etcdTimeline.lastMixedRevision);
       for (let at = revision; at > revision - blockRecordsMax; at--) {
         const commit = etcdTimeline.at(at);
         if (commit === null) return;
         writer.varint(commit.treeRevision);
         authors.write(writer, commit);
+        tags?.write(writer, commit.tag);
       }
     });
   }
@@ -95,8 +101,12 @@ function* listEventBlocks(
       else startSeconds = event.wallSeconds;
     }
     const files = events.flatMap((event) => eventFiles(event, true));
-    yield createBlock('events', first, files, (writer, authors) => {
-      for (const event of events) writeEvent(writer, authors, event);
+    const sources = events.map((event) => history.sourceAt(event.revision));
+    yield createBlock('events', first, files, (writer, authors, tags) => {
+      for (const [i, event] of events.entries()) {
+        writeEvent(writer, authors, event);
+        tags?.writeSource(writer, sources[i], event.revision);
+      }
     });
   }
   yield createBlock('start', revision, [], (writer) =>
@@ -123,6 +133,7 @@ function writeEvent(writer: ByteWriter, authors: AuthorWriter, event: StoredEven
 /** Collects the saved changes that lead up to a state without a gap, and ignores all others. */
 export class SavedHistoryDecoder implements SavedHistory {
   readonly events: StoredEvent[] = [];
+  readonly sources: (WriteSource | undefined)[] = [];
   startSeconds = 0;
   readonly etcdTimeline = { commits: [] as EtcdCommit[], lastMixedRevision: 0 };
   readonly #end: HistoryEnd;
@@ -131,6 +142,7 @@ export class SavedHistoryDecoder implements SavedHistory {
     throw new ClusterError('ERR_DISK_CORRUPT', `invalid block: ${reason}`);
   });
   #authors = new AuthorReader();
+  #tags: TagReader | null = null;
   #bytesLeft: number;
 
   /** @param expiredSeconds  events from before this Unix time are dropped. */
@@ -145,7 +157,9 @@ export class SavedHistoryDecoder implements SavedHistory {
     const reader = this.#reader;
     reader.beginRecord(block, 0, block.length);
     this.#authors = new AuthorReader();
-    const [kind, latest] = [reader.byte(), reader.varint()];
+    const [flaggedKind, latest] = [reader.byte(), reader.varint()];
+    const kind = flaggedKind & ~tagsFlag;
+    this.#tags = kind === flaggedKind ? null : new TagReader();
     if (kind === blockKinds.events) return this.#readEvents(block, latest);
     if (kind === blockKinds.etcdCommits) this.#readCommits(latest);
     else if (kind !== blockKinds.start) reader.fail(`unknown kind ${kind}`);
@@ -160,12 +174,13 @@ export class SavedHistoryDecoder implements SavedHistory {
     for (let revision = latest; this.#reader.remainingBytes > 0; revision--) {
       const treeRevision = this.#reader.varint();
       const { by, wallSeconds } = this.#readAuthorship();
+      const tag = this.#tags?.read(this.#reader);
       if (
         revision > 0 &&
         revision === etcdRevision - commits.length &&
         treeRevision <= this.#end.revision
       )
-        commits.push({ treeRevision, by, wallSeconds });
+        commits.push({ treeRevision, by, wallSeconds, tag });
     }
   }
 
@@ -175,6 +190,7 @@ export class SavedHistoryDecoder implements SavedHistory {
       const kind = eventKinds[reader.byte()] ?? reader.fail('unknown event');
       const [path, authorship] = [reader.text() as Path, this.#readAuthorship()];
       const [file, previous] = [this.#readFile(block), this.#readFile(block)];
+      const source = this.#tags?.readSource(reader, revision);
       const expected = this.#end.revision - this.events.length;
       // A crash may have prevented the snapshot for which these events were saved.
       if (revision > expected) continue;
@@ -186,6 +202,7 @@ export class SavedHistoryDecoder implements SavedHistory {
         return false;
       }
       this.events.push(event);
+      this.sources.push(source);
     }
     return true;
   }

@@ -92,6 +92,15 @@ export const sinceVersion = <T>(
   isOmitted: (_, { version }) => version < since,
 });
 
+/** A last field that is omitted if it is `undefined`, and before protocol version `since`. */
+export const optionalSince = <T>(
+  since: number,
+  part: MsgpackCodec<T>,
+): TrailingMsgpackCodec<T | undefined> => ({
+  ...withDefault(undefined, part as MsgpackCodec<T | undefined>),
+  isOmitted: (value, { version }) => value === undefined || version < since,
+});
+
 export const list = <T>(
   { write, read }: MsgpackCodec<T>,
   lengthMax?: number,

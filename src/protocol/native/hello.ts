@@ -6,6 +6,7 @@ import {
   list,
   type MsgpackCodec,
   nodeId,
+  optionalSince,
   orNull,
   sinceVersion,
   text,
@@ -34,7 +35,8 @@ import { memberAddress } from './values.ts';
  * - 11: `after` in `list` and `walk`, whose pages may be empty although more items follow; `barrier`;
  *   `enqueue`, and the behaviour version in the welcome.
  * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
- * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`.
+ * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
+ *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
  */
 export const nativeProtocol = { newest: 13, oldest: 4 } as const;
 
@@ -42,6 +44,8 @@ export const nativeProtocol = { newest: 13, oldest: 4 } as const;
 export const resumablePagesVersion = 11;
 /** The first version in which `cancel` can suppress the error of the cancelled request. */
 export const quietCancelVersion = 11;
+/** The first version in which a write can name its change. */
+export const changeIdsVersion = 13;
 
 /** The first field of both hellos, so that other protocols are not mistaken for this one. */
 const magic = 'doozer';
@@ -101,6 +105,8 @@ const welcome = fields({
   epochId: text,
   /** The cluster's behaviour version, as far as this node has applied the log. */
   behaviourVersion: sinceVersion(11, whole),
+  /** The revision that this node has applied. */
+  revision: optionalSince(changeIdsVersion, whole),
 });
 
 /**

@@ -11,6 +11,7 @@ import {
   logIndex,
   nodeId,
   oneOf,
+  optionalSince,
   orNull,
   sessionId,
   signed,
@@ -21,7 +22,12 @@ import {
   whole,
   withDefault,
 } from './codecs.ts';
-import { nativeProtocol, quietCancelVersion, resumablePagesVersion } from './hello.ts';
+import {
+  changeIdsVersion,
+  nativeProtocol,
+  quietCancelVersion,
+  resumablePagesVersion,
+} from './hello.ts';
 import { pack } from './packer.ts';
 import { change, compare, level, lineage, operation, position } from './values.ts';
 
@@ -53,6 +59,9 @@ const isQuiet: TrailingMsgpackCodec<boolean> = {
   isOmitted: (value, { version }) => !value || version < quietCancelVersion,
 };
 
+/** The id of the change that a write belongs to. See `base/change-id.ts`. */
+const changeId = optionalSince(changeIdsVersion, text);
+
 /**
  * Each request is encoded as [verb, tag, ...]. Paths, globs and sizes are not validated here,
  * because an invalid one gets an error reply and must not close the connection.
@@ -75,6 +84,7 @@ const requests = {
       rev: signed,
       ...inSession,
       lease: withDefault(noLease, leaseId),
+      changeId,
     },
     (from) => ({
       kind: 'set',
@@ -86,9 +96,10 @@ const requests = {
       seq: from.unsignedInteger(),
       ackedBelow: from.unsignedInteger(),
       lease: from.valuesLeftInList === 0 ? noLease : leaseId.read(from),
+      changeId: from.valuesLeftInList === 0 ? undefined : from.text(),
     }),
   ),
-  delete: kind(3, { tag, path: text, rev: signed, ...inSession }),
+  delete: kind(3, { tag, path: text, rev: signed, ...inSession, changeId }),
   nop: kind(4, { tag, ...inSession }),
   rev: kind(5, { tag }),
   self: kind(6, { tag }),
@@ -137,9 +148,9 @@ const requests = {
   change: kind(17, { tag, change, ifMembershipAt: orNull(position) }),
   ping: kind(18, { tag }),
   /** Creates a file named `prefix` plus its creation revision in 16 digits. */
-  create: kind(19, { tag, prefix: text, body: bytes, lease: leaseId, ...inSession }),
+  create: kind(19, { tag, prefix: text, body: bytes, lease: leaseId, ...inSession, changeId }),
   /** Adds `delta` to a file that contains an integer. A missing file counts as 0. */
-  count: kind(20, { tag, path: text, delta: signed, rev: signed, ...inSession }),
+  count: kind(20, { tag, path: text, delta: signed, rev: signed, ...inSession, changeId }),
   /** Applies one of two branches atomically. */
   transact: kind(21, {
     tag,
@@ -147,6 +158,7 @@ const requests = {
     ifTrue: countedList(operation, limits.requestItemsMax),
     ifFalse: countedList(operation, limits.requestItemsMax),
     ...inSession,
+    changeId,
   }),
   /** Grants a lease. A nonzero `window` makes it a session that caches that many replies. */
   grant: kind(22, { tag, lengthMs: whole, window: whole, ...inSession }),
@@ -227,6 +239,7 @@ const requests = {
     limit: whole,
     isCheck: flag,
     ...inSession,
+    changeId,
   }),
   /** Grants a lease and creates a file on it, like `grant` followed by `create`. */
   enqueue: kind(39, { tag, prefix: text, body: bytes, lengthMs: whole, ...inSession }),

@@ -6,6 +6,7 @@ import type {
   NodeId,
   Revision,
   Term,
+  WriteSource,
 } from '../../base/index.ts';
 import type { Alarm } from '../../core/health/index.ts';
 
@@ -246,6 +247,11 @@ export type PastChange = {
     readonly isLeased: boolean;
     readonly body: Uint8Array | null;
   } | null;
+  /**
+   * The request that made the change. `tag` is the id of its command or bulk call, or else a number
+   * for its connection. Absent for the cluster's own changes, and before `doozer finish-upgrade`.
+   */
+  readonly source?: WriteSource | undefined;
 };
 
 /** A client connection, as reported by its node. */

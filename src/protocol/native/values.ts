@@ -1,5 +1,6 @@
 import {
   concatBytes,
+  isChangeId,
   type LeaseId,
   type Lineage,
   limits,
@@ -7,6 +8,7 @@ import {
   logLevels,
   type Membership,
   noLease,
+  type WriteSource,
 } from '../../base/index.ts';
 import type { Alarm } from '../../core/health/index.ts';
 import { entryLengthAt } from '../entry.ts';
@@ -23,6 +25,7 @@ import {
   type MsgpackCodec,
   nodeId,
   oneOf,
+  optionalSince,
   orNull,
   record,
   revision,
@@ -282,6 +285,22 @@ export const usageEntry: MsgpackCodec<UsageEntry> = record({
   bytes: whole,
 });
 
+const writeSource: MsgpackCodec<WriteSource> = {
+  write(to, { firstRevision, tag }) {
+    to.beginList(3);
+    to.number(firstRevision);
+    orNull(text).write(to, typeof tag === 'string' ? tag : null);
+    to.number(typeof tag === 'string' ? 0 : tag);
+  },
+  read: (from) =>
+    from.decodeInList(() => {
+      const firstRevision = from.unsignedInteger();
+      const [id, connection] = [orNull(text).read(from), from.unsignedInteger()];
+      if (id !== null && !isChangeId(id)) from.fail('invalid change id');
+      return { firstRevision, tag: id ?? connection };
+    }),
+};
+
 export const pastChange: MsgpackCodec<PastChange> = record({
   kind: enumOf(['set', 'delete']),
   path: text,
@@ -289,6 +308,7 @@ export const pastChange: MsgpackCodec<PastChange> = record({
   isLeased: flag,
   by: orNull(writtenBy),
   previous: orNull(record({ created: whole, isLeased: flag, body: orNull(bytes) })),
+  source: optionalSince(13, writeSource),
 });
 
 const memberHealth: MsgpackCodec<MemberHealth> = record({

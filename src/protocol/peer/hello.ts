@@ -1,4 +1,9 @@
-import { authorsVersion, deadlinesVersion, leaseReserveVersion } from '../../core/tree/index.ts';
+import {
+  authorsVersion,
+  changeTagsVersion,
+  deadlinesVersion,
+  leaseReserveVersion,
+} from '../../core/tree/index.ts';
 import {
   type BinaryCodec,
   bootNumber,
@@ -24,11 +29,13 @@ import { proofBytes } from './proof.ts';
  * - 4: the same messages as 3; implies support for behaviour version 3.
  * - 5: adds the `backup` message; implies support for behaviour version 4.
  * - 6: the same messages as 5; implies support for behaviour version 5.
+ * - 7: the same messages as 5; implies support for behaviour version 6.
  */
-export const peerProtocol = { newest: 6, oldest: 2 } as const;
+export const peerProtocol = { newest: 7, oldest: 2 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {
+  if (behaviourVersion >= changeTagsVersion) return 7;
   if (behaviourVersion >= leaseReserveVersion) return 6;
   if (behaviourVersion >= deadlinesVersion) return 5;
   return behaviourVersion >= authorsVersion ? 4 : peerProtocol.oldest;

@@ -43,6 +43,7 @@ export {
   type StoreMarker,
 } from './marker.ts';
 export { hasObjection } from './objections.ts';
+export { replayWrites, type WriteListener, type WriteQuery } from './past-writes.ts';
 export {
   createValueSearch,
   searchCancelledError,

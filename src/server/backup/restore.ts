@@ -6,8 +6,10 @@ import {
   noTerm,
   type Revision,
 } from '../../base/index.ts';
+import type { Entry } from '../../core/raft/index.ts';
 import {
   describeLaterVersion,
+  type Event,
   emptyTree,
   formatStateDigest,
   LaterReleaseError,
@@ -125,6 +127,38 @@ async function restoreFrom(
   } catch (error) {
     await values.close();
     throw error;
+  }
+}
+
+/** `values` can read the bodies of the events until the result settles. */
+type ReplayListener = (
+  entry: Entry,
+  events: readonly Event[],
+  values: ScratchValues,
+) => Promise<void>;
+
+/**
+ * Passes every entry after `revision` to `listener`, and possibly earlier ones. Returns the last
+ * revision in the backup.
+ *
+ * @throws the errors of `restore`.
+ */
+export async function replayFrom(
+  deps: RestoreDeps,
+  lineage: Lineage,
+  revision: number,
+  listener: ReplayListener,
+): Promise<number> {
+  const fulls = await listFullCopies(deps.store, lineage);
+  const logs = await listIncrements(deps.store, lineage);
+  const target = { kind: 'revision', revision } as const;
+  const values = await ScratchValues.open(deps.scratchSpace);
+  try {
+    const start = await findStart({ ...deps, values }, lineage, fulls, logs, target, []);
+    const replay = new LogReplay({ ...deps, values }, lineage, logs, start, []);
+    return await replay.runWithListener(target, listener);
+  } finally {
+    await values.close();
   }
 }
 
@@ -288,6 +322,7 @@ class LogReplay {
   #incrementCursor = 0;
   /** True once a state may be returned, whose values must then stay readable. */
   #mustRetainOldValues = false;
+  #listener: ReplayListener | null = null;
 
   constructor(
     deps: ReplayDeps,
@@ -324,11 +359,8 @@ class LogReplay {
           : this.#lastAppliedWallMs - this.#state.clusterTime;
       this.#clockStepDetector = new ClockStepDetector(target.wallMs, offsetMs);
     }
-    const isAlone =
-      index > 0 &&
-      index < this.#lastStoredIndex &&
-      this.#incrementsContaining(index + 1).length === 0;
-    if (result === null && isAlone && target.kind !== 'newest') throw this.#prunedError(target);
+    if (result === null && this.#isLogPruned && target.kind !== 'newest')
+      throw this.#prunedError(target);
     while (this.#lastAppliedEntry.index < this.#lastStoredIndex && result === null) {
       const next = await (this.#candidateAtTargetTime === null
         ? this.#readNextIncrement()
@@ -351,6 +383,23 @@ class LogReplay {
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
     return { ...result, verifiedIndex: Math.min(this.#verifiedIndex, result.lastEntry.index) };
+  }
+
+  /** Replays all entries, and returns the last revision. */
+  async runWithListener(start: RestoreTarget, listener: ReplayListener): Promise<number> {
+    if (this.#isLogPruned) throw this.#prunedError(start);
+    this.#listener = listener;
+    return (await this.run({ kind: 'newest' })).state.revision;
+  }
+
+  /** True if the entries that directly follow the starting state are not retained. */
+  get #isLogPruned(): boolean {
+    const { index } = this.#lastAppliedEntry;
+    return (
+      index > 0 &&
+      index < this.#lastStoredIndex &&
+      this.#incrementsContaining(index + 1).length === 0
+    );
   }
 
   /** Verifies the restored state by replaying further, up to the next digest of a majority. */
@@ -547,7 +596,9 @@ class LogReplay {
         const reason = `entry ${entry.index} starts ${describeLaterVersion(laterVersion)}`;
         throw laterReleaseError(target, reason, this.#recoveryHint());
       }
-      this.#state = await this.#deps.values.apply(this.#state, entry);
+      const { events, state } = await this.#deps.values.apply(this.#state, entry);
+      this.#state = state;
+      if (this.#listener !== null) await this.#listener(entry, events, this.#deps.values);
       this.#lastAppliedEntry = { index: entry.index, term: entry.term, hash: noHash };
       this.#checkDigest(entry.index);
       if (at % entriesPerYield === 0) await this.#reportProgressAndYield(entry.index);

@@ -129,7 +129,7 @@ export async function storeNodeState(
       const { entries = [] } = (await node.readEntriesAfter({ index, term }, 0, signal)) ?? {};
       const last = entries.at(-1);
       if (last === undefined) throw compactedError();
-      for (const entry of entries) state = await values.apply(state, decodeEntry(entry));
+      for (const entry of entries) ({ state } = await values.apply(state, decodeEntry(entry)));
       entryHash = hashEntry(last);
     }
     const wallMs = await node.dateState(toMeta(state), signal);

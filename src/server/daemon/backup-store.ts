@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { ClusterError, memoryBudget } from '../../base/index.ts';
+import { ClusterError, type Lineage, memoryBudget } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openStore } from '../../io/object-store/index.ts';
 import {
@@ -15,8 +15,11 @@ import {
   parseBackupKey,
   type RestoredState,
   type RestoreTarget,
+  replayWrites,
   restoreCluster,
   type StoredCluster,
+  type WriteListener,
+  type WriteQuery,
 } from '../backup/index.ts';
 
 type Env = Parameters<typeof openStore>[1];
@@ -51,6 +54,14 @@ export async function readBackupState(
   const deps = { ...backupStore, clock: systemClock(), onProgress };
   return { backupStore, ...(await restoreCluster(deps, cluster, restoreTarget)) };
 }
+
+/** See `replayWrites`. */
+export const replayBackupWrites = (
+  deps: BackupStore & Pick<BackupStateRequest, 'onProgress'>,
+  lineage: Lineage,
+  query: WriteQuery,
+  listener: WriteListener,
+): Promise<number> => replayWrites({ ...deps, clock: systemClock() }, lineage, query, listener);
 
 /**
  * Opens the backup store at `url` with its encryption key. Credentials are read from `env`.

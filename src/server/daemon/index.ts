@@ -9,7 +9,12 @@ export { tuneGarbageCollection } from '../../io/system/index.ts';
 export type { EpochPlan, InitialEtcdData } from '../lifecycle/index.ts';
 export type { DataDirReport } from '../wal/index.ts';
 export { allocateInitialMembers } from './address.ts';
-export { createTemporaryDisk, openBackupStore, readBackupState } from './backup-store.ts';
+export {
+  createTemporaryDisk,
+  openBackupStore,
+  readBackupState,
+  replayBackupWrites,
+} from './backup-store.ts';
 export { runCopier } from './copier-main.ts';
 export { checkDataDirectory, rejectMistakenDirectory } from './data-directory.ts';
 export { type MemberProbe, newEpoch } from './new-epoch.ts';

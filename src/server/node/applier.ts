@@ -300,11 +300,12 @@ export class Applier {
     this.#setState(state);
     const newTerm = entry.term > this.#applied.term;
     this.#applied = { index: entry.index, term: entry.term };
+    const changeTag = change.body.kind === 'command' ? change.body.envelope.changeTag : undefined;
     if (skippedEventsPrefix === undefined) {
-      this.history.push(state, events);
+      this.history.push(state, events, changeTag);
       if (events.length > 0) this.watchHub.publish(events);
     } else {
-      this.history.skip(state, events);
+      this.history.skip(state, events, changeTag);
       this.watchHub.onEventsSkipped(skippedEventsPrefix);
     }
     if (entry.index % digestEveryEntries === 0) this.#deps.digestExchange.recordCheckpoint(state);

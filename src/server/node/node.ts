@@ -1,4 +1,5 @@
 import {
+  type ChangeTag,
   ClusterError,
   errorMessage,
   type LeaseId,
@@ -196,20 +197,32 @@ export class Node {
    *
    * @param author  the requesting client. Omit it for the cluster's own commands.
    */
-  propose(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
+  propose(
+    command: Command,
+    waiter: ProposalWaiter,
+    inSession?: InSession,
+    author?: Author,
+    changeTag?: ChangeTag,
+  ): void {
     const { clock, proposalGate } = this.#components;
     if (!proposalGate.mustHold(command, author ?? null))
-      return this.#submit(command, waiter, inSession, author);
+      return this.#submit(command, waiter, inSession, author, changeTag);
     proposalGate.hold({
       command,
       waiter,
       author: author ?? null,
       arrivedAtMs: clock.now(),
-      submit: () => this.#submit(command, waiter, inSession, author),
+      submit: () => this.#submit(command, waiter, inSession, author, changeTag),
     });
   }
 
-  #submit(command: Command, waiter: ProposalWaiter, inSession?: InSession, author?: Author): void {
+  #submit(
+    command: Command,
+    waiter: ProposalWaiter,
+    inSession?: InSession,
+    author?: Author,
+    changeTag?: ChangeTag,
+  ): void {
     const { backupRelay, counters, keyGuard, writes } = this.#components;
     counters.proposalCount += 1;
     const refusal = this.#acceptsWrites ? this.#unavailabilityError() : unavailableError('stopped');
@@ -218,10 +231,10 @@ export class Node {
       return waiter.onFailed(refusal);
     }
     const isGuarded = command.kind === 'takeKeys' && backupRelay.hasBackup;
-    const retry = () => this.propose(command, waiter, inSession, author);
+    const retry = () => this.propose(command, waiter, inSession, author, changeTag);
     const guarded = isGuarded ? keyGuard.admit(command, waiter, retry) : waiter;
     if (guarded === null) return;
-    writes.propose(command, guarded, this.#components.clock.now(), inSession, author);
+    writes.propose(command, guarded, this.#components.clock.now(), inSession, author, changeTag);
     this.#loop.wake();
   }
 

@@ -1,4 +1,5 @@
 import {
+  type ChangeTag,
   ClusterError,
   type LeaseId,
   logIndex,
@@ -12,6 +13,7 @@ import type { Position } from '../../core/raft/index.ts';
 import {
   type Author,
   type Command,
+  changeTagsVersion,
   decodeReply,
   type InSession,
   leaseKey,
@@ -97,12 +99,15 @@ export class Replica extends Node {
     waiter: ProposalWaiter,
     inSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 },
     by: Author | null = null,
+    tag?: ChangeTag,
   ): void {
     if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
     // The source may run a release that cannot decode the command.
-    const unsupported = checkVersion(command, this.view().behaviourVersion);
+    const { behaviourVersion } = this.view();
+    const unsupported = checkVersion(command, behaviourVersion);
     if (unsupported !== null) return waiter.onFailed(unsupported);
-    const envelope = { origin: nilOrigin, ...inSession, by, wallSeconds: 0, command };
+    const changeTag = behaviourVersion < changeTagsVersion ? undefined : tag;
+    const envelope = { origin: nilOrigin, ...inSession, by, wallSeconds: 0, changeTag, command };
     const answered = this.#upstream.forwardCommand(encodeEnvelope(envelope));
     answered.then(parseReply).then(
       (reply) => {

@@ -325,6 +325,7 @@ export class Server {
         epoch: status.lineage?.epoch ?? 0,
         epochId: status.lineage?.epochId ?? '',
         behaviourVersion: this.#deps.node.view().behaviourVersion,
+        revision: this.#deps.node.view().revision,
         nodeId: status.id,
         boot: status.boot,
         leaderAddress: maySeeMembers ? getLeaderAddress(status) : null,
@@ -395,6 +396,8 @@ export class Server {
       errors: this.errors,
       auditedGlobs: this.#auditedGlobs,
       limits: this.limits,
+      random: this.#deps.random,
+      node: this.#deps.node,
     });
   }
 }

@@ -90,11 +90,11 @@ export class ScratchValues {
     return toPortableSnapshot({ meta, sizeBytes: spool.sizeBytes, read, close }, this.#values);
   }
 
-  async apply(before: TreeState, entry: Entry): Promise<TreeState> {
-    const { state, events } = await applyWithValues(this.#values, before, entry);
-    this.#values.adoptWritten(state, events);
+  async apply(before: TreeState, entry: Entry): Promise<ApplyResult> {
+    const result = await applyWithValues(this.#values, before, entry);
+    this.#values.adoptWritten(result.state, result.events);
     if (this.isOnDisk) await this.#values.waitIfBacklogged();
-    return state;
+    return result;
   }
 
   readBodies(files: readonly File[]): Promise<Uint8Array[]> {

@@ -1,4 +1,4 @@
-import { type ClusterError, limits, Ring } from '../../../base/index.ts';
+import { type ChangeTag, type ClusterError, limits, Ring } from '../../../base/index.ts';
 import type {
   Author,
   Command,
@@ -13,6 +13,7 @@ export type Write = {
   readonly waiter: ProposalWaiter;
   readonly inSession: InSession;
   readonly author: Author | null;
+  readonly changeTag?: ChangeTag | undefined;
   readonly arrivedAtMs: number;
 };
 

@@ -1,5 +1,6 @@
 import {
   type BootNumber,
+  type ChangeTag,
   type ClusterError,
   errorMessage,
   getAdvice,
@@ -16,6 +17,7 @@ import {
   type Author,
   authorsVersion,
   type Command,
+  changeTagsVersion,
   type InSession,
   type Reply,
   type TreeState,
@@ -169,8 +171,9 @@ export class Writes {
     nowMs: number,
     inSession: InSession = withoutSession,
     author: Author | null = null,
+    changeTag?: ChangeTag,
   ): void {
-    const write = { command, waiter, inSession, author, arrivedAtMs: nowMs };
+    const write = { command, waiter, inSession, author, changeTag, arrivedAtMs: nowMs };
     let result = isClusterCommand(write) ? this.#tryStart(write, 'urgent') : 'wait';
     if (result === 'wait' && this.#writesAwaitingAdmission.size === 0)
       result = this.#tryStart(write, 'normal');
@@ -218,7 +221,8 @@ export class Writes {
     const { command, waiter, inSession, author, arrivedAtMs } = write;
     const { session, seq, ackedBelow } = inSession;
     const { id, boot, options, applier, wallMs } = this.#deps;
-    const by = applier.state.behaviourVersion < authorsVersion ? null : author;
+    const { behaviourVersion } = applier.state;
+    const by = behaviourVersion < authorsVersion ? null : author;
     const wallSeconds = by === null || wallMs === null ? 0 : Math.floor(wallMs() / 1000);
     const origin = { node: id, boot, n: this.#proposals.nextSequenceNumber };
     // List the fields explicitly: with a spread plus extra fields, V8 creates a new object shape
@@ -230,9 +234,10 @@ export class Writes {
       ackedBelow,
       by,
       wallSeconds,
+      changeTag: behaviourVersion < changeTagsVersion ? undefined : write.changeTag,
       command,
     });
-    const tooLarge = checkCommandSize(bytes.length, applier.state.behaviourVersion);
+    const tooLarge = checkCommandSize(bytes.length, behaviourVersion);
     if (tooLarge !== null) return tooLarge;
     if (bytes.length > bytesMax) return 'wait';
     const deadlineMs = arrivedAtMs + options.requestTimeoutMs;

@@ -1,4 +1,5 @@
 import {
+  type ChangeTag,
   type ClusterError,
   type ErrorBoundary,
   type LeaseId,
@@ -127,6 +128,7 @@ export class AuthorizedNode implements ClientNode {
     waiter: ProposalWaiter & ErrorBoundary,
     inSession?: InSession,
     author?: Author,
+    changeTag?: ChangeTag,
   ): void {
     const scope = this.#permissions.scope();
     // This node may not have applied a grant yet that the user already relies on.
@@ -144,7 +146,7 @@ export class AuthorizedNode implements ClientNode {
       },
       onFailed: (error) => waiter.onFailed(error),
     };
-    this.#node.propose(command, redactingWaiter, inSession, author);
+    this.#node.propose(command, redactingWaiter, inSession, author, changeTag);
   }
 
   /** Renews the client's own leases. Leases of other clients are reported as expired. */

@@ -1,14 +1,22 @@
 import {
   assert,
   type ClusterError,
+  changeNonceLimit,
   type Effect,
+  formatChangeId,
   type InternalErrors,
   limits,
   truncateForMessage,
 } from '../../../../base/index.ts';
 import { type Glob, keysDirectory, parsePath } from '../../../../core/paths/index.ts';
-import type { Author, Event, Reply, View } from '../../../../core/tree/index.ts';
-import type { Logger } from '../../../../io/interfaces/index.ts';
+import {
+  type Author,
+  changeTagsVersion,
+  type Event,
+  type Reply,
+  type View,
+} from '../../../../core/tree/index.ts';
+import type { Logger, Random } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.ts';
 import { audit } from '../auth/audit.ts';
 import type { ClientPermissions } from '../auth/permissions.ts';
@@ -95,6 +103,8 @@ export type ClientConnectionDeps = {
   readonly lane: Lane;
   readonly logger: Logger;
   readonly errors: InternalErrors;
+  readonly random: Random;
+  readonly node: Pick<NodeHandle, 'view'>;
   /** Changes to files that match these globs are audited, in addition to those below `/ctl`. */
   readonly auditedGlobs: readonly Glob[];
   /** Subscribes to permission changes. See `PermissionWatcher`. */
@@ -116,6 +126,7 @@ export class ClientConnection {
   readonly #bytesByOpenWait = new Map<AbandonableWait, number>();
   #permissions: ClientPermissions;
   #author: Author;
+  #connectionNumber: number | null = null;
   #unwatchPermissions: Cancel | null = null;
   /** Set by the session. Called when the client's permissions are revoked, to end its waits. */
   onRevoked: (error: ClusterError) => void = () => {};
@@ -152,6 +163,19 @@ export class ClientConnection {
     const { name } = this.#permissions;
     if (name !== this.#author.name) this.#author = { name, address: this.#author.address };
     return this.#author;
+  }
+
+  /** Marks the writes that name no change. It is random, because nodes do not coordinate it. */
+  get connectionNumber(): number {
+    this.#connectionNumber ??= this.#deps.random.seed() % changeNonceLimit;
+    return this.#connectionNumber;
+  }
+
+  /** Returns the id for a change of several writes, or `null` if the cluster records none. */
+  createChangeId(): string | null {
+    const { behaviourVersion, revision } = this.#deps.node.view();
+    if (behaviourVersion < changeTagsVersion) return null;
+    return formatChangeId(revision, this.#deps.random.seed() % changeNonceLimit);
   }
 
   get mayManageAccounts(): boolean {

@@ -65,10 +65,11 @@ export function propose<R>(
   request: R,
   command: Command,
   inSession?: InSession,
+  changeId?: string,
 ): void {
   const pending = new PendingRequest(responder, request, 'unknown');
   try {
-    submit(responder.client, command, pending, inSession);
+    submit(responder.client, command, pending, inSession, changeId);
   } catch (error) {
     pending.onException(error);
   }
@@ -80,22 +81,24 @@ export function submit(
   command: Command,
   pending: Required<ErrorBoundary> & ProposalWaiter,
   inSession?: InSession,
+  changeId?: string,
 ): void {
   const { author, operatorNode } = client;
+  const changeTag = changeId ?? client.connectionNumber;
   const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
   if (malformed !== null) return pending.onFailed(malformed);
   if (operatorNode === null || !mayChangeControlFiles(command)) {
     const waiter = isAuditedForAllClients(command, client.auditedGlobs)
       ? withAudit(client.logger, author, command, pending, client.auditedGlobs)
       : pending;
-    return client.node.propose(command, waiter, inSession, author);
+    return client.node.propose(command, waiter, inSession, author, changeTag);
   }
   const missing = mayChangeAccounts(command)
     ? getMissingAccountPrerequisite(operatorNode, client.mayManageAccounts)
     : null;
   if (missing !== null) return pending.onFailed(permissionDenied(missing));
   const waiter = withAudit(client.logger, author, command, pending, client.auditedGlobs);
-  operatorNode.propose(command, waiter, inSession, author);
+  operatorNode.propose(command, waiter, inSession, author, changeTag);
 }
 
 /**

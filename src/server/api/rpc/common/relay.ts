@@ -36,7 +36,7 @@ export function proposeRelayedWrite(
   const denial = client.getRefusal('operate');
   if (denial !== null || node === null)
     return responder.onError(request, denial ?? permissionDenied());
-  const { ackedBelow, by, command, seq, session } = decodeEnvelope(request.command);
+  const { ackedBelow, by, changeTag, command, seq, session } = decodeEnvelope(request.command);
   const reason =
     validateRelayedCommand(command, request.command.length) ?? checkRelayedCommand(by, command);
   if (reason !== null) return responder.onError(request, reason);
@@ -61,6 +61,7 @@ export function proposeRelayedWrite(
       waiter,
       { session, seq, ackedBelow },
       author === null ? undefined : shareAuthor(client, author),
+      changeTag,
     );
   } catch (error) {
     pending.onException(error);

@@ -42,7 +42,7 @@ const describeStart = ({ after, unit }: HistoryRequest): string =>
   unit === 'time' ? 'that time' : `${unit === 'etcdRevision' ? 'etcd ' : ''}revision ${after}`;
 
 function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
-  const { isLeased, kind, path, previous: old, revision } = event;
+  const { isLeased, kind, path, previous: old, revision, source } = event;
   return {
     kind,
     path,
@@ -54,5 +54,6 @@ function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
       isLeased: old.isLeased,
       body: includesBody ? old.file.body : null,
     },
+    source,
   };
 }

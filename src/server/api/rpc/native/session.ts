@@ -3,6 +3,7 @@ import {
   ClusterError,
   type Effect,
   internalError,
+  isChangeId,
   type Revision,
 } from '../../../../base/index.ts';
 import type { Glob } from '../../../../core/paths/index.ts';
@@ -30,7 +31,7 @@ import {
 } from '../common/pending-requests.ts';
 import { proposeRelayedWrite, type RelayDeps, serveReadBarrier } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
-import { checkGlob } from '../common/validation.ts';
+import { checkGlob, invalidChangeIdError } from '../common/validation.ts';
 import { ResponseGate } from '../flow/response-gate.ts';
 import {
   compactedReply,
@@ -334,8 +335,11 @@ export class NativeSession implements Responder<NativeRequest> {
     const command = toCommand(request, { server: this.client.limits, tree }, this.#deps.random);
     if (command instanceof ClusterError) return this.onError(request, command);
     const { session, seq, ackedBelow } = request;
-    if (session === 0) propose(this, request, command);
-    else propose(this, request, command, { session, seq, ackedBelow });
+    const changeId = 'changeId' in request ? request.changeId : undefined;
+    if (changeId !== undefined && !isChangeId(changeId))
+      return this.onError(request, invalidChangeIdError(changeId));
+    const inSession = session === 0 ? undefined : { session, seq, ackedBelow };
+    propose(this, request, command, inSession, changeId);
   }
 
   #wait(request: OfKind<'wait'>): void {

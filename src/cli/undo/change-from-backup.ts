@@ -1,0 +1,48 @@
+// Plans the undo of one change from the backup's log, and from the history for the writes after its end.
+import { ClusterError, getRevisionBeforeChange, type Lineage } from '../../base/index.ts';
+import { ChangeMatcher } from '../../core/undo/index.ts';
+import { openBackupStoreAt } from '../backup/action.ts';
+import { throttleProgress } from '../backup/restore-point.ts';
+import { withProgress } from '../output/progress.ts';
+import { readHistory } from '../retained-history.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { FileCollector } from './collector.ts';
+import { collectChanges } from './from-history.ts';
+import { withLongestHistory } from './members.ts';
+import type { UndoPlan } from './plan.ts';
+import type { Selection } from './selection.ts';
+
+/** @throws ClusterError if the two together do not have all writes since the change began. */
+export async function planChangeFromBackup(
+  context: CommandContext,
+  { lineage, url }: { readonly url: string; readonly lineage: Lineage },
+  { id, selection }: { readonly id: string; readonly selection: Selection },
+  plan: UndoPlan,
+): Promise<void> {
+  const { replayBackupWrites } = await import('../backup/stored-state.ts');
+  const store = await openBackupStoreAt(url, context);
+  const matcher = new ChangeMatcher({ kind: 'id', id });
+  const query = { revision: getRevisionBeforeChange(id), matches: selection.matches };
+  await withProgress(context.terminal, async (show) => {
+    const collector = new FileCollector(plan, (record) => matcher.matches(record), show);
+    const end = await replayBackupWrites(
+      { ...store, onProgress: throttleProgress(context.printNotice) },
+      lineage,
+      query,
+      (record, readPrevious) => collector.add(record, readPrevious),
+    );
+    const { enclosingGlob } = selection;
+    await withLongestHistory(context, enclosingGlob, async (source, start) => {
+      if (start !== null && start > end) {
+        throw new ClusterError(
+          'ERR_COMPACTED',
+          `it ends at revision ${end}, and the history starts after ${start}; retry when the backup has caught up`,
+        );
+      }
+      const rest = { kind: 'revision', revision: end } as const;
+      const { changes } = await readHistory(source, enclosingGlob, rest, true);
+      await collectChanges(changes, selection, collector);
+    });
+    await collector.finish(context);
+  });
+}

@@ -1,0 +1,105 @@
+// Warns about a plan that probably does more than the user wants.
+import { formatShellCommand } from '../../base/index.ts';
+import { findUndoObstacle } from '../../client/index.ts';
+import { isCounterSetBack, isSupervisorRecord } from '../../core/undo/index.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { CliError } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { UndoPlan } from './plan.ts';
+import type { UndoRequest } from './request.ts';
+
+const shownPathsMax = 5;
+/** No counter has a longer value. */
+const counterBytesMax = 20;
+/** What the history needs for a change, besides its path and values. */
+const eventBytes = 256;
+
+/** @throws CliError if an empty variable may have widened the selection, and the undo could not be reversed. */
+export async function warnAboutPlan(
+  context: CommandContext,
+  request: UndoRequest,
+  plan: UndoPlan,
+): Promise<void> {
+  const warn = (text: string): void => context.printNotice(`doozer: warning: ${text}`);
+  const counters = await findCounters(plan);
+  if (counters.length > 0)
+    warn(
+      `this lowers the number in ${formatPaths(counters)}; a counter would issue the same numbers again`,
+    );
+  const records = plan.changes.map(({ path }) => path).filter(isSupervisorRecord);
+  if (records.length > 0)
+    warn(
+      `if ${formatPaths(records)} belongs to "doozer run", changing it makes the program load older data at its next start`,
+    );
+  if (request.change !== null) return;
+  const loss = await describeMassDeletion(context, request, plan);
+  if (loss !== null) warn(loss);
+  for (const path of request.selection.pathsWithEmptyName)
+    warn(await checkEmptyName(context, path, plan));
+}
+
+const formatPaths = (paths: readonly string[]): string =>
+  paths.slice(0, shownPathsMax).join(', ') +
+  (paths.length > shownPathsMax ? ` and ${paths.length - shownPathsMax} more` : '');
+
+async function findCounters({ bodies, changes }: UndoPlan): Promise<string[]> {
+  const paths: string[] = [];
+  for (const { current, past, path } of changes) {
+    if (current === null || current.body.length > counterBytesMax) continue;
+    // A deleted counter starts again from 0. A number that was written only once is rarely a counter.
+    if (past === null ? current.created === current.revision : past.body.length > counterBytesMax)
+      continue;
+    const before = past === null ? Buffer.from('0') : await bodies.read(past.body);
+    if (isCounterSetBack(before, await bodies.read(current.body))) paths.push(path);
+  }
+  return paths;
+}
+
+/** Returns a warning if the plan deletes most of the selected files, as a much too early target does. */
+async function describeMassDeletion(
+  { connect }: CommandContext,
+  { bareRevision, selection }: UndoRequest,
+  { changes }: UndoPlan,
+): Promise<string | null> {
+  const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
+  const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
+  const client = await connect();
+  for (const { glob, matches } of selection.selectors) {
+    if (kept.size >= deleted.size) return null;
+    for await (const { lease, path } of client.walk(glob.text)) {
+      if (!lease && matches(path) && !deleted.has(path) && kept.add(path).size >= deleted.size)
+        return null;
+    }
+  }
+  const advice =
+    bareRevision === null
+      ? 'check that the target is not too early'
+      : `--to ${bareRevision} is a revision, and the latest is ${await client.revision()}; for minutes, write --to ${bareRevision}m`;
+  return `this deletes ${kept.size === 0 ? 'all' : 'most'} of the selected files (${deleted.size}), because they did not exist yet; ${advice}`;
+}
+
+async function checkEmptyName(
+  { connect, flags }: CommandContext,
+  given: string,
+  { changes }: UndoPlan,
+): Promise<string> {
+  const suspicion = `"${given}" ends in an empty name, as when a variable is not set`;
+  const remedy = `If you mean all of it, write ${formatShellCommand([given.slice(0, -1)])}`;
+  const isUnattended = isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run');
+  if (!isUnattended || changes.every(({ current }) => current === null))
+    return `${suspicion}. ${remedy}`;
+  const health = await (await connect()).admin.health();
+  const bytes = changes.reduce(
+    (sum, { current, past, path }) =>
+      sum + eventBytes + path.length + (current?.body.length ?? 0) + (past?.body.length ?? 0),
+    0,
+  );
+  // Release 0.4.0 accepted such a path, and its nodes do not report what their history holds.
+  const obstacle = health.historyCapacity
+    ? await findUndoObstacle(health, async () => ({ files: changes.length, bytes }))
+    : null;
+  if (obstacle === null) return `${suspicion}. ${remedy}`;
+  throw new CliError(
+    `Error: ${suspicion}, and this undo could not be reversed: ${obstacle}; nothing was changed. ${remedy}`,
+  );
+}

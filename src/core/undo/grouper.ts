@@ -1,0 +1,106 @@
+// Groups writes into changes: by the id that their client gave, or else by a guess.
+import type { ChangeTag } from '../../base/index.ts';
+import { commonPrefixLength } from '../paths/index.ts';
+import type { WriteRecord } from './record.ts';
+
+export type Change = {
+  /** `null` if the client gave none, so that the grouping is a guess. */
+  readonly id: string | null;
+  readonly first: WriteRecord;
+  last: WriteRecord;
+  writtenCount: number;
+  deletedCount: number;
+  /** The text with which all of its paths start. */
+  pathPrefix: string;
+};
+
+type Guess = { readonly change: Change; readonly paths: Set<string> };
+
+/** A longer pause ends a guess. */
+const pauseMsMax = 2000;
+
+export const formatRange = ({ first, last }: Change): string =>
+  first.revision === last.revision ? `${first.revision}` : `${first.revision}-${last.revision}`;
+
+/** Returns false for a write that concerns only a file with a lease, which may be a lock. */
+export const isUndoable = ({ isLeased, previous }: WriteRecord): boolean =>
+  previous === null ? !isLeased : !previous.isLeased;
+
+/** Identifies the sender of a write that records no connection. */
+export const toAuthorKey = ({ by, kind }: WriteRecord): string =>
+  `${kind} ${by?.address} ${by?.name}`;
+
+export class ChangeGrouper {
+  readonly #changes: Change[] = [];
+  readonly #changeById = new Map<string, Change>();
+  readonly #openGuessBySender = new Map<ChangeTag, Guess>();
+  /** The records of the latest request. A guess never divides a transaction. */
+  #request: WriteRecord[] = [];
+
+  /** Takes the selected records, oldest first. */
+  add(record: WriteRecord): void {
+    if (!isUndoable(record)) return;
+    const { source } = record;
+    if (source === undefined || source.firstRevision !== this.#request[0]?.source?.firstRevision)
+      this.#endRequest();
+    this.#request.push(record);
+  }
+
+  /** Returns the changes in the order of their first writes. */
+  finish(): readonly Change[] {
+    this.#endRequest();
+    return this.#changes;
+  }
+
+  #endRequest(): void {
+    const records = this.#request;
+    const [first] = records;
+    if (first === undefined) return;
+    this.#request = [];
+    const tag = first.source?.tag;
+    const change =
+      typeof tag === 'string' ? this.#findById(tag, first) : this.#guess(first, records);
+    for (const record of records) {
+      change.last = record;
+      change[record.kind === 'set' ? 'writtenCount' : 'deletedCount'] += 1;
+      const { pathPrefix } = change;
+      change.pathPrefix = pathPrefix.slice(0, commonPrefixLength(pathPrefix, record.path));
+    }
+  }
+
+  #findById(id: string, first: WriteRecord): Change {
+    const change = this.#changeById.get(id) ?? this.#open(id, first);
+    this.#changeById.set(id, change);
+    return change;
+  }
+
+  #guess(first: WriteRecord, records: readonly WriteRecord[]): Change {
+    const sender = first.source?.tag ?? toAuthorKey(first);
+    let guess = this.#openGuessBySender.get(sender);
+    if (guess === undefined || endsGuess(guess, first, records)) {
+      guess = { change: this.#open(null, first), paths: new Set() };
+      this.#openGuessBySender.set(sender, guess);
+    }
+    for (const { path } of records) guess.paths.add(path);
+    return guess.change;
+  }
+
+  #open(id: string | null, first: WriteRecord): Change {
+    const counts = { writtenCount: 0, deletedCount: 0 };
+    const change = { id, first, last: first, ...counts, pathPrefix: first.path };
+    this.#changes.push(change);
+    return change;
+  }
+}
+
+/** A guess ends at a pause, at a file that it already has, and where a series of one kind ends. */
+function endsGuess(
+  { change, paths }: Guess,
+  first: WriteRecord,
+  records: readonly WriteRecord[],
+): boolean {
+  if ((first.by?.time ?? 0) - (change.last.by?.time ?? 0) > pauseMsMax) return true;
+  if (records.some(({ path }) => paths.has(path))) return true;
+  const isSeries = paths.size > 1 && change.writtenCount * change.deletedCount === 0;
+  return isSeries && records.every(({ kind }) => kind !== change.first.kind);
+}

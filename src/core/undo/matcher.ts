@@ -1,0 +1,64 @@
+// Decides which writes belong to the change that a user has named.
+import { getRevisionBeforeChange, isChangeId } from '../../base/index.ts';
+import { ChangeGrouper, toAuthorKey } from './grouper.ts';
+import type { WriteRecord } from './record.ts';
+
+export type ChangeReference =
+  | { readonly kind: 'id'; readonly id: string }
+  | { readonly kind: 'range'; readonly first: number; readonly last: number };
+
+/** Parses `41:0a1b2c3d`, `42-57` or `42`. Returns `null` for anything else. */
+export function parseChangeReference(given: string): ChangeReference | null {
+  const text = given.trim().toLowerCase();
+  if (isChangeId(text)) return { kind: 'id', id: text };
+  const [, first, last = first] = /^([1-9][0-9]{0,14})(?:-([0-9]{1,15}))?$/.exec(text) ?? [];
+  if (!(Number(first) <= Number(last))) return null;
+  return { kind: 'range', first: Number(first), last: Number(last) };
+}
+
+/** Returns a revision that precedes all writes of the change. */
+export const getRevisionBefore = (reference: ChangeReference): number =>
+  reference.kind === 'id' ? getRevisionBeforeChange(reference.id) : reference.first - 1;
+
+/**
+ * A range that is exactly one change of the list selects that change. Any other range selects the
+ * writes in it that have the author and the kind of the first.
+ */
+export class ChangeMatcher {
+  readonly #reference: ChangeReference;
+  readonly #grouper = new ChangeGrouper();
+  #first: WriteRecord | null = null;
+  #isListedRange: boolean | null = null;
+
+  constructor(reference: ChangeReference) {
+    this.#reference = reference;
+  }
+
+  /** `preview` needs the records up to this revision. For an id, it needs none. */
+  get lastPreviewRevision(): number {
+    return this.#reference.kind === 'range' ? this.#reference.last : 0;
+  }
+
+  /** Takes the records of a range, oldest first, before any call of `matches`. */
+  preview(record: WriteRecord, isSelected: boolean): void {
+    if (record.revision === getRevisionBefore(this.#reference) + 1) this.#first = record;
+    if (isSelected && record.revision <= this.lastPreviewRevision) this.#grouper.add(record);
+  }
+
+  matches(record: WriteRecord): boolean {
+    const [reference, first] = [this.#reference, this.#first];
+    if (reference.kind === 'id') return record.source?.tag === reference.id;
+    if (first === null || record.revision > reference.last) return false;
+    this.#isListedRange ??= this.#checkIsListedRange(first, reference.last);
+    return this.#isListedRange
+      ? record.source?.tag === first.source?.tag
+      : toAuthorKey(record) === toAuthorKey(first);
+  }
+
+  #checkIsListedRange(first: WriteRecord, lastRevision: number): boolean {
+    const [change] = this.#grouper.finish();
+    return (
+      first.source !== undefined && change?.first === first && change.last.revision === lastRevision
+    );
+  }
+}
