@@ -83,8 +83,9 @@ const pageCall = (label: string, requests: readonly object[]): Call =>
 export const listHttpCalls = ({ largeRevision, catalogIndex }: DataIds): Call[] => [
   // These come first, while the history still has the revision.
   httpCall('web', `GET /$change?revision=${largeRevision}`),
-  httpCall('web', `GET /$deletion?path=/&revision=${largeRevision}`),
-  httpCall('web', `GET /$deleted?path=/&revision=${largeRevision}&after=${largeRevision - 1}`),
+  httpCall('web', `GET /$undo?path=/&revision=${largeRevision}`),
+  httpCall('web', `GET /$changes?path=/&min=${largeRevision}&max=${largeRevision}`),
+  httpCall('web', `GET /$replaced?path=/&sender=none&min=${largeRevision}&max=${largeRevision}`),
   ...webRoutes.map((route) => httpCall('web', ...route)),
   ...mainRoutes.map((route) => httpCall('main', ...route)),
   httpCall('main', `GET /v1/health/service/web?index=${catalogIndex}`, {

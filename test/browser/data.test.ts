@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import type { Page } from 'playwright-core';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../src/client/connect/index.ts';
 import { etcdKeyToPath } from '../../src/core/paths/index.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 import { navigate, TestConsole } from './support/console.ts';
@@ -255,21 +256,33 @@ describe.runIf(hasBrowser)('in a browser', () => {
     ]);
   });
 
-  test('undoes a whole deletion, except for locks, huge files and paths that are in use again', async () => {
+  test('undoes a whole deletion, except for locks and paths that are in use again', async () => {
     await fill('/gone', 60);
     await set('/gone/30', 'x'.repeat(1024 * 1024));
-    const { 7: _, 30: _tooLarge, ...before } = await readAll('/gone');
+    const { 7: _, ...before } = await readAll('/gone');
     await site.client.lock('/gone/lock', { lengthMs: 600_000 });
     await site.client.deleteTree('/gone');
     await pressAt('/gone', 'Undo deletion');
-    await waitFor('dialog:has-text("Restore 60 files"):has-text("1 file that had a lease")');
+    await waitFor('dialog:has-text("change to 60 files"):has-text("1 file with a lease")');
     await set('/gone/5', 'newer');
     await set('/gone/7/below', 'newer');
     await page.click('dialog .confirm');
-    await waitForNotice('Restored 57 of 60 files');
-    expect(await page.textContent('.notice')).toMatch(
-      /Skipped 2 .* Skipped 1 .*doozer undo \/gone/,
-    );
+    await waitForNotice('Undid 58 of 60 files. Skipped 2');
     expect(await readAll('/gone')).toEqual({ ...before, 5: 'newer', '7/below': 'newer' });
+  });
+
+  test('undoes an overwrite in one step, and keeps the writes of others', async () => {
+    await fill('/conf', 60);
+    const before = await readAll('/conf');
+    const importer = await connect(site.daemon.address);
+    onTestFinished(() => importer.close());
+    importer.admin.beginChange();
+    for (const name of Object.keys(before)) await importer.set(`/conf/${name}`, 'wrong');
+    await set('/conf/order', 'kept');
+    await pressAt('/conf', 'Undo change');
+    await waitFor(`dialog:has-text("${importer.admin.getChangeId()}")`);
+    await page.click('dialog .confirm');
+    await waitForNotice('Undid the change to 60 files.');
+    expect(await readAll('/conf')).toEqual({ ...before, order: 'kept' });
   });
 });

@@ -320,8 +320,8 @@ describe.runIf(hasBrowser)('the console', () => {
     await press(page, 'Undo deletion');
     await page.uncheck('dialog [name="/gone/late"]');
     await expectAccessible(page);
-    await confirm(page, 'Restore');
-    await waitForNotice(page, 'Restored 1 file.');
+    await confirm(page, 'Undo');
+    await waitForNotice(page, 'Undid the change to 1 file.');
     expect([await readText('/gone/a'), await read('/gone/late')]).toEqual(['a', null]);
   });
 

@@ -36,8 +36,8 @@ export const webLimits = {
   webSearchLengthMax: 200,
   /** A request for previews, a search, an export or an undo ends after this many bytes of values. The page sends another. */
   webPageValueBytes: 512 * kib,
-  /** A longer pause between a client's deletions separates two bulk deletions. */
-  webDeletionPauseSeconds: 5,
+  /** The files of a change that the page undoes. For a larger one, it names the command. */
+  webUndoFilesMax: 20_000,
   /**
    * The Services, Locks and Cluster pages: rows per page of a table, and the characters of one
    * text, the tags and the attached files that a row shows.

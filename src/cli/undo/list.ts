@@ -1,7 +1,13 @@
 // `doozer undo` without a target: lists the recent changes to choose from.
-import { getRevisionBeforeChange } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { type Change, ChangeGrouper, formatRange } from '../../core/undo/index.ts';
+import {
+  type Change,
+  ChangeGrouper,
+  countFiles,
+  formatChangeName,
+  formatRange,
+  mayPredate,
+} from '../../core/undo/index.ts';
 import { formatTimestamp, writtenByField } from '../../protocol/native/index.ts';
 import { allGiven } from '../arguments/flags.ts';
 import { formatFileCount } from '../files/listing.ts';
@@ -26,9 +32,10 @@ export async function listChanges(
 ): Promise<void> {
   const { flags, isJson, printNotice, terminal } = context;
   const { after, changes } = await readHistory(source, selection.enclosingGlob, null, false);
-  const grouper = new ChangeGrouper();
+  const all: Change[] = [];
+  const grouper = new ChangeGrouper((change) => all.push(change));
   for await (const record of changes) if (selection.isListed(record.path)) grouper.add(record);
-  const all = grouper.finish();
+  grouper.finish();
   const shown = isJson ? all : selectNotable(all);
   if (isJson) await terminal.write(all.map(toJsonLine).join(''));
   else if (all.length > 0)
@@ -53,7 +60,7 @@ export async function listChanges(
   const incomplete = shown.find((change) => mayPredate(change, after));
   if (incomplete !== undefined)
     printNotice(
-      `doozer: warning: change ${formatId(incomplete)} may have begun before the history`,
+      `doozer: warning: change ${formatChangeName(incomplete)} may have begun before the history`,
     );
   if (after > 0)
     printNotice(
@@ -81,11 +88,6 @@ async function adviseOnNamespace(
   const command = formatDoozerCommand(context, 'undo', '--kubernetes-namespace', name, '--to', to);
   context.printNotice(`doozer: to return ${name} to ${goal}, run: ${command}`);
 }
-
-const mayPredate = ({ first, id }: Change, start: number): boolean =>
-  start > 0 && (id === null ? first.revision === start + 1 : getRevisionBeforeChange(id) < start);
-
-const countFiles = ({ deletedCount, writtenCount }: Change): number => writtenCount + deletedCount;
 
 /** Selects the latest changes, those that a counter or a queue would push out, and the largest. */
 function selectNotable(all: readonly Change[]): Change[] {
@@ -120,8 +122,6 @@ const toDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/'
 const formatPlace = (change: Change): string =>
   countFiles(change) === 1 ? change.pathPrefix : toDirectory(change.pathPrefix);
 
-const formatId = (change: Change): string => change.id ?? formatRange(change);
-
 const isGuess = ({ id }: Change): boolean => id === null;
 
 function describeWrites({ deletedCount, writtenCount }: Change): string {
@@ -132,7 +132,7 @@ function describeWrites({ deletedCount, writtenCount }: Change): string {
 function toRow(change: Change): string[] {
   const { by } = change.first;
   return [
-    formatId(change),
+    formatChangeName(change),
     by ? formatTimestamp(by.time) : '-',
     describeWrites(change),
     formatPlace(change),
@@ -148,7 +148,7 @@ const toJsonLine = (change: Change): string =>
     files: countFiles(change),
     path: formatPlace(change),
     ...writtenByField(change.first.by),
-    id: formatId(change),
+    id: formatChangeName(change),
     guess: isGuess(change),
     deleted: change.deletedCount,
   });

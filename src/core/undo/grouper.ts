@@ -1,5 +1,5 @@
 // Groups writes into changes: by the id that their client gave, or else by a guess.
-import type { ChangeTag } from '../../base/index.ts';
+import { getRevisionBeforeChange } from '../../base/index.ts';
 import { commonPrefixLength } from '../paths/index.ts';
 import type { WriteRecord } from './record.ts';
 
@@ -22,6 +22,9 @@ const pauseMsMax = 2000;
 export const formatRange = ({ first, last }: Change): string =>
   first.revision === last.revision ? `${first.revision}` : `${first.revision}-${last.revision}`;
 
+/** Returns the value for `doozer undo --change`. */
+export const formatChangeName = (change: Change): string => change.id ?? formatRange(change);
+
 /** Returns false for a write that concerns only a file with a lease, which may be a lock. */
 export const isUndoable = ({ isLeased, previous }: WriteRecord): boolean =>
   previous === null ? !isLeased : !previous.isLeased;
@@ -30,12 +33,32 @@ export const isUndoable = ({ isLeased, previous }: WriteRecord): boolean =>
 export const toAuthorKey = ({ by, kind }: WriteRecord): string =>
   `${kind} ${by?.address} ${by?.name}`;
 
+export const toSenderKey = (record: WriteRecord): string =>
+  String(record.source?.tag ?? toAuthorKey(record));
+
+export const isInChange = ({ first, last }: Change, record: WriteRecord): boolean =>
+  record.revision >= first.revision &&
+  record.revision <= last.revision &&
+  toSenderKey(record) === toSenderKey(first);
+
+export const countFiles = ({ deletedCount, writtenCount }: Change): number =>
+  writtenCount + deletedCount;
+
+/** Returns true if a history that starts after the revision `start` may lack writes of the change. */
+export const mayPredate = ({ first, id }: Change, start: number): boolean =>
+  start > 0 && (id === null ? first.revision === start + 1 : getRevisionBeforeChange(id) < start);
+
 export class ChangeGrouper {
-  readonly #changes: Change[] = [];
+  readonly #onOpened: (change: Change) => unknown;
   readonly #changeById = new Map<string, Change>();
-  readonly #openGuessBySender = new Map<ChangeTag, Guess>();
+  readonly #openGuessBySender = new Map<string, Guess>();
   /** The records of the latest request. A guess never divides a transaction. */
   #request: WriteRecord[] = [];
+
+  /** @param onOpened  receives each change at its first write. It is complete after `finish`. */
+  constructor(onOpened: (change: Change) => unknown) {
+    this.#onOpened = onOpened;
+  }
 
   /** Takes the selected records, oldest first. */
   add(record: WriteRecord): void {
@@ -46,10 +69,8 @@ export class ChangeGrouper {
     this.#request.push(record);
   }
 
-  /** Returns the changes in the order of their first writes. */
-  finish(): readonly Change[] {
+  finish(): void {
     this.#endRequest();
-    return this.#changes;
   }
 
   #endRequest(): void {
@@ -58,8 +79,9 @@ export class ChangeGrouper {
     if (first === undefined) return;
     this.#request = [];
     const tag = first.source?.tag;
-    const change =
-      typeof tag === 'string' ? this.#findById(tag, first) : this.#guess(first, records);
+    // An id that a client made up may claim a later revision, and would then not find this write.
+    const isId = typeof tag === 'string' && getRevisionBeforeChange(tag) < first.revision;
+    const change = isId ? this.#findById(tag, first) : this.#guess(first, records);
     for (const record of records) {
       change.last = record;
       change[record.kind === 'set' ? 'writtenCount' : 'deletedCount'] += 1;
@@ -75,7 +97,7 @@ export class ChangeGrouper {
   }
 
   #guess(first: WriteRecord, records: readonly WriteRecord[]): Change {
-    const sender = first.source?.tag ?? toAuthorKey(first);
+    const sender = toSenderKey(first);
     let guess = this.#openGuessBySender.get(sender);
     if (guess === undefined || endsGuess(guess, first, records)) {
       guess = { change: this.#open(null, first), paths: new Set() };
@@ -88,7 +110,7 @@ export class ChangeGrouper {
   #open(id: string | null, first: WriteRecord): Change {
     const counts = { writtenCount: 0, deletedCount: 0 };
     const change = { id, first, last: first, ...counts, pathPrefix: first.path };
-    this.#changes.push(change);
+    this.#onOpened(change);
     return change;
   }
 }

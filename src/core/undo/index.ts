@@ -2,7 +2,17 @@
 // into a list of changes, `ChangeMatcher` finds the writes of one, `ChangedFiles` follows their files
 // to the present, and `decideUndo` and `orderUndo` say what to write.
 export { type ChangedFile, ChangedFiles } from './changed-files.ts';
-export { type Change, ChangeGrouper, formatRange, isUndoable } from './grouper.ts';
+export {
+  type Change,
+  ChangeGrouper,
+  countFiles,
+  formatChangeName,
+  formatRange,
+  isInChange,
+  isUndoable,
+  mayPredate,
+  toSenderKey,
+} from './grouper.ts';
 export {
   ChangeMatcher,
   type ChangeReference,

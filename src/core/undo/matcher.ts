@@ -1,6 +1,6 @@
 // Decides which writes belong to the change that a user has named.
 import { getRevisionBeforeChange, isChangeId } from '../../base/index.ts';
-import { ChangeGrouper, toAuthorKey } from './grouper.ts';
+import { type Change, ChangeGrouper, isInChange, toAuthorKey } from './grouper.ts';
 import type { WriteRecord } from './record.ts';
 
 export type ChangeReference =
@@ -26,9 +26,11 @@ export const getRevisionBefore = (reference: ChangeReference): number =>
  */
 export class ChangeMatcher {
   readonly #reference: ChangeReference;
-  readonly #grouper = new ChangeGrouper();
+  readonly #grouper = new ChangeGrouper((change) => {
+    this.#firstChange ??= change;
+  });
+  #firstChange: Change | null = null;
   #first: WriteRecord | null = null;
-  #isListedRange: boolean | null = null;
 
   constructor(reference: ChangeReference) {
     this.#reference = reference;
@@ -49,16 +51,10 @@ export class ChangeMatcher {
     const [reference, first] = [this.#reference, this.#first];
     if (reference.kind === 'id') return record.source?.tag === reference.id;
     if (first === null || record.revision > reference.last) return false;
-    this.#isListedRange ??= this.#checkIsListedRange(first, reference.last);
-    return this.#isListedRange
-      ? record.source?.tag === first.source?.tag
+    this.#grouper.finish();
+    const change = this.#firstChange;
+    return change?.first === first && change.last.revision === reference.last
+      ? isInChange(change, record)
       : toAuthorKey(record) === toAuthorKey(first);
-  }
-
-  #checkIsListedRange(first: WriteRecord, lastRevision: number): boolean {
-    const [change] = this.#grouper.finish();
-    return (
-      first.source !== undefined && change?.first === first && change.last.revision === lastRevision
-    );
   }
 }

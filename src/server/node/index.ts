@@ -8,6 +8,7 @@
 // (C1, C2); a lease never expires early (L1, L2, L5); a restore never reissues a unique key (K2).
 export type {
   EventWatcher,
+  PastChangesPage,
   PastChangesQuery,
   PastEvent,
   PastEventSearch,

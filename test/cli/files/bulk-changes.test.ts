@@ -268,7 +268,7 @@ describe('the undo command', () => {
   it('names the cluster that was given', async () => {
     await fill('/named', { a: '1' });
     const { errors } = await run(`rm -r /named -a ${address()}`);
-    expect(errors).toContain(`doozer -a ${address()} undo /named --to doozer:`);
+    expect(errors).toContain(`doozer -a ${address()} undo /named --change `);
   });
 
   it('masks the secret in the address, because the command ends up in logs', async () => {
@@ -291,7 +291,9 @@ it.each(['mv /from/ /to', 'mv --yes /from/ /to'])('moves a directory with "%s"',
   await fill('/from', { a: '1' });
   expect(await run(line)).toMatchObject({
     status: 0,
-    errors: 'doozer: to undo this, run: doozer mv -T /to /from\n',
+    errors: expect.stringMatching(
+      /^doozer: to undo this, run: doozer undo \/from \/to --change \S+\n$/,
+    ),
   });
   expect([await read('/from'), await read('/to')]).toEqual([{}, { a: '1' }]);
 });

@@ -50,7 +50,7 @@ describe.each([
     const warnings = await remove({ address: address(), client: client() });
     expect(warnings).toContain('as when a variable is not set');
     expect(await read('/apps')).toEqual({});
-    await run(`${/undo \S+ --to \S+ --deleted/.exec(warnings)?.[0]} --yes`);
+    await run(`${/undo \S+ --change \S+/.exec(warnings)?.[0]} --yes`);
     expect(await read('/apps', 'hex')).toEqual(before);
   });
 

@@ -75,11 +75,14 @@ it('keeps the history across a snapshot and a restart, and starts without a dama
   await node.client.deleteTree('/config');
   await node.forceSnapshot();
   const { output } = await node.run('history --json /config');
+  const { output: changes } = await node.run('undo /config --json');
+  expect(changes.match(/"guess":\w+/g)).toEqual(['"guess":true', '"guess":false']);
   expect(await blockingReads(node.daemon)).toBe(0);
   await node.stop();
 
   node = await start();
   expect((await node.run('history --json /config')).output).toBe(output);
+  expect((await node.run('undo /config --json')).output).toBe(changes);
   expect((await node.run(undo)).errors).toContain('from the history: 10 to restore');
   expect((await node.client.get('/config/3')).body).toEqual(sampleValue(3));
   await node.stop();

@@ -1,9 +1,11 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { parsePastTime } from '../../../src/cli/arguments/durations.ts';
+import { Admin } from '../../../src/client/admin.ts';
+import { connect, put } from '../../../src/client/connect/index.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
-const { client, fill, read, run, terminal } = useRealNode();
+const { address, client, fill, read, run, terminal } = useRealNode();
 
 let directoryCount = 0;
 let dir = '';
@@ -147,6 +149,163 @@ it('lists bulk changes, and undoes one without the later changes', async () => {
   expect(await read(dir)).toEqual({ a: '2', c: '1', d: '2' });
 });
 
+const hintIn = (errors: string) => `${/to undo this, run: doozer (.*)/.exec(errors)?.[1]} --yes`;
+const list = async (path: string) =>
+  (await run(`undo ${path} --json`)).output
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line));
+
+describe('changes', () => {
+  it('lists a command as one change, whatever else its machine writes', async () => {
+    await run(`put ${dir}/mode wrong`);
+    await run(`import ${dir}/conf`, '{"a": 1, "b": 2}');
+    const { errors } = await run(`import ${dir}/conf --prune`, '{"a": 3, "c": 4}');
+    for (let n = 0; n < 20; n++) await run('txn', `then\ncount ${dir}/hits +1`);
+    for (let n = 0; n < 20; n++) await client().set(`${dir}/jobs/${n % 10}`, '');
+    const id = /--change (\S+)/.exec(errors)?.[1];
+    const { output } = await run(`undo ${dir}`);
+    expect(output).toMatch(
+      new RegExp(`^${id} .* wrote 2 files, deleted 1 +${dir}/conf/ +127\\S+$`, 'm'),
+    );
+    expect(output).toContain(`${dir}/mode`);
+    expect(output.match(/wrote 10 files .*\(guess\)$/gm)).toHaveLength(2);
+    await run(`undo --change ${id} --yes`);
+    expect(await read(`${dir}/conf`)).toEqual({ a: '1', b: '2' });
+  });
+
+  it('guesses per connection, and never divides a transaction', async () => {
+    const other = await connect(address());
+    onTestFinished(() => other.close());
+    await client().set(`${dir}/a`, '1');
+    await other.set(`${dir}/x`, 'other');
+    await client().set(`${dir}/b`, '1');
+    await client().transact({ ifTrue: [put(`${dir}/c`, '2'), put(`${dir}/b`, '2')] });
+    const changes = await list(dir);
+    expect(changes.map(({ files, guess }) => [files, guess])).toEqual([
+      [2, true],
+      [1, true],
+      [2, true],
+    ]);
+    await run(`undo ${dir} --change ${changes[0].change} --yes`);
+    expect(await read(dir)).toEqual({ b: '2', c: '2', x: 'other' });
+  });
+
+  it('undoes a range of several commands by author and kind', async () => {
+    await fill(dir, { a: '1', b: '1' });
+    const first = (await client().revision()) + 1;
+    for (const line of [`rm ${dir}/a`, `put ${dir}/c 2`, `rm ${dir}/b`]) await run(line);
+    await run(`undo ${dir} --change ${first}-${await client().revision()} --yes`);
+    expect(await read(dir)).toEqual({ a: '1', b: '1', c: '2' });
+  });
+
+  it('joins the HTTP requests that send the same id', async () => {
+    const write = (name: string, id: string) =>
+      fetch(`http://${address()}/v1/tree${dir}/${name}`, {
+        method: 'PUT',
+        headers: { 'doozer-change': id },
+      });
+    const id = (await write('a', 'new')).headers.get('doozer-change');
+    await write('b', id);
+    await write('c', 'new');
+    expect((await write('d', '1;rm')).status).toBe(400);
+    await run(`undo --change ${id} --yes`);
+    expect(await read(dir)).toEqual({ c: '' });
+  });
+
+  it('succeeds when it is repeated, and fails if all files were changed again', async () => {
+    await fill(dir, { a: '1' });
+    const hint = hintIn((await run(`rm -r ${dir}`)).errors);
+    for (const outcome of ['undone: 1 file', 'nothing to undo'])
+      expect(await run(hint)).toMatchObject({
+        status: 0,
+        errors: expect.stringContaining(outcome),
+      });
+    await fill(dir, { a: '2' });
+    expect(await run(hint)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining('use --to'),
+    });
+  });
+});
+
+describe('mistakes', () => {
+  it('fails for a mistyped path, and for the name of an etcd key', async () => {
+    await client().set(`/etcd${dir}/key=`, '1');
+    const undo = await start({ a: '1' });
+    await client().delete(`/etcd${dir}/key=`);
+    expect(await run(`${undo.replace(dir, `${dir}x`)} --yes`)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining('check its spelling'),
+    });
+    expect(await run(`${undo} --yes`)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining(`--etcd-prefix ${dir}`),
+    });
+  });
+
+  it('restores a permanent file that a write with a lease replaced', async () => {
+    for (const target of ['to', 'change']) {
+      const undo = await start({ a: 'permanent' });
+      await run(`put --ttl 1h ${dir}/a brief`);
+      const { id } = (await list(dir)).at(-1);
+      await run(target === 'to' ? `${undo} --yes` : `undo --change ${id} --yes`);
+      const file = await client().get(`${dir}/a`);
+      expect([file.text(), file.lease]).toEqual(['permanent', 0]);
+    }
+  });
+
+  it('fails if a new file with a lease has the path of a deleted one', async () => {
+    const undo = await start({ a: 'permanent' });
+    await run(`rm ${dir}/a`);
+    await run(`put --ttl 1h ${dir}/a lock`);
+    expect([(await run(`${undo} --yes`)).status, await read(dir)]).toEqual([1, { a: 'lock' }]);
+  });
+
+  it("leaves the supervisor's records alone, and warns about a counter", async () => {
+    await client().set('/run/db/data', 'first machine');
+    await client().set('/run/hits', '7');
+    const revision = await client().revision();
+    await fill('/run', { 'db/data': 'second machine', hits: '12' });
+    const { errors, output } = await run(`undo / --to ${revision} --yes`);
+    expect(output).toContain('skip /run/db/data');
+    expect(errors).toContain('lowers the number in /run/hits');
+    expect(await read('/run')).toEqual({ 'db/data': 'second machine', hits: '7' });
+  });
+
+  it.each([
+    ['10', 'for minutes, write --to 10m'],
+    ['2001-01-01', 'not too early'],
+  ])('warns that --to %s deletes everything', async (to, advice) => {
+    await fill(dir, { a: '1', b: '2' });
+    const { errors } = await run(`undo ${dir} --to ${to} --dry-run`);
+    expect(errors).toMatch(new RegExp(`deletes all of the selected files.*${advice}`));
+  });
+
+  it('names the deleted files that --deleted cannot restore', async () => {
+    const undo = await start({ old: '1' });
+    await fill(dir, { later: '2' });
+    await run(`rm -r ${dir}`);
+    const { errors, output } = await run(`${undo} --deleted --yes`);
+    expect(output).toContain(`skip ${dir}/later: it was deleted, but did not exist yet`);
+    expect(errors).toContain('does not restore 1 file');
+  });
+
+  it('refuses a trailing slash if it could not be reversed', async () => {
+    const undo = (await start({ a: '1' })).replace(dir, `${dir}/`);
+    await fill(dir, { a: '2' });
+    const { health } = Admin.prototype;
+    const spy = vi.spyOn(Admin.prototype, 'health').mockImplementation(async function () {
+      return { ...(await health.call(this)), historyCapacity: { bytes: 10, changes: null } };
+    });
+    expect((await run(`${undo} --yes`)).errors).toMatch(/empty name.*could not be reversed/);
+    spy.mockRestore();
+    expect(await read(dir)).toEqual({ a: '2' });
+    expect((await run(`${undo} --yes`)).errors).toMatch(/warning: .* empty name/);
+    expect(await read(dir)).toEqual({ a: '1' });
+  });
+});
+
 it('prints a reversal that leaves the rest of a wide selection alone', async () => {
   await start({ a: '1' });
   const change = await client().set(`${dir}/a`, '2');
@@ -181,6 +340,9 @@ it.each([
   ['undo /a --to etcd:1', 'only to etcd keys'],
   ['undo /a --change 5-4', 'invalid --change'],
   ['undo /a --change 1', 'no change to these files'],
+  ['undo --change 1:0000abcd', 'wrote none of these files'],
+  ['undo --change 1:abcd', 'invalid --change'],
+  ['undo --change 5', 'needs a path'],
   ['undo --etcd-prefix /a --to 5', 'ambiguous'],
   ['undo --etcd-prefix= --to 1h', 'is empty'],
   ['undo --kubernetes-namespace * --to 1h', 'invalid --kubernetes-namespace'],

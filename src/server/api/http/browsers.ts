@@ -42,7 +42,10 @@ export function checkOrigin(
   }
   response.setHeader('access-control-allow-origin', origin);
   response.setHeader('access-control-allow-credentials', 'true');
-  response.setHeader('access-control-expose-headers', 'etag, doozer-id, doozer-by, doozer-age-ms');
+  response.setHeader(
+    'access-control-expose-headers',
+    'etag, doozer-id, doozer-by, doozer-age-ms, doozer-change',
+  );
   response.setHeader('vary', 'origin');
 }
 

@@ -1,7 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type ClusterError, type Effect, internalError } from '../../../base/index.ts';
+import {
+  type ClusterError,
+  changeIdHint,
+  type Effect,
+  internalError,
+  isChangeId,
+} from '../../../base/index.ts';
 import { CatalogError, isCatalogPath, parseCatalogQuery } from '../../../core/catalog/index.ts';
 import type { Server } from '../rpc/index.ts';
 import { discardBody } from './body.ts';
@@ -197,6 +203,7 @@ export class HttpApi {
       const reason = method.authorize(session.client, path);
       if (reason !== null) throw new Problem(reason.code, reason.message);
       const parameters = new QueryParameters(isCatalog ? '' : target.query, method.parameters);
+      session.changeId = readChangeId(request, response, session);
       await method.handle({ request, response, connection, session, parameters }, path);
     } catch (thrown) {
       const error = this.#toProblem(
@@ -270,10 +277,27 @@ function resolveRoute({ path }: RequestTarget) {
   throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 404 });
 }
 
+/** Reads the header `Doozer-Change`, in which `new` asks for an id, and returns the id in the response. */
+function readChangeId(
+  { headers }: IncomingMessage,
+  response: ServerResponse,
+  { client }: HttpSession,
+): string | null {
+  const given = headers['doozer-change'];
+  if (given === undefined) return null;
+  const text = String(given).toLowerCase();
+  if (text !== 'new' && !isChangeId(text))
+    throw new Problem('ERR_BAD_ARGUMENT', `Doozer-Change must be "new" or ${changeIdHint}`);
+  const id = text === 'new' ? client.createChangeId() : text;
+  if (id !== null) response.setHeader('doozer-change', id);
+  return id;
+}
+
 /** Responds to OPTIONS, including CORS preflight requests. */
 function sendOptions(response: ServerResponse, allow: string): void {
   if (response.hasHeader('access-control-allow-origin')) {
-    const headers = 'authorization, content-type, if-match, if-none-match, last-event-id';
+    const headers =
+      'authorization, content-type, doozer-change, if-match, if-none-match, last-event-id';
     response.setHeader('access-control-allow-methods', allow);
     response.setHeader('access-control-allow-headers', headers);
     response.setHeader('access-control-max-age', '600');

@@ -104,6 +104,8 @@ export class HttpSession {
    * the HTTP request is unknown.
    */
   sentWriteCount = 0;
+  /** The change that the writes of the current HTTP request belong to. */
+  changeId: string | null = null;
 
   constructor(
     clock: Clock,
@@ -162,7 +164,9 @@ export class HttpSession {
         if (reply.kind === 'error') reject(toProblem(reply));
         else resolve(reply as Reply<Q['kind']>);
       });
-      this.#nativeSession.handle(request);
+      const { changeId } = this;
+      const isInChange = changeId !== null && 'session' in request;
+      this.#nativeSession.handle(isInChange ? ({ ...request, changeId } as Q) : request);
     });
   }
 

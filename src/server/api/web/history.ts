@@ -26,9 +26,6 @@ export function findEvent(node: ClientNode, revision: number): Event | null {
   return past.kind === 'found' && past.event.revision === revision ? past.event : null;
 }
 
-export const isCompacted = (node: ClientNode, revision: number): boolean =>
-  node.findPastEvent(everything, revision as Revision, 1).kind === 'compacted';
-
 /**
  * Finds the latest changes at or below `path` within a range of revisions. History can only be read
  * forwards, so this reads one window after another, starting with the latest.

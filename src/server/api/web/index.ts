@@ -3,17 +3,24 @@
 // original doozerd. This module only reads, and each page sees only what its secret may read.
 // Updates are batched and bounded, so that open pages cannot stall the node.
 
-export { type DeletionQuery, findRestorable, scanBulkDeletion } from './deletions.ts';
+export { HistoryGoneError, scanBulkChanges, scanUndo, scanWrites } from './changes.ts';
 export { findEtcdFacts } from './etcd-facts.ts';
 export { previewBody, searchBody } from './excerpts.ts';
-export { findEvent, isCompacted, scanHistory } from './history.ts';
+export { findEvent, scanHistory } from './history.ts';
 export { compileLegacyGlob, LegacyEventStream } from './legacy-event-stream.ts';
 export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';
 export type { ListRow, WebMessage, WebRequest } from './messages.ts';
 export { PathFilter } from './path-filter.ts';
 export { reportNames } from './reports/types.ts';
-export type { Excerpt, FilePage, FilePreview, PreviewPage, SearchPage } from './route-types.ts';
+export type {
+  Excerpt,
+  FilePage,
+  FilePreview,
+  PreviewPage,
+  ReplacedPage,
+  SearchPage,
+} from './route-types.ts';
 export { toSessionFacts } from './session-facts.ts';
 export { uiDirectory } from './ui-directory.ts';
 export type { WebSink } from './viewer.ts';

@@ -41,16 +41,43 @@ export type FilePage = {
   readonly next: string | null;
 };
 
-/** The deletions that one client made below a directory without a pause. */
-export type BulkDeletion = {
+/** A change with several files. */
+export type BulkChange = {
+  readonly lastRevision: number;
+  readonly isDeletion: boolean;
+  readonly isGuess: boolean;
+};
+
+export type UndoSummary = {
+  /** The value for `doozer undo --change`. */
+  readonly name: string;
+  readonly isGuess: boolean;
+  /** With the two revisions, this selects the change's writes. */
+  readonly sender: string;
   readonly firstRevision: number;
   readonly lastRevision: number;
-  readonly startMs: number;
-  readonly endMs: number;
-  readonly restorableCount: number;
-  readonly leasedCount: number;
-  readonly recreatedCount: number;
-  /** Up to `limits.webRows` of the restorable files. */
-  readonly samplePaths: readonly string[];
+  readonly by: { readonly name: string; readonly address: string; readonly time: number } | null;
+  /** In order: the write whose replaced version returns, and the file's current revision or 0. */
+  readonly steps: readonly (readonly [number, number])[];
+  /** The first `limits.webRows` steps. */
+  readonly samples: readonly {
+    readonly path: string;
+    readonly action: 'restore' | 'revert' | 'delete';
+  }[];
+  readonly skippedCounts: { readonly leased: number; readonly changedLater: number };
+  readonly counterPaths: readonly string[];
+  /** If true, there are no steps. See `limits.webUndoFilesMax`. */
+  readonly isTooLarge: boolean;
+  readonly hasFilesElsewhere: boolean;
   readonly mayPredateHistory: boolean;
+};
+
+/** What some writes replaced. `bodyBase64` is `null` if a write created its file. */
+export type ReplacedPage = {
+  readonly files: readonly {
+    readonly path: string;
+    readonly revision: number;
+    readonly bodyBase64: string | null;
+  }[];
+  readonly next: number | null;
 };

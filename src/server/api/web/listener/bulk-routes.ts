@@ -1,5 +1,5 @@
-// The routes from which the web view reads many values: previews, searches, whole directories and
-// deleted files. Each request reads one bounded batch, and the page asks for the next.
+// The routes from which the web view reads many values: previews, searches and whole directories.
+// Each request reads one bounded batch, and the page asks for the next.
 import { limits, must, noLease, type Revision } from '../../../../base/index.ts';
 import {
   compileGlob,
@@ -19,25 +19,19 @@ import {
 import { Problem } from '../../http/index.ts';
 import { estimates } from '../../rpc/index.ts';
 import {
-  type DeletionQuery,
   type Excerpt,
   type FilePage,
   type FilePreview,
-  findEvent,
-  findRestorable,
-  isCompacted,
   PathFilter,
   type PreviewPage,
   previewBody,
   type SearchPage,
-  scanBulkDeletion,
   searchBody,
 } from '../index.ts';
 import {
   type JsonRoute,
   notInHistory,
   type RouteRequest,
-  readEvent,
   readPath,
   readRevision,
   toJson,
@@ -176,40 +170,10 @@ function* readDirectory({ node, query }: RouteRequest): Scan<ScanResult> {
   return toFilePage(batch, revision, next);
 }
 
-const readDeletionQuery = (request: RouteRequest): DeletionQuery => ({
-  directory: readPath(request.query),
-  sample: readEvent(request),
-});
-
-/** Describes the bulk deletion below `path` that includes `revision`. */
-function* readDeletion(request: RouteRequest): Scan<ScanResult> {
-  const deletion = yield* scanBulkDeletion(request.node, readDeletionQuery(request));
-  return toJson(() => deletion);
-}
-
-/** Reads the restorable files of the bulk deletion that ends at `revision`, from the one after `after`. */
-function* readDeletedFiles(request: RouteRequest): Scan<ScanResult> {
-  const { node } = request;
-  const deletion = readDeletionQuery(request);
-  const { revision: last } = deletion.sample;
-  const batch = new FileBatch();
-  let revision = readRevision(request.query, 'after');
-  while (revision < last && !batch.isFull) {
-    const event = findEvent(node, ++revision);
-    if (event === null && isCompacted(node, revision)) throw notInHistory(revision);
-    const file = event && findRestorable(node, event, deletion);
-    if (event !== null && file !== null) batch.add(event.path, file);
-    yield 2;
-  }
-  return toFilePage(batch, last, revision < last ? String(revision) : null);
-}
-
 const workingBytes = limits.batchBytesMax;
 
 export const bulkRoutes: ReadonlyMap<string, JsonRoute> = new Map([
   ['/$previews', { scan: readPreviews, workingBytes }],
   ['/$search', { scan: searchValues, workingBytes }],
   ['/$directory', { scan: readDirectory, workingBytes }],
-  ['/$deletion', { scan: readDeletion, workingBytes }],
-  ['/$deleted', { scan: readDeletedFiles, workingBytes }],
 ]);

@@ -42,6 +42,7 @@ import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from '.
 import { respondWithScan, type ScanResult } from './scan-response.ts';
 import { renderShell, shellHeaders } from './shell.ts';
 import { TicketStore } from './ticket-store.ts';
+import { undoRoutes } from './undo-routes.ts';
 import { WebViewSockets } from './web-view-sockets.ts';
 
 export type WebListenerDeps = {
@@ -226,7 +227,7 @@ export class WebListener {
       return this.#withAuthentication((_, response, permissions) =>
         this.#sendTicket(response, permissions),
       );
-    const route = fileRoutes.get(path) ?? bulkRoutes.get(path);
+    const route = fileRoutes.get(path) ?? bulkRoutes.get(path) ?? undoRoutes.get(path);
     if (route !== undefined) {
       return this.#withAuthentication((request, response, { node }) =>
         serveJsonRoute(this.#deps.server, node, route, request, response),

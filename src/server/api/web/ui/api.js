@@ -96,10 +96,20 @@ async function toError(response, isWrite) {
   return new RequestError(outcome, text || `The response had status ${status}`, status);
 }
 
-/** @param {string} url @param {RequestInit} init @param {boolean} isWrite */
-async function requestJson(url, init, isWrite) {
+/**
+ * The writes of one action, which an undo treats as one change. The node assigns the id.
+ * @typedef {{ id: string }} Change
+ * @returns {Change}
+ */
+export const beginChange = () => ({ id: 'new' });
+
+/** @param {string} url @param {RequestInit} init @param {Change | null} change `null` for a read. */
+async function requestJson(url, init, change) {
+  const isWrite = change !== null;
   try {
-    const response = await send(url, init);
+    const headers = { ...init.headers, ...(change && { 'doozer-change': change.id }) };
+    const response = await send(url, { ...init, headers });
+    if (change !== null) change.id = response.headers.get('doozer-change') ?? change.id;
     if (!response.ok) throw await toError(response, isWrite);
     return await response.json();
   } catch (error) {
@@ -114,24 +124,25 @@ async function requestJson(url, init, isWrite) {
  * @param {AbortSignal} [signal]
  * @returns {Promise<any>}
  */
-export const getJson = (url, signal) => requestJson(url, signal ? { signal } : {}, false);
+export const getJson = (url, signal) => requestJson(url, signal ? { signal } : {}, null);
 
 /**
  * Calls the HTTP API and returns its JSON response. It is available only if editing is enabled.
  * @param {string} method
  * @param {string} route For example `/v1/transaction`.
- * @param {{ body?: string, headers?: Record<string, string> }} [options]
+ * @param {{ body?: BodyInit, headers?: Record<string, string>, change?: Change | undefined }} [options]
  * @returns {Promise<any>}
  */
-export const callApi = (method, route, options = {}) =>
-  requestJson(`/$api${route}`, { ...options, method }, method !== 'GET');
+export const callApi = (method, route, { change = beginChange(), ...options } = {}) =>
+  requestJson(`/$api${route}`, { ...options, method }, method === 'GET' ? null : change);
 
 /**
  * @param {{ compares?: object[], ifTrue: object[] }} transaction
+ * @param {Change} [change]
  * @returns {Promise<{ succeeded: boolean, revision: number }>}
  */
-export const transact = (transaction) =>
-  callApi('POST', '/v1/transaction', { body: JSON.stringify(transaction) });
+export const transact = (transaction, change) =>
+  callApi('POST', '/v1/transaction', { body: JSON.stringify(transaction), change });
 
 /**
  * Applies one operation if the file is still at `revision`, and returns the new revision.

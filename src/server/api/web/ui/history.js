@@ -1,9 +1,10 @@
 /** @import { HistoryEntry, HistoryPage } from '../messages.ts' */
+/** @import { BulkChange } from '../route-types.ts' */
 import { getJson } from './api.js';
 import { Diff } from './diff.js';
 import { canEdit, renderButton } from './editing/file-actions.js';
 import { revert } from './editing/revert.js';
-import { findBulkDeletions, undoDeletion } from './editing/undo-deletion.js';
+import { undoChange } from './editing/undo-change.js';
 import { formatEtcdKey } from './etcd-keys.js';
 import { formatNumber, formatTime } from './format.js';
 import { html } from './html.js';
@@ -97,8 +98,8 @@ class Change extends Component {
  * Props: `path`, the stream's `welcome`, the node's `revision`, `hasForeignLease` and `go`.
  */
 export class History extends Component {
-  /** @type {{ page: HistoryPage | null, error: string }} */
-  state = { page: null, error: '' };
+  /** @type {{ page: HistoryPage | null, bulkChanges: readonly BulkChange[], error: string }} */
+  state = { page: null, bulkChanges: [], error: '' };
   /** @type {{ current: HTMLElement | null }} */
   list = createRef();
   /** @type {AbortController | null} */
@@ -144,7 +145,13 @@ export class History extends Component {
       /** @type {HistoryPage} */
       const page = await getJson(url, request.signal);
       if (request.signal.aborted) return;
-      this.setState({ page: this.merge(known, page, which === 'older'), error: '' });
+      const merged = this.merge(known, page, which === 'older');
+      const isSame = known !== null && page.entries.length === 0;
+      const bulkChanges = isSame
+        ? this.state.bulkChanges
+        : await this.loadBulkChanges(merged, request.signal);
+      if (request.signal.aborted) return;
+      this.setState({ page: merged, bulkChanges, error: '' });
       this.notBeforeMs = performance.now() + pollMs;
     } catch (error) {
       if (request.signal.aborted) return;
@@ -152,6 +159,18 @@ export class History extends Component {
       this.notBeforeMs = performance.now() + retryMs;
     }
     this.request = null;
+  }
+
+  /**
+   * @param {HistoryPage} page @param {AbortSignal} signal
+   * @returns {Promise<BulkChange[]>}
+   */
+  async loadBulkChanges({ entries }, signal) {
+    const { path } = this.props;
+    const below = entries.filter((entry) => entry.path !== path && canEdit(entry.path));
+    if (below.length < 2) return [];
+    const range = `min=${below.at(-1)?.revision}&max=${below[0]?.revision}`;
+    return (await getJson(`/$changes?path=${encodeURIComponent(path)}&${range}`, signal)).changes;
   }
 
   /**
@@ -187,14 +206,17 @@ export class History extends Component {
 
   render() {
     const { path, revision, hasForeignLease, go } = this.props;
-    const { page, error } = this.state;
+    const { page, bulkChanges, error } = this.state;
     const isPaused = page !== null && this.isPaused() && (this.isDetached || revision > page.to);
-    const deletions = findBulkDeletions(page?.entries ?? []);
-    const renderUndo = (/** @type {HistoryEntry} */ entry) => html`
-      <li key=${-entry.revision} class="bulk">
-        <span>Several files were deleted together.</span>
-        ${renderButton('Undo deletion', () => undoDeletion(path, entry).then(this.refresh))}
-      </li>`;
+    const changeByRevision = new Map(bulkChanges.map((change) => [change.lastRevision, change]));
+    const renderUndo = (/** @type {BulkChange | undefined} */ change) =>
+      change
+        ? html`
+      <li key=${-change.lastRevision} class="bulk">
+        <span>Several files were ${change.isDeletion ? 'deleted' : 'changed'} together${change.isGuess && ' (a guess)'}.</span>
+        ${renderButton(change.isDeletion ? 'Undo deletion' : 'Undo change', () => undoChange(path, change.lastRevision).then(this.refresh))}
+      </li>`
+        : [];
     const renderEntry = (/** @type {HistoryEntry} */ entry) => html`
       <${Change} key=${entry.revision} entry=${entry} path=${path} go=${go} onReverted=${this.refresh}
         isRevertible=${canEdit(entry.path) && !hasForeignLease} />`;
@@ -204,7 +226,7 @@ export class History extends Component {
           <h3 id="history-title">History${formatEtcdKey(path) !== null && html` <span class="dim">by tree revision</span>`}</h3>
           ${isPaused && html`<span class="dim">paused <button type="button" class="plain" onClick=${this.refresh}>Refresh</button></span>`}
         </div>
-        ${page !== null && page.entries.length > 0 && html`<ol key="list" ref=${this.list}>${page.entries.flatMap((entry) => (deletions.has(entry) ? [renderUndo(entry), renderEntry(entry)] : renderEntry(entry)))}</ol>`}
+        ${page !== null && page.entries.length > 0 && html`<ol key="list" ref=${this.list}>${page.entries.flatMap((entry) => [renderUndo(changeByRevision.get(entry.revision)), renderEntry(entry)].flat())}</ol>`}
         ${error !== '' && html`<p class="message bad">Cannot load the history: ${error}</p>`}
         ${page !== null ? this.renderEnd(page) : error === '' && html`<p class="dim">loading</p>`}
       </section>

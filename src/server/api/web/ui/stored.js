@@ -47,7 +47,7 @@ export async function readChange(revision) {
   return { before: fromBase64(before), after: fromBase64(after) };
 }
 
-/** Overestimates by up to two bytes. @param {EncodedFile} file */
+/** Overestimates by up to two bytes. @param {{ bodyBase64: string }} file */
 export const getBodyBytes = ({ bodyBase64 }) => (bodyBase64.length / 4) * 3;
 
 /** Reads all files below a directory, at one revision. @param {string} path */

@@ -123,7 +123,7 @@ test('the history is paged, says where it ends, and omits unreadable files', asy
 });
 
 test('the routes for many values need a secret, and omit unreadable files', async () => {
-  const { client, send } = await start({ secrets });
+  const { client, get, send } = await start({ secrets });
   await client.set('/ctl/access/app', accessFile({ read: ['/d/*n-open'] }, 'app.one'), -1);
   const expectFiltered = async (url: string) => {
     expect((await send('GET', url)).status, url).toBe(401);
@@ -137,16 +137,17 @@ test('the routes for many values need a secret, and omit unreadable files', asyn
   await expectFiltered('/$search?text=needle');
   await expectFiltered('/$directory?path=/');
   const { revision } = await client.transact({ ifTrue: [del('/d/hidden'), del('/d/an-open')] });
-  await expectFiltered(`/$deletion?path=/d&revision=${revision}`);
-  await expectFiltered(`/$deleted?path=/d&revision=${revision}&after=${after}`);
+  await expectFiltered(`/$undo?path=/d&revision=${revision}`);
+  const { sender } = await get(`/$undo?path=/d&revision=${revision}`, bearer('app.one'));
+  await expectFiltered(`/$replaced?path=/d&sender=${sender}&min=${after}&max=${revision}`);
   for (const [url, status] of [
     ['/$previews?path=a', 400],
     ['/$search', 400],
     [`/$search?text=${'x'.repeat(201)}`, 400],
     ['/$search?text=x&after=*', 400],
     ['/$directory?path=/&revision=999999', 410],
-    ['/$deletion?path=/&revision=9999999999999999', 410],
-    [`/$deletion?path=/&revision=${revision - 1}`, 410],
+    ['/$undo?path=/&revision=9999999999999999', 410],
+    [`/$undo?path=/&revision=${revision - 1}`, 410],
   ])
     expect((await send('GET', url, bearer('app.one'))).status, url).toBe(status);
 });

@@ -1,5 +1,4 @@
 // Splits a change of many files into transactions, and reports a failure between two of them.
-/** @import { EncodedFile } from '../../route-types.ts' */
 import { RequestError } from '../api.js';
 import { getBodyBytes, valueBytesMax } from '../stored.js';
 
@@ -7,9 +6,10 @@ import { getBodyBytes, valueBytesMax } from '../stored.js';
 const operationsMax = 128;
 
 /**
- * @param {readonly EncodedFile[]} files
- * @param {(file: EncodedFile) => string[]} listPaths Returns the path of each compare and operation for a file.
- * @returns {{ files: EncodedFile[], isTooLarge: boolean }[]} A batch that is too large has one file.
+ * @template {{ bodyBase64: string }} T
+ * @param {readonly T[]} files
+ * @param {(file: T) => string[]} listPaths Returns the path of each compare and operation for a file.
+ * @returns {{ files: T[], isTooLarge: boolean }[]} A batch that is too large has one file.
  */
 export function splitIntoBatches(files, listPaths) {
   const batches = [];

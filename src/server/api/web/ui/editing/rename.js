@@ -1,7 +1,7 @@
 // Each file is created and deleted in one transaction, so it always has exactly one of its two names.
 /** @import { EncodedFile } from '../../route-types.ts' */
 /** @import { Version } from '../stored.js' */
-import { RequestError, toBinaryString, transact } from '../api.js';
+import { beginChange, RequestError, toBinaryString, transact } from '../api.js';
 import { formatEtcdKey, formatPath } from '../etcd-keys.js';
 import { formatCount, formatNumber } from '../format.js';
 import { html } from '../html.js';
@@ -27,18 +27,26 @@ async function move(files, from, to, showProgress) {
     throw reject(`${formatPath(tooLarge.path)} is too large to rename in a transaction`);
   const denied = files.map(({ path }) => toTarget(path)).find((path) => !canWrite(path));
   if (denied) throw reject(`You have no permission to write ${formatPath(denied)}`);
+  const change = beginChange();
   let movedCount = 0;
   const formatProgress = () =>
     `Moved ${formatNumber(movedCount)} of ${formatCount(files.length, 'file')}`;
   try {
     for (const batch of batches) {
-      const { succeeded } = await transact({
-        compares: batch.files.map(({ path, revision }) => ({ compare: 'changed', path, revision })),
-        ifTrue: batch.files.flatMap(({ path, bodyBase64 }) => [
-          { operation: 'del', path },
-          { operation: 'set', path: toTarget(path), bodyBase64, guard: 0 },
-        ]),
-      });
+      const { succeeded } = await transact(
+        {
+          compares: batch.files.map(({ path, revision }) => ({
+            compare: 'changed',
+            path,
+            revision,
+          })),
+          ifTrue: batch.files.flatMap(({ path, bodyBase64 }) => [
+            { operation: 'del', path },
+            { operation: 'set', path: toTarget(path), bodyBase64, guard: 0 },
+          ]),
+        },
+        change,
+      );
       if (!succeeded)
         throw new RequestError('conflict', `${formatPath(from)} was changed in the meantime`);
       movedCount += batch.files.length;

@@ -1,0 +1,209 @@
+// Finds changes in the node's history and plans their undo, by the same rules as `doozer undo`.
+import { limits, must, noLease, sameBytes } from '../../../base/index.ts';
+import {
+  compileGlob,
+  controlDirectory,
+  isBelow,
+  type Path,
+  rootPath,
+} from '../../../core/paths/index.ts';
+import { type File, isLoaded, type Scan } from '../../../core/tree/index.ts';
+import {
+  type Change,
+  type ChangedFile,
+  ChangedFiles,
+  ChangeGrouper,
+  countFiles,
+  decideUndo,
+  formatChangeName,
+  isCounterSetBack,
+  isInChange,
+  isSupervisorRecord,
+  mayPredate,
+  orderUndo,
+  toSenderKey,
+  toWriteRecord,
+  type WriteRecord,
+} from '../../../core/undo/index.ts';
+import type { ClientNode, PastChangesPage, PastEvent } from '../../node/index.ts';
+import type { BulkChange, UndoSummary } from './route-types.ts';
+
+/** Thrown if the history has moved past the start of a scan. */
+export class HistoryGoneError extends Error {}
+
+/** With `mayStartLater`, a scan skips the writes that the history has lost. */
+type ScanStart = { readonly after: number; readonly mayStartLater?: boolean };
+
+const fromOldest: ScanStart = { after: 0, mayStartLater: true };
+
+/**
+ * Visits the writes below `directory` until `visit` returns false. Returns the revision after which
+ * it has seen all of them.
+ */
+export function* scanWrites(
+  node: ClientNode,
+  directory: Path,
+  { after, mayStartLater = false }: ScanStart,
+  visit: (record: WriteRecord, event: PastEvent) => boolean,
+): Scan<number> {
+  const glob = must(compileGlob(`${directory === rootPath ? '' : directory}/**`), 'a valid glob');
+  const latest = node.view().revision;
+  let start: number | null = null;
+  for (let next: number | null = after; ; ) {
+    const unit: 'oldest' | 'revision' = next === null ? 'oldest' : 'revision';
+    const page: PastChangesPage | 'compacted' | 'future' = yield* node.scanPastChanges({
+      glob,
+      unit,
+      after: next ?? 0,
+    });
+    if (page === 'compacted' && mayStartLater) next = start = null;
+    else if (typeof page === 'string') throw new HistoryGoneError();
+    else {
+      start ??= page.after;
+      for (const event of page.events) {
+        if (isBelow(event.path, controlDirectory)) continue;
+        if (!visit(toWriteRecord(event), event)) return start;
+        yield 1;
+      }
+      if (page.through >= latest) return start;
+      next = page.through;
+    }
+  }
+}
+
+/** Returns the changes with several files among the revisions from `min` to `max`. */
+export function* scanBulkChanges(
+  node: ClientNode,
+  directory: Path,
+  { max, min }: { readonly min: number; readonly max: number },
+): Scan<BulkChange[]> {
+  const changes: Change[] = [];
+  const grouper = new ChangeGrouper((change) => changes.push(change));
+  let count = 0;
+  yield* scanWrites(node, directory, { after: min - 1, mayStartLater: true }, (record) => {
+    if (record.revision > max || ++count > limits.webUndoFilesMax) return false;
+    if (!isSupervisorRecord(record.path)) grouper.add(record);
+    return true;
+  });
+  grouper.finish();
+  return changes
+    .filter((change) => countFiles(change) > 1)
+    .map(({ id, last, writtenCount }) => ({
+      lastRevision: last.revision,
+      isDeletion: writtenCount === 0,
+      isGuess: id === null,
+    }));
+}
+
+type FoundChange = { readonly change: Change; readonly historyStart: number };
+
+/** Finds the change that contains the write at `revision`. */
+function* scanChange(
+  node: ClientNode,
+  directory: Path,
+  revision: number,
+): Scan<FoundChange | null> {
+  let sender = '';
+  yield* scanWrites(node, directory, { after: revision - 1 }, (record) => {
+    if (record.revision === revision) sender = toSenderKey(record);
+    return false;
+  });
+  const found: { change: Change | null; isComplete: boolean } = { change: null, isComplete: false };
+  const grouper = new ChangeGrouper((change) => {
+    if (change.first.revision <= revision) found.change = change;
+    else found.isComplete = true;
+  });
+  const historyStart = yield* scanWrites(node, directory, fromOldest, (record) => {
+    if (toSenderKey(record) === sender && !isSupervisorRecord(record.path)) grouper.add(record);
+    return !found.isComplete;
+  });
+  grouper.finish();
+  const { change } = found;
+  return change !== null && change.last.revision >= revision ? { change, historyStart } : null;
+}
+
+/** Plans the undo of the change that contains `revision`. Returns `null` if there is none. */
+export function* scanUndo(
+  node: ClientNode,
+  directory: Path,
+  revision: number,
+): Scan<UndoSummary | null> {
+  const found = yield* scanChange(node, directory, revision);
+  if (found === null) return null;
+  const { change, historyStart } = found;
+  const { first, id, last } = change;
+  const isTooLarge = countFiles(change) > limits.webUndoFilesMax;
+  const plan = yield* scanPlan(node, directory, isTooLarge ? null : change);
+  let hasFilesElsewhere = false;
+  if (id !== null && directory !== rootPath)
+    yield* scanWrites(node, rootPath, fromOldest, ({ path, source }) => {
+      hasFilesElsewhere = source?.tag === id && !isBelow(path as Path, directory);
+      return !hasFilesElsewhere;
+    });
+  return {
+    ...plan,
+    name: formatChangeName(change),
+    isGuess: id === null,
+    sender: toSenderKey(first),
+    firstRevision: first.revision,
+    lastRevision: last.revision,
+    by: first.by,
+    isTooLarge,
+    hasFilesElsewhere,
+    mayPredateHistory: mayPredate(change, historyStart),
+  };
+}
+
+type Plan = Pick<UndoSummary, 'steps' | 'samples' | 'skippedCounts' | 'counterPaths'>;
+
+function* scanPlan(node: ClientNode, directory: Path, change: Change | null): Scan<Plan> {
+  const files = new ChangedFiles();
+  const previousByFile = new Map<ChangedFile, File | undefined>();
+  if (change !== null)
+    yield* scanWrites(
+      node,
+      directory,
+      { after: change.first.revision - 1 },
+      (record, { previous }) => {
+        const isUndone = isInChange(change, record) && !isSupervisorRecord(record.path);
+        const file = files.add(record, isUndone);
+        if (file !== null) previousByFile.set(file, previous?.file);
+        return previousByFile.size <= 2 * limits.webUndoFilesMax;
+      },
+    );
+  const skippedCounts = { leased: 0, changedLater: 0 };
+  const counterPaths: string[] = [];
+  const toWrite: ChangedFile[] = [];
+  for (const [file, previous] of previousByFile) {
+    const current = node.view().files.get(file.path as Path);
+    const bodies = readLoadedBodies(previous, current);
+    const decision = decideUndo(
+      file.past,
+      current ? { created: current.created, isLeased: current.lease !== noLease } : null,
+      {
+        hasSameBody: bodies !== null && sameBytes(...bodies),
+        isChangedLater: file.isChangedLater || (current?.changed ?? 0) !== file.latestRevision,
+      },
+    );
+    if (decision === 'write') toWrite.push(file);
+    else if (decision !== 'same') skippedCounts[decision] += 1;
+    const isCounter = decision === 'write' && bodies !== null && isCounterSetBack(...bodies);
+    if (isCounter && counterPaths.length < limits.webRows) counterPaths.push(file.path);
+    yield 4 + (bodies === null ? 0 : bodies[0].length >>> 8);
+  }
+  const ordered = orderUndo(toWrite);
+  return {
+    steps: ordered.map(({ firstRevision, latestRevision }) => [firstRevision, latestRevision]),
+    samples: ordered.slice(0, limits.webRows).map(({ latestRevision, past, path }) => ({
+      path,
+      action: past === null ? 'delete' : latestRevision === 0 ? 'restore' : 'revert',
+    })),
+    skippedCounts,
+    counterPaths,
+  };
+}
+
+/** A scan cannot wait for the disk. At worst, the undo then writes a value that a file already has. */
+function readLoadedBodies(a?: File, b?: File): [Uint8Array, Uint8Array] | null {
+  return a && b && isLoaded(a) && isLoaded(b) ? [a.body, b.body] : null;
+}

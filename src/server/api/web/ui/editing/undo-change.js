@@ -1,0 +1,166 @@
+// Undoes all files of a change, however few of them the history on the page lists. The node plans it.
+/** @import { ReplacedPage, UndoSummary } from '../../route-types.ts' */
+/** @import { Change } from '../api.js' */
+import { beginChange, callApi, getJson, RequestError, transact } from '../api.js';
+import { formatPath } from '../etcd-keys.js';
+import { formatCount, formatNumber, formatTime } from '../format.js';
+import { html } from '../html.js';
+import { splitIntoBatches, toPartialFailure } from './batches.js';
+import { confirmAction, notify } from './confirm.js';
+import { canEdit } from './file-actions.js';
+
+/**
+ * `revision` is the file's expected revision, or 0 if it must not exist.
+ * @typedef {{ path: string, bodyBase64: string, revision: number, isDeletion: boolean }} Step
+ */
+
+/**
+ * Reads all old values first, because the undo's own writes may push them out of the history.
+ * @param {string} directory @param {UndoSummary} undo
+ * @returns {Promise<Step[]>}
+ */
+async function readSteps(directory, { firstRevision, lastRevision, sender, steps }) {
+  const query = new URLSearchParams({ path: directory, sender, max: String(lastRevision) });
+  /** @type {Map<number, ReplacedPage['files'][number]>} */
+  const fileByRevision = new Map();
+  /** @type {number | null} */
+  let min = firstRevision;
+  while (min !== null) {
+    /** @type {ReplacedPage} */
+    const page = await getJson(`/$replaced?${query}&min=${min}`);
+    for (const file of page.files) fileByRevision.set(file.revision, file);
+    min = page.next;
+  }
+  return steps.map(([source, revision]) => {
+    const file = fileByRevision.get(source);
+    if (file === undefined) throw new RequestError('rejected', 'The change is no longer readable');
+    const { bodyBase64, path } = file;
+    return { path, bodyBase64: bodyBase64 ?? '', revision, isDeletion: bodyBase64 === null };
+  });
+}
+
+/** A value of nearly the maximum size fits in a plain write only. @param {Step} step @param {Change} change */
+async function putLarge({ bodyBase64, path, revision }, change) {
+  await callApi('PUT', `/v1/tree/${encodeURIComponent(path.slice(1))}`, {
+    body: Uint8Array.from(atob(bodyBase64), (character) => character.charCodeAt(0)),
+    headers: revision === 0 ? { 'if-none-match': '*' } : { 'if-match': `"${revision}"` },
+    change,
+  });
+  return true;
+}
+
+/** @param {Step[]} steps @param {Change} change */
+async function transactSteps(steps, change) {
+  const compares = steps.map(({ path, revision }) => ({ compare: 'changed', path, revision }));
+  const ifTrue = steps.map(({ bodyBase64, isDeletion, path }) =>
+    isDeletion ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
+  );
+  return (await transact({ compares, ifTrue }, change)).succeeded;
+}
+
+/**
+ * Applies the steps whose files are unchanged, and finds the others by halving the batch.
+ * @param {{ files: Step[], isTooLarge: boolean }} batch @param {Change} change
+ * @param {(count: number) => void} onApplied
+ */
+async function applyBatch({ files, isTooLarge }, change, onApplied) {
+  const attempt =
+    isTooLarge && files[0] ? putLarge(files[0], change) : transactSteps(files, change);
+  const isApplied = await attempt.catch((error) => {
+    if (error instanceof RequestError && [409, 412].includes(error.status)) return false;
+    throw error;
+  });
+  if (isApplied) return onApplied(files.length);
+  if (files.length === 1) return;
+  const middle = files.length >>> 1;
+  for (const half of [files.slice(0, middle), files.slice(middle)])
+    await applyBatch({ files: half, isTooLarge }, change, onApplied);
+}
+
+/**
+ * @param {string} directory @param {UndoSummary} undo @param {Set<string>} excluded
+ * @param {(text: string) => void} showProgress
+ */
+async function apply(directory, undo, excluded, showProgress) {
+  const steps = (await readSteps(directory, undo)).filter(({ path }) => !excluded.has(path));
+  const change = beginChange();
+  let count = 0;
+  const formatProgress = () =>
+    `Undid ${formatNumber(count)} of ${formatCount(steps.length, 'file')}`;
+  try {
+    const writable = steps.filter(({ path }) => canEdit(path));
+    for (const batch of splitIntoBatches(writable, ({ path }) => [path, path])) {
+      await applyBatch(batch, change, (applied) => {
+        count += applied;
+        showProgress(formatProgress());
+      });
+    }
+  } catch (error) {
+    throw count === 0 ? error : toPartialFailure(error, formatProgress());
+  }
+  if (count === steps.length) return `Undid the change to ${formatCount(count, 'file')}.`;
+  const skipped = formatNumber(steps.length - count);
+  notify(
+    `${formatProgress()}. Skipped ${skipped} that changed meanwhile or are not writable.`,
+    'bad',
+  );
+  return null;
+}
+
+/** @param {string} directory @param {UndoSummary} undo */
+function renderWarnings(directory, undo) {
+  const { counterPaths, hasFilesElsewhere, isGuess, mayPredateHistory, name, samples } = undo;
+  const command = html`<code>doozer undo ${directory} ${isGuess ? '--deleted --to TIME' : `--change ${name}`}</code>`;
+  return [
+    isGuess &&
+      'The client did not name its change, so this is a guess: the writes that it sent without a pause.',
+    hasFilesElsewhere &&
+      'The change also has files outside this directory. To include them, undo it from a directory further up.',
+    counterPaths.length > 0 &&
+      `This lowers the number in ${counterPaths.slice(0, 5).map(formatPath).join(', ')}. A counter would issue the same numbers again.`,
+    samples.some(({ path }) => path.startsWith('/etcd/registry/')) &&
+      html`Kubernetes may delete restored objects again. Use <code>doozer undo</code>, which checks that they stay.`,
+    mayPredateHistory &&
+      html`This node's history may lack the start of the change. To use the backup, run ${command}.`,
+  ].map((text) => text && html`<p class="message">${text}</p>`);
+}
+
+/** @param {string} directory @param {number} revision Any write of the change. */
+export async function undoChange(directory, revision) {
+  /** @type {UndoSummary} */
+  const undo = await getJson(`/$undo?path=${encodeURIComponent(directory)}&revision=${revision}`);
+  const { by, name, samples, skippedCounts, steps } = undo;
+  if (undo.isTooLarge)
+    return notify(
+      `This change is too large for the page. Run "doozer undo ${directory} --change ${name}".`,
+      'bad',
+    );
+  const skipped = [
+    skippedCounts.leased > 0 && `${formatCount(skippedCounts.leased, 'file')} with a lease`,
+    skippedCounts.changedLater > 0 &&
+      `${formatCount(skippedCounts.changedLater, 'file')} changed again later`,
+  ]
+    .filter(Boolean)
+    .join(', and ');
+  if (steps.length === 0)
+    return skipped === ''
+      ? notify('This change is already undone.')
+      : notify(`Nothing can be undone. Skipped: ${skipped}.`, 'bad');
+  await confirmAction({
+    title: `Undo the change to ${formatCount(steps.length, 'file')} below ${formatPath(directory)}?`,
+    body: html`
+      <p>Change <span class="mono">${name}</span>${by && html`, by ${by.name || 'anonymous'} <span class="dim">${by.address}</span> at ${formatTime(new Date(by.time))}`}.</p>
+      <div class="choices">
+        ${samples.map(({ action, path }) => html`<label class="mono choice"><input type="checkbox" name=${path} defaultChecked /> ${action} ${formatPath(path)}</label>`)}
+      </div>
+      ${steps.length > samples.length && html`<p>This also changes ${formatCount(steps.length - samples.length, 'file')} beyond this list.</p>`}
+      ${skipped !== '' && html`<p class="dim">Skipped: ${skipped}.</p>`}
+      ${renderWarnings(directory, undo)}`,
+    action: 'Undo',
+    isWide: true,
+    run: (form, showProgress) => {
+      const excluded = new Set(samples.map(({ path }) => path).filter((path) => !form.has(path)));
+      return apply(directory, undo, excluded, showProgress);
+    },
+  });
+}
