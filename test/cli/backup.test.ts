@@ -173,7 +173,7 @@ describe('doozer backup', () => {
   it('reports the assumed time zone if none was given', async () => {
     const { errors } = await run('get --at 2025-01-03 :one /made');
     expect(errors).toMatch(
-      /interpreting 2025-01-03 as 2025-01-03[+-]\d\d:\d\d, in this machine's time zone/,
+      /interpreting --at "2025-01-03" as Fri 2025-01-03 00:00:00 [+-]\d\d:\d\d \(.+\), \w+ ago/,
     );
   });
 });

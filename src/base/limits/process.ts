@@ -34,6 +34,8 @@ export const processLimits = {
   logLinesWaitingMax: 10_000,
   /** Files in one `doozer rm -r`, `cp` or `mv`. With more, the command fails and changes nothing. */
   recursiveDeleteFilesMax: 2_000_000,
+  /** The length of a time on the command line, which bounds the cost of parsing. A longer one is rejected. */
+  timeCharactersMax: 200,
   /** Changed files in one `doozer undo`. With more, the command fails and changes nothing. */
   undoFilesMax: 2_000_000,
   /** The bodies that `doozer undo` keeps in memory. With more, they move to a temporary file. */

@@ -1,5 +1,4 @@
 import { limits, parseDuration } from '../../base/index.ts';
-import { parseTimestamp } from '../backup/timestamp.ts';
 import { CliError } from '../output/cli-error.ts';
 
 const hourMs = 3_600_000;
@@ -37,25 +36,3 @@ export function parseLeaseLength(text: string, name: string): number {
     `Error: invalid ${name} "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
   );
 }
-
-/**
- * Parses a time ago, such as `1h` or `2 days ago`, or a timestamp, such as `2026-12-01 10:00`. Returns Unix
- * time in ms, or `null` if invalid.
- */
-export function parsePastTime(text: string): number | null {
-  const span = parseLongDuration(abbreviateUnits(text));
-  return span === null ? (parseTimestamp(text)?.unixMs ?? null) : Date.now() - span;
-}
-
-/** Turns `1 hour 30 minutes ago` into `1h30m`. */
-const abbreviateUnits = (text: string): string =>
-  text
-    .trim()
-    .replace(/\s+ago$/i, '')
-    .replace(/^an?\s/i, '1')
-    .replace(/(?<=[0-9])\s*(?:(second|sec|minute|min|hour|day|week)s?)\b\s*/gi, (_, unit: string) =>
-      unit.charAt(0).toLowerCase(),
-    );
-
-export const expectedTimeFormats =
-  'a time ago such as 1h or 2d, or a timestamp such as "2026-12-01 10:00"';

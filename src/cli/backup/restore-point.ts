@@ -1,9 +1,8 @@
 // Parses the times and revisions of `--at` and `--to`, and reports the progress of reading a backup.
 import { isInEtcd } from '../../core/paths/index.ts';
 import type { RestoreTarget } from '../../server/backup/index.ts';
-import { parsePastTime } from '../arguments/durations.ts';
 import type { CliError } from '../output/cli-error.ts';
-import { parseTimestamp } from './timestamp.ts';
+import { parseTimeOption } from '../times/time-option.ts';
 
 export type PastPoint = Exclude<RestoreTarget, { readonly kind: 'newest' }>;
 
@@ -11,9 +10,7 @@ type Reporter = (line: string) => void;
 type ErrorFactory = (reason: string) => CliError;
 
 /** Parses `41`, `doozer:41` or `etcd:41`. Returns `null` for anything else. */
-export function parseRevisionPoint(
-  text: string,
-): Exclude<PastPoint, { readonly kind: 'time' }> | null {
+function parseRevisionPoint(text: string): Exclude<PastPoint, { readonly kind: 'time' }> | null {
   const [, counter, digits] = /^(?:(doozer|etcd):)?([0-9]+)$/.exec(text.trim().toLowerCase()) ?? [];
   if (digits === undefined) return null;
   const revision = Math.min(Number(digits), Number.MAX_SAFE_INTEGER);
@@ -31,25 +28,35 @@ export function warnIfAmbiguousRevision(path: string, at: string | null, report:
   );
 }
 
-/** Parses the value of `flag`. If a time has no zone, reports the zone that was assumed. */
-export function parsePastPoint(
+/** Parses a revision or a time, which can be in the future. Reports how it understood a time. */
+export function parsePoint(
   flag: string,
   text: string,
   report: Reporter,
   createError: ErrorFactory,
 ): PastPoint {
   const revision = parseRevisionPoint(text);
-  if (revision !== null) return revision;
-  const wallMs = parsePastTime(text);
-  if (wallMs === null) {
-    throw createError(
-      `invalid ${flag} "${text}": expected a revision or a valid time, such as "2026-12-01 10:00" or "10 minutes ago"`,
-    );
+  if (revision === null) {
+    const expected = 'a revision or a valid time';
+    return { kind: 'time', wallMs: parseTimeOption(text, { flag, expected, report, createError }) };
   }
-  const zone = parseTimestamp(text)?.assumedZone;
-  if (zone) report(`interpreting ${text} as ${text}${zone}, in this machine's time zone`);
-  if (wallMs > Date.now()) throw createError(`${flag} "${text}" is in the future`);
-  return { kind: 'time', wallMs: Math.max(0, Math.floor(wallMs)) };
+  const number = text.trim();
+  if (/^[12][0-9]{9}(?:[0-9]{3})?$/.test(number))
+    report(`warning: reading ${number} as a revision; for a Unix time, write ${flag} @${number}`);
+  return revision;
+}
+
+/** Like `parsePoint`, but rejects a time in the future. */
+export function parsePastPoint(
+  flag: string,
+  text: string,
+  report: Reporter,
+  createError: ErrorFactory,
+): PastPoint {
+  const point = parsePoint(flag, text, report, createError);
+  if (point.kind === 'time' && point.wallMs > Date.now())
+    throw createError(`${flag} "${text}" is in the future`);
+  return point;
 }
 
 export const parseRestorePoint = (

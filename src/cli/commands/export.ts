@@ -7,14 +7,14 @@ import {
   parsePrefixArgument,
 } from '../arguments/path-argument.ts';
 import { atFlag, prefixFlag } from '../arguments/shared-flags.ts';
-import { warnIfAmbiguousRevision } from '../backup/restore-point.ts';
+import type { PastPoint } from '../backup/restore-point.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
 import type { DocumentEntry } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
-import { readPastFiles } from './history-at.ts';
+import { parseHistoryPoint, readPastFiles } from './history-at.ts';
 
 export const exportTree: Subcommand = {
   name: 'export',
@@ -52,8 +52,8 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
     if (isPrefix && name !== 'consul')
       throw new CliError('doozer: --prefix needs --format consul', status.usage);
     const path = isPrefix ? parsePrefixArgument(given) : parsePathArgument(given);
-    const at = lastGiven(flags, 'at');
-    warnIfAmbiguousRevision(path, at, printNotice);
+    const when = lastGiven(flags, 'at');
+    const at = when === null ? null : parseHistoryPoint(path, when, printNotice);
     const client = await connect();
     const files = await (at === null
       ? selectCurrentFiles(client, path, isPrefix)
@@ -115,7 +115,7 @@ async function selectPastFiles(
   client: Client,
   path: string,
   isPrefix: boolean,
-  at: string,
+  at: PastPoint,
 ): Promise<Files | null> {
   const prefix = isPrefix ? path : directoryPrefix(path);
   const { files } = await readPastFiles(client, `${prefix}**`, at);

@@ -2,8 +2,7 @@
 // the change history.
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
-import { expectedTimeFormats, parsePastTime } from '../arguments/durations.ts';
-import { parseRevisionPoint, warnIfAmbiguousRevision } from '../backup/restore-point.ts';
+import { type PastPoint, parsePoint, warnIfAmbiguousRevision } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import { findOldestRevision, findRevisionAtTime, readHistory } from '../retained-history.ts';
@@ -24,8 +23,8 @@ export async function printPastFiles(
   when: string,
 ): Promise<number> {
   const { isJson, printNotice, terminal } = context;
-  warnIfAmbiguousRevision(path, when, printNotice);
-  const { files, revision } = await readPastFiles(await context.connect(), path, when);
+  const point = parseHistoryPoint(path, when, printNotice);
+  const { files, revision } = await readPastFiles(await context.connect(), path, point);
   const isGlob = /[*?]/.test(path);
   for (const [at, { body, lease }] of files) {
     if (isJson) await terminal.write(jsonLine({ path: at, lease, ...bytesField('body', body) }));
@@ -37,7 +36,7 @@ export async function printPastFiles(
 }
 
 /** Returns the files that matched `glob` at a revision or time, sorted by path, and that revision. */
-export async function readPastFiles(client: Client, glob: string, when: string) {
+export async function readPastFiles(client: Client, glob: string, point: PastPoint) {
   // Fetch the first page now to pin the revision, which a busy cluster could otherwise compact
   // before the listing starts.
   const listing = client.walk(glob);
@@ -48,7 +47,7 @@ export async function readPastFiles(client: Client, glob: string, when: string) 
     yield* listing;
   }
   const known = { from: to === 0 ? 1 : await findOldestRevision(client), to };
-  const revision = Math.min(await resolveRevision(client, glob, when, known), to);
+  const revision = Math.min(await resolveRevision(client, glob, point, known), to);
   if (revision < known.from - 1) {
     throw new ClusterError(
       'ERR_COMPACTED',
@@ -61,11 +60,10 @@ export async function readPastFiles(client: Client, glob: string, when: string) 
 async function resolveRevision(
   client: Client,
   glob: string,
-  when: string,
+  point: PastPoint,
   known: RevisionRange,
 ): Promise<number> {
-  const point = parseRevisionPoint(when);
-  if (point === null) return findRevisionAtTime(client, parseAtTime(when), known);
+  if (point.kind === 'time') return findRevisionAtTime(client, point.wallMs, known);
   if (point.kind === 'revision') return point.revision;
   // The files stay the same until their next change, whose revision is more likely to be retained.
   for await (const { revision } of (await readHistory(client, glob, point, false)).changes)
@@ -73,10 +71,15 @@ async function resolveRevision(
   return known.to;
 }
 
-function parseAtTime(text: string): number {
-  const ms = parsePastTime(text);
-  if (ms !== null) return ms;
-  throw new CliError(`Error: invalid --at "${text}": expected a revision, ${expectedTimeFormats}`);
+/** Parses the value of --at. A time in the future selects the current state. */
+export function parseHistoryPoint(
+  path: string,
+  text: string,
+  printNotice: (line: string) => void,
+): PastPoint {
+  warnIfAmbiguousRevision(path, text, printNotice);
+  const report = (line: string) => printNotice(`doozer: ${line}`);
+  return parsePoint('--at', text, report, (reason) => new CliError(`Error: ${reason}`));
 }
 
 /**

@@ -1,6 +1,5 @@
 import type { Event } from '../../client/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import { expectedTimeFormats, parsePastTime } from '../arguments/durations.ts';
 import { allGiven, lastGiven } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { atFlag } from '../arguments/shared-flags.ts';
@@ -11,6 +10,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { byHelp, formatAuthor, recordJson } from '../output/records.ts';
 import { findOldestRevision, findTimeOfRevision } from '../retained-history.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { parseTimeOption } from '../times/time-option.ts';
 import { printPastFiles } from './history-at.ts';
 
 export const history: Subcommand = {
@@ -26,7 +26,7 @@ export const history: Subcommand = {
     {
       name: 'since',
       valuePlaceholder: 'time',
-      description: 'show only changes since this time: 1h, 2d, or "2026-12-01 10:00"',
+      description: 'show only changes since this time: 1h, 17:29, yesterday, or "2026-12-01 10:00"',
     },
   ],
   summary: 'show who changed what, and when',
@@ -90,10 +90,10 @@ ${byHelp}`,
 };
 
 /** Creates the filter for --by and --since. */
-function createEventFilter({ flags }: CommandContext): (event: Event) => boolean {
+function createEventFilter({ flags, printNotice }: CommandContext): (event: Event) => boolean {
   const names = allGiven(flags, 'by');
   const since = lastGiven(flags, 'since');
-  const sinceMs = since === null ? 0 : parseSince(since);
+  const sinceMs = since === null ? 0 : parseSince(since, printNotice);
   // The cluster's own changes have no timestamp, so they count as being as recent as the change
   // before them.
   let isRecent = since === null;
@@ -107,11 +107,13 @@ function createEventFilter({ flags }: CommandContext): (event: Event) => boolean
   };
 }
 
-function parseSince(text: string): number {
-  const ms = parsePastTime(text);
-  if (ms !== null) return ms;
-  throw new CliError(`Error: invalid --since "${text}": expected ${expectedTimeFormats}`);
-}
+const parseSince = (text: string, printNotice: (line: string) => void): number =>
+  parseTimeOption(text, {
+    flag: '--since',
+    expected: 'a valid time',
+    report: (line) => printNotice(`doozer: ${line}`),
+    createError: (reason) => new CliError(`Error: ${reason}`),
+  });
 
 const toRow = ({ body, by, kind, path, revision }: Event): string[] => [
   by ? formatTimestamp(by.time) : '-',

@@ -330,9 +330,10 @@ it('reads past files although the history drops older changes meanwhile', async 
       });
     },
   });
-  const { files } = await readPastFiles(compactedAt(revision + 1), '/past/*', `${revision}`);
+  const point = { kind: 'revision', revision } as const;
+  const { files } = await readPastFiles(compactedAt(revision + 1), '/past/*', point);
   expect(files.map(([path, { body }]) => `${path} ${Buffer.from(body)}`)).toEqual(['/past/a old']);
-  await expect(readPastFiles(compactedAt(revision + 2), '/past/*', `${revision}`)).rejects.toThrow(
+  await expect(readPastFiles(compactedAt(revision + 2), '/past/*', point)).rejects.toThrow(
     'compacted',
   );
 });

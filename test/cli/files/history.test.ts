@@ -19,6 +19,7 @@ async function run(words: string[]) {
 }
 
 const result = (status: number, output: string, errors = '') => ({ status, output, errors });
+const notice = expect.stringMatching(/^doozer: interpreting --at .* ago\n$/);
 
 describe('doozer history', () => {
   it('prints the changes at and below a path, and the start of the retained history', async () => {
@@ -54,7 +55,7 @@ describe('doozer history', () => {
     expect(await bodies('-since', '1d')).toEqual(['bob', 'eve']);
     expect(await bodies('-since', '2h', '-by', 'bob')).toEqual([]);
     expect(await bodies('-since', '2000-01-01')).toEqual(['ann', 'bob', 'eve']);
-    expect((await run(['history', '-since', 'noon', '/a'])).errors).toContain('--since "noon"');
+    expect((await run(['history', '-since', 'soon', '/a'])).errors).toContain('--since "soon"');
     cluster.oldest = 2;
     expect((await run(['history', '/a'])).errors).toMatch(/starts at revision 2: 3h0m ago, at/);
   });
@@ -74,7 +75,7 @@ describe('doozer history', () => {
     expect(await run(['history', '-at', '4', '/a/*'])).toEqual(result(0, '/a/b\n/a/c\n/a/d\n'));
     expect(await run(['history', '-at', '1', '/a/*'])).toEqual(result(0, '/a/b\n'));
     expect(await run(['history', '-at', '2000-01-01', '/a/b'])).toMatchObject({ status: 1 });
-    expect(await run(['history', '-at', '0s', '/a/*'])).toEqual(result(0, '/a/d\n'));
+    expect(await run(['history', '-at', '0s', '/a/*'])).toEqual(result(0, '/a/d\n', notice));
     const json = await run(['-json', 'history', '-at', '4', '/a/b']);
     expect(JSON.parse(json.output)).toEqual({ path: '/a/b', lease: 0, body: '/a/b then' });
     cluster.oldest = 4;
@@ -88,9 +89,9 @@ describe('doozer history', () => {
       cluster.authorship = { by: internAuthor('ann', '10.0.0.7'), wallSeconds: minutesAgo(ago) };
       cluster.set('/a', body);
     }
-    expect(await run(['history', '-at', '45m', '/a'])).toEqual(result(0, 'old'));
+    expect(await run(['history', '-at', '45m', '/a'])).toEqual(result(0, 'old', notice));
     cluster.oldest = 2;
-    expect(await run(['history', '-at', '30m', '/a'])).toEqual(result(0, 'new'));
+    expect(await run(['history', '-at', '30m', '/a'])).toEqual(result(0, 'new', notice));
     const { errors, ...rest } = await run(['history', '-at', '45m', '/a']);
     expect(rest).toEqual({ status: 2, output: '' });
     expect(errors).toContain('before revision 2 have been compacted; "--at 1" shows');

@@ -1,6 +1,5 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
-import { parsePastTime } from '../../../src/cli/arguments/durations.ts';
 import { Admin } from '../../../src/client/admin.ts';
 import { connect, put } from '../../../src/client/connect/index.ts';
 import { numbered, useRealNode } from '../real-node.ts';
@@ -350,18 +349,4 @@ it.each([
   const { errors, status } = await run(line);
   expect(errors).toContain(message);
   expect(status).toBeGreaterThan(1);
-});
-
-it.each([
-  ['10 minutes ago', 600],
-  ['An hour ago\r', 3600],
-  ['1 day 2 mins', 86_520],
-  ['90s ago', 90],
-  ['2 months ago', null],
-  ['10 ago', null],
-])('parses the time %j', (text, seconds) => {
-  const spy = vi.spyOn(Date, 'now').mockReturnValue(0);
-  const ms = parsePastTime(text);
-  spy.mockRestore();
-  expect(ms).toBe(seconds && -1000 * seconds);
 });

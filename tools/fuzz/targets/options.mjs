@@ -6,6 +6,8 @@ import { mutateBytes, textGenerator } from '../mutate.mjs';
 
 const { parseDuration } = await load('base/index');
 const { parseLongDuration } = await load('cli/arguments/durations');
+const { parseTime } = await load('cli/times/parse-time');
+const { TimeError } = await load('cli/times/time-error');
 const { parseConfigFile } = await load('cli/doozerd/config-file');
 const { parseGnuFlags } = await load('cli/arguments/parse');
 const { parseAddress, parseListenAddress } = await load('client/discovery/address');
@@ -120,6 +122,31 @@ export const parsers = [
       if (span !== null && !/[wd]/.test(text))
         ensureEqual(span, duration, 'the time span and duration parsers must agree');
       return span !== null || duration !== null;
+    },
+  },
+  {
+    name: 'time',
+    generate: textGenerator(
+      [
+        'Thu Dec 24 05:29:12 PM CET 2026',
+        '2026-12-24T17:29:12.123456+01:00[Europe/Berlin]',
+        'jeu. 24 d\u00e9c. 2026 17:29:12 +0100',
+        'last friday at 17:00 IST',
+        '1 year, 2 months ago',
+        '24/12/2026',
+        '@1766570000.5',
+      ],
+      [...' :/.+-019', '0000', '9999', 'yesterday', 'ago', 'pm', 'utc', 'mar'],
+    ),
+    run(text) {
+      try {
+        const { unixMs } = parseTime(text, Date.UTC(2026, 11, 29));
+        ensure(Number.isFinite(unixMs), 'a time must be finite');
+        return true;
+      } catch (error) {
+        if (error instanceof TimeError) return false;
+        throw error;
+      }
     },
   },
   {

@@ -1,8 +1,5 @@
-/**
- * A Unix time in ms. `zone` is the local offset that was assumed, or `null` if the text included
- * one.
- */
-export type ParsedTimestamp = { readonly unixMs: number; readonly assumedZone: string | null };
+/** `localFields` is `null` if the text had a zone. Otherwise it has the text's fields, read as UTC. */
+export type ParsedTimestamp = { readonly unixMs: number; readonly localFields: number | null };
 
 const timestampPattern =
   /^(\d{4})-(\d{2})-(\d{2})(?:[T ](\d{2}):(\d{2})(?::(\d{2})(?:[.,](\d{1,3}))?)?)? ?(Z|UTC|[+-]\d{2}:?\d{2})?$/i;
@@ -23,12 +20,9 @@ export function parseTimestamp(text: string): ParsedTimestamp | null {
   const isValidDate =
     asUtc.toISOString() === `${formatFields(numbers)}.${String(milliseconds).padStart(3, '0')}Z`;
   if (!isValidDate) return null;
-  if (zone !== undefined) return { unixMs: asUtc.getTime() - offsetMs(zone), assumedZone: null };
+  if (zone !== undefined) return { unixMs: asUtc.getTime() - offsetMs(zone), localFields: null };
   const local = new Date(y, m - 1, d, h, min, s, milliseconds);
-  const minutes = -local.getTimezoneOffset();
-  const pad = (n: number) => String(n).padStart(2, '0');
-  const offset = `${minutes < 0 ? '-' : '+'}${pad(Math.floor(Math.abs(minutes) / 60))}:${pad(Math.abs(minutes) % 60)}`;
-  return { unixMs: local.getTime(), assumedZone: offset };
+  return { unixMs: local.getTime(), localFields: asUtc.getTime() };
 }
 
 const formatFields = ([y = 0, ...rest]: readonly number[]): string => {
