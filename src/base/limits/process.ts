@@ -41,6 +41,13 @@ export const processLimits = {
   /** The bodies that `doozer undo` keeps in memory. With more, they move to a temporary file. */
   undoMemoryBytes: 16 * mib,
   /**
+   * The temporary data that a command keeps in memory if no directory takes it. Together with its files
+   * in tmpfs, that is also at most the memory of the machine or container divided by the second limit.
+   * With more, the command fails before it changes anything.
+   */
+  temporaryMemoryBytesMax: 1024 * mib,
+  temporaryMemoryDivisor: 3,
+  /**
    * The input of `doozer import`, which is parsed in memory, and the keys in it. The YAML parser
    * needs the most memory per byte. A larger input is rejected before anything is written.
    */

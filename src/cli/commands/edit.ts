@@ -1,9 +1,10 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ClusterError, formatShellCommand } from '../../base/index.ts';
+import { ClusterError, formatShellCommand, getErrorCode } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
+import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
 import { readEnvVariable } from '../arguments/variables.ts';
 import { readLocalFile } from '../files/input.ts';
@@ -42,7 +43,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
       );
     }
     // Only this user can read the directory. The name's ending selects the editor's syntax.
-    const directory = await mkdtemp(join(tmpdir(), 'doozer-edit-'));
+    const directory = await createDraftDirectory();
     const draftPath = join(
       directory,
       `edit-${path
@@ -110,4 +111,18 @@ async function save(
     throw error;
   });
   await print(`${revision}\n`, { path, revision });
+}
+
+async function createDraftDirectory(): Promise<string> {
+  const reasons: string[] = [];
+  for (const parent of listTemporaryDirectories(tmpdir())) {
+    try {
+      return await mkdtemp(join(parent, 'doozer-edit-'));
+    } catch (error) {
+      reasons.push(`${parent}: ${getErrorCode(error)}`);
+    }
+  }
+  throw new CliError(
+    `Error: cannot create a file for the editor (${reasons.join(', ')}); set TMPDIR to a writable directory, or use "doozer cat" and "doozer put"`,
+  );
 }

@@ -17,10 +17,10 @@ export class BodyStore {
   }
 
   static async open({ env }: Terminal): Promise<BodyStore> {
-    const { createTemporaryDisk } = await import('../backup/stored-state.ts');
+    const { openTemporaryDisk } = await import('../backup/stored-state.ts');
     const { Spool } = await import('../../server/backup/index.ts');
     return new BodyStore(
-      new Spool({ disk: createTemporaryDisk(env), memoryBytesMax: limits.undoMemoryBytes }),
+      new Spool({ disk: openTemporaryDisk(env), memoryBytesMax: limits.undoMemoryBytes }),
     );
   }
 

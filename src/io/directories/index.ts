@@ -1,7 +1,8 @@
-// Creates directories, and decides who owns the new entries of one.
+// Creates directories, decides who owns the new entries of one, and lists those for temporary files.
 //
 // `createDirectories` replaces the `recursive` option of `mkdir`. That option retries forever where
 // creating a directory fails with ENOENT although its parent exists, as in /proc. `inheritOwner` and
 // `findOtherOwner` keep a service's directory usable when another user writes to it.
 export { createDirectories } from './create.ts';
 export { describeOtherOwner, findOtherOwner, inheritOwner } from './owner.ts';
+export { listTemporaryDirectories } from './temporary.ts';

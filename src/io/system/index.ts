@@ -30,4 +30,5 @@ export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
 export { systemRandom } from './random.ts';
 export { createScratchDisk } from './scratch-disk.ts';
 export { type HttpRequestHead, sendText, type TextResponse } from './send-text.ts';
+export { createTemporaryDisk } from './temporary-disk.ts';
 export { isSocketPath } from './unix-socket.ts';

@@ -13,8 +13,13 @@ import { RangeReader } from './range-reader.ts';
  * closing it frees its space, even if the process is killed. The disk therefore always looks empty.
  *
  * @param advice  tells the user how to provide more space.
+ * @param reserveBytes  the free space below which writes fail.
  */
-export function createScratchDisk(directory: string, advice: string): Disk {
+export function createScratchDisk(
+  directory: string,
+  advice: string,
+  reserveBytes: number = limits.diskAlarmBytes,
+): Disk {
   const rangeReader = new RangeReader();
   const getFreeBytes = createFreeSpaceReader(directory);
   const failure = (reason: string, cause: unknown) =>
@@ -27,9 +32,9 @@ export function createScratchDisk(directory: string, advice: string): Disk {
   class ScratchFile extends SystemFile {
     /** Fails before the disk is full, because a node may need the rest. */
     override async write(position: number, parts: readonly Uint8Array[]): Promise<void> {
-      if (((await getFreeBytes().catch(() => null)) ?? Infinity) >= limits.diskAlarmBytes)
+      if (((await getFreeBytes().catch(() => null)) ?? Infinity) >= reserveBytes)
         return super.write(position, parts);
-      const reason = `less than ${formatByteSize(limits.diskAlarmBytes)} would remain free`;
+      const reason = `less than ${formatByteSize(reserveBytes)} would remain free`;
       throw failure(reason, Object.assign(new Error(reason), { code: 'ENOSPC' }));
     }
 

@@ -1,10 +1,11 @@
-import { existsSync, readFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { ClusterError, type Lineage, memoryBudget } from '../../base/index.ts';
+import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openStore } from '../../io/object-store/index.ts';
 import {
   createScratchDisk,
+  createTemporaryDisk,
   memoryLimits,
   systemClock,
   systemErrorCode,
@@ -66,7 +67,7 @@ export const replayBackupWrites = (
 /**
  * Opens the backup store at `url` with its encryption key. Credentials are read from `env`.
  *
- * @param dataDirectory  receives temporary files, by default the system's directory for them. With
+ * @param dataDirectory  receives temporary files, by default the system's directories for them. With
  * `null`, none are written.
  * @throws ERR_BAD_ARGUMENT if the URL or the key file is invalid.
  */
@@ -81,7 +82,7 @@ export async function openBackupStore(
   if (dataDirectory === null) return { store, key };
   const disk =
     dataDirectory === undefined
-      ? createTemporaryDisk(env)
+      ? openTemporaryDisk(env)
       : createScratchDisk(dataDirectory, 'this disk needs room for another copy of the data');
   return {
     store,
@@ -90,12 +91,8 @@ export async function openBackupStore(
   };
 }
 
-/** Prefers /var/tmp, because /tmp is often in memory. */
-export const createTemporaryDisk = ({ TMPDIR }: Env): Disk =>
-  createScratchDisk(
-    TMPDIR || (existsSync('/var/tmp') ? '/var/tmp' : tmpdir()),
-    'set TMPDIR to a directory with room for the data',
-  );
+export const openTemporaryDisk = ({ TMPDIR }: Env): Disk =>
+  createTemporaryDisk(listTemporaryDirectories(TMPDIR));
 
 function readKey(file: string): BackupKey {
   let bytes: Uint8Array;

@@ -10,8 +10,8 @@ export type { EpochPlan, InitialEtcdData } from '../lifecycle/index.ts';
 export type { DataDirReport } from '../wal/index.ts';
 export { allocateInitialMembers } from './address.ts';
 export {
-  createTemporaryDisk,
   openBackupStore,
+  openTemporaryDisk,
   readBackupState,
   replayBackupWrites,
 } from './backup-store.ts';
