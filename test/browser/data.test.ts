@@ -6,7 +6,7 @@ import type { Page } from 'playwright-core';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { etcdKeyToPath } from '../../src/core/paths/index.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
-import { navigate, secrets, TestConsole } from './support/console.ts';
+import { navigate, TestConsole } from './support/console.ts';
 // kube-apiserver 1.34 wrote these values. Each key has its versions, oldest first.
 import objects from './support/kubernetes-objects.json' with { type: 'json' };
 import { row, waitForRows } from './support/reports.ts';
@@ -273,10 +273,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('undoes an overwrite in one step, and keeps the writes of others', async () => {
     await fill('/conf', 60);
     const before = await readAll('/conf');
-    const importer = await site.nodes.clientWith({
-      addresses: [site.node.address],
-      secret: secrets.rw,
-    });
+    const importer = await site.nodes.client(site.node);
     importer.admin.beginChange();
     for (const name of Object.keys(before)) await importer.set(`/conf/${name}`, 'wrong');
     await set('/conf/order', 'kept');

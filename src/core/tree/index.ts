@@ -110,7 +110,7 @@ export { listSlots } from './slots.ts';
 export { ByteReader, ByteWriter } from './snapshot/bytes.ts';
 export type { SnapshotDecoder } from './snapshot/decoder.ts';
 export { createSnapshotDecoder } from './snapshot/decoder.ts';
-export { encodeSnapshot, formatStateDigest } from './snapshot/encoder.ts';
+export { encodeSnapshot, formatStateDigest, snapshotFormatFor } from './snapshot/encoder.ts';
 export type { DecoderValues, ValuePlacer, ValueReference } from './snapshot/references.ts';
 export {
   localSnapshotFormat,

@@ -36,9 +36,8 @@ export const toAuthorKey = ({ by, kind }: WriteRecord): string =>
 export const toSenderKey = (record: WriteRecord): string =>
   String(record.source?.tag ?? toAuthorKey(record));
 
-export const isInChange = ({ first, last }: Change, record: WriteRecord): boolean =>
-  record.revision >= first.revision &&
-  record.revision <= last.revision &&
+export const isInChange = ({ first, id, last }: Change, record: WriteRecord): boolean =>
+  (id !== null || (record.revision >= first.revision && record.revision <= last.revision)) &&
   toSenderKey(record) === toSenderKey(first);
 
 export const countFiles = ({ deletedCount, writtenCount }: Change): number =>

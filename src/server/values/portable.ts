@@ -6,14 +6,16 @@ import {
   recordLength,
   referenceBytes,
   referenceLength,
+  snapshotFormatFor,
   type ValueReference,
 } from '../../core/tree/index.ts';
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
 import type { ValueRead } from './files.ts';
 import type { Values } from './values.ts';
 
-const portableFormat = Uint8Array.of(3);
 const prefixBytes = 4;
+/** The header starts with the behaviour version, which takes one byte. */
+const behaviourVersionAt = 1 + prefixBytes;
 /** A section ends once its portable form has this size. */
 const sectionBytes = 1024 * 1024;
 
@@ -119,7 +121,11 @@ class PortableSnapshot implements SnapshotSource {
 
   readonly read = async (position: number, length: number): Promise<Uint8Array> => {
     const end = Math.min(position + length, this.sizeBytes);
-    const parts: Uint8Array[] = position === 0 && end > 0 ? [portableFormat] : [];
+    const parts: Uint8Array[] = [];
+    if (position === 0 && end > 0) {
+      const [behaviourVersion = 0] = await this.#source.read(behaviourVersionAt, 1);
+      parts.push(Uint8Array.of(snapshotFormatFor(behaviourVersion)));
+    }
     for (let at = Math.max(position, 1); at < end; ) {
       const nth = this.#sections.findIndex(({ portableTo: to }) => to > at);
       const { portableFrom: from } = must(

@@ -119,7 +119,7 @@ export type SnapshotDecoder = {
 };
 
 export type DecoderOptions = {
-  /** Needed for the local form. With it, large values of format 3 move to the disk. */
+  /** Needed for the local form. With it, large values move to the disk, from format 3 on. */
   readonly values?: DecoderValues | null;
   readonly copies?: boolean;
 };
@@ -239,15 +239,14 @@ class TreeSnapshotDecoder {
   }
 
   #acceptFormat(format: number): void {
-    if (format > Math.max(newestSnapshotFormat, localSnapshotFormat))
-      throw laterReleaseError(`the unknown format ${format}`);
+    if (format > newestSnapshotFormat) throw laterReleaseError(`the unknown format ${format}`);
     // A copy is made of what another node sent, which must not refer to this node's values.
     this.#isLocalFormat =
       format === localSnapshotFormat && this.#diskValues !== null && this.#localCopyWriter === null;
-    if (!this.#isLocalFormat && (format < 1 || format > newestSnapshotFormat))
+    if (!this.#isLocalFormat && (format < 1 || format === localSnapshotFormat))
       this.#fail(`unknown format ${format}`);
-    this.#formatVersion = this.#isLocalFormat ? 3 : format;
-    if (this.#formatVersion < 3) this.#diskValues = null;
+    this.#formatVersion = format;
+    if (format < 3) this.#diskValues = null;
     this.#localCopyWriter?.byte(this.#diskValues === null ? format : localSnapshotFormat);
   }
 
@@ -285,7 +284,8 @@ class TreeSnapshotDecoder {
 
   #acceptHeader(header: SnapshotHeader): SnapshotHeader {
     const { behaviourVersion } = header.state;
-    if (this.#formatVersion !== snapshotFormatFor(behaviourVersion)) {
+    const format = snapshotFormatFor(behaviourVersion);
+    if (this.#isLocalFormat ? format < 3 : this.#formatVersion !== format) {
       this.#fail(`format ${this.#formatVersion} cannot hold behaviour version ${behaviourVersion}`);
     }
     if (!hasPreviousValue({ behaviourVersion, lastEvent: header.lastEvent }))

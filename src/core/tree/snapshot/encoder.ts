@@ -6,6 +6,7 @@ import type { TreeState } from '../state.ts';
 import { WrittenFile } from '../storage/stored.ts';
 import {
   authorsVersion,
+  changeTagsVersion,
   type Digest,
   deadlinesVersion,
   type Event,
@@ -48,10 +49,13 @@ import { writeReply } from './replies.ts';
  *
  * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
  * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
+ *
+ * Format 5 is used from behaviour version 6, and differs only in its number. It has the same local form.
  */
-export const newestSnapshotFormat = 3;
+export const newestSnapshotFormat = 5;
 
 export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= changeTagsVersion) return 5;
   if (behaviourVersion >= leaseReserveVersion) return 3;
   return behaviourVersion >= deadlinesVersion ? 2 : 1;
 }
@@ -65,7 +69,7 @@ const chunkBytes = 64 * 1024;
  * Encodes a state in chunks of at most 64 KiB, so that the caller can interleave other work. Equal
  * states produce identical bytes, regardless of their history and of the node.
  *
- * @param place  selects the local form, which needs format 3. The bodies that it leaves in the
+ * @param place  selects the local form, which needs format 3 or later. The bodies that it leaves in the
  * snapshot, and the previous body of the last event, must be loaded.
  */
 export function* encodeSnapshot(
@@ -75,7 +79,7 @@ export function* encodeSnapshot(
   const writer = new ByteWriter();
   const hasAuthors = state.behaviourVersion >= authorsVersion;
   const format = snapshotFormatFor(state.behaviourVersion);
-  assert(place === null || format === 3, 'only format 3 has a local form');
+  assert(place === null || format >= 3, 'formats before 3 have no local form');
   writer.byte(place === null ? format : localSnapshotFormat);
   writeRecord(writer, encodeHeader(state));
   if (hasPreviousValue(state)) writePreviousValue(writer, state.lastEvent);

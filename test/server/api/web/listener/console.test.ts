@@ -139,7 +139,7 @@ test('the routes for many values need a secret, and omit unreadable files', asyn
   const { revision } = await client.transact({ ifTrue: [del('/d/hidden'), del('/d/an-open')] });
   await expectFiltered(`/$undo?path=/d&revision=${revision}`);
   const { sender } = await get(`/$undo?path=/d&revision=${revision}`, bearer('app.one'));
-  await expectFiltered(`/$replaced?path=/d&sender=${sender}&min=${after}&max=${revision}`);
+  await expectFiltered(`/$replaced?path=/d&sender=${sender}&min=${after + 1}&max=${revision}`);
   for (const [url, status] of [
     ['/$previews?path=a', 400],
     ['/$search', 400],
