@@ -7,8 +7,10 @@ import { eventually, until } from '../../support/until.ts';
 import {
   blockingReads,
   damage,
+  padUntilCompacted,
   readMetric,
   sampleValue,
+  shortLog,
   tinyValueCache,
   valueFileBytes,
   valueFiles,
@@ -147,7 +149,7 @@ test("a replica loads its data again if its source's snapshot lacks the damaged 
   const member = await nodes.start('a', { minVoters: 1 });
   // This makes the member write its only snapshot.
   for await (const _ of (await (await only(member)).admin.state()).pieces);
-  const wal = { ...options.wal, valueScrubIntervalMs: 0, readableBytes: 0, segmentBytes: 16_384 };
+  const wal = { ...options.wal, ...shortLog, valueScrubIntervalMs: 0 };
   const replica = await nodes.start('r', {
     ...options,
     wal,
@@ -155,7 +157,7 @@ test("a replica loads its data again if its source's snapshot lacks the damaged 
     attach: [member.address],
   });
   await fill(await only(member));
-  await awaitSnapshot(replica);
+  await padUntilCompacted(await only(replica), [nodes.data('r')], sampleValue(20));
   damage(nodes.data('r'), sampleValue(20));
   await until(() => existsSync(join(nodes.data('r'), 'aside')), 'the data is set aside');
   await eventually(async () => expectData(await only(replica)));

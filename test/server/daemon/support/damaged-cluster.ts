@@ -1,4 +1,4 @@
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { doozer } from '../../../../src/cli/doozer.ts';
@@ -7,12 +7,11 @@ import { initStore } from '../../../../src/server/backup/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { eventually } from '../../../support/until.ts';
 import { GrpcClient } from '../../api/etcd/support.ts';
-import { damage, sampleValue, tinyValueCache } from './disk-values.ts';
+import { damage, padUntilCompacted, sampleValue, shortLog, tinyValueCache } from './disk-values.ts';
 import { TestNodes } from './test-nodes.ts';
 
 const keyCount = 40;
 const numbers = [...Array(keyCount).keys()];
-const shortLog = { segmentBytes: 65_536, readableBytes: 0 };
 
 /** Even values belong to files, and odd ones to the etcd keys `/kN`. */
 export const pathOf = (n) => (n % 2 === 0 ? `/data/${n}` : `/etcd/k${n}=`);
@@ -54,17 +53,8 @@ export class DamagedCluster {
           status: 0,
         }),
       );
-    const has = (i, directory, bytes) =>
-      readdirSync(join(this.data(i), directory))
-        .filter((name) => /^\d/.test(name))
-        .some((name) => readFileSync(join(this.data(i), directory, name)).includes(bytes));
-    await eventually(async () => {
-      await client.set('/padding', new Uint8Array(20_000), -1);
-      for (const i of this.daemons.keys()) {
-        expect(has(i, 'snapshots', '/padding')).toBe(true);
-        expect(has(i, 'log', sampleValue(keyCount - 1))).toBe(keepsLog);
-      }
-    });
+    const directories = this.daemons.map((_, i) => this.data(i));
+    await padUntilCompacted(client, directories, sampleValue(keyCount - 1), keepsLog);
   }
 
   data = (i = 0) => this.nodes.data(String(i));
