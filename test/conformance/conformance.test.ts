@@ -1,6 +1,8 @@
-// Runs every conformance case against real nodes over TCP and compares the raw bytes.
+// Runs every conformance case against real nodes over TCP and compares the raw bytes. Only the nightly
+// tier runs each file against every kind of node.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { DaemonOptions } from '../../src/server/daemon/index.ts';
+import { pickColumns } from '../support/scale.ts';
 import { type Case, caseFiles, readCases, type Setting } from './support/cases.ts';
 import { ConformanceCluster, kinds } from './support/cluster.ts';
 import { runCase } from './support/run.ts';
@@ -46,17 +48,20 @@ describe(`the conformance suite, ${cases.length} cases`, () => {
     await Promise.all([...clusters.values()].map((cluster) => cluster.end()));
   });
 
-  for (const [file, items] of files) {
-    test.each(kinds)(`${file}: ${items.length} cases pass on a node of kind %s`, async (kind) => {
-      const faults: string[] = [];
-      for (const item of items) {
-        const cluster = getCluster(item);
-        await cluster.clear();
-        const fault = await runCase(item, () => cluster.dial(kind));
-        if (fault !== null) faults.push(fault);
-      }
-      expect(faults).toEqual([]);
-    });
+  for (const [row, [file, items]] of [...files].entries()) {
+    test.each(pickColumns(kinds, row))(
+      `${file}: ${items.length} cases pass on a node of kind %s`,
+      async (kind) => {
+        const faults: string[] = [];
+        for (const item of items) {
+          const cluster = getCluster(item);
+          await cluster.clear();
+          const fault = await runCase(item, () => cluster.dial(kind));
+          if (fault !== null) faults.push(fault);
+        }
+        expect(faults).toEqual([]);
+      },
+    );
   }
 
   test('every case has a unique name and at least two steps', () => {

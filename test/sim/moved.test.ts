@@ -1,6 +1,7 @@
 // Scripted clusters whose machines restart at different addresses.
 import { expect, test } from 'vitest';
 import { decodeUtf8 } from '../../src/base/index.ts';
+import { pickColumns } from '../support/scale.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const orders = ['ABC', 'BCA', 'CAB'];
@@ -24,19 +25,22 @@ async function expectRecovered(script: ScriptedCluster): Promise<void> {
   }
 }
 
-test.each(orders)('recovers when all nodes move and restart in the order %s', async (order) => {
-  const script = await ScriptedCluster.of(3);
-  await script.write('before', 5);
-  script.cluster.killAndChangeAddresses(script.cluster.machines);
-  for (const name of order) {
-    script.start(name);
-    await script.pass(700);
-  }
-  await expectRecovered(script);
-  expect(await script.read('before', 4)).toBe('before');
-});
+test.each(pickColumns(orders, 0))(
+  'recovers when all nodes move and restart in the order %s',
+  async (order) => {
+    const script = await ScriptedCluster.of(3);
+    await script.write('before', 5);
+    script.cluster.killAndChangeAddresses(script.cluster.machines);
+    for (const name of order) {
+      script.start(name);
+      await script.pass(700);
+    }
+    await expectRecovered(script);
+    expect(await script.read('before', 4)).toBe('before');
+  },
+);
 
-test.each(orders)(
+test.each(pickColumns(orders, 1))(
   '%s: recovers when the first node was down while the others moved',
   async (order) => {
     const script = await ScriptedCluster.of(3);
@@ -86,7 +90,7 @@ test('a moved node rejoins after all the members that it knew were replaced', as
   expect(script.id('C')).toBe(id);
 });
 
-test.each(orders)(
+test.each(pickColumns(orders, 2))(
   '%s: recovers when the first two nodes swap addresses while the third is down',
   async (order) => {
     const script = await ScriptedCluster.of(3);

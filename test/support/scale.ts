@@ -3,3 +3,12 @@ export const isNightly = process.env['TEST_TIER'] === 'nightly';
 /** Returns the number of random cases or seeds to run: `full` in the nightly tier, otherwise `quick`. */
 export const scale = (full: number, quick = Math.ceil(full / 5)): number =>
   isNightly ? full : quick;
+
+const seed = Number(process.env['RANDOM_SEED'] ?? 1);
+
+/**
+ * Returns the columns to run in one row of a table of cases: all in the nightly tier, otherwise one.
+ * Successive rows get successive columns, and `RANDOM_SEED` shifts them.
+ */
+export const pickColumns = <T>(columns: readonly T[], row: number): readonly T[] =>
+  isNightly ? columns : columns.filter((_, i) => i === (row + seed - 1) % columns.length);

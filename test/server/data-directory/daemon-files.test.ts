@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { explainUnusableCertificate } from '../../../src/io/tls/index.ts';
 import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
 import { read, runOfflineCommand, slots, TestNodes } from '../daemon/support/test-nodes.ts';
 import { type FileKind, faults, fileKinds, selectFiles } from './file-kinds.ts';
@@ -39,14 +40,15 @@ const rows = fileKinds.filter(({ scene }) => scene === 'daemon');
 const tlsRows = rows.filter(({ pattern }) => pattern.source.includes('tls'));
 
 /** The three files do not depend on each other, so each case damages all of them. */
-const cases = [1, 3].flatMap((size) =>
-  ['deleted', 'truncated', 'corrupted'].flatMap((fault, i) =>
-    ['stopped', 'running'].map((state) => {
+const cases = [1, 3].flatMap((size, sizeIndex) =>
+  ['stopped', 'running'].flatMap((state, stateIndex) => {
+    const columns = ['deleted', 'truncated', 'corrupted'].map((fault, i) => {
       const tlsRow = tlsRows[(i + size - 1) % tlsRows.length];
       const kinds = [...rows.filter((row) => !tlsRows.includes(row)), tlsRow];
       return { size, fault, state, kinds, names: kinds.map(({ name }) => name).join(', ') };
-    }),
-  ),
+    });
+    return pickColumns(columns, 2 * sizeIndex + stateIndex);
+  }),
 );
 
 test.concurrent.for(cases)(

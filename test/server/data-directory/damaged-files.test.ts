@@ -5,6 +5,7 @@ import { utf8 } from '../../../src/base/index.ts';
 import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { IntentFile } from '../../../src/server/wal/intent.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { expectKnownKinds, type FileKind, faults, fileKinds } from './file-kinds.ts';
 import { addressAt, reserveBytes, Site, scrubIntervalMs } from './site.ts';
 
@@ -152,15 +153,20 @@ const clusterSizes = {
   daemon: [],
 };
 
-for (const kind of fileKinds) {
-  for (const size of clusterSizes[kind.scene]) {
-    describe(`${kind.name} with ${size === 1 ? 'one voter' : 'three voters'}`, () => {
-      const names = listFaults(kind);
-      test.each(names)('%s while stopped', (fault) => damageStopped(kind, fault, size));
-      test.each(kind.isOpen ? [...names, 'replaced'] : names)('%s while running', (fault) =>
-        damageRunning(kind, fault, size),
-      );
-    });
+for (const [row, kind] of fileKinds.entries()) {
+  const names = listFaults(kind);
+  const states = [
+    ['stopped', damageStopped, names],
+    ['running', damageRunning, kind.isOpen ? [...names, 'replaced'] : names],
+  ] as const;
+  for (const [i, [state, run, faultNames]] of states.entries()) {
+    const columns = faultNames.flatMap((fault) =>
+      clusterSizes[kind.scene].map((size) => ({ fault, size })),
+    );
+    // The odd offset gives the two states different cluster sizes.
+    for (const { fault, size } of pickColumns(columns, row + 3 * i))
+      test(`${kind.name} with ${size === 1 ? 'one voter' : 'three voters'}: ${fault} while ${state}`, () =>
+        run(kind, fault, size));
   }
 }
 

@@ -30,6 +30,7 @@ import { loadState } from '../../../src/server/lifecycle/recovery.ts';
 import { checkDataDir } from '../../../src/server/wal/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { allKept, allLost, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { silentLogger as logger } from '../api/rpc/support/silent.ts';
 import { createBackupFixture } from '../backup/fixture.ts';
 import { small } from '../wal/support.ts';
@@ -190,16 +191,18 @@ const operations = {
   'the import of an etcd snapshot': {
     run: (site) => start(site, { initialEtcdData }),
     slowStep: /^create (values|snapshots)/,
+    hasFewSteps: true,
     after: /^imported/,
     remedy: 'start doozer-etcd',
   },
 };
 
 test.each(Object.entries(operations))('%s can be killed at every step', async (_, operation) => {
-  const { after, before = 'empty', prepare, remedy, run, slowStep } = operation;
+  const { after, before = 'empty', hasFewSteps, prepare, remedy, run, slowStep } = operation;
   let refusals = 0;
   for (let count = 0, steps = []; steps !== null; count++) {
-    for (const survival of [allKept, allLost, randomSurvival(createPrng(count))]) {
+    const survivals = [allKept, allLost, randomSurvival(createPrng(count))];
+    for (const survival of hasFewSteps ? survivals : pickColumns(survivals, count)) {
       const site = createSite();
       await prepare?.(site);
       steps = await killAfter(site, count, () => run(site));
