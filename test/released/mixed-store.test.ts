@@ -1,17 +1,19 @@
 // 0.2.0 accepted unencrypted objects in an encrypted store. They are now rejected until an operator encrypts them.
 
 import { rmSync, writeFileSync } from 'node:fs';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import { eventually } from '../support/until.ts';
 import { Sandbox } from './support.ts';
 
 const key = '-backup-key store-encrypted.key';
 const rejection = /it is not encrypted, .* doozer backup encrypt/;
 let sandbox;
-beforeEach(() => {
-  sandbox = new Sandbox().unpack('0.2.0');
+// The tests change different stores.
+beforeAll(() => {
+  sandbox = new Sandbox().unpack('0.2.0', 'folders.tgz', ['*store-*', '*keep-*']);
 });
-afterEach(() => sandbox.remove());
+afterEach(() => sandbox.stop());
+afterAll(() => sandbox.remove());
 
 const encrypt = (args) => sandbox.run('current', `doozer backup encrypt ${args}`);
 
