@@ -41,7 +41,8 @@ describe('a run', () => {
     expect((await runSeed(4)).fingerprint).not.toBe(first.fingerprint);
   });
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10].slice(0, scale(10)))(
+  // `.ci/run faults` runs more.
+  test.each([2, 1, 3, 4, 5, 6, 7, 8, 9, 10].slice(0, scale(10, 1)))(
     'passes all checks with seed %i',
     { timeout: 60_000 },
     async (seed) => {

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { createPrng, logIndex, noIndex, noTerm, noTime } from '../../../src/base/index.ts';
 import type { Entry } from '../../../src/core/raft/index.ts';
 import { RaftLog } from '../../../src/core/raft/log.ts';
+import { scale } from '../../support/scale.ts';
 import { command, createMembership } from './support/cluster.ts';
 
 const packedCount = 16;
@@ -15,7 +16,7 @@ const toComparable = (entry: Entry | null | undefined) =>
     bytes: entry.kind === 'command' ? Buffer.from(entry.bytes).toString('hex') : null,
   };
 
-test.each([1, 2, 3, 4])(
+test.each([1, 2, 3, 4].slice(0, scale(4)))(
   'matches a plain array under random appends, packing, truncation and compaction (seed %i)',
   (seed) => {
     const random = createPrng(seed);

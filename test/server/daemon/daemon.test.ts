@@ -13,6 +13,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
 import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
+import { scale } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
 import { read, slots, TestNodes } from './support/test-nodes.ts';
 
@@ -205,7 +206,8 @@ describe('startup errors', () => {
 });
 
 describe('stopping a node', () => {
-  test.each([0, 1, 2])(
+  // Node 0 is the leader.
+  test.each([0, 1, 2].slice(0, scale(3, 2)))(
     'does not disturb the clients of a three-node cluster: node %i',
     async (which) => {
       const daemons = await nodes.voters(3);

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
 import { StoredFile } from '../../../src/core/tree/index.ts';
 import { ValueCache } from '../../../src/server/values/cache.ts';
+import { scale } from '../../support/scale.ts';
 
 const bytesMax = 8192;
 
@@ -11,20 +12,23 @@ function createFile(length, fill) {
   return file;
 }
 
-test.each([1, 2, 3])('cached bodies stay intact while blocks are reused (seed %i)', (seed) => {
-  const random = createPrng(seed);
-  const cache = new ValueCache(bytesMax);
-  let cached = [];
-  for (let i = 0; i < 3000; i++) {
-    const file = createFile(1 + random.below(random.below(50) === 0 ? 2 * bytesMax : 300), i);
-    cached.push({ file, body: file.body });
-    cache.add(file);
-    cached = cached.filter((it) => it.file.isLoaded);
-    expect(cached.filter((it) => Buffer.compare(it.file.body, it.body) !== 0)).toEqual([]);
-    expect(cache.bytes).toBeLessThanOrEqual(bytesMax);
-    if (file.length <= 300) expect(file.isLoaded).toBe(true);
-  }
-});
+test.each([1, 2, 3].slice(0, scale(3)))(
+  'cached bodies stay intact while blocks are reused (seed %i)',
+  (seed) => {
+    const random = createPrng(seed);
+    const cache = new ValueCache(bytesMax);
+    let cached = [];
+    for (let i = 0; i < 3000; i++) {
+      const file = createFile(1 + random.below(random.below(50) === 0 ? 2 * bytesMax : 300), i);
+      cached.push({ file, body: file.body });
+      cache.add(file);
+      cached = cached.filter((it) => it.file.isLoaded);
+      expect(cached.filter((it) => Buffer.compare(it.file.body, it.body) !== 0)).toEqual([]);
+      expect(cache.bytes).toBeLessThanOrEqual(bytesMax);
+      if (file.length <= 300) expect(file.isLoaded).toBe(true);
+    }
+  },
+);
 
 test('a body that was read stays valid after its block is reused', () => {
   const cache = new ValueCache(bytesMax);

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
 import { toPortableSnapshot } from '../../../src/server/values/index.ts';
+import { scale } from '../../support/scale.ts';
 import { StoreBench, toSource } from './support.ts';
 
 const text = (n) => String(n).padEnd(100, '.');
 
-test.each([1, 2, 3, 4])(
+test.each([1, 2, 3, 4].slice(0, scale(4)))(
   'power cuts during snapshots and cleaning lose nothing (seed %i)',
   async (seed) => {
     const { below } = createPrng(seed);

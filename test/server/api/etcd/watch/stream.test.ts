@@ -7,6 +7,7 @@ import type {
   WatchEvent,
   WatchResponse,
 } from '../../../../../src/protocol/etcd/index.ts';
+import { scale } from '../../../../support/scale.ts';
 import { FakeEtcd } from '../fake-server.ts';
 
 const text = (value?: Uint8Array) => Buffer.from(value ?? []).toString();
@@ -273,7 +274,7 @@ test('checks permissions at creation, and again before an event follows their ch
   expect(take()).toEqual([`0 ${denied}`]);
 });
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+test.each([1, 2, 3, 4, 5, 6, 7, 8].slice(0, scale(8)))(
   'delivers every event once and before any later revision, with random delays (seed %i)',
   (seed) => {
     const prng = createPrng(seed);
