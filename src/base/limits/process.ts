@@ -48,6 +48,18 @@ export const processLimits = {
   temporaryMemoryBytesMax: 1024 * mib,
   temporaryMemoryDivisor: 3,
   /**
+   * How long `doozer undo` waits before it verifies restored Kubernetes objects. The garbage collector
+   * acts within seconds. Later deletions are not reported.
+   */
+  undoVerifyMs: 15_000,
+  /**
+   * How long `doozer undo` waits for kube-controller-manager to renew its Lease, which by default lasts
+   * 15 s. If the Lease lasts longer than this, the command warns and continues.
+   */
+  undoLeaseWaitMsMax: 60_000,
+  /** Owners outside its plan that `doozer undo` searches for. Further ones are assumed to exist. */
+  undoOwnerLookupsMax: 100,
+  /**
    * The input of `doozer import`, which is parsed in memory, and the keys in it. The YAML parser
    * needs the most memory per byte. A larger input is rejected before anything is written.
    */

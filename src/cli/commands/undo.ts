@@ -32,6 +32,11 @@ export const undo: Subcommand = {
       description: 'select a Kubernetes namespace and all objects in it; may be repeated',
     },
     {
+      name: 'skip-controller-check',
+      valuePlaceholder: null,
+      description: 'restore Kubernetes objects even if kube-controller-manager has not restarted',
+    },
+    {
       name: 'dry-run',
       valuePlaceholder: null,
       description: 'print the whole plan, and write nothing',
@@ -56,7 +61,8 @@ etcd's, the list guesses from their pauses. --change undoes one change, and skip
 
 The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
 "doozer run", and files with a lease, such as locks. It prints the commands that finish an interrupted undo and that reverse
-it. Exit status 1: another client wrote some files meanwhile, or nothing could be undone.
+it. Exit status 1: another client wrote some files meanwhile, nothing could be undone, or Kubernetes deleted restored
+objects again.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",

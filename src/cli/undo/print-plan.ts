@@ -2,7 +2,6 @@ import { writeBuffered } from '../files/buffered-output.ts';
 import { formatBody, toText } from '../formats/format.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { isNamespacePath, isTerminating } from './kubernetes.ts';
 import { describeAction, type PlannedChange, type UndoPlan } from './plan.ts';
 
 /** Except in a dry run, the plan shows this many files for each action, and this much of each diff. */
@@ -42,7 +41,7 @@ export function summarisePlan({ changes, skippedCount }: UndoPlan): string {
 }
 
 export async function printPlan(
-  { isJson, printNotice, terminal }: CommandContext,
+  { isJson, terminal }: CommandContext,
   plan: UndoPlan,
   isDryRun: boolean,
 ): Promise<void> {
@@ -65,17 +64,6 @@ export async function printPlan(
       yield formatSkipped(path, 'changedLater', isJson);
   }
   await writeBuffered(terminal, formatAll());
-  for (const { past, path } of plan.changes) {
-    if (
-      past === null ||
-      !isNamespacePath(path) ||
-      !isTerminating(await plan.bodies.read(past.body))
-    )
-      continue;
-    printNotice(
-      `doozer: warning: ${path} was already terminating, so Kubernetes will delete it again; choose an earlier state with --to`,
-    );
-  }
 }
 
 async function formatChange(

@@ -7,6 +7,8 @@ import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
 import { checkArguments, checkEmptyPlan, checkNoneBlockedByLease } from './empty-plan.ts';
+import { checkKubernetesPlan } from './kubernetes/check.ts';
+import { verifyKubernetesObjects } from './kubernetes/verify.ts';
 import { listChanges } from './list.ts';
 import { withLongestHistory } from './members.ts';
 import { UndoPlan } from './plan.ts';
@@ -35,6 +37,7 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
+    await checkKubernetesPlan(context, plan, revision);
     if (isDryRun) {
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
@@ -131,5 +134,6 @@ async function applyPlan(
   });
   const skipped = conflictCount === 0 ? '' : `, and ${conflictCount} skipped because of a conflict`;
   printNotice(`doozer: undone: ${formatFileCount(count - conflictCount)} changed${skipped}`);
+  await verifyKubernetesObjects(context, plan, revision);
   return conflictCount === 0 ? status.done : status.mismatch;
 }

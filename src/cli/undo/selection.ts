@@ -16,7 +16,7 @@ import { checkPathArgument, parsePathArgument } from '../arguments/path-argument
 import { directoryPrefix, isClusterPath, rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { isClusterScopedCustomResource, listNamespaceGlobs } from './kubernetes.ts';
+import { isClusterScopedCustomResource, listNamespaceGlobs } from './kubernetes/namespaces.ts';
 
 export type Selector = { readonly glob: Glob; readonly matches: (path: string) => boolean };
 

@@ -17,6 +17,7 @@ export { decodeProtobuf } from './protobuf-decoder.ts';
 export { encodeProtobuf } from './protobuf-encoder.ts';
 export { eventBytes, ResponseContents } from './response-size.ts';
 export type { MessageType } from './schema.ts';
+export { message } from './schema.ts';
 export type { SnapshotAuth } from './snapshot/auth-buckets.ts';
 export type { RandomAccessFile } from './snapshot/bolt-reader.ts';
 export { SnapshotFileError } from './snapshot/bolt-reader.ts';

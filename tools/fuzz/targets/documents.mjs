@@ -1,4 +1,5 @@
-// Fuzzes the parsers for the input of `doozer import` and `doozer backup put`.
+// Fuzzes the parsers for the input of `doozer import` and `doozer backup put`, and for the
+// Kubernetes objects that `doozer undo` reads.
 
 import { unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
@@ -8,6 +9,7 @@ const { parseExportedFiles } = await load('cli/backup/exported-files');
 const { DocumentCollector } = await load('cli/formats/collector');
 const { parsers: formats } = await load('cli/formats/document');
 const { InputError } = await load('cli/formats/format');
+const { parseLease, parseMetadata } = await load('cli/undo/kubernetes/objects');
 
 const tokens = [...'{}[]"\'`\\:,#=&*!|>-? \t\n', '$base64', '!!binary ', '<<: ', '__', '\\u'];
 const samples = {
@@ -50,5 +52,19 @@ export const parsers = [
     ),
     run: (text) =>
       Boolean(unlessRejected(['CliError'], () => parseExportedFiles(encodeText(text)))),
+  },
+  {
+    name: 'kubernetes-object',
+    generate: textGenerator(
+      [
+        '{"apiVersion":"v1","metadata":{"uid":"a","ownerReferences":[{"uid":"b"}]},"spec":{"leaseDurationSeconds":15}}',
+        'k8s\0\x12\x13\n\n*\x01aJ\0j\x03"\x01b\x12\x05\n\x01h\x10\x0f',
+      ],
+      [...tokens, 'null'],
+    ),
+    run(text) {
+      const body = Buffer.from(text, 'latin1');
+      return [parseMetadata(body), parseLease(body)].some(Boolean);
+    },
   },
 ];

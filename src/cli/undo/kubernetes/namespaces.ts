@@ -1,7 +1,7 @@
 // Where kube-apiserver stores a namespace and its objects, with its default --etcd-prefix.
-import { truncateForMessage } from '../../base/index.ts';
-import type { PastChange } from '../../protocol/native/index.ts';
-import { CliError } from '../output/cli-error.ts';
+import { truncateForMessage } from '../../../base/index.ts';
+import type { PastChange } from '../../../protocol/native/index.ts';
+import { CliError } from '../../output/cli-error.ts';
 
 const registry = '/etcd/registry';
 

@@ -1,0 +1,24 @@
+import { lastGiven } from '../../arguments/flags.ts';
+import type { CommandContext } from '../../subcommand.ts';
+
+const manifest = 'kube-controller-manager.yaml';
+
+/** Returns the instruction to repeat the undo. A time such as "10 minutes ago" would have moved on. */
+export const formatRepeat = ({ flags }: CommandContext, revision: number): string =>
+  `Run this command again${lastGiven(flags, 'to') === null ? '' : `, with --to doozer:${revision}`}.`;
+
+/**
+ * Returns the steps for an undo without a running controller manager. A restart also clears the
+ * collector's memory, but the controllers could then replace objects that are not yet restored.
+ */
+export const formatSteps = (repeat: string): string =>
+  [
+    '  1. Stop kube-controller-manager on every control-plane node. Deleting its pod does not stop it.',
+    `       kubeadm: mv /etc/kubernetes/manifests/${manifest} /etc/kubernetes/`,
+    '                and wait until "crictl ps --name kube-controller-manager" lists no container',
+    '       systemd: systemctl stop kube-controller-manager',
+    `  2. ${repeat}`,
+    '  3. Start it again.',
+    `       kubeadm: mv /etc/kubernetes/${manifest} /etc/kubernetes/manifests/`,
+    '       systemd: systemctl start kube-controller-manager',
+  ].join('\n');
