@@ -25,6 +25,8 @@ const cleanupMsMax = 30_000;
  * The time allowed per round for drills that take `--rounds`, including all variants of the round.
  */
 const roundMsMax = 180_000;
+/** The time allowed per round of `undo`, which waits for several Leases to expire and then for a minute. */
+const undoRoundMsMax = 6 * 60_000;
 /** The time allowed per kill for drills that take `--kills`. */
 const killMsMax = 10_000;
 /** The time allowed for `overload`, whose `--seconds` apply to each of its hundreds of cases. */
@@ -90,6 +92,7 @@ function drillTimeoutMs(drill: string, argv: readonly string[]): number {
     return value >= 1 ? value : 0;
   };
   if (drill === 'overload') return overloadMsMax * Math.max(1, given('--seconds'));
+  if (drill === 'undo') return drillMsMax + Math.max(1, given('--rounds')) * undoRoundMsMax;
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
   if (drill === 'runbooks') return runbooksMsMax + own;
   return drillMsMax + given('--seconds') * 2000 + own;

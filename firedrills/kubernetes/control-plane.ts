@@ -67,13 +67,13 @@ export class ControlPlane {
     this.startControllers();
   }
 
-  startControllers(): void {
+  /** With leader election, the controller manager exits by design when the store is down for 10 s. */
+  startControllers({ hasLeaderElection } = { hasLeaderElection: false }): void {
     this.#startServer('kube-controller-manager', [
       `--kubeconfig=${this.#file('kubeconfig')}`,
       `--service-account-private-key-file=${this.#file('accounts.pem')}`,
       '--secure-port=0',
-      // With leader election, it exits by design when the store is down for 10 s.
-      '--leader-elect=false',
+      `--leader-elect=${hasLeaderElection}`,
     ]);
   }
 

@@ -1,6 +1,6 @@
 import { Authority, requireOpenssl } from '../support/authority.ts';
 import { Network } from '../support/network.ts';
-import { UsageError } from '../support/options.ts';
+import { parseIntegerOptions, UsageError } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { exitWithParent, runInside } from '../support/run-inside.ts';
@@ -14,26 +14,31 @@ import { Store } from './store.ts';
 const insideVariable = 'DOOZER_DRILL_NETWORK';
 const nodeCount = 3;
 
-type Steps = (deployed: Deployed) => Promise<void>;
+type Options = Readonly<Record<string, number>>;
+type Steps<T extends Options> = (deployed: Deployed, options: T) => Promise<void>;
 
 /**
  * Returns a drill that runs in two processes. The outer one installs Kubernetes and creates the
  * namespaces. The inner one runs the steps in the namespace of Kubernetes, which refuses to advertise
- * a loopback address.
+ * a loopback address. `defaults` names the drill's options.
  */
 export const createKubernetesDrill =
-  (name: string, steps: Steps) =>
+  <T extends Options>(name: string, steps: Steps<T>, defaults = {} as T) =>
   async (scratch: Scratch, reporter: Reporter, argv: readonly string[]): Promise<void> => {
-    if (argv.length > 0) throw new UsageError('this drill has no options');
+    if (argv.length > 0 && Object.keys(defaults).length === 0)
+      throw new UsageError('this drill has no options');
+    const options = parseIntegerOptions(argv, defaults);
     const inside = process.env[insideVariable];
     if (inside !== undefined) {
       exitWithParent();
-      return await runInner(scratch, reporter, new Network(inside, nodeCount), steps);
+      return await runInner(scratch, reporter, new Network(inside, nodeCount), (deployed) =>
+        steps(deployed, options),
+      );
     }
     requireOpenssl();
     const network = Network.make(nodeCount);
     scratch.atEnd(async () => network.remove());
-    await runInside(scratch, reporter, ['ip', 'netns', 'exec', network.hub], [name], {
+    await runInside(scratch, reporter, ['ip', 'netns', 'exec', network.hub], [name, ...argv], {
       [insideVariable]: network.name,
       PATH: findOrInstallKubernetes(reporter),
     });
@@ -43,7 +48,7 @@ async function runInner(
   scratch: Scratch,
   reporter: Reporter,
   network: Network,
-  steps: Steps,
+  steps: (deployed: Deployed) => Promise<void>,
 ): Promise<void> {
   const store = new Store(scratch, network, new Authority(scratch.folder, 'doozer-ca'));
   await store.bootstrap();

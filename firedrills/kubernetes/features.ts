@@ -38,13 +38,14 @@ export const createNamespace = ({ api }: ControlPlane, name: string): Promise<un
 export async function applyDeployment(
   { kubernetes, reporter }: Deployed,
   replicas: number,
+  namespace = 'shop',
 ): Promise<void> {
   const labels = { app: 'web' };
   const containers = [{ name: 'web', image: 'web' }];
   await apply(kubernetes, {
     apiVersion: 'apps/v1',
     kind: 'Deployment',
-    metadata: { name: 'web', namespace: 'shop' },
+    metadata: { name: 'web', namespace },
     spec: {
       replicas,
       selector: { matchLabels: labels },
@@ -52,7 +53,7 @@ export async function applyDeployment(
     },
   });
   const hasPods = async () => {
-    const { items } = await kubernetes.api.json<ObjectList>('GET', resourcePath('shop', 'pods'));
+    const { items } = await kubernetes.api.json<ObjectList>('GET', resourcePath(namespace, 'pods'));
     return items.length === replicas ? true : null;
   };
   await until(`the deployment to have ${replicas} pods`, 60_000, hasPods, pollMs);

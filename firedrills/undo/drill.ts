@@ -15,6 +15,7 @@ import {
 } from '../kubernetes/features.ts';
 import { WatchedLoad } from '../kubernetes/watched-load.ts';
 import { expect, pause, until } from '../support/wait.ts';
+import { undoOwnerChains } from './owners.ts';
 
 const configMapCount = 1000;
 const concurrentCreates = 20;
@@ -23,7 +24,16 @@ const displacingWrites = 200;
 const serviceIp = '10.96.0.77';
 const selection = ['undo', '--kubernetes-namespace', 'shop'];
 
-export const drill = createKubernetesDrill('undo', async (deployed) => {
+export const drill = createKubernetesDrill(
+  'undo',
+  async (deployed, { rounds }) => {
+    await undoFromBothSources(deployed);
+    await undoOwnerChains(deployed, rounds);
+  },
+  { rounds: 1 },
+);
+
+async function undoFromBothSources(deployed: Deployed): Promise<void> {
   const { kubernetes, reporter } = deployed;
   const secret = await fillNamespace(deployed);
   const load = await WatchedLoad.start(kubernetes);
@@ -38,7 +48,7 @@ export const drill = createKubernetesDrill('undo', async (deployed) => {
     await load.waitForProgress();
   }
   reporter.result(`kubectl get -w reported exactly the ${await load.stop()} writes elsewhere`);
-});
+}
 
 /** Returns the contents of the secret. */
 async function fillNamespace(deployed: Deployed): Promise<string> {
@@ -110,12 +120,13 @@ async function undo(
   await kubernetes.waitUntilReady();
   const { status, stderr } = await store.tryDoozer(...selection, '--to', to, '--yes');
   reporter.log(`doozer ${selection.join(' ')} --to ${to} --yes\n${stderr.trimEnd()}`);
-  // Status 1 means that a controller has created an object first.
+  // Status 1 means that a controller has created an object first, or deleted one again.
   expect(
     status === 0 || (status === 1 && source === 'history'),
     `the undo succeeds, not with status ${status}`,
   );
   expect(stderr.includes(`from the ${source}:`), `the old state comes from the ${source}`);
+  expect(stderr.includes('it has no Lease'), 'the undo warns that it cannot detect a restart');
 }
 
 async function listObjects(kubernetes: ControlPlane): Promise<string[]> {
