@@ -82,7 +82,7 @@ export default defineConfig({
     setupFiles: ['test/support/setup.ts'],
     pool: 'forks',
     // Tests with real nodes spend much of their time waiting.
-    maxWorkers: tier === 'unit' ? cores : 2 * cores,
+    maxWorkers: tier === 'unit' ? cores : 2 * cores + 2,
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 60_000,
     hookTimeout: 60_000,
