@@ -4,6 +4,8 @@ export CI=1 NO_COLOR=1
 
 passed=0
 failures=()
+background_names=()
+background_pids=()
 scratch=$(mktemp -d "${TMPDIR:-/tmp}/doozer-ci.XXXXXX")
 trap 'rm -rf "$scratch"' EXIT
 export DOOZER_CODE_CACHE=$scratch/code-cache
@@ -21,9 +23,28 @@ step() {
   fi
 }
 
+# Like `step`, but runs the program on the CPU time that the following steps leave idle, and reports
+# it at the end. The program must not depend on time, use ports, or change files that others read.
+background_step() {
+  local log=$scratch/background-${#background_pids[@]}.log
+  printf '\n=== %s (started in the background)\n' "$1"
+  background_names+=("$1")
+  shift
+  printf '+ %s\n' "$*" >"$log"
+  nice -n 19 "$@" >>"$log" 2>&1 &
+  background_pids+=("$!")
+}
+
+await_background_step() {
+  local status=0
+  wait "${background_pids[$1]}" || status=$?
+  cat "$scratch/background-$1.log"
+  return "$status"
+}
+
 # Runs the named parts, or all of them.
 run_parts() {
-  local part
+  local part i
   [ "$#" -gt 0 ] || set -- "${parts[@]}"
   for part in "$@"; do
     if ! declare -F "part_$part" >/dev/null; then
@@ -35,6 +56,7 @@ run_parts() {
   tree_state >"$scratch/before"
   step 'install and build' node tools/build.mjs
   for part in "$@"; do "part_$part"; done
+  for i in "${!background_pids[@]}"; do step "${background_names[i]}" await_background_step "$i"; done
   step 'working tree is unchanged' check_tree_unchanged
 
   printf '\n'

@@ -13,8 +13,7 @@ const exposureMax = 3;
 
 const units = ['doozerd.service', 'doozer-gateway.service'];
 const folder = mkdtempSync(join(tmpdir(), 'doozer-unit-'));
-const analyze = (...words) =>
-  spawnSync('systemd-analyze', words, { encoding: 'utf8', timeout: 30_000 });
+const analyze = (...words) => spawnSync('systemd-analyze', words, { encoding: 'utf8' });
 
 try {
   if (analyze('--version').error !== undefined) {
