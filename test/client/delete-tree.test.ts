@@ -103,7 +103,7 @@ it('gives up if every step finds only newer files', async () => {
     return { revision: 9, count: 0, kept: 8192, firstKept: '/a/b', next: '/a/c' };
   };
   const deletion = new TreeDeletion(
-    { isFile: async () => false, sendDeleteStep } as any,
+    { isFile: async () => false, getChangeId: async () => null, sendDeleteStep } as any,
     '/a',
     null,
   );

@@ -85,7 +85,17 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
     client.changeMembership({ kind: 'remove', id: someNode }, null, bounds),
 };
 /** Members that do not take a signal. */
-const membersWithoutSignal = ['constructor', 'floor', 'drain', 'close', 'on', 'off', 'namespace'];
+const membersWithoutSignal = [
+  'beginChange',
+  'getChangeId',
+  'constructor',
+  'floor',
+  'drain',
+  'close',
+  'on',
+  'off',
+  'namespace',
+];
 
 /** Writes that are sent with a request number. */
 const numbered = [

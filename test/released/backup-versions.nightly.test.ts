@@ -22,6 +22,13 @@ it('0.2.0 and 0.3.0 refuse a cluster that skipped a release, but not its neighbo
   }
 }, 120_000);
 
+it('0.4.0 refuses a backup that it began, once the upgrade is finished', async () => {
+  const node = await BackedUpNode.create();
+  await write(node, '0.4.0', 'old');
+  await write(node, 'current', 'new', { finishes: true });
+  await node.expectRefusedBy('0.4.0');
+}, 120_000);
+
 it.each(['0.2.0', '0.3.0'])(
   'a backup that %s began and 0.4.0 raised is protected once this release has run',
   async (first) => {
@@ -36,14 +43,14 @@ it.each(['0.2.0', '0.3.0'])(
   120_000,
 );
 
-it.each(['0.3.0', 'current'])(
+it.each(['0.3.0', '0.4.0'])(
   'after a downgrade, 0.4.0 continues and restores a backup that %s began',
   async (first) => {
     const node = await BackedUpNode.create();
     await write(node, first, 'old');
-    await write(node, 'current', 'new', { finishes: true });
+    await write(node, '0.4.0', 'raised', { finishes: true });
+    await write(node, 'current', 'new');
     await write(node, '0.4.0', 'downgraded');
-    for (const version of ['0.2.0', '0.3.0']) await node.expectRefusedBy(version);
     expect(await node.restore('0.4.0', 'restored')).toMatchObject({ code: 0 });
     for (const version of ['0.4.0', 'current'])
       expect(await node.get(version, '/file')).toMatchObject({ code: 0, out: 'downgraded' });

@@ -7,7 +7,7 @@ import { createBackupFixture } from '../server/backup/fixture.ts';
 import { BackedUpNode } from './backup-versions.ts';
 import { Sandbox } from './support.ts';
 
-it('0.3.0 refuses a backup that it began, once the upgrade is finished', async () => {
+it('0.3.0 and 0.4.0 refuse a backup that 0.3.0 began, once the upgrade is finished', async () => {
   const node = await BackedUpNode.create();
   await node.start('0.3.0');
   await node.client.set('/file', 'old');
@@ -24,7 +24,8 @@ it('0.3.0 refuses a backup that it began, once the upgrade is finished', async (
   await node.stop();
 
   await node.expectRefusedBy('0.3.0');
-  expect(await node.get('0.4.0', '/file')).toMatchObject({ code: 0, out: 'after' });
+  await node.expectRefusedBy('0.4.0');
+  expect(await node.get('current', '/file')).toMatchObject({ code: 0, out: 'after' });
 
   // The way back that docs/operations/upgrade.md describes.
   expect(await node.restore('current', 'back', ` -at ${revision}`)).toMatchObject({ code: 0 });
@@ -32,15 +33,15 @@ it('0.3.0 refuses a backup that it began, once the upgrade is finished', async (
   expect((await (await node.sandbox.client(node.address)).get('/file')).text()).toBe('before');
 });
 
-it('0.3.0 refuses the backup of a new cluster, and 0.4.0 reads it', async () => {
+it('0.3.0 and 0.4.0 refuse the backup of a new cluster', async () => {
   const node = await BackedUpNode.create();
   await node.start('current');
   await node.client.set('/file', 'new');
   await node.backedUp();
   await node.stop();
-  const refused = { code: 1, err: expect.stringContaining('unknown format 3') };
+  const refused = { code: 1, err: expect.stringContaining('unknown format 5') };
   expect(await node.restore('0.3.0', 'refused')).toMatchObject(refused);
-  expect(await node.get('0.4.0', '/file')).toMatchObject({ code: 0, out: 'new' });
+  expect(await node.restore('0.4.0', 'refused-too')).toMatchObject(refused);
 });
 
 it('0.4.0 and this release refuse the next behaviour version, and leave no data directory', async () => {

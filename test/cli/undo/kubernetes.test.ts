@@ -185,7 +185,7 @@ it('neither checks nor waits for objects without owners', async () => {
   await renew();
   const undo = await createAndDelete({ [paths.application]: application });
   const { errors, status } = await run(`${undo} --yes`);
-  expect([status, /waiting|warning/.test(errors)]).toEqual([0, false]);
+  expect([status, /waiting|Kubernetes/.test(errors)]).toEqual([0, false]);
 });
 
 it('only verifies a dependent whose owner was not deleted', async () => {

@@ -130,7 +130,7 @@ export const getJson = (url, signal) => requestJson(url, signal ? { signal } : {
  * Calls the HTTP API and returns its JSON response. It is available only if editing is enabled.
  * @param {string} method
  * @param {string} route For example `/v1/transaction`.
- * @param {{ body?: BodyInit, headers?: Record<string, string>, change?: Change | undefined }} [options]
+ * @param {{ body?: string, headers?: Record<string, string>, change?: Change | undefined }} [options]
  * @returns {Promise<any>}
  */
 export const callApi = (method, route, { change = beginChange(), ...options } = {}) =>

@@ -184,9 +184,9 @@ describe.for([
   });
 
   it('sees no other data in the pages of the web view', async () => {
-    const changes = ['change', 'deletion', 'deleted'].flatMap((route) =>
+    const changes = ['change', 'changes', 'undo', 'replaced'].flatMap((route) =>
       Array.from({ length: revision }, (_, i) => [
-        `GET /$${route}?path=/&after=1&revision=${i + 1}`,
+        `GET /$${route}?path=/&min=1&max=${i + 1}&revision=${i + 1}`,
       ]),
     );
     const headers = { 'doozer-console': '1', authorization: `Bearer ${secret}` };
@@ -194,7 +194,7 @@ describe.for([
       await listAllowedRoutes(node.daemon.webAddress, [...webRoutes, ...changes], headers),
     ).toEqual(
       words(
-        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change /$deletion /$deleted /$directory /$previews /$search')}`,
+        `/$cluster /$web/main.js${ifUser('/many/ /$ticket /$file /$history /$change /$changes /$undo /$replaced /$directory /$previews /$search')}`,
       ),
     );
   });

@@ -1,7 +1,7 @@
 // Undoes all files of a change, however few of them the history on the page lists. The node plans it.
 /** @import { ReplacedPage, UndoSummary } from '../../route-types.ts' */
 /** @import { Change } from '../api.js' */
-import { beginChange, callApi, getJson, RequestError, transact } from '../api.js';
+import { beginChange, getJson, RequestError, transact } from '../api.js';
 import { formatPath } from '../etcd-keys.js';
 import { formatCount, formatNumber, formatTime } from '../format.js';
 import { html } from '../html.js';
@@ -39,42 +39,24 @@ async function readSteps(directory, { firstRevision, lastRevision, sender, steps
   });
 }
 
-/** A value of nearly the maximum size fits in a plain write only. @param {Step} step @param {Change} change */
-async function putLarge({ bodyBase64, path, revision }, change) {
-  await callApi('PUT', `/v1/tree/${encodeURIComponent(path.slice(1))}`, {
-    body: Uint8Array.from(atob(bodyBase64), (character) => character.charCodeAt(0)),
-    headers: revision === 0 ? { 'if-none-match': '*' } : { 'if-match': `"${revision}"` },
-    change,
-  });
-  return true;
-}
-
-/** @param {Step[]} steps @param {Change} change */
-async function transactSteps(steps, change) {
+/**
+ * Applies the steps whose files are unchanged, and finds the others by halving the batch.
+ * @param {Step[]} steps @param {Change} change @param {(count: number) => void} onApplied
+ */
+async function applyBatch(steps, change, onApplied) {
   const compares = steps.map(({ path, revision }) => ({ compare: 'changed', path, revision }));
   const ifTrue = steps.map(({ bodyBase64, isDeletion, path }) =>
     isDeletion ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
   );
-  return (await transact({ compares, ifTrue }, change)).succeeded;
-}
-
-/**
- * Applies the steps whose files are unchanged, and finds the others by halving the batch.
- * @param {{ files: Step[], isTooLarge: boolean }} batch @param {Change} change
- * @param {(count: number) => void} onApplied
- */
-async function applyBatch({ files, isTooLarge }, change, onApplied) {
-  const attempt =
-    isTooLarge && files[0] ? putLarge(files[0], change) : transactSteps(files, change);
-  const isApplied = await attempt.catch((error) => {
-    if (error instanceof RequestError && [409, 412].includes(error.status)) return false;
-    throw error;
-  });
-  if (isApplied) return onApplied(files.length);
-  if (files.length === 1) return;
-  const middle = files.length >>> 1;
-  for (const half of [files.slice(0, middle), files.slice(middle)])
-    await applyBatch({ files: half, isTooLarge }, change, onApplied);
+  try {
+    if ((await transact({ compares, ifTrue }, change)).succeeded) return onApplied(steps.length);
+  } catch (error) {
+    if (!(error instanceof RequestError && [409, 412].includes(error.status))) throw error;
+  }
+  if (steps.length === 1) return;
+  const middle = steps.length >>> 1;
+  await applyBatch(steps.slice(0, middle), change, onApplied);
+  await applyBatch(steps.slice(middle), change, onApplied);
 }
 
 /**
@@ -84,26 +66,32 @@ async function applyBatch({ files, isTooLarge }, change, onApplied) {
 async function apply(directory, undo, excluded, showProgress) {
   const steps = (await readSteps(directory, undo)).filter(({ path }) => !excluded.has(path));
   const change = beginChange();
-  let count = 0;
+  let [count, tooLargeCount] = [0, 0];
   const formatProgress = () =>
     `Undid ${formatNumber(count)} of ${formatCount(steps.length, 'file')}`;
   try {
     const writable = steps.filter(({ path }) => canEdit(path));
     for (const batch of splitIntoBatches(writable, ({ path }) => [path, path])) {
-      await applyBatch(batch, change, (applied) => {
-        count += applied;
-        showProgress(formatProgress());
-      });
+      if (batch.isTooLarge) tooLargeCount += 1;
+      else
+        await applyBatch(batch.files, change, (applied) => {
+          count += applied;
+          showProgress(formatProgress());
+        });
     }
   } catch (error) {
     throw count === 0 ? error : toPartialFailure(error, formatProgress());
   }
   if (count === steps.length) return `Undid the change to ${formatCount(count, 'file')}.`;
-  const skipped = formatNumber(steps.length - count);
-  notify(
-    `${formatProgress()}. Skipped ${skipped} that changed meanwhile or are not writable.`,
-    'bad',
-  );
+  const otherCount = steps.length - count - tooLargeCount;
+  const sentences = [
+    `${formatProgress()}.`,
+    otherCount > 0 &&
+      `Skipped ${formatNumber(otherCount)} that changed meanwhile or are not writable.`,
+    tooLargeCount > 0 &&
+      `Skipped ${formatNumber(tooLargeCount)} of about 1 MiB or more; run "doozer undo ${directory} --change ${undo.name}".`,
+  ];
+  notify(sentences.filter(Boolean).join(' '), 'bad');
   return null;
 }
 
