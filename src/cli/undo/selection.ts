@@ -108,7 +108,7 @@ function listEtcdTwins(given: string): EtcdTwin[] {
   return [path, path.slice(1)].map((prefix) => ({
     ...createSelector(
       `${etcdPathPrefix(prefix)}**`,
-      (file) => !`${etcdPathToKey(file as Path)}/`.startsWith(`${prefix}/`),
+      (file) => !`${etcdPathToKey(file)}/`.startsWith(`${prefix}/`),
     ),
     prefix,
   }));

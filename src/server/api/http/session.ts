@@ -165,8 +165,8 @@ export class HttpSession {
         else resolve(reply as Reply<Q['kind']>);
       });
       const { changeId } = this;
-      const isInChange = changeId !== null && 'session' in request;
-      this.#nativeSession.handle(isInChange ? ({ ...request, changeId } as Q) : request);
+      const fields = changeId !== null && 'session' in request && { changeId };
+      this.#nativeSession.handle(fields ? { ...request, ...fields } : request);
     });
   }
 
