@@ -300,7 +300,7 @@ export function decodeEnvelope(bytes: Uint8Array): CommandEnvelope {
 export function decodeVersionCommand(
   bytes: Uint8Array,
 ): Extract<Command, { kind: 'found' | 'raiseVersion' }> | null {
-  const number = (bytes[1] ?? 0) & ~(sessionFlag | authorFlag);
+  const number = (bytes[1] ?? 0) & kindMask;
   if (number !== bootstrapKind && number !== raiseVersionKind) return null;
   const { command } = decodeEnvelope(bytes);
   return command.kind === 'found' || command.kind === 'raiseVersion' ? command : null;

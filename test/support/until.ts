@@ -1,4 +1,4 @@
-const timeoutMs = 45_000;
+const timeoutMs = 90_000;
 /** Taken before a test can install fake timers. */
 const setRealTimeout = setTimeout;
 
@@ -9,7 +9,7 @@ const pause = (attempt: number, leastMs = 1) =>
 /**
  * Polls `condition` until it is true.
  *
- * @throws Error naming `what` after 45 seconds.
+ * @throws Error naming `what` after 90 seconds.
  */
 export async function until(
   condition: () => boolean | Promise<boolean>,

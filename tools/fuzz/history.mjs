@@ -129,6 +129,10 @@ export function entriesOf(behaviourVersion = tree.newestVersion) {
       ackedBelow: seq > 0 ? 1 : 0,
       by,
       wallSeconds: by === null ? 0 : 1_700_000_000,
+      changeTag:
+        by === null || behaviourVersion < tree.changeTagsVersion
+          ? undefined
+          : [7, '1:0000000a'][n % 2],
       command,
     });
     return { kind: 'command', bytes: concat([bytes]) };

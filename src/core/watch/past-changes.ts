@@ -171,10 +171,11 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
     // The timeline has moved on since the scan started.
     if (commit === null || revision === etcdTimeline.oldestRevision) return through;
     const end = history.findPosition(revision + 1);
-    const count = Math.min(end - history.findPosition(revision), commit.treeRevision - through);
+    const total = end - history.findPosition(revision);
+    const count = Math.min(total, commit.treeRevision - through);
     through = commit.treeRevision - count;
-    const { tag } = commit;
-    const source = tag === undefined ? undefined : { tag, firstRevision: through + 1 };
+    const [tag, firstRevision] = [commit.tag, commit.treeRevision - total + 1];
+    const source = tag === undefined ? undefined : { tag, firstRevision };
     for (let at = end - count; at < end; at += etcdSliceLength) {
       for (const { kv, previous } of history.slice(at, Math.min(end, at + etcdSliceLength))) {
         yield {

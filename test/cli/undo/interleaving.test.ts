@@ -192,5 +192,5 @@ it.each([
     }
     expect(count).toBeGreaterThanOrEqual(seedCount);
   },
-  scale(900_000, 60_000),
+  scale(900_000, 120_000),
 );

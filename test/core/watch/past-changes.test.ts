@@ -14,6 +14,8 @@ import { del, put, txn } from '../tree/etcd/support.ts';
 
 const options = { revisionsMax: 1, bytesMax: 1e9, eventRetentionSweeps: 0, eventBytesMax: 1e9 };
 
+const tagBySeconds = { 100: '1:0000000a', 150: 7, 200: 7, 300: 8 };
+
 /** Writes etcd revisions 2 to 4 at the times 100, 200 and 300, with other writes in between. */
 function setUp() {
   const [driver, history] = [new Driver(), new History(options)];
@@ -24,7 +26,7 @@ function setUp() {
       ? { by: internAuthor('ann', '::1'), wallSeconds }
       : noAuthorship;
     const { events, state } = driver.command(command);
-    history.push(state, events);
+    history.push(state, events, tagBySeconds[wallSeconds]);
   };
   const act = (seconds, action) => apply(seconds, { kind: 'etcd', action });
   act(0, { kind: 'enable', historyBytesMax: 2 ** 20 });
@@ -44,10 +46,19 @@ function read(history, unit, after = 0, glob = '/etcd/**') {
   while (!step.done) step = scan.next();
   if (typeof step.value === 'string') return step.value;
   const { events, through } = step.value;
-  const lines = events.map(({ by, kind, path, previous: old, revision, wallSeconds }) =>
-    [revision, kind, path, by?.name, wallSeconds, old?.file.body, old?.isLeased, old?.created].join(
-      ' ',
-    ),
+  const lines = events.map(({ by, kind, path, previous: old, revision, source, wallSeconds }) =>
+    [
+      revision,
+      kind,
+      path,
+      by?.name,
+      wallSeconds,
+      old?.file.body,
+      old?.isLeased,
+      old?.created,
+      source?.tag,
+      source?.firstRevision,
+    ].join(' '),
   );
   return through < history.current.revision
     ? [...lines, ...read(history, 'revision', through, glob)]
@@ -69,6 +80,8 @@ describe('past changes', () => {
     const readAll = () => starts.map(([unit, after]) => read(history, unit, after));
     const fromEvents = readAll();
     expect(fromEvents.map(({ length }) => length)).toEqual([7, 4, 4, 3, 0]);
+    const first = Number.parseInt(fromEvents[0][0], 10);
+    expect(fromEvents[0][2]).toMatch(new RegExp(` 1:0000000a ${first}$`));
     history.sweep();
     expect(read(history, 'etcdRevision', 2, '/**')).toBe('compacted');
     expect(readAll()).toEqual(fromEvents);
@@ -138,6 +151,9 @@ describe('a saved history', () => {
     const { act, driver, history } = setUp();
     const [blocks, state, changes] = [save(history), driver.state, read(history, 'oldest')];
     expect(read(load(blocks, state), 'etcdRevision', 1, '/**')).toEqual(changes);
+    const withoutEvents = load(blocks, state);
+    withoutEvents.sweep();
+    expect(read(withoutEvents, 'oldest')).toEqual(changes);
     act(400, txn(put('/a', '3')));
     expect(read(load(save(history), state), 'etcdRevision', 1, '/**')).toEqual(changes);
     expect(read(load(blocks, driver.state), 'oldest')).toEqual([]);

@@ -13,8 +13,9 @@ const options = { revisionsMax: 10, bytesMax, eventRetentionSweeps: 0, eventByte
 const original = new watch.History(options);
 original.resetTo(tree.emptyTree());
 for (const entry of entriesOf()) {
-  const { state, events } = tree.apply(original.current, toChange(entry));
-  original.push(state, events);
+  const change = toChange(entry);
+  const { state, events } = tree.apply(original.current, change);
+  original.push(state, events, change.body.envelope?.changeTag);
 }
 const { current } = original;
 const blocks = watch.listHistoryBlocks(original, watch.toHistoryEnd(current), bytesMax);
