@@ -23,7 +23,7 @@ export async function until(
   }
 }
 
-/** Repeats `check` until it no longer throws, and returns its result. After 45 seconds, it throws the last error. */
+/** Repeats `check` until it no longer throws, and returns its result. After 90 seconds, it throws the last error. */
 export async function eventually<T>(check: () => T | Promise<T>): Promise<T> {
   const deadline = Date.now() + timeoutMs;
   for (let attempt = 0; ; attempt++) {
