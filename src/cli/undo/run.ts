@@ -5,6 +5,7 @@ import { applySteps } from '../files/steps.ts';
 import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { ClosedOutput } from '../terminal.ts';
 import { BodyStore } from './body-store.ts';
 import { checkArguments, checkEmptyPlan, checkNoneBlockedByLease } from './empty-plan.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
@@ -33,7 +34,7 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
   try {
     const { revision, source } = await fillPlan(context, request, plan);
     await checkArguments(context, request, plan);
-    await printPlan(context, plan, isDryRun);
+    await printPlan(context, plan, isDryRun).catch(ignoreClosedOutput);
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
@@ -54,6 +55,11 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
   } finally {
     await plan.bodies.close();
   }
+}
+
+/** A reader such as `head` would otherwise end the command with success, and leave files unrestored. */
+function ignoreClosedOutput(error: unknown): void {
+  if (!(error instanceof ClosedOutput)) throw error;
 }
 
 /** An id needs no path, because it selects its files by itself. */
@@ -129,7 +135,7 @@ async function applyPlan(
     stepCount: plan.changes.length,
     onConflict: (path) => {
       conflictCount++;
-      return terminal.write(formatSkipped(path, 'conflict', isJson));
+      return terminal.write(formatSkipped(path, 'conflict', isJson)).catch(ignoreClosedOutput);
     },
   });
   const skipped = conflictCount === 0 ? '' : `, and ${conflictCount} skipped because of a conflict`;

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
+import { CliError } from '../../../src/cli/output/cli-error.ts';
 import { Admin } from '../../../src/client/admin.ts';
 import { connect, put } from '../../../src/client/connect/index.ts';
 import { numbered, useRealNode } from '../real-node.ts';
@@ -105,10 +106,10 @@ describe('doozer undo --to', () => {
     const files = numbered(limits.transactionOperationsMax + 5);
     const undo = await start(files);
     await client().deleteTree(dir);
-    // The conflict is reported before the second transaction, to an output that is closed by then.
+    // The conflict is reported before the second transaction, to an output that fails by then.
     const stopping = withPrompt(async () => {
       await fill(dir, { '1/100': '100' });
-      stopping.closed = true;
+      stopping.write = () => Promise.reject(new CliError('the disk is full'));
       return 'y';
     });
     const { errors } = await run(undo, stopping);
@@ -116,6 +117,15 @@ describe('doozer undo --to', () => {
     expect([partial['0/0'], partial['0/132']]).toEqual(['0', undefined]);
     await run(`${/if it fails, run: doozer (.*)/.exec(errors)?.[1]} --yes`);
     expect(await read(dir)).toEqual(files);
+  });
+
+  it('continues if the reader of its output exits', async () => {
+    const undo = await start({ a: '1', b: '2' });
+    await run(`rm -r ${dir}`);
+    await fill(dir, { 'a/x': '3' });
+    const closed = Object.assign(terminal(), { closed: true });
+    const { status } = await run(`${undo} --deleted --yes`, closed);
+    expect([status, await read(dir)]).toEqual([1, { 'a/x': '3', b: '2' }]);
   });
 
   it('leaves existing files alone with --deleted', async () => {
