@@ -17,6 +17,8 @@ export type FileChangeStep = {
     readonly mustExist?: boolean;
   };
   readonly remove?: ListedFile;
+  /** With `onConflict`, this step is skipped too if the earlier step for that path was skipped. */
+  readonly dependsOn?: string | undefined;
 };
 
 type Steps = AsyncIterable<FileChangeStep> | Iterable<FileChangeStep>;
@@ -64,6 +66,9 @@ export async function isAtomic(steps: Steps): Promise<boolean> {
 
 export const notAtomicReason = `exceeds one transaction (${limits.transactionOperationsMax} operations or 1 MiB), so it is not atomic`;
 
+/** `isDependent` is true if only the step's `dependsOn` had a conflict. */
+type ConflictListener = (path: string, isDependent: boolean) => Promise<void>;
+
 export type BulkOperation = {
   /** Such as "the import". */
   readonly name: string;
@@ -72,7 +77,7 @@ export type BulkOperation = {
   /** The total for the progress line, if it is known. */
   readonly stepCount?: number;
   /** If given, a step that conflicts with another client's write is skipped and reported here. */
-  readonly onConflict?: (path: string) => Promise<void>;
+  readonly onConflict?: ConflictListener;
 };
 
 /**
@@ -89,6 +94,7 @@ export async function applySteps(
   const client = await connect();
   let count = 0;
   let isAtomic = true;
+  const skippedPaths = new Set<string>();
   try {
     await withProgress(terminal, async (show) => {
       for await (const batch of toBatches(steps)) {
@@ -97,7 +103,7 @@ export async function applySteps(
           printNotice(`doozer: warning: ${name} ${notAtomicReason}; if it fails, ${resumeAdvice}`);
         }
         await (onConflict
-          ? applySkippingConflicts(client, batch.steps, onConflict)
+          ? applySkippingConflicts(client, batch.steps, skippedPaths, onConflict)
           : applyBatch(client, batch.steps));
         count += batch.steps.length;
         show(
@@ -129,17 +135,25 @@ const conflictCodes: readonly ErrorCode[] = [
 async function applySkippingConflicts(
   client: Client,
   steps: readonly FileChangeStep[],
-  onConflict: (path: string) => Promise<void>,
+  skippedPaths: Set<string>,
+  onConflict: ConflictListener,
 ): Promise<void> {
+  const isDependent = steps.some(({ dependsOn }) => dependsOn && skippedPaths.has(dependsOn));
   try {
-    return await applyBatch(client, steps);
+    if (!isDependent) return await applyBatch(client, steps);
   } catch (error) {
     if (!(error instanceof ClusterError) || !conflictCodes.includes(error.code)) throw error;
   }
-  if (steps.length === 1) return onConflict((steps[0]?.write ?? steps[0]?.remove)?.path ?? '');
+  if (steps.length === 1) {
+    const path = (steps[0]?.write ?? steps[0]?.remove)?.path ?? '';
+    skippedPaths.add(path);
+    return onConflict(path, isDependent);
+  }
   const middle = steps.length >>> 1;
   for (const half of [steps.slice(0, middle), steps.slice(middle)])
-    await applySkippingConflicts(client, half, onConflict).catch(rethrowWithUnknownEffect);
+    await applySkippingConflicts(client, half, skippedPaths, onConflict).catch(
+      rethrowWithUnknownEffect,
+    );
 }
 
 async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<void> {

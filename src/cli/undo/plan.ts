@@ -5,6 +5,7 @@ import { decideUndo, orderUndo, type PastVersion } from '../../core/undo/index.t
 import type { FileChangeStep } from '../files/steps.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { BodyStore, StoredBody } from './body-store.ts';
+import { type DeletedFile, findMoves } from './moves.ts';
 import type { SelectedArgument, Selection } from './selection.ts';
 
 export type PastFile = PastVersion & { readonly body: StoredBody };
@@ -55,6 +56,8 @@ export class UndoPlan {
   readonly unchangedArguments: Set<SelectedArgument>;
   /** The prefixes of the etcd twins that differ from the backup. */
   readonly changedEtcdTwins = new Set<string>();
+  readonly #deletedFiles: DeletedFile[] = [];
+  #moves: Promise<ReadonlyMap<PlannedChange, string>> | null = null;
   readonly #selection: Selection;
   readonly #isOnlyDeleted: boolean;
 
@@ -89,6 +92,8 @@ export class UndoPlan {
         isChangedLater: isChangedLater || (this.#isOnlyDeleted && current !== null),
       },
     );
+    if (decision !== 'same' && past?.isLeased === false && past.created !== current?.created)
+      this.#deletedFiles.push({ path, body: past.body });
     if (decision === 'same') this.unchangedCount += 1;
     else if (decision !== 'write') this.skippedPaths[decision].push(path);
     else if (this.#selection.isProtected(path)) this.skippedPaths.supervisor.push(path);
@@ -110,13 +115,24 @@ export class UndoPlan {
     else this.createdAndDeletedCount += 1;
   }
 
+  /** Returns the path from which each changed file was probably moved. The plan must be complete. */
+  findMoves(): Promise<ReadonlyMap<PlannedChange, string>> {
+    this.#moves ??= findMoves(this.bodies, this.#deletedFiles, this.changes);
+    return this.#moves;
+  }
+
   async *listSteps(): AsyncGenerator<FileChangeStep> {
-    for (const { current, past, path } of orderUndo(this.changes)) {
-      const revision = current?.revision ?? 0;
-      if (past === null) yield { remove: { path, revision } };
+    const moves = await this.findMoves();
+    // A file that a move overwrote has the only copy of the value until the source has returned.
+    const isLate = (change: PlannedChange): number =>
+      Number(change.past !== null && moves.has(change));
+    for (const change of orderUndo(this.changes).sort((a, b) => isLate(a) - isLate(b))) {
+      const { current, past, path } = change;
+      const [revision, dependsOn] = [current?.revision ?? 0, moves.get(change)];
+      if (past === null) yield { remove: { path, revision }, dependsOn };
       else {
         const body = await this.bodies.read(past.body);
-        yield { write: { path, revision, body, mustExist: current !== null } };
+        yield { write: { path, revision, body, mustExist: current !== null }, dependsOn };
       }
     }
   }

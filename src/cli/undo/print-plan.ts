@@ -17,6 +17,7 @@ const skipReasons = {
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',
   conflict: 'was changed during the undo, or another file is in its way',
+  lastCopy: 'has the value of a file that could not be restored',
 } as const;
 
 const shortenedSkips = [

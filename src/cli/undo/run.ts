@@ -133,9 +133,11 @@ async function applyPlan(
     name: 'the undo',
     resumeAdvice: `run: ${formatUndo(...selection.words, ...target, ...(isFlagOn(flags, 'deleted') ? ['--deleted'] : []))}`,
     stepCount: plan.changes.length,
-    onConflict: (path) => {
+    onConflict: (path, isDependent) => {
       conflictCount++;
-      return terminal.write(formatSkipped(path, 'conflict', isJson)).catch(ignoreClosedOutput);
+      return terminal
+        .write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson))
+        .catch(ignoreClosedOutput);
     },
   });
   const skipped = conflictCount === 0 ? '' : `, and ${conflictCount} skipped because of a conflict`;

@@ -31,6 +31,11 @@ export async function warnAboutPlan(
     warn(
       `if ${formatPaths(records)} belongs to "doozer run", changing it makes the program load older data at its next start`,
     );
+  const lastCopies = await findLastCopies(plan);
+  if (lastCopies.length > 0)
+    warn(
+      `this discards ${formatPaths(lastCopies)}, which may be the last copy of a moved file whose old path is skipped`,
+    );
   if (request.change !== null) return;
   const loss = await describeMassDeletion(context, request, plan);
   if (loss !== null) warn(loss);
@@ -41,6 +46,12 @@ export async function warnAboutPlan(
 const formatPaths = (paths: readonly string[]): string =>
   paths.slice(0, shownPathsMax).join(', ') +
   (paths.length > shownPathsMax ? ` and ${paths.length - shownPathsMax} more` : '');
+
+async function findLastCopies(plan: UndoPlan): Promise<string[]> {
+  const skipped = new Set(Object.values(plan.skippedPaths).flat());
+  const moves = [...(await plan.findMoves())];
+  return moves.filter(([, source]) => skipped.has(source)).map(([{ path }]) => path);
+}
 
 async function findCounters({ bodies, changes }: UndoPlan): Promise<string[]> {
   const paths: string[] = [];

@@ -264,6 +264,26 @@ describe('mistakes', () => {
     }
   });
 
+  it('keeps the target of a move whose source cannot return', async () => {
+    for (const path of ['to/b', 'from/a', 'from/b', 'from/c', 'from/d'])
+      await client().set(`${dir}/${path}`, path);
+    const hint = hintIn((await run(`mv -T ${dir}/from ${dir}/to`)).errors);
+    await fill(`${dir}/from`, { 'a/x': '', 'b/x': '', d: 'default' });
+    const { errors, output, status } = await run(hint);
+    expect([status, output.match(/has the value of a file/g)?.length]).toEqual([1, 2]);
+    expect(errors).toContain(`discards ${dir}/to/d, which may be the last copy`);
+    expect(await read(`${dir}/to`)).toEqual({ a: 'from/a', b: 'from/b' });
+    await run(`rm -r ${dir}/from/a ${dir}/from/b`);
+    await run(hint);
+    expect(await read(dir)).toEqual({
+      'from/a': 'from/a',
+      'from/b': 'from/b',
+      'from/c': 'from/c',
+      'from/d': 'default',
+      'to/b': 'to/b',
+    });
+  });
+
   it('fails if a new file with a lease has the path of a deleted one', async () => {
     const undo = await start({ a: 'permanent' });
     await run(`rm ${dir}/a`);
