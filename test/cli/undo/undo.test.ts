@@ -202,8 +202,8 @@ describe('changes', () => {
 
   it('undoes a range of several commands by author and kind', async () => {
     await fill(dir, { a: '1', b: '1' });
-    const first = (await client().revision()) + 1;
     for (const line of [`rm ${dir}/a`, `put ${dir}/c 2`, `rm ${dir}/b`]) await run(line);
+    const first = (await list(dir)).at(-3).change;
     await run(`undo ${dir} --change ${first}-${await client().revision()} --yes`);
     expect(await read(dir)).toEqual({ a: '1', b: '1', c: '2' });
   });
