@@ -37,7 +37,7 @@ export async function withUndo<T>(
   const words =
     id === null
       ? listWordsWithoutId(change, revision)
-      : ['undo', ...listScopes(change), '--change', id];
+      : ['undo', ...addScopes(context, change), '--change', id];
   const command = formatDoozerCommand(context, ...words);
   const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();
@@ -81,6 +81,16 @@ function listWordsWithoutId(change: IntendedChange, revision: number): string[] 
   // Restoring only the missing files leaves the later writes of other clients alone.
   const isDeletion = addedPaths.length + overwrittenPaths.length === 0;
   return ['undo', ...scopes, '--to', `doozer:${revision}`, ...(isDeletion ? ['--deleted'] : [])];
+}
+
+/** `rm -r` prints a hint for each argument, and the last one must undo the whole command. */
+const scopesByCommand = new WeakMap<CommandContext, string[]>();
+
+function addScopes(context: CommandContext, change: IntendedChange): string[] {
+  const all = [...(scopesByCommand.get(context) ?? []), ...listScopes(change)];
+  const scopes = all.length > separatePathsMax ? findScopes(all) : all;
+  scopesByCommand.set(context, scopes);
+  return scopes;
 }
 
 function listScopes(change: IntendedChange): string[] {

@@ -1,9 +1,12 @@
 // Warns about a plan that probably does more than the user wants.
-import { formatShellCommand } from '../../base/index.ts';
+import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { findUndoObstacle } from '../../client/index.ts';
-import { isCounterSetBack, isSupervisorRecord } from '../../core/undo/index.ts';
+import { isCounterSetBack, isSupervisorRecord, isUndoable } from '../../core/undo/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
+import { isClusterPath } from '../files/listing.ts';
+import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError } from '../output/cli-error.ts';
+import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { UndoPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
@@ -36,6 +39,8 @@ export async function warnAboutPlan(
     warn(
       `this discards ${formatPaths(lastCopies)}, which may be the last copy of a moved file whose old path is skipped`,
     );
+  const rest = await describeUnselectedWrite(context, request);
+  if (rest !== null) warn(rest);
   if (request.change !== null) return;
   const loss = await describeMassDeletion(context, request, plan);
   if (loss !== null) warn(loss);
@@ -46,6 +51,27 @@ export async function warnAboutPlan(
 const formatPaths = (paths: readonly string[]): string =>
   paths.slice(0, shownPathsMax).join(', ') +
   (paths.length > shownPathsMax ? ` and ${paths.length - shownPathsMax} more` : '');
+
+/** Undoing only the target of a move deletes the files, and does not restore the source. */
+async function describeUnselectedWrite(
+  context: CommandContext,
+  { change, selection, target }: UndoRequest,
+): Promise<string | null> {
+  if (change?.kind !== 'id' || selection.words.includes('/')) return null;
+  try {
+    const { changes } = await readHistory(await context.connect(), '/**', target, false);
+    for await (const record of changes) {
+      const { path, source } = record;
+      if (source?.tag !== change.id || selection.matches(path) || isClusterPath(path)) continue;
+      if (isUndoable(record))
+        return `this undoes only a part of the change, which also includes ${path}; to undo all of it, run: ${formatDoozerCommand(context, 'undo', '--change', change.id)}`;
+    }
+  } catch (error) {
+    // The plan may come from a source that reaches further back.
+    if (!(error instanceof ClusterError)) throw error;
+  }
+  return null;
+}
 
 async function findLastCopies(plan: UndoPlan): Promise<string[]> {
   const skipped = new Set(Object.values(plan.skippedPaths).flat());

@@ -183,6 +183,15 @@ describe('changes', () => {
     expect(await read(`${dir}/conf`)).toEqual({ a: '1', b: '2' });
   });
 
+  it('warns about undoing a part, and prints the whole in the last hint', async () => {
+    const files = { 'a/x': '1', 'b/x': '2' };
+    await fill(dir, files);
+    const hints = (await run(`rm -r ${dir}/a ${dir}/b`)).errors.match(/(?<=run: doozer ).*/g);
+    expect((await run(`${hints[0]} --dry-run`)).errors).toContain(`also includes ${dir}/b/x`);
+    expect((await run(`${hints[1]} --yes`)).errors).not.toContain('warning');
+    expect(await read(dir)).toEqual(files);
+  });
+
   it('guesses per connection, and never divides a transaction', async () => {
     const other = await connect(address());
     onTestFinished(() => other.close());
