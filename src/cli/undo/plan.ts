@@ -52,6 +52,8 @@ export class UndoPlan {
   blockedByLeaseCount = 0;
   /** The files that were created after the target, and deleted again. */
   createdAndDeletedCount = 0;
+  /** The overwritten and new files that --deleted leaves alone. */
+  notDeletedCount = 0;
   /** The arguments that select none of the added files. */
   readonly unchangedArguments: Set<SelectedArgument>;
   /** The prefixes of the etcd twins that differ from the backup. */
@@ -83,7 +85,10 @@ export class UndoPlan {
       if (argument.selectors.some(({ matches }) => matches(path)))
         this.unchangedArguments.delete(argument);
     }
-    if (this.#isOnlyDeleted && (past === null || past.created === current?.created)) return;
+    if (this.#isOnlyDeleted && (past === null || past.created === current?.created)) {
+      if (current !== null && !current.lease) this.notDeletedCount += 1;
+      return;
+    }
     const decision = decideUndo(
       past,
       current && { created: current.created, isLeased: Boolean(current.lease) },

@@ -29,6 +29,7 @@ export function parseUndoRequest(
   if (to !== null && change !== null)
     throw new CliError('doozer: give either --to or --change', status.usage);
   if (to !== null) {
+    rejectChangeId(to);
     const bareRevision = isBareRevision(to) ? to.trim() : null;
     return { selection, target: parseTarget(context, selection, to), change, bareRevision };
   }
@@ -42,6 +43,13 @@ export function parseUndoRequest(
     `doozer: --${unused} needs --to or --change; omit it to list the recent changes`,
     status.usage,
   );
+}
+
+/** @throws CliError if `text`, which is not the value of --change, is the id of a change. */
+export function rejectChangeId(text: string): void {
+  const change = parseChangeReference(text);
+  if (change?.kind === 'id')
+    throw new CliError(`Error: ${change.id} is the id of a change; write --change ${change.id}`);
 }
 
 function parseTarget(

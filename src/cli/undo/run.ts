@@ -14,13 +14,20 @@ import { listChanges } from './list.ts';
 import { withLongestHistory } from './members.ts';
 import { UndoPlan } from './plan.ts';
 import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
-import { formatChange, parseChange, parseUndoRequest, type UndoRequest } from './request.ts';
+import {
+  formatChange,
+  parseChange,
+  parseUndoRequest,
+  rejectChangeId,
+  type UndoRequest,
+} from './request.ts';
 import { parseSelection, type Selection } from './selection.ts';
 import { fillPlan, type PlanOrigin } from './sources.ts';
 import { warnAboutPlan } from './warnings.ts';
 
 export async function runUndo(context: CommandContext, paths: readonly string[]): Promise<number> {
   const { flags, printNotice, terminal } = context;
+  for (const path of paths) rejectChangeId(path);
   const selection = parseSelection(context, isIdAlone(context, paths) ? ['/'] : paths);
   const request = parseUndoRequest(context, selection);
   if (request === null) {
@@ -45,6 +52,10 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     }
     if (plan.changes.length === 0) {
       checkEmptyPlan(context, request, plan);
+      if (plan.notDeletedCount > 0 && plan.unchangedCount === 0)
+        printNotice(
+          `doozer: warning: --deleted ignores ${formatFileCount(plan.notDeletedCount)} that changed in other ways; omit it to undo that`,
+        );
       printNotice('doozer: nothing to undo');
       return status.done;
     }

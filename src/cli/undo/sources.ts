@@ -28,6 +28,14 @@ export async function fillPlan(
       if (code === 'ERR_COMPACTED' || code === 'ERR_UNKNOWN_VERB') return null;
       throw error;
     });
+  const { change } = request;
+  if (
+    change?.kind === 'id' &&
+    getRevisionBefore(change) > (await (await context.connect()).revision())
+  )
+    throw new CliError(
+      `Error: change ${change.id} is later than this cluster's revision; check the id, and that --address names the right cluster`,
+    );
   let historyReason =
     'no node responded with a history; those before release 0.4.0 offer only "doozer history --at"';
   const revision =

@@ -1,11 +1,11 @@
 // Reads the writes in the stored log, for an undo that the nodes' history is too short for.
-import { type Lineage, must } from '../../base/index.ts';
+import { ClusterError, type Lineage, must } from '../../base/index.ts';
 import { StoredEvent } from '../../core/tree/index.ts';
 import { toWriteRecord, type WriteRecord } from '../../core/undo/index.ts';
 import { toPastEvent } from '../../core/watch/index.ts';
 import { toChange } from '../../protocol/index.ts';
 import { checkReadable } from './marker.ts';
-import { type RestoreDeps, replayFrom } from './restore.ts';
+import { type RestoreDeps, replayFrom, TooEarlyError } from './restore.ts';
 
 export type WriteQuery = { readonly revision: number; readonly matches: (path: string) => boolean };
 
@@ -41,5 +41,12 @@ export async function replayWrites(
         return (await values.readBodies([file]))[0] as Uint8Array;
       });
     }
+  }).catch((error: unknown) => {
+    if (!(error instanceof TooEarlyError) || lineage.epoch === 1) throw error;
+    // The replay reads only this epoch, whereas a state can also come from an earlier one.
+    throw new ClusterError(
+      'ERR_BAD_ARGUMENT',
+      `it cannot single out a change from before the last restore, or one older than its log; try --to doozer:${revision}, and add --deleted for a deletion`,
+    );
   });
 }

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
+import { Admin } from '../../../src/client/admin.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import {
   blockingReads,
@@ -217,6 +218,13 @@ it('falls back to the backup', async () => {
   expect(await etcd.get('/my app/7')).toBe('7'.padEnd(300));
   expect((await node.run('undo /config --to 2d')).errors).toContain(
     'the backup starts later; the earliest state is --to 2',
+  );
+
+  const { lineage, ...rest } = await client.admin.members();
+  const afterRestore = { ...rest, lineage: { ...lineage, epoch: 2 } };
+  vi.spyOn(Admin.prototype, 'members').mockResolvedValue(afterRestore);
+  expect((await node.run('undo /config --change 5:0000abcd')).errors).toMatch(
+    /before the last restore.*try --to doozer:5/,
   );
 });
 

@@ -248,6 +248,20 @@ describe('changes', () => {
 });
 
 describe('mistakes', () => {
+  it.each([
+    ['undo 5:0A1b2c3d', 'write --change 5:0a1b2c3d'],
+    ['undo /a --to 5:0a1b2c3d', 'write --change 5:0a1b2c3d'],
+    ['undo --change 99999999:0a1b2c3d', 'names the right cluster'],
+  ])('explains "%s"', async (line, advice) => {
+    expect(await run(line)).toMatchObject({ status: 2, errors: expect.stringContaining(advice) });
+  });
+
+  it('warns if --deleted ignores all changes', async () => {
+    const undo = await start({ a: '1' });
+    await fill(dir, { a: '2' });
+    expect((await run(`${undo} --deleted --yes`)).errors).toContain('--deleted ignores 1 file');
+  });
+
   it('fails for a mistyped path, and for the name of an etcd key', async () => {
     await client().set(`/etcd${dir}/key=`, '1');
     const undo = await start({ a: '1' });
