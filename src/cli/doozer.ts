@@ -18,7 +18,13 @@ import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
 import { type CommandContext, formatArguments, takesArguments } from './subcommand.ts';
 import { allSubcommands, commandGroups } from './subcommands.ts';
-import { ClosedOutput, orInterrupted, processTerminal, type Terminal } from './terminal.ts';
+import {
+  ClosedOutput,
+  ignoringClosedOutput,
+  orInterrupted,
+  processTerminal,
+  type Terminal,
+} from './terminal.ts';
 import { releaseVersion } from './version.ts';
 
 /** How long a command tries to connect, which allows for a cluster that is just starting. */
@@ -92,7 +98,10 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
     const use = `doozer ${name} [options] ${formatArguments(subcommand)}`.trimEnd();
     throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   }
-  return withClient(`doozer ${name}`, flags, terminal, async (context) => {
+  const used = subcommand.outlivesReader?.(flags.positionals)
+    ? ignoringClosedOutput(terminal)
+    : terminal;
+  return withClient(`doozer ${name}`, flags, used, async (context) => {
     for (const ignored of ignoredFlags(subcommand)) {
       if (lastGiven(flags, ignored.name) === null) continue;
       context.printNotice(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);

@@ -60,6 +60,11 @@ export type Subcommand = {
   readonly takesProgram?: boolean;
   /** True if every word from the first argument on is an argument, even if it looks like an option. */
   readonly hasRawArguments?: boolean;
+  /**
+   * Returns true if the command prints between its writes. It then continues when a reader such as
+   * `head` exits, which ends any other command with success.
+   */
+  readonly outlivesReader?: (args: readonly string[]) => boolean;
   /** The usage text, if the argument names alone are not enough. */
   readonly usage?: string;
   /**

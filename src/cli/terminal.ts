@@ -69,6 +69,16 @@ export class ClosedOutput extends Error {
   override readonly name = 'ClosedOutput';
 }
 
+/** Returns a terminal that discards its output once the reader has closed it. */
+export const ignoringClosedOutput = (terminal: Terminal): Terminal => ({
+  ...terminal,
+  interrupted: terminal.interrupted,
+  write: (output) =>
+    terminal.write(output).catch((error: unknown) => {
+      if (!(error instanceof ClosedOutput)) throw error;
+    }),
+});
+
 /** Creates the terminal of this process. */
 export function processTerminal({ interrupted, interceptSignals }: Signals): Terminal {
   const isStderrTty = isatty(2);

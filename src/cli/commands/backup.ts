@@ -20,6 +20,7 @@ const names = Object.keys(actions);
 
 export const backup: Subcommand = {
   name: 'backup',
+  outlivesReader: ([action]) => action !== 'get',
   argumentNames: ['action', '[store]', '[glob]'],
   takesAction: true,
   usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt STORE',

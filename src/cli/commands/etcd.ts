@@ -3,6 +3,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const etcd: Subcommand = {
   name: 'etcd',
+  outlivesReader: () => true,
   argumentNames: ['action', '[file]'],
   takesAction: true,
   usage: 'import FILE | history-limit [SIZE]',

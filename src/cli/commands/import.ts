@@ -34,6 +34,7 @@ const screenLines = 20;
 
 export const importTree: Subcommand = {
   name: 'import',
+  outlivesReader: () => true,
   argumentNames: ['path', '[file]'],
   flags: [
     {

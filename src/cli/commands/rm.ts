@@ -13,6 +13,7 @@ import { statIfAllowed } from './write.ts';
 
 export const rm: Subcommand = {
   name: 'rm',
+  outlivesReader: () => true,
   argumentNames: ['path', '[more...]'],
   usage: '<path>...',
   flags: [

@@ -3,6 +3,7 @@ import type { Subcommand } from '../subcommand.ts';
 
 export const undo: Subcommand = {
   name: 'undo',
+  outlivesReader: () => true,
   argumentNames: ['[path...]'],
   flags: [
     {

@@ -90,6 +90,7 @@ export const statIfAllowed = (client: Client, path: string) =>
 
 export const del: Subcommand = {
   name: 'del',
+  outlivesReader: () => true,
   argumentNames: ['path', '[rev]'],
   usage: '<path> <rev>',
   flags: [

@@ -5,7 +5,6 @@ import { applySteps } from '../files/steps.ts';
 import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { ClosedOutput } from '../terminal.ts';
 import { BodyStore } from './body-store.ts';
 import { checkArguments, checkEmptyPlan, checkNoneBlockedByLease } from './empty-plan.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
@@ -41,7 +40,7 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
   try {
     const { revision, source } = await fillPlan(context, request, plan);
     await checkArguments(context, request, plan);
-    await printPlan(context, plan, isDryRun).catch(ignoreClosedOutput);
+    await printPlan(context, plan, isDryRun);
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
@@ -66,11 +65,6 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
   } finally {
     await plan.bodies.close();
   }
-}
-
-/** A reader such as `head` would otherwise end the command with success, and leave files unrestored. */
-function ignoreClosedOutput(error: unknown): void {
-  if (!(error instanceof ClosedOutput)) throw error;
 }
 
 /** An id needs no path, because it selects its files by itself. */
@@ -146,9 +140,7 @@ async function applyPlan(
     stepCount: plan.changes.length,
     onConflict: (path, isDependent) => {
       conflictCount++;
-      return terminal
-        .write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson))
-        .catch(ignoreClosedOutput);
+      return terminal.write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson));
     },
   });
   const skipped = conflictCount === 0 ? '' : `, and ${conflictCount} skipped because of a conflict`;

@@ -128,6 +128,17 @@ describe('doozer undo --to', () => {
     expect([status, await read(dir)]).toEqual([1, { 'a/x': '3', b: '2' }]);
   });
 
+  it('is not the only command that continues then', async () => {
+    const files = numbered(limits.transactionOperationsMax + 1);
+    await start(files);
+    const closed = (input = '') => Object.assign(terminal(input), { closed: true });
+    const { output } = await run(`history --json --at ${await client().revision()} ${dir}/**`);
+    await run(`rm -r --json ${dir}/0 ${dir}/1 ${dir}/2`, closed());
+    expect(await read(dir)).toEqual({});
+    await run('backup put', closed(output));
+    expect(await read(dir)).toEqual(files);
+  });
+
   it('leaves existing files alone with --deleted', async () => {
     const undo = await start({ a: '1', b: '1', c: '1' });
     await run(`rm ${dir}/a ${dir}/b`);

@@ -11,6 +11,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const lostKeys: Subcommand = {
   name: 'lost-keys',
+  outlivesReader: () => true,
   argumentNames: [],
   flags: [
     { name: 'drop', valuePlaceholder: null, description: 'delete the keys after listing them' },
