@@ -238,6 +238,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await site.client.delete('/new/9', -1);
     await submitPath('/new/');
     expect([await readAll('/old'), await readAll('/new')]).toEqual([{}, before]);
+    await pressAt('/new', 'Undo change');
+    await page.click('dialog:has-text("This deletes 8 files") .confirm');
+    await waitForNotice('Undid the change to 16 files.');
+    expect(Object.keys(await readAll('/old'))).toHaveLength(8);
   });
 
   test('exports a directory without its leased files', async () => {

@@ -19,6 +19,7 @@ import {
   isCounterSetBack,
   isInChange,
   isSupervisorRecord,
+  isUndoable,
   mayPredate,
   orderUndo,
   toSenderKey,
@@ -122,7 +123,26 @@ function* scanChange(
   return change !== null && change.last.revision >= revision ? { change, historyStart } : null;
 }
 
-/** Plans the undo of the change that contains `revision`. Returns `null` if there is none. */
+/** Returns the kinds of writes that the change `id` has outside `directory`. */
+function* scanKindsElsewhere(
+  node: ClientNode,
+  directory: Path,
+  id: string | null,
+): Scan<Set<WriteRecord['kind']>> {
+  const kinds = new Set<WriteRecord['kind']>();
+  if (id === null || directory === rootPath) return kinds;
+  yield* scanWrites(node, rootPath, fromOldest, (record) => {
+    const isElsewhere = record.source?.tag === id && !record.path.startsWith(`${directory}/`);
+    if (isElsewhere && isUndoable(record)) kinds.add(record.kind);
+    return !kinds.has('delete');
+  });
+  return kinds;
+}
+
+/**
+ * Plans the undo of the change that contains `revision`. Returns `null` if there is none. If the change
+ * may have moved files into `directory`, the plan covers the whole tree, or it would remove the only copy.
+ */
 export function* scanUndo(
   node: ClientNode,
   directory: Path,
@@ -132,16 +152,14 @@ export function* scanUndo(
   if (found === null) return null;
   const { change, historyStart } = found;
   const { first, id, last } = change;
+  const kindsElsewhere = yield* scanKindsElsewhere(node, directory, id);
+  if (change.writtenCount > 0 && kindsElsewhere.has('delete'))
+    return yield* scanUndo(node, rootPath, revision);
   const isTooLarge = countFiles(change) > limits.webUndoFilesMax;
   const plan = yield* scanPlan(node, directory, isTooLarge ? null : change);
-  let hasFilesElsewhere = false;
-  if (id !== null && directory !== rootPath)
-    yield* scanWrites(node, rootPath, fromOldest, ({ path, source }) => {
-      hasFilesElsewhere = source?.tag === id && !isBelow(path as Path, directory);
-      return !hasFilesElsewhere;
-    });
   return {
     ...plan,
+    directory,
     name: formatChangeName(change),
     isGuess: id === null,
     sender: toSenderKey(first),
@@ -149,12 +167,15 @@ export function* scanUndo(
     lastRevision: last.revision,
     by: first.by,
     isTooLarge,
-    hasFilesElsewhere,
+    hasFilesElsewhere: kindsElsewhere.size > 0,
     mayPredateHistory: mayPredate(change, historyStart),
   };
 }
 
-type Plan = Pick<UndoSummary, 'steps' | 'samples' | 'skippedCounts' | 'counterPaths'>;
+type Plan = Pick<
+  UndoSummary,
+  'steps' | 'samples' | 'deletionCount' | 'skippedCounts' | 'counterPaths'
+>;
 
 function* scanPlan(node: ClientNode, directory: Path, change: Change | null): Scan<Plan> {
   const files = new ChangedFiles();
@@ -198,6 +219,7 @@ function* scanPlan(node: ClientNode, directory: Path, change: Change | null): Sc
       path,
       action: past === null ? 'delete' : latestRevision === 0 ? 'restore' : 'revert',
     })),
+    deletionCount: ordered.filter(({ past }) => past === null).length,
     skippedCounts,
     counterPaths,
   };

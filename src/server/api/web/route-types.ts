@@ -49,6 +49,8 @@ export type BulkChange = {
 };
 
 export type UndoSummary = {
+  /** The directory that the plan covers. For a move, it is the root instead of the requested one. */
+  readonly directory: string;
   /** The value for `doozer undo --change`. */
   readonly name: string;
   readonly isGuess: boolean;
@@ -64,6 +66,7 @@ export type UndoSummary = {
     readonly path: string;
     readonly action: 'restore' | 'revert' | 'delete';
   }[];
+  readonly deletionCount: number;
   readonly skippedCounts: { readonly leased: number; readonly changedLater: number };
   readonly counterPaths: readonly string[];
   /** If true, there are no steps. See `limits.webUndoFilesMax`. */

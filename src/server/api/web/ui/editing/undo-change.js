@@ -16,10 +16,10 @@ import { canEdit } from './file-actions.js';
 
 /**
  * Reads all old values first, because the undo's own writes may push them out of the history.
- * @param {string} directory @param {UndoSummary} undo
+ * @param {UndoSummary} undo
  * @returns {Promise<Step[]>}
  */
-async function readSteps(directory, { firstRevision, lastRevision, sender, steps }) {
+async function readSteps({ directory, firstRevision, lastRevision, sender, steps }) {
   const query = new URLSearchParams({ path: directory, sender, max: String(lastRevision) });
   /** @type {Map<number, ReplacedPage['files'][number]>} */
   const fileByRevision = new Map();
@@ -60,11 +60,12 @@ async function applyBatch(steps, change, onApplied) {
 }
 
 /**
- * @param {string} directory @param {UndoSummary} undo @param {Set<string>} excluded
+ * @param {UndoSummary} undo @param {Set<string>} excluded
  * @param {(text: string) => void} showProgress
  */
-async function apply(directory, undo, excluded, showProgress) {
-  const steps = (await readSteps(directory, undo)).filter(({ path }) => !excluded.has(path));
+async function apply(undo, excluded, showProgress) {
+  const { directory } = undo;
+  const steps = (await readSteps(undo)).filter(({ path }) => !excluded.has(path));
   const change = beginChange();
   let [count, tooLargeCount] = [0, 0];
   const formatProgress = () =>
@@ -95,11 +96,14 @@ async function apply(directory, undo, excluded, showProgress) {
   return null;
 }
 
-/** @param {string} directory @param {UndoSummary} undo */
-function renderWarnings(directory, undo) {
+/** @param {UndoSummary} undo */
+function renderWarnings(undo) {
+  const { deletionCount, directory } = undo;
   const { counterPaths, hasFilesElsewhere, isGuess, mayPredateHistory, name, samples } = undo;
   const command = html`<code>doozer undo ${directory} ${isGuess ? '--deleted --to TIME' : `--change ${name}`}</code>`;
   return [
+    deletionCount > 0 &&
+      `This deletes ${formatCount(deletionCount, 'file')} that the change created.${isGuess ? ' A file that it moved here may not return to its old path.' : ''}`,
     isGuess &&
       'The client did not name its change, so this is a guess: the writes that it sent without a pause.',
     hasFilesElsewhere &&
@@ -113,11 +117,11 @@ function renderWarnings(directory, undo) {
   ].map((text) => text && html`<p class="message">${text}</p>`);
 }
 
-/** @param {string} directory @param {number} revision Any write of the change. */
-export async function undoChange(directory, revision) {
+/** @param {string} shown The directory on the page. @param {number} revision Any write of the change. */
+export async function undoChange(shown, revision) {
   /** @type {UndoSummary} */
-  const undo = await getJson(`/$undo?path=${encodeURIComponent(directory)}&revision=${revision}`);
-  const { by, name, samples, skippedCounts, steps } = undo;
+  const undo = await getJson(`/$undo?path=${encodeURIComponent(shown)}&revision=${revision}`);
+  const { by, directory, name, samples, skippedCounts, steps } = undo;
   if (undo.isTooLarge)
     return notify(
       `This change is too large for the page. Run "doozer undo ${directory} --change ${name}".`,
@@ -143,12 +147,12 @@ export async function undoChange(directory, revision) {
       </div>
       ${steps.length > samples.length && html`<p>This also changes ${formatCount(steps.length - samples.length, 'file')} beyond this list.</p>`}
       ${skipped !== '' && html`<p class="dim">Skipped: ${skipped}.</p>`}
-      ${renderWarnings(directory, undo)}`,
+      ${renderWarnings(undo)}`,
     action: 'Undo',
     isWide: true,
     run: (form, showProgress) => {
       const excluded = new Set(samples.map(({ path }) => path).filter((path) => !form.has(path)));
-      return apply(directory, undo, excluded, showProgress);
+      return apply(undo, excluded, showProgress);
     },
   });
 }

@@ -1,0 +1,71 @@
+// The plans with which the web view undoes a change.
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { type Client, del, put } from '../../../../src/client/connect/index.ts';
+import type { Daemon } from '../../../../src/server/daemon/index.ts';
+import { TestNodes } from '../../daemon/support/test-nodes.ts';
+
+const testNodes = new TestNodes();
+let node: Daemon;
+let writer: Client;
+let other: Client;
+
+beforeAll(async () => {
+  node = await testNodes.start('0', { web: '127.0.0.1:0', isWebAddressExplicit: true });
+  [writer, other] = [await testNodes.client(node), await testNodes.client(node)];
+});
+afterAll(() => testNodes.end());
+
+const get = async (url: string) => (await fetch(`http://${node.webAddress}${url}`)).json();
+
+async function plan(path: string, revision: number) {
+  const undo = await get(`/$undo?path=${path}&revision=${revision}`);
+  return { ...undo, lines: undo.samples.map(({ action, path }) => `${action} ${path}`) };
+}
+
+test('a plan has only the writes of its change, and skips a file that changed again', async () => {
+  const min = await other.set('/shop/a', '1');
+  writer.admin.beginChange();
+  await writer.set('/shop/a', '2');
+  await other.set('/shop/order', '');
+  await writer.set('/shop/b', '');
+  await writer.set('/outside', '');
+  const revision = await writer.set('/shop/c', '');
+  const max = await other.set('/shop/b', 'later');
+  expect((await get(`/$changes?path=/shop&min=${min}&max=${max}`)).changes).toContainEqual({
+    lastRevision: revision,
+    isDeletion: false,
+    isGuess: false,
+  });
+  expect(await plan('/shop', revision)).toMatchObject({
+    name: writer.admin.getChangeId(),
+    directory: '/shop',
+    lines: ['revert /shop/a', 'delete /shop/c'],
+    deletionCount: 1,
+    skippedCounts: { changedLater: 1, leased: 0 },
+    counterPaths: ['/shop/a'],
+    hasFilesElsewhere: true,
+  });
+});
+
+test.each([
+  ['/old/a', '/new'],
+  ['/was-file', '/was-file'],
+])('undoing the move of %s into %s also restores its source', async (source, directory) => {
+  await other.set(source, 'only copy');
+  writer.admin.beginChange();
+  const { revision } = await writer.transact({
+    ifTrue: [del(source), put(`${directory}/a`, 'only copy')],
+  });
+  const { lines } = await plan(directory, revision);
+  expect(lines.sort()).toEqual([`delete ${directory}/a`, `restore ${source}`]);
+});
+
+test('a part of a deletion can be undone alone', async () => {
+  for (const path of ['/part/a', '/rest/a']) await other.set(path, '');
+  writer.admin.beginChange();
+  const { revision } = await writer.transact({ ifTrue: [del('/rest/a'), del('/part/a')] });
+  expect(await plan('/part', revision)).toMatchObject({
+    lines: ['restore /part/a'],
+    hasFilesElsewhere: true,
+  });
+});
