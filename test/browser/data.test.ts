@@ -277,8 +277,8 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await readAll('/gone')).toEqual({ ...before, 5: 'newer', '7/below': 'newer' });
   });
 
-  test('undoes an overwrite in one step, and keeps the writes of others', async () => {
-    await fill('/conf', 60);
+  test('undoes an overwrite, continues after a failure, and keeps the writes of others', async () => {
+    await fill('/conf', 70);
     const before = await readAll('/conf');
     const importer = await site.nodes.client(site.node);
     importer.admin.beginChange();
@@ -286,8 +286,27 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await set('/conf/order', 'kept');
     await pressAt('/conf', 'Undo change');
     await waitFor(`dialog:has-text("${importer.admin.getChangeId()}")`);
+    let requestCount = 0;
+    await page.route('**/transaction', (route) =>
+      ++requestCount === 2 ? route.abort() : route.continue(),
+    );
+    onTestFinished(() => page.unroute('**/transaction'));
     await page.click('dialog .confirm');
-    await waitForNotice('Undid the change to 60 files.');
+    await page.click('dialog:has-text("Undid 64 of 70 files, and then stopped") .confirm');
+    await waitForNotice('Undid the change to 70 files.');
     expect(await readAll('/conf')).toEqual({ ...before, order: 'kept' });
+  });
+
+  test('does not report success if the history lacks the start of the change', async () => {
+    await fill('/late', 2);
+    await site.client.deleteTree('/late');
+    await page.route('**/$undo?*', async (route) => {
+      const undo = await (await route.fetch()).json();
+      await route.fulfill({ json: { ...undo, mayPredateHistory: true } });
+    });
+    onTestFinished(() => page.unroute('**/$undo?*'));
+    await pressAt('/late', 'Undo deletion');
+    await page.click('dialog .confirm');
+    await waitFor('.notice .bad:has-text("Undid 2 of 2 files"):has-text("lack the start")');
   });
 });

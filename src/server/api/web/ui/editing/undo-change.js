@@ -15,6 +15,11 @@ import { canEdit } from './file-actions.js';
  */
 
 /**
+ * The state that a second attempt in the same dialog continues from. `steps` is `null` until it is read.
+ * @typedef {{ change: Change, steps: Step[] | null, applied: Set<Step> }} Progress
+ */
+
+/**
  * Reads all old values first, because the undo's own writes may push them out of the history.
  * @param {UndoSummary} undo
  * @returns {Promise<Step[]>}
@@ -41,7 +46,7 @@ async function readSteps({ directory, firstRevision, lastRevision, sender, steps
 
 /**
  * Applies the steps whose files are unchanged, and finds the others by halving the batch.
- * @param {Step[]} steps @param {Change} change @param {(count: number) => void} onApplied
+ * @param {Step[]} steps @param {Change} change @param {(steps: Step[]) => void} onApplied
  */
 async function applyBatch(steps, change, onApplied) {
   const compares = steps.map(({ path, revision }) => ({ compare: 'changed', path, revision }));
@@ -49,7 +54,7 @@ async function applyBatch(steps, change, onApplied) {
     isDeletion ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
   );
   try {
-    if ((await transact({ compares, ifTrue }, change)).succeeded) return onApplied(steps.length);
+    if ((await transact({ compares, ifTrue }, change)).succeeded) return onApplied(steps);
   } catch (error) {
     if (!(error instanceof RequestError && [409, 412].includes(error.status))) throw error;
   }
@@ -60,47 +65,53 @@ async function applyBatch(steps, change, onApplied) {
 }
 
 /**
- * @param {UndoSummary} undo @param {Set<string>} excluded
+ * @param {UndoSummary} undo @param {Progress} progress @param {Set<string>} excluded
  * @param {(text: string) => void} showProgress
  */
-async function apply(undo, excluded, showProgress) {
-  const { directory } = undo;
-  const steps = (await readSteps(undo)).filter(({ path }) => !excluded.has(path));
-  const change = beginChange();
-  let [count, tooLargeCount] = [0, 0];
+async function apply(undo, progress, excluded, showProgress) {
+  const { applied, change } = progress;
+  progress.steps ??= await readSteps(undo);
+  const steps = progress.steps.filter((step) => applied.has(step) || !excluded.has(step.path));
+  let tooLargeCount = 0;
   const formatProgress = () =>
-    `Undid ${formatNumber(count)} of ${formatCount(steps.length, 'file')}`;
+    `Undid ${formatNumber(applied.size)} of ${formatCount(steps.length, 'file')}`;
   try {
-    const writable = steps.filter(({ path }) => canEdit(path));
+    const writable = steps.filter((step) => !applied.has(step) && canEdit(step.path));
     for (const batch of splitIntoBatches(writable, ({ path }) => [path, path])) {
       if (batch.isTooLarge) tooLargeCount += 1;
       else
-        await applyBatch(batch.files, change, (applied) => {
-          count += applied;
+        await applyBatch(batch.files, change, (written) => {
+          for (const step of written) applied.add(step);
           showProgress(formatProgress());
         });
     }
   } catch (error) {
-    throw count === 0 ? error : toPartialFailure(error, formatProgress());
+    throw applied.size === 0 ? error : toPartialFailure(error, formatProgress());
   }
-  if (count === steps.length) return `Undid the change to ${formatCount(count, 'file')}.`;
-  const otherCount = steps.length - count - tooLargeCount;
+  if (applied.size === steps.length && !undo.mayPredateHistory)
+    return `Undid the change to ${formatCount(applied.size, 'file')}.`;
+  const otherCount = steps.length - applied.size - tooLargeCount;
   const sentences = [
     `${formatProgress()}.`,
     otherCount > 0 &&
       `Skipped ${formatNumber(otherCount)} that changed meanwhile or are not writable.`,
     tooLargeCount > 0 &&
-      `Skipped ${formatNumber(tooLargeCount)} of about 1 MiB or more; run "doozer undo ${directory} --change ${undo.name}".`,
+      `Skipped ${formatNumber(tooLargeCount)} of about 1 MiB or more; run "doozer undo ${undo.directory} --change ${undo.name}".`,
+    undo.mayPredateHistory && describeMissingStart(undo),
   ];
   notify(sentences.filter(Boolean).join(' '), 'bad');
   return null;
 }
 
 /** @param {UndoSummary} undo */
+function describeMissingStart({ directory, isGuess, name }) {
+  const options = isGuess ? '--deleted --to TIME' : `--change ${name}`;
+  return `This node's history may lack the start of the change. To use the backup, run "doozer undo ${directory} ${options}".`;
+}
+
+/** @param {UndoSummary} undo */
 function renderWarnings(undo) {
-  const { deletionCount, directory } = undo;
-  const { counterPaths, hasFilesElsewhere, isGuess, mayPredateHistory, name, samples } = undo;
-  const command = html`<code>doozer undo ${directory} ${isGuess ? '--deleted --to TIME' : `--change ${name}`}</code>`;
+  const { counterPaths, deletionCount, hasFilesElsewhere, isGuess, samples } = undo;
   return [
     deletionCount > 0 &&
       `This deletes ${formatCount(deletionCount, 'file')} that the change created.${isGuess ? ' A file that it moved here may not return to its old path.' : ''}`,
@@ -112,8 +123,7 @@ function renderWarnings(undo) {
       `This lowers the number in ${counterPaths.slice(0, 5).map(formatPath).join(', ')}. A counter would issue the same numbers again.`,
     samples.some(({ path }) => path.startsWith('/etcd/registry/')) &&
       html`Kubernetes may delete restored objects again. Use <code>doozer undo</code>, which checks that they stay.`,
-    mayPredateHistory &&
-      html`This node's history may lack the start of the change. To use the backup, run ${command}.`,
+    undo.mayPredateHistory && describeMissingStart(undo),
   ].map((text) => text && html`<p class="message">${text}</p>`);
 }
 
@@ -134,10 +144,14 @@ export async function undoChange(shown, revision) {
   ]
     .filter(Boolean)
     .join(', and ');
+  if (steps.length === 0 && undo.mayPredateHistory)
+    return notify(describeMissingStart(undo), 'bad');
   if (steps.length === 0)
     return skipped === ''
-      ? notify('This change is already undone.')
+      ? notify(`This change is already undone below ${formatPath(directory)}.`)
       : notify(`Nothing can be undone. Skipped: ${skipped}.`, 'bad');
+  /** @type {Progress} */
+  const progress = { change: beginChange(), steps: null, applied: new Set() };
   await confirmAction({
     title: `Undo the change to ${formatCount(steps.length, 'file')} below ${formatPath(directory)}?`,
     body: html`
@@ -152,7 +166,7 @@ export async function undoChange(shown, revision) {
     isWide: true,
     run: (form, showProgress) => {
       const excluded = new Set(samples.map(({ path }) => path).filter((path) => !form.has(path)));
-      return apply(undo, excluded, showProgress);
+      return apply(undo, progress, excluded, showProgress);
     },
   });
 }
