@@ -288,8 +288,11 @@ function readChangeId(
   const text = String(given).toLowerCase();
   if (text !== 'new' && !isChangeId(text))
     throw new Problem('ERR_BAD_ARGUMENT', `Doozer-Change must be "new" or ${changeIdHint}`);
-  const id = text === 'new' ? client.createChangeId() : text;
-  if (id !== null) response.setHeader('doozer-change', id);
+  const newId = client.createChangeId();
+  // The cluster records no changes yet, so an undo would not find a given id either.
+  if (newId === null) return null;
+  const id = text === 'new' ? newId : text;
+  response.setHeader('doozer-change', id);
   return id;
 }
 
