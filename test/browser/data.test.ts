@@ -297,6 +297,19 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await readAll('/conf')).toEqual({ ...before, order: 'kept' });
   });
 
+  test('keeps a moved file whose old path is blocked', async () => {
+    const mover = await site.nodes.client(site.node);
+    await mover.set('/moved/from/a', 'only copy');
+    mover.admin.beginChange();
+    await mover.set('/moved/to/a', 'only copy');
+    await mover.delete('/moved/from/a');
+    await set('/moved/from', 'in the way');
+    await pressAt('/moved', 'Undo change');
+    await page.click('dialog .confirm');
+    await waitForNotice('Kept 1 that the change created');
+    expect(await readAll('/moved')).toEqual({ from: 'in the way', 'to/a': 'only copy' });
+  });
+
   test('does not report success if the history lacks the start of the change', async () => {
     await fill('/late', 2);
     await site.client.deleteTree('/late');

@@ -17,7 +17,7 @@ const counterBytesMax = 20;
 /** What the history needs for a change, besides its path and values. */
 const eventBytes = 256;
 
-/** @throws CliError if an empty variable may have widened the selection, and the undo could not be reversed. */
+/** @throws CliError if the plan could lose data because its paths are too wide or too narrow. */
 export async function warnAboutPlan(
   context: CommandContext,
   request: UndoRequest,
@@ -39,7 +39,7 @@ export async function warnAboutPlan(
     warn(
       `this discards ${formatPaths(lastCopies)}, which may be the last copy of a moved file whose old path is skipped`,
     );
-  const rest = await describeUnselectedWrite(context, request);
+  const rest = await checkUnselectedWrites(context, request, plan);
   if (rest !== null) warn(rest);
   if (request.change !== null) return;
   const loss = await describeMassDeletion(context, request, plan);
@@ -52,25 +52,38 @@ const formatPaths = (paths: readonly string[]): string =>
   paths.slice(0, shownPathsMax).join(', ') +
   (paths.length > shownPathsMax ? ` and ${paths.length - shownPathsMax} more` : '');
 
-/** Undoing only the target of a move deletes the files, and does not restore the source. */
-async function describeUnselectedWrite(
+/**
+ * Returns a warning if the paths omit a part of the change.
+ *
+ * @throws CliError if they may select only the target of a move, whose undo would delete the only copy.
+ */
+async function checkUnselectedWrites(
   context: CommandContext,
   { change, selection, target }: UndoRequest,
+  plan: UndoPlan,
 ): Promise<string | null> {
   if (change?.kind !== 'id' || selection.words.includes('/')) return null;
+  const isDeleting = plan.changes.some(({ past }) => past === null);
+  const advice = `to undo all of it, run: ${formatDoozerCommand(context, 'undo', '--change', change.id)}`;
+  let warning: string | null = null;
   try {
     const { changes } = await readHistory(await context.connect(), '/**', target, false);
     for await (const record of changes) {
-      const { path, source } = record;
+      const { kind, path, source } = record;
       if (source?.tag !== change.id || selection.matches(path) || isClusterPath(path)) continue;
-      if (isUndoable(record))
-        return `this undoes only a part of the change, which also includes ${path}; to undo all of it, run: ${formatDoozerCommand(context, 'undo', '--change', change.id)}`;
+      if (!isUndoable(record)) continue;
+      if (isDeleting && kind === 'delete')
+        throw new CliError(
+          `Error: the change also deleted ${path}, as a move does, so undoing only this part could delete the only copy; nothing was changed; ${advice}`,
+        );
+      warning ??= `this undoes only a part of the change, which also includes ${path}; ${advice}`;
+      if (!isDeleting) break;
     }
   } catch (error) {
     // The plan may come from a source that reaches further back.
     if (!(error instanceof ClusterError)) throw error;
   }
-  return null;
+  return warning;
 }
 
 async function findLastCopies(plan: UndoPlan): Promise<string[]> {

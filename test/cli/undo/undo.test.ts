@@ -203,6 +203,15 @@ describe('changes', () => {
     expect(await read(dir)).toEqual(files);
   });
 
+  it('refuses to undo only the target of a move', async () => {
+    await fill(dir, { 'a/x': '1' });
+    const id = /--change (\S+)/.exec((await run(`mv ${dir}/a ${dir}/b`)).errors)?.[1];
+    const { errors, status } = await run(`undo ${dir}/b --change ${id} --yes`);
+    expect([status, await read(dir)]).toEqual([2, { 'b/x': '1' }]);
+    await run(`${/all of it, run: doozer (.*)/.exec(errors)?.[1]} --yes`);
+    expect(await read(dir)).toEqual({ 'a/x': '1' });
+  });
+
   it('guesses per connection, and never divides a transaction', async () => {
     const other = await connect(address());
     onTestFinished(() => other.close());

@@ -75,8 +75,8 @@ async function apply(undo, progress, excluded, showProgress) {
   let tooLargeCount = 0;
   const formatProgress = () =>
     `Undid ${formatNumber(applied.size)} of ${formatCount(steps.length, 'file')}`;
-  try {
-    const writable = steps.filter((step) => !applied.has(step) && canEdit(step.path));
+  const applyAll = async (/** @type {Step[]} */ some) => {
+    const writable = some.filter((step) => !applied.has(step) && canEdit(step.path));
     for (const batch of splitIntoBatches(writable, ({ path }) => [path, path])) {
       if (batch.isTooLarge) tooLargeCount += 1;
       else
@@ -85,18 +85,29 @@ async function apply(undo, progress, excluded, showProgress) {
           showProgress(formatProgress());
         });
     }
+  };
+  const writesEnd = steps.findLastIndex(({ isDeletion }) => !isDeletion) + 1;
+  let keptCount = 0;
+  try {
+    await applyAll(steps.slice(0, writesEnd));
+    // If a moved file cannot return, its new path has the only copy.
+    if (steps.some((step) => step.revision === 0 && !applied.has(step)))
+      keptCount = steps.length - writesEnd;
+    else await applyAll(steps.slice(writesEnd));
   } catch (error) {
     throw applied.size === 0 ? error : toPartialFailure(error, formatProgress());
   }
   if (applied.size === steps.length && !undo.mayPredateHistory)
     return `Undid the change to ${formatCount(applied.size, 'file')}.`;
-  const otherCount = steps.length - applied.size - tooLargeCount;
+  const otherCount = steps.length - applied.size - tooLargeCount - keptCount;
   const sentences = [
     `${formatProgress()}.`,
     otherCount > 0 &&
       `Skipped ${formatNumber(otherCount)} that changed meanwhile or are not writable.`,
     tooLargeCount > 0 &&
       `Skipped ${formatNumber(tooLargeCount)} of about 1 MiB or more; run "doozer undo ${undo.directory} --change ${undo.name}".`,
+    keptCount > 0 &&
+      `Kept ${formatNumber(keptCount)} that the change created, because some that it deleted could not return.`,
     undo.mayPredateHistory && describeMissingStart(undo),
   ];
   notify(sentences.filter(Boolean).join(' '), 'bad');
