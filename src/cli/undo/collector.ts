@@ -2,8 +2,7 @@
 import { type ChangedFile, ChangedFiles, type WriteRecord } from '../../core/undo/index.ts';
 import type { ProgressReporter } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { StoredBody } from './body-store.ts';
-import { checkFileCount, type UndoPlan } from './plan.ts';
+import { checkFileCount, type PastFile, type UndoPlan } from './plan.ts';
 
 const concurrentReadsMax = 32;
 
@@ -13,7 +12,8 @@ export class FileCollector {
   readonly #matches: ((record: WriteRecord) => boolean) | null;
   readonly #show: ProgressReporter;
   readonly #files = new ChangedFiles();
-  readonly #bodyByFile = new Map<ChangedFile, StoredBody>();
+  /** The old version of each file, in the order of `#files`. */
+  readonly #versions: (PastFile | null)[] = [];
   /** The files that did not exist before, and were created without a lease. */
   readonly #createdFiles = new Set<ChangedFile>();
 
@@ -34,9 +34,15 @@ export class FileCollector {
     const { size } = this.#files.byPath;
     checkFileCount(size);
     this.#show(() => `${size} changed files found`);
-    if (file.past !== null)
-      this.#bodyByFile.set(file, await this.#plan.bodies.add(await readPrevious()));
-    else if (!record.isLeased) this.#createdFiles.add(file);
+    const { past } = file;
+    this.#versions.push(
+      past && {
+        created: past.created,
+        isLeased: past.isLeased,
+        body: await this.#plan.bodies.add(await readPrevious()),
+      },
+    );
+    if (past === null && !record.isLeased) this.#createdFiles.add(file);
   }
 
   /** Compares the collected files with the cluster, and adds them to the plan. */
@@ -51,13 +57,12 @@ export class FileCollector {
         ),
       );
       for (const [i, file] of batch.entries()) {
-        const { isChangedLater, latestRevision, past, path } = file;
-        const [current = null, body] = [found[i], this.#bodyByFile.get(file)];
+        const { isChangedLater, latestRevision, path } = file;
+        const [current = null, version = null] = [found[i], this.#versions[at + i]];
         const isOneChange = this.#matches !== null;
         const isJustChanged = isOneChange && (current?.revision ?? 0) !== latestRevision;
         if (!isOneChange && current === null && this.#createdFiles.has(file))
           this.#plan.addCreatedAndDeleted(path);
-        const version = past && body ? { ...past, body } : null;
         await this.#plan.add(path, version, current, isChangedLater || isJustChanged);
       }
       this.#show(() => `${at} of ${files.length} files compared`);
