@@ -17,9 +17,9 @@ import { jsonLine } from '../output/output.ts';
 import { formatAuthor } from '../output/records.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { adviseOnEtcdKeys } from './empty-plan.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { Selection } from './selection.ts';
+import { adviseOnEtcdKeys } from './unmatched-arguments.ts';
 
 /** The list has this many changes of each kind that `selectNotable` looks for. */
 const shownCount = 8;

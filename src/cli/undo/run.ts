@@ -6,7 +6,7 @@ import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
-import { checkArguments, checkEmptyPlan, checkNoneBlockedByLease } from './empty-plan.ts';
+import { checkEmptyPlan, checkNoneBlockedByLease } from './empty-plan.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
 import { verifyKubernetesObjects } from './kubernetes/verify.ts';
 import { listChanges } from './list.ts';
@@ -22,6 +22,7 @@ import {
 } from './request.ts';
 import { parseSelection, type Selection } from './selection.ts';
 import { fillPlan, type PlanOrigin } from './sources.ts';
+import { checkArguments } from './unmatched-arguments.ts';
 import { warnAboutPlan } from './warnings.ts';
 
 export async function runUndo(context: CommandContext, paths: readonly string[]): Promise<number> {
