@@ -99,6 +99,17 @@ it('keeps the history across a snapshot and a restart, and starts without a dama
   });
 });
 
+it('refuses a change whose start is lost, and offers the range that remains', async () => {
+  const node = await start({ historyRevisions: 200, eventSeconds: 0 });
+  await Promise.all(Array.from({ length: 300 }, (_, n) => node.client.set(`/a/${n}`, '')));
+  const id = /--change (\S+)/.exec((await node.run('rm -r /a')).errors)?.[1];
+  const undo = `undo /a --change ${id}`;
+  await until(async () => (await node.run(`${undo} --dry-run`)).status === 2, 'the history moves');
+  const { errors, status } = await node.run(`${undo} --yes --backup ${nodes.data('missing')}`);
+  expect(errors).toMatch(/to undo the rest, use --change \d+-\d+\n {2}backup: .*missing/);
+  expect([status, await node.client.stat('/a')]).toEqual([2, null]);
+});
+
 it("uses another member's history if the connected node has just joined", async () => {
   const node = await start();
   const revision = await node.client.set('/a', 'old');
