@@ -23,13 +23,13 @@ export function grpc(daemon, tls?) {
 }
 
 export async function start(name: string, flags: Record<string, string> = {}) {
-  const [port] = await freePorts(1);
+  const [clientPort, peerPort] = await freePorts(2);
   const all = {
     name,
     'data-dir': nodes.data(name),
     'log-level': 'error',
-    'listen-client-urls': 'http://127.0.0.1:0',
-    'listen-peer-urls': `http://127.0.0.1:${port}`,
+    'listen-client-urls': `http://127.0.0.1:${clientPort}`,
+    'listen-peer-urls': `http://127.0.0.1:${peerPort}`,
     ...flags,
   };
   const words = Object.entries(all).map(([flag, value]) => `--${flag}=${value}`);

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { ClusterError } from '../../../../src/base/index.ts';
 import { doozerd } from '../../../../src/cli/doozerd/main.ts';
 import { type Client, type ConnectOptions, connect } from '../../../../src/client/connect/index.ts';
+import { listEtcdPorts } from '../../../../src/server/daemon/etcd-ports.ts';
 import {
   type Daemon,
   type DaemonOptions,
@@ -100,7 +101,13 @@ async function startWithRetry(options: DaemonOptions, tries = 3): Promise<Daemon
     return await startDaemon(options);
   } catch (error) {
     const isTaken = error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE';
-    if (!isTaken || tries === 1 || !options.listen.endsWith(':0')) throw error;
+    const addresses = [
+      options.listen,
+      options.web,
+      ...listEtcdPorts(options).map(({ address }) => address),
+    ];
+    const isChosenByNode = addresses.some((address) => address?.endsWith(':0'));
+    if (!isTaken || tries === 1 || !isChosenByNode) throw error;
     return startWithRetry(options, tries - 1);
   }
 }
