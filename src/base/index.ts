@@ -88,6 +88,7 @@ export {
 export type { ErrorBoundary, ErrorSource } from './internal-errors.ts';
 export { InternalErrors, internalError, passToBoundary } from './internal-errors.ts';
 export { isRecord, isTooDeep, jsonTooDeepMessage, parseRecord } from './json.ts';
+export { KeySearch } from './key-search.ts';
 export type { KeyForm, KeySet } from './keys.ts';
 export { createKeyGetter, keyForms, keyRandomBits } from './keys.ts';
 export { limits } from './limits.ts';

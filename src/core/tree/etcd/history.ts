@@ -1,6 +1,8 @@
+import { KeySearch } from '../../../base/index.ts';
 import { largePartBytes } from '../storage/large-values.ts';
-import type { KeyTree } from './key-tree.ts';
+import { KeyTree } from './key-tree.ts';
 import type { EtcdKeyValue } from './key-value.ts';
+import type { EtcdKeyRange } from './types.ts';
 
 /** A chunk ends at either size. They bound the work of `keysAt` and the memory that a compaction leaves. */
 const chunkChangesMax = 1024;
@@ -35,6 +37,12 @@ type ChunkList = {
   /** The last result of `keysAt`, because a client reads every page of a list at one revision. */
   lastKeysLookup: { readonly position: number; readonly keys: EtcdKeys } | null;
 };
+
+/** Only for chunks that have a successor, because these no longer change. */
+const searchByChunk = new WeakMap<ChangeChunk, KeySearch>();
+
+const createSearch = ({ firstPosition, versions }: ChangeChunk, end: number): KeySearch =>
+  new KeySearch((at) => (versions[at - firstPosition] as EtcdKeyValue).key, firstPosition, end);
 
 const changeBytes = (kv: EtcdKeyValue, previous: EtcdKeyValue | null): number =>
   changeOverheadBytes + 2 * kv.key.length + (previous?.valueLength ?? 0);
@@ -164,6 +172,27 @@ export class EtcdHistory {
     return changes;
   }
 
+  /** Like `slice`, but only for the keys in [key, endKey). Yields `null` after each chunk. */
+  *search(from: number, to: number, key: string, endKey: string): Generator<EtcdChange | null> {
+    const { chunks } = this.#list;
+    let nth = this.#findChunk(({ firstPosition }) => firstPosition <= from);
+    for (let at = from; at < to; at = this.#chunkEnd(nth++)) {
+      const chunk = chunks[nth] as ChangeChunk;
+      const search = searchByChunk.get(chunk) ?? createSearch(chunk, this.#chunkEnd(nth));
+      if (nth < chunks.length - 1 && !search.isSorted) searchByChunk.set(chunk, search);
+      const stop = Math.min(to, this.#chunkEnd(nth));
+      at = search.findNext(at, key, endKey);
+      for (; at < stop; at = search.findNext(at + 1, key, endKey)) {
+        const i = at - chunk.firstPosition;
+        yield {
+          kv: chunk.versions[i] as EtcdKeyValue,
+          previous: chunk.previousVersions[i] ?? null,
+        };
+      }
+      yield null;
+    }
+  }
+
   /** Returns the position of the first change at or after `revision`, or `endPosition` if there is none. */
   findPosition(revision: number): number {
     if (this.startPosition === this.endPosition) return this.endPosition;
@@ -197,10 +226,14 @@ export class EtcdHistory {
 
   /**
    * Returns the live keys before the change at `position`, by redoing or undoing at most half a
-   * chunk. `latest` are the live keys at `endPosition`.
+   * chunk. `latest` are the live keys at `endPosition`. Keys outside `range` may be missing.
    */
-  keysAt(position: number, latest: EtcdKeys): EtcdKeys {
+  keysAt(position: number, latest: EtcdKeys, range?: EtcdKeyRange): EtcdKeys {
     if (position === this.endPosition) return latest;
+    if (range?.rangeEnd === '') {
+      const kv = this.#versionAt(position, latest, range.key);
+      return new KeyTree(kv === null ? [] : [kv]);
+    }
     const list = this.#list;
     if (list.lastKeysLookup?.position === position) return list.lastKeysLookup.keys;
     const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
@@ -225,6 +258,16 @@ export class EtcdHistory {
     }
     list.lastKeysLookup = { position, keys };
     return keys;
+  }
+
+  #versionAt(position: number, latest: EtcdKeys, key: string): EtcdKeyValue | null {
+    const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
+    const { firstPosition, versions } = this.#list.chunks[nth] as ChangeChunk;
+    const { modRevision } = versions[position - firstPosition] as EtcdKeyValue;
+    const atChunkEnd = (this.#list.chunks[nth + 1]?.liveKeysAtStart ?? latest).get(key) ?? null;
+    if (atChunkEnd !== null && atChunkEnd.modRevision < modRevision) return atChunkEnd;
+    const [next] = this.search(position, this.#chunkEnd(nth), key, `${key}\0`);
+    return next ? next.previous : atChunkEnd;
   }
 
   #listForAppend(liveKeysAtStart: EtcdKeys): ChunkList {

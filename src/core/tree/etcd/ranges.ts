@@ -30,9 +30,10 @@ export function checkEtcdRevision(
   return revision > 0 && revision < etcd.compactRevision ? 'compacted' : null;
 }
 
-/** Returns the live keys at a revision that `checkEtcdRevision` accepts. */
-export function etcdKeysAt({ history, keys }: EtcdState, revision: number): EtcdKeys {
-  return revision <= 0 ? keys : history.keysAt(history.findPosition(revision + 1), keys);
+/** Returns the live keys, at least those of `range`, at a revision that `checkEtcdRevision` accepts. */
+export function etcdKeysAt(etcd: EtcdState, revision: number, range?: EtcdKeyRange): EtcdKeys {
+  const { history, keys } = etcd;
+  return revision <= 0 ? keys : history.keysAt(history.findPosition(revision + 1), keys, range);
 }
 
 /** Returns the changes of one revision, which must not be below `compactRevision`. */
@@ -40,13 +41,12 @@ export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdCha
   history.slice(history.findPosition(revision), history.findPosition(revision + 1));
 
 /**
- * Reads the latest version of a single key, which needs no scan. Returns `null` for any other
- * range, and for one with options that affect the result.
+ * Reads a single key, which needs no scan. Returns `null` for any other range, and for one with
+ * options that affect the result. The caller must have checked its revision.
  */
-export function readEtcdKey({ keys }: EtcdState, range: EtcdRange): EtcdRangeResult | null {
-  if (range.rangeEnd !== '' || range.revision > 0) return null;
-  if (range.countOnly || range.keysOnly || hasFilter(range)) return null;
-  const kv = keys.get(range.key);
+export function readEtcdKey(etcd: EtcdState, range: EtcdRange): EtcdRangeResult | null {
+  if (range.rangeEnd !== '' || range.countOnly || range.keysOnly || hasFilter(range)) return null;
+  const kv = etcdKeysAt(etcd, range.revision, range).get(range.key);
   const kvs = kv === undefined ? [] : [kv];
   return { kvs, count: kvs.length, more: false };
 }
@@ -65,7 +65,7 @@ export function countHeldEtcdKeys({ keys, history }: EtcdState, range: EtcdRange
 
 /** Reads a range. The caller must have checked its revision with `checkEtcdRevision`. */
 export function* scanEtcdRange(etcd: EtcdState, range: EtcdRange): ValueScan<EtcdRangeResult> {
-  const keys = etcdKeysAt(etcd, range.revision);
+  const keys = etcdKeysAt(etcd, range.revision, range);
   if (keys !== etcd.keys) yield pastKeysCost;
   return yield* scanKeys(keys, range);
 }

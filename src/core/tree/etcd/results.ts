@@ -5,7 +5,7 @@ import type { EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
 import type { EtcdResult, EtcdTxnResult } from './result-types.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdDecision, EtcdOperation, EtcdTxn } from './types.ts';
+import type { EtcdDecision, EtcdOperation, EtcdRange, EtcdTxn } from './types.ts';
 import type { ValueScan } from './value-scans.ts';
 
 const changesPerStep = 1024;
@@ -75,7 +75,7 @@ class TxnReplay {
   *#replayOperation(it: EtcdOperation): ValueScan<EtcdResult | null> {
     if (it.kind === 'txn') return yield* this.replayTxn(it);
     if (it.kind === 'range') {
-      const keys = this.#keysAt(it.revision);
+      const keys = this.#keysFor(it);
       if (keys === null) return null;
       if (keys !== this.#etcd.keys) yield pastKeysCost;
       const { kvs, count, more } = yield* scanKeys(keys, it);
@@ -102,11 +102,13 @@ class TxnReplay {
     return { kind: 'deleteRange', revision, deletedCount, previous };
   }
 
-  #keysAt(revision: number): EtcdKeys | null {
+  #keysFor(range: EtcdRange): EtcdKeys | null {
     const etcd = this.#etcd;
+    const { revision } = range;
     if (revision > 0) {
-      return checkEtcdRevision(etcd, revision) === null ? etcdKeysAt(etcd, revision) : null;
+      return checkEtcdRevision(etcd, revision) === null ? etcdKeysAt(etcd, revision, range) : null;
     }
-    return this.#isHistoryRetained ? etcd.history.keysAt(this.#historyPosition, etcd.keys) : null;
+    if (!this.#isHistoryRetained) return null;
+    return etcd.history.keysAt(this.#historyPosition, etcd.keys, range);
   }
 }

@@ -70,7 +70,7 @@ function admitRange(
   range: EtcdRange,
   respond: Respond,
 ): void {
-  if (range.rangeEnd === '' && range.revision <= 0) return readRange(context, call, range, respond);
+  if (range.rangeEnd === '') return readRange(context, call, range, respond);
   call.reserveResult(estimateRange(context.etcdState(), range), () =>
     readRange(context, call, range, respond),
   );

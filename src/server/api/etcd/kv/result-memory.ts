@@ -12,7 +12,8 @@ import { etcdEstimates } from '../flow/estimates.ts';
 export function estimateRange(etcd: EtcdState, range: EtcdRange, deletedCount = 0): number {
   const { copiedKey, pastIndex, sharedKey, sortedKey } = etcdEstimates;
   const count = countHeldEtcdKeys(etcd, range) + deletedCount;
-  const indexBytes = range.revision > 0 && range.revision < etcd.revision ? pastIndex : 0;
+  const isPast = range.revision > 0 && range.revision < etcd.revision;
+  const indexBytes = isPast && range.rangeEnd !== '' ? pastIndex : 0;
   // A sort by value holds one whole value as its pivot.
   if (range.sortTarget === 'value')
     return indexBytes + count * sortedKey + limits.etcdRequestBytesMax;

@@ -20,6 +20,10 @@ export type EventBatch = { readonly events: readonly WatchEvent[]; readonly byte
 const changeBytes = ({ kv, previous }: EtcdChange): number =>
   2 * kv.key.length + kv.valueLength + (previous?.valueLength ?? 0);
 
+/** Returns true if a batch of `count` changes cannot take one more, with which it has `bytes`. */
+const isOverLimit = (count: number, bytes: number): boolean =>
+  count === limits.etcdWatchBatchEvents || bytes > limits.etcdWatchBatchBytes;
+
 /**
  * Reads the revisions from `from` to at most `to`, which must not be compacted. A revision is never
  * split, so a batch exceeds its limits if its first revision does.
@@ -32,7 +36,7 @@ export function readBatch(etcd: EtcdState, from: number, to: number): ChangeBatc
   let bytes = 0;
   const excess = changes.find((change, i) => {
     bytes += changeBytes(change);
-    return i === limits.etcdWatchBatchEvents || bytes > limits.etcdWatchBatchBytes;
+    return isOverLimit(i, bytes);
   });
   if (excess === undefined && !changes.some(followsPutInRevision))
     return { changes, changeCount: changes.length, throughRevision: to };
@@ -48,11 +52,52 @@ export function readBatch(etcd: EtcdState, from: number, to: number): ChangeBatc
   };
 }
 
+/** The cost of searching one chunk of the history, in scan steps. */
+const chunkSearchSteps = 4;
+
+/**
+ * Like `readBatch`, but skips the changes outside [key, endKey). If the first revision exceeds the
+ * limits, the batch consists of all its changes.
+ */
+export function* scanRangeBatch(
+  etcd: EtcdState,
+  from: number,
+  to: number,
+  key: string,
+  endKey: string,
+): Scan<ChangeBatch> {
+  const { history } = etcd;
+  const found: EtcdChange[] = [];
+  let [bytes, throughRevision] = [0, to];
+  const [start, end] = [history.findPosition(from), history.findPosition(to + 1)];
+  for (const change of history.search(start, end, key, endKey)) {
+    if (change === null) {
+      yield chunkSearchSteps;
+      continue;
+    }
+    bytes += changeBytes(change);
+    if (isOverLimit(found.length, bytes)) {
+      const { modRevision } = change.kv;
+      while (found.at(-1)?.kv.modRevision === modRevision) found.pop();
+      if (found.length === 0) return readBatch(etcd, modRevision, modRevision);
+      throughRevision = modRevision - 1;
+      break;
+    }
+    found.push(change);
+  }
+  return { changes: rewindDeletes(etcd, found), changeCount: found.length, throughRevision };
+}
+
 function* iterateChanges(etcd: EtcdState, start: number, end: number): Generator<EtcdChange, void> {
   for (let at = start; at < end; at += limits.etcdWatchBatchEvents) {
-    for (const change of etcd.history.slice(at, Math.min(end, at + limits.etcdWatchBatchEvents)))
-      yield followsPutInRevision(change) ? rewindDelete(etcd, change) : change;
+    const stop = Math.min(end, at + limits.etcdWatchBatchEvents);
+    yield* rewindDeletes(etcd, etcd.history.slice(at, stop));
   }
+}
+
+function* rewindDeletes(etcd: EtcdState, changes: EtcdChange[]): Generator<EtcdChange, void> {
+  for (const change of changes)
+    yield followsPutInRevision(change) ? rewindDelete(etcd, change) : change;
 }
 
 const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>
@@ -63,7 +108,8 @@ const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>
  * the one from before the transaction.
  */
 function rewindDelete({ history, keys }: EtcdState, { kv }: EtcdChange): EtcdChange {
-  const keysBefore = history.keysAt(history.findPosition(kv.modRevision), keys);
+  const range = { key: kv.key, rangeEnd: '' };
+  const keysBefore = history.keysAt(history.findPosition(kv.modRevision), keys, range);
   return { kv, previous: keysBefore.get(kv.key) ?? null };
 }
 

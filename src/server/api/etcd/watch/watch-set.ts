@@ -1,12 +1,12 @@
 import { limits } from '../../../../base/index.ts';
-import type { EtcdKeyRange, Scan } from '../../../../core/tree/index.ts';
+import type { EtcdKeyRange, EtcdState, Scan } from '../../../../core/tree/index.ts';
 import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
-import type { Slice } from '../../../node/index.ts';
+import type { Cancel, Slice } from '../../../node/index.ts';
 import { Reservation } from '../../rpc/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
 import { etcdEstimates } from '../flow/estimates.ts';
-import { type EventBatch, readBatch, SharedChange, scanEvents } from './changes.ts';
+import { type EventBatch, SharedChange, scanEvents, scanRangeBatch } from './changes.ts';
 import { type HubSubscriber, responseSteps } from './hub.ts';
 import { afterAllKeys } from './range-index.ts';
 
@@ -23,11 +23,14 @@ export type WatchSpec = EtcdKeyRange & {
 
 export type RangeWatch = HubSubscriber & { nextRevision: number; readonly spec: WatchSpec };
 
+type HistoryEvents = EventBatch & { readonly throughRevision: number };
+
 /** One batch that a watch is reading from the history. */
 type HistoryRead = {
   readonly watch: RangeWatch;
-  readonly scan: Scan<EventBatch>;
-  readonly throughRevision: number;
+  readonly scan: Scan<HistoryEvents>;
+  /** Set once the read has paused, because a compaction may then free its values. */
+  releaseValues: Cancel | null;
 };
 
 export type WatchSetDeps = {
@@ -120,10 +123,14 @@ export class WatchSet {
         if (this.#currentHistoryRead === null && !this.#deps.hasCapacity()) return false;
         this.#currentHistoryRead ??= this.#beginRead(watch);
         if (this.#oversizedReadMemory.isWaiting) return false;
-        if (this.#currentHistoryRead !== null) {
-          const step = slice.run(this.#currentHistoryRead.scan);
-          if (step.done !== true) return true;
-          if (!this.#deliverRead(this.#currentHistoryRead, step.value)) return false;
+        const read = this.#currentHistoryRead;
+        if (read !== null) {
+          const step = slice.run(read.scan);
+          if (step.done !== true) {
+            read.releaseValues ??= this.#deps.context.node.values.hold();
+            return true;
+          }
+          if (!this.#deliverRead(read.watch, step.value)) return false;
           slice.spend(Math.min(step.value.events.length, limits.etcdWatchBatchEvents));
         }
         slice.spend(responseSteps);
@@ -175,7 +182,7 @@ export class WatchSet {
    */
   #beginRead(watch: RangeWatch): HistoryRead | null {
     const { context } = this.#deps;
-    const { key, endKey, eventOptions, nextRevision, spec } = watch;
+    const { nextRevision, spec } = watch;
     const etcd = context.etcdState();
     if (etcd.compactRevision > 0 && nextRevision < etcd.compactRevision) {
       this.delete(watch);
@@ -183,24 +190,31 @@ export class WatchSet {
       return null;
     }
     const to = Math.max(context.watchHub.revision, nextRevision - 1);
-    const { changes, changeCount, throughRevision: through } = readBatch(etcd, nextRevision, to);
+    return { watch, scan: this.#scanHistory(etcd, watch, to), releaseValues: null };
+  }
+
+  *#scanHistory(etcd: EtcdState, watch: RangeWatch, to: number): Scan<HistoryEvents> {
+    const { key, endKey, eventOptions, nextRevision } = watch;
+    const end = endKey ?? `${key}\0`;
+    const batch = yield* scanRangeBatch(etcd, nextRevision, to, key, end);
+    const { changes, changeCount, throughRevision } = batch;
     if (endKey !== null && changeCount > limits.etcdWatchBatchEvents) {
       const bytes = changeCount * etcdEstimates.queuedEvent;
       if (!this.#oversizedReadMemory.tryGrowTo(bytes))
         this.#oversizedReadMemory.wait(bytes, this.resume);
+      while (this.#oversizedReadMemory.isWaiting) yield limits.scanSliceSteps;
     }
-    const scan = scanEvents(changes, (change) => {
-      const { kv } = change;
-      const isWatched = endKey === null ? kv.key === key : kv.key >= key && kv.key < endKey;
+    const { events, bytes } = yield* scanEvents(changes, (change) => {
+      const isWatched = change.kv.key >= key && change.kv.key < end;
       return isWatched ? new SharedChange(change).toEvent(eventOptions) : null;
     });
-    return { watch, scan, throughRevision: through };
+    return { events, bytes, throughRevision };
   }
 
   /** Returns false if the events must wait for memory. They are then read again. */
   #deliverRead(
-    { watch, throughRevision: through }: HistoryRead,
-    { events, bytes }: EventBatch,
+    watch: RangeWatch,
+    { events, bytes, throughRevision: through }: HistoryEvents,
   ): boolean {
     const hub = this.#deps.context.watchHub;
     const isAdmitted = this.#oversizedReadMemory.bytes > 0 || this.#admitEvents(events);
@@ -215,6 +229,7 @@ export class WatchSet {
   }
 
   #endRead(): void {
+    this.#currentHistoryRead?.releaseValues?.();
     this.#currentHistoryRead = null;
     this.#oversizedReadMemory.release();
   }

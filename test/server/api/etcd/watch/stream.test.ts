@@ -213,6 +213,15 @@ describe('events', () => {
     expect(take().slice(1)).toEqual(['0 compacted at 3']);
   });
 
+  test('sends the few past events of a watch in one response, however many changes lie between', () => {
+    const { etcd, create, take } = openStream();
+    const others = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [`b${i}`, '']));
+    for (let i = 0; i < 25; i++) etcd.write(i % 12 === 0 ? { ...others, a: `${i}` } : others);
+    take();
+    create({ key: 'a', rangeEnd: 'b', startRevision: 2 });
+    expect(take()).toEqual(['0 created at 26', '0 a=0@2, a=12@14, a=24@26']);
+  });
+
   test('never splits a revision at the end of a batch', () => {
     const { etcd, call, create } = openStream();
     const keys = Array.from({ length: 100 }, (_, i) => [`k${i}`, '']);
@@ -370,4 +379,26 @@ test('keeps a watch behind while there is no memory for its events, and then del
   expect(countEvents()).toBe(0);
   other.close();
   expect([countEvents(), own.usedBytes]).toEqual([600, limits.lightClientBytes]);
+});
+
+test('holds the values of a large past revision while it waits for the memory to read it', () => {
+  const { etcd, call, create, take } = openStream();
+  for (let i = 0; i < 6; i++)
+    etcd.write(Object.fromEntries(Array.from({ length: 100 }, (_, j) => [`a${i}.${j}`, ''])));
+  const deleteAll = { kind: 'deleteRange', ...all, prevKv: false } as const;
+  etcd.apply({ kind: 'txn', compares: [], success: [deleteAll], failure: [] });
+  take();
+  const release = vi.fn();
+  const hold = vi.spyOn(etcd.node.values, 'hold').mockReturnValue(release);
+  onTestFinished(() => hold.mockRestore());
+  const other = etcd.server.memory.open(null);
+  other.results.charge(etcd.server.memory.pools.results.bytesMax);
+  call.input.client.memory.results.charge(limits.lightClientBytes);
+  create({ ...all, startRevision: 8 });
+  expect(take()).toEqual(['0 created at 8']);
+  expect([hold.mock.calls.length, release.mock.calls.length]).toEqual([1, 0]);
+  other.close();
+  etcd.clock.runAll();
+  expect(call.responses.map(({ events }) => events.length)).toEqual([600]);
+  expect(release.mock.calls.length).toBe(hold.mock.calls.length);
 });
