@@ -6,7 +6,7 @@ import {
   Ring,
   type WriteSource,
 } from '../../base/index.ts';
-import type { Path } from '../paths/index.ts';
+import type { Glob, Path } from '../paths/index.ts';
 import { type Event, eventBodyBytes, type File, type TreeState, type View } from '../tree/index.ts';
 import { EtcdTimeline, type SavedEtcdTimeline } from './etcd-timeline.ts';
 import { PastEvents } from './past-events.ts';
@@ -251,6 +251,16 @@ export class History {
    */
   lastDeleteRevision(path: Path): number {
     return this.#events.lastDeleteRevision(path);
+  }
+
+  /**
+   * Returns a revision such that no event from `revision` up to it, exclusively, can match `glob`.
+   * It does a bounded amount of work, so the event at the result need not match either.
+   * `revision` must be retained.
+   */
+  skipEventsOutside({ exactPath, literalPrefix }: Glob, revision: number): number {
+    const endPath = literalPrefix + (exactPath === null ? '\x7f' : '\0');
+    return this.#events.skipOutside(revision, literalPrefix, endPath);
   }
 
   /**

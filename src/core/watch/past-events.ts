@@ -1,4 +1,4 @@
-import { type ChangeTag, must, Ring, type WriteSource } from '../../base/index.ts';
+import { type ChangeTag, KeySearch, must, Ring, type WriteSource } from '../../base/index.ts';
 import { commonPrefixLength, type Path } from '../paths/index.ts';
 import {
   type CompactEvent,
@@ -14,6 +14,10 @@ import {
  * prefix of their paths. Indexing each path would take a fifth of the time of deleting a subtree.
  */
 export const bulkDeletesMin = 256;
+
+/** The revisions that share a `KeySearch`, and the most sorted blocks that one call skips. */
+const blockRevisions = 1024;
+const skippedBlocksMax = 64;
 
 type BulkDelete = { readonly prefix: string; readonly revision: number };
 
@@ -35,6 +39,9 @@ export class PastEvents {
   /** The changes that `#deleteRevisionByPath` omits, each with its last revision. */
   readonly #bulkDeletes = new Ring<BulkDelete>(0);
   #lastBulkDeleteRevision = 0;
+  /** By first revision, and only for blocks whose events are all retained. */
+  readonly #searchByBlock = new Map<number, KeySearch>();
+  readonly #pathAt = (revision: number): string => this.#compactEvents.at(revision)?.path ?? '';
 
   constructor(first: number) {
     this.#compactEvents = new Ring(first);
@@ -93,6 +100,24 @@ export class PastEvents {
     }
   }
 
+  /** See `History.skipEventsOutside`. */
+  skipOutside(from: number, path: string, endPath: string): number {
+    const { firstIndex, endIndex } = this.#compactEvents;
+    let at = from;
+    for (let count = 0; count < skippedBlocksMax; count++) {
+      const start = at - (at % blockRevisions);
+      const end = start + blockRevisions;
+      if (start < firstIndex || end > endIndex)
+        return new KeySearch(this.#pathAt, at, Math.min(end, endIndex)).findNext(at, path, endPath);
+      const search = this.#searchByBlock.get(start) ?? new KeySearch(this.#pathAt, start, end);
+      const wasSorted = search.isSorted;
+      if (!wasSorted) this.#searchByBlock.set(start, search);
+      at = search.findNext(at, path, endPath);
+      if (at < end || !wasSorted) break;
+    }
+    return at;
+  }
+
   /** Returns the combined size of the event's path and bodies, in bytes. */
   sizeAt(revision: number): number {
     return must(this.#sizes.at(revision), 'the event must still be retained');
@@ -108,6 +133,7 @@ export class PastEvents {
       this.#deleteRevisionByPath.delete(left);
     if (this.#bulkDeletes.at(this.#bulkDeletes.firstIndex)?.revision === oldestRevision)
       this.#bulkDeletes.shift();
+    if (oldestRevision % blockRevisions === 0) this.#searchByBlock.delete(oldestRevision);
     this.#compactEvents.shift();
     this.#previousFiles.shift();
     this.#sizes.shift();

@@ -1,4 +1,4 @@
-import { limits, type Revision, revision } from '../../base/index.ts';
+import { assert, limits, type Revision, revision } from '../../base/index.ts';
 import type { Glob } from '../paths/index.ts';
 import { type Event, fileAt } from '../tree/index.ts';
 import { GlobIndex } from './glob-index.ts';
@@ -65,7 +65,8 @@ export class WatchHub {
    * treated as 1.
    */
   watch(glob: Glob, from: number, watcher: EventWatcher): () => void {
-    const past = this.#candidatePastEvents(glob, from);
+    const start = this.#findSearchStart(glob, from);
+    const past = start === 'compacted' ? start : this.#history.eventsFrom(start);
     if (past === 'compacted') {
       watcher.onCompacted(this.#history.oldestEventRevision);
       return () => {};
@@ -92,23 +93,27 @@ export class WatchHub {
 
   /**
    * Returns the first matching event at `from` (less than 1 counts as 1) or later, without
-   * registering. Examines at most `countMax` revisions, and fewer if the glob is expensive.
+   * registering. Finds an event only among the first `countMax` revisions, or fewer if the glob is
+   * expensive, but may rule out later ones.
    */
   findPastEvent(glob: Glob, from: number, countMax: number): PastEventSearch {
-    const past = this.#candidatePastEvents(glob, from);
-    if (past === 'compacted')
-      return { kind: 'compacted', oldestRevision: this.#history.oldestEventRevision };
-    const next = this.#history.current.revision + 1;
-    let left = countMax;
-    let matchCost = 0;
-    for (const event of past) {
+    const history = this.#history;
+    const start = this.#findSearchStart(glob, from);
+    if (start === 'compacted')
+      return { kind: 'compacted', oldestRevision: history.oldestEventRevision };
+    const end = Math.min(start + countMax, history.current.revision + 1);
+    let [at, matchCost] = [start, 0];
+    while (at < end && matchCost < limits.watchSearchWork) {
+      const candidate = history.skipEventsOutside(glob, at);
+      matchCost += (candidate - at) * limits.watchEventReadWork;
+      at = candidate;
+      if (at >= end) break;
+      const event = history.eventAt(at++);
+      assert(typeof event !== 'string', 'the events after a retained one must be retained');
       matchCost += costOfReplay(glob, event);
       if (glob.matches(event.path)) return { kind: 'found', event, matchCost };
-      if (--left === 0 || matchCost >= limits.watchSearchWork) {
-        return { kind: 'none', nextRevision: revision(event.revision + 1) };
-      }
     }
-    return { kind: 'none', nextRevision: revision(Math.max(from, next)) };
+    return { kind: 'none', nextRevision: revision(at) };
   }
 
   /**
@@ -172,13 +177,14 @@ export class WatchHub {
     this.#endCompacted(lost, latest);
   }
 
-  #candidatePastEvents(glob: Glob, from: number): Iterable<Event> | 'compacted' {
-    const events = this.#history.eventsFrom(from);
-    if (events === 'compacted' || glob.exactPath === null) return events;
+  #findSearchStart(glob: Glob, from: number): number | 'compacted' {
+    const start = Math.max(1, from);
+    if (this.#history.eventAt(start) === 'compacted') return 'compacted';
+    if (glob.exactPath === null) return start;
     // A file that was last written or deleted before `from` has had no event since.
     const file = fileAt(this.#history.current, glob.exactPath);
     const lastAt = file?.changed ?? this.#history.lastDeleteRevision(glob.exactPath);
-    return lastAt < from ? [] : events;
+    return lastAt < from ? Math.max(start, this.#history.current.revision + 1) : start;
   }
 
   #joinSharedGroup(glob: Glob, from: number, watcher: EventWatcher): Subscription {

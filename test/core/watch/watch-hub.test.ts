@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { limits, must } from '../../../src/base/index.ts';
+import { createPrng, limits, must } from '../../../src/base/index.ts';
 import { compileGlob } from '../../../src/core/paths/index.ts';
 import type { ApplyResult, Event } from '../../../src/core/tree/index.ts';
 import { History, WatchHub } from '../../../src/core/watch/index.ts';
@@ -98,6 +98,8 @@ describe('searching past events', () => {
       event: { revision: 4 },
     });
     expect(hub.findPastEvent(glob('/c*'), 1, 3)).toEqual({ kind: 'none', nextRevision: 4 });
+    expect(hub.findPastEvent(glob('/c*'), 1, 2)).toEqual({ kind: 'none', nextRevision: 4 });
+    expect(hub.findPastEvent(glob('/?x'), 1, 2)).toEqual({ kind: 'none', nextRevision: 3 });
     expect(hub.findPastEvent(glob('/c*'), 5, 3)).toEqual({ kind: 'none', nextRevision: 6 });
     expect(hub.findPastEvent(glob('/c*'), 6, 3)).toEqual({ kind: 'none', nextRevision: 6 });
     // A search from a future revision examines nothing and does not move backwards.
@@ -115,6 +117,43 @@ describe('searching past events', () => {
     publish(driver.set('/b'));
     expect(hub.findPastEvent(glob('/a'), 52, 99)).toMatchObject({ event: { kind: 'delete' } });
     expect(hub.findPastEvent(glob('/a'), 53, 1)).toEqual({ kind: 'none', nextRevision: 54 });
+  });
+
+  test('finds the same events as a scan, while events are added and evicted', () => {
+    const prng = createPrng(Number(process.env['RANDOM_SEED'] ?? 1));
+    const { driver, history, hub, publish } = setUp(3500);
+    // Squaring makes some directories busy and others quiet.
+    const directory = () => `/d${Math.floor(prng.below(40) ** 2 / 8)}`;
+    const paths = [''];
+    for (let round = 0; round < scale(15, 5); round++) {
+      for (let count = 900 + prng.below(400); count > 0; count--) {
+        paths.push(`${directory()}/${prng.below(3)}`);
+        publish(driver.set(paths.at(-1)));
+      }
+      history.sweep();
+      const oldest = Math.max(1, history.oldestEventRevision);
+      for (let i = 0; i < 30; i++) {
+        const pattern = glob(`/d${prng.below(200)}${['/*', '/1', '*/2'][prng.below(3)]}`);
+        const from = oldest + prng.below(paths.length - oldest);
+        const found: number[] = [];
+        for (let next = from; next < paths.length; ) {
+          const past = hub.findPastEvent(pattern, next, 1 + prng.below(2000));
+          if (past.kind === 'found') found.push(past.event.revision);
+          next = past.kind === 'found' ? past.event.revision + 1 : past.nextRevision;
+        }
+        const expected = [...paths.keys()].filter((at) => at >= from && pattern.matches(paths[at]));
+        expect(found).toEqual(expected);
+      }
+    }
+  });
+
+  test('skips the events outside a prefix at once, after others have searched them', () => {
+    const { driver, hub, publish } = setUp(5000);
+    for (let i = 1; i < 4096; i++) publish(driver.set(`/busy/${i % 50}`));
+    const search = (from: number) => hub.findPastEvent(glob('/quiet/*'), from, 1).nextRevision;
+    expect(search(1024)).toBe(2048);
+    for (let i = 0; i < 5; i++) for (const from of [1024, 2048, 3072]) search(from);
+    expect(search(1024)).toBe(4096);
   });
 
   test('reports a compacted start revision', () => {

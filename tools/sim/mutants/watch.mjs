@@ -38,8 +38,8 @@ export const watch = [
     file: 'src/core/watch/watch-hub.js',
     edits: [
       [
-        "const events = this.#history.eventsFrom(from);\n        if (events === 'compacted' || glob.exactPath === null)",
-        "const known = this.#history.eventsFrom(from);\n        const events = known === 'compacted' ? [] : known;\n        if (glob.exactPath === null)",
+        "if (this.#history.eventAt(start) === 'compacted')\n            return 'compacted';",
+        "if (this.#history.eventAt(start) === 'compacted')\n            return this.#history.current.revision + 1;",
       ],
     ],
   },
