@@ -1,5 +1,5 @@
 import { decodeAsciiRange, limits } from '../../base/index.ts';
-import { type Path, path } from './path.ts';
+import { decodePathBytes, type Path, type PathBytes, path } from './path.ts';
 
 /*
  * The mapping between etcd keys and paths. A key is a latin1 string with one character per byte.
@@ -76,6 +76,18 @@ export function etcdPathToKey(file: string): string | null {
   const key = decodeAsciiRange(bytes, 0, at);
   // A malformed path does not survive the round trip.
   return key !== '' && etcdKeyToPath(key) === file ? key : null;
+}
+
+/** Like `etcdPathToKey`, for a valid path under /etcd. Most keys are a plain part of their path. */
+export function etcdPathBytesToKey(file: PathBytes): string | null {
+  const { bytes } = file;
+  const from = file.offset + etcdDirectory.length;
+  const last = file.offset + file.length - 1;
+  let at = from;
+  while (at < last && isPlainByte[bytes[at] ?? 0]) at++;
+  return at === last && bytes[last] === equals
+    ? decodeAsciiRange(bytes, from, last - from)
+    : etcdPathToKey(decodePathBytes(file));
 }
 
 /** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */

@@ -4,6 +4,7 @@
 export {
   etcdDirectory,
   etcdKeyToPath,
+  etcdPathBytesToKey,
   etcdPathPrefix,
   etcdPathToKey,
   isInEtcd,

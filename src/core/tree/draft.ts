@@ -8,16 +8,26 @@ import {
   noLease,
   type Revision,
 } from '../../base/index.ts';
-import { etcdKeyToPath, etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
+import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
 import { scanSort } from './etcd/sort.ts';
 import {
   compactToLimit,
   type EtcdState,
   etcdLeaseId,
-  withFileEvent,
+  withChange,
+  withKey,
   withoutLease,
 } from './etcd/state.ts';
+import {
+  createShortEtcdFile,
+  createTombstone,
+  type EtcdFile,
+  type EtcdVersion,
+  isEtcdFile,
+  isShortValue,
+  LongEtcdFile,
+} from './etcd/version.ts';
 import { isSingleFileLease, type Lease, leaseDigest, leaseKey, mayUseLease } from './lease.ts';
 import type { LeaseCounts } from './lease-counts.ts';
 import type { SavedReply } from './saved-replies.ts';
@@ -25,9 +35,11 @@ import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
 import { runAllSteps, type Steps, toSteps } from './steps.ts';
 import type { Directories } from './storage/directories.ts';
+import { FileMap, noEtcdKeys } from './storage/file-map.ts';
+import type { FileRecord } from './storage/file-record.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import type { PathMap } from './storage/path-map.ts';
-import { bodyLength, StoredEvent, WrittenFile } from './storage/stored.ts';
+import { bodyLength, NativeFile, StoredEvent } from './storage/stored.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
 
@@ -46,7 +58,9 @@ export class Draft {
   readonly #etcdBefore: EtcdState | null;
   #retainedEtcdRevision: number | undefined;
   #events: Event[] | null = null;
-  #files: PathMap<File>;
+  #nativeFiles: PathMap<File>;
+  /** May be outdated; see `files`. */
+  #files: FileMap;
   #directories: Directories;
   #revision: Revision;
   /** `null` until a file is written. */
@@ -75,6 +89,7 @@ export class Draft {
     this.#etcdBefore = state.etcd;
     this.#authorship = authorship;
     this.#files = files;
+    this.#nativeFiles = files.native;
     this.#directories = directories;
     this.#revision = revision;
     this.#filesDigestBefore = filesDigest;
@@ -82,7 +97,10 @@ export class Draft {
     this.#leasesDigestBefore = leasesDigest;
   }
 
-  get files(): PathMap<File> {
+  get files(): FileMap {
+    const keys = this.etcd?.keys ?? noEtcdKeys;
+    if (this.#files.native !== this.#nativeFiles || this.#files.etcdKeys !== keys)
+      this.#files = new FileMap(this.#nativeFiles, keys);
     return this.#files;
   }
 
@@ -131,59 +149,66 @@ export class Draft {
     at: Path,
     body: Uint8Array,
     lease: LeaseId = noLease,
-    old: File | undefined = this.#files.get(at),
+    old: File | undefined = this.files.get(at),
   ): void {
-    this.#updateEtcdIndex(at, this.setWithoutEtcdIndex(at, body, lease, old));
+    if (this.etcd !== null && isInEtcd(at)) {
+      const key = must(etcdPathToKey(at), 'a file under /etcd must encode a key');
+      return this.putEtcdKey(key, at, body, lease, isEtcdFile(old) ? old : null);
+    }
+    const path = old instanceof NativeFile ? old.path : at;
+    const record = this.#createRecord(old, lease);
+    const file = new NativeFile(path, body, record, mixFileFields(path, body, record));
+    this.#nativeFiles = this.#nativeFiles.with(path, file);
+    this.#recordWrite(path, file, file, old ?? null);
   }
 
-  /** Like `set`, but the caller must update the etcd index. */
-  setWithoutEtcdIndex(at: Path, body: Uint8Array, lease: LeaseId, old: File | undefined): File {
-    const path = old instanceof WrittenFile ? old.path : at;
-    const changed = nextRevision(this.#revision);
-    const created = old?.created ?? changed;
-    const authorship = this.#authorship;
-    const digest = mixFileFields(path, body, created, changed, lease, authorship);
-    const file = new WrittenFile(path, body, created, changed, lease, authorship, digest);
-    this.#emitEvent('set', path, file, old ?? null);
-    this.#files = this.#files.with(path, file);
-    this.#adjustByteTotals(path, file, 1);
-    if (old !== undefined) this.#adjustByteTotals(path, old, -1);
-    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
-    if (old !== undefined) this.#filesDigestSum.subtractFile(path, old);
-    else this.#directories = this.#directories.withFile(path);
-    this.#filesDigestSum.addDigest(file);
-    const leaseBefore = old?.lease ?? noLease;
-    if (leaseBefore === lease) return file;
-    if (leaseBefore !== noLease) this.#detachFromLease(path, leaseBefore);
-    if (lease !== noLease) this.#attachToLease(path, lease);
-    return file;
+  /**
+   * Like `set`, for the key that `path` encodes.
+   *
+   * @param imported  the fields of a key that an import writes, without a change in the history.
+   */
+  putEtcdKey(
+    key: string,
+    path: Path,
+    body: Uint8Array,
+    lease: LeaseId,
+    old: EtcdFile | null,
+    imported?: Pick<EtcdVersion, 'createRevision' | 'modRevision' | 'version'>,
+  ): void {
+    const etcd = must(this.etcd, 'the etcd API must be enabled');
+    const record = this.#createRecord(old ?? undefined, lease);
+    const digest = mixFileFields(path, body, record);
+    // All versions of a key share one string.
+    const shared = old?.key ?? key;
+    const file = isShortValue(body.length)
+      ? createShortEtcdFile(shared, body, 0, body.length, record)
+      : new LongEtcdFile(shared, body, record, digest);
+    file.modRevision = imported?.modRevision ?? this.#etcdRevision;
+    file.createRevision = (imported ?? old)?.createRevision ?? file.modRevision;
+    file.version = imported?.version ?? (old?.version ?? 0) + 1;
+    file.etcdLease = etcdLeaseId(etcd, lease);
+    this.#recordWrite(path, file, digest, old);
+    this.etcd = imported ? withKey(etcd, file, old) : withChange(etcd, file, old);
   }
 
   /**
    * Deletes a file and any directories that become empty. A missing file only produces an event.
    */
-  delete(path: Path): void {
-    if (this.#deleteWithoutEtcdIndex(path)) this.#updateEtcdIndex(path, null);
-  }
-
-  deleteEtcdKey(key: string): void {
-    this.#deleteWithoutEtcdIndex(etcdKeyToPath(key));
-    this.updateEtcdKey(key, null);
-  }
-
-  /** Like `delete`, but the caller must update the etcd index. Returns true if the file existed. */
-  #deleteWithoutEtcdIndex(at: Path): boolean {
-    const old = this.#files.get(at);
-    const path = old instanceof WrittenFile ? old.path : at;
-    this.#emitEvent('delete', path, null, old ?? null);
-    if (old === undefined) return false;
-    this.#files = this.#files.withoutAll([path]);
-    this.#adjustByteTotals(path, old, -1);
-    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
-    this.#filesDigestSum.subtractFile(path, old);
+  delete(at: Path): void {
+    const old = this.files.get(at);
+    if (old === undefined) return this.#emitEvent('delete', at, null, null);
+    const path = old instanceof NativeFile ? old.path : at;
+    this.#recordDelete(path, old);
+    if (!isEtcdFile(old)) this.#nativeFiles = this.#nativeFiles.withoutAll([path]);
     this.#directories = this.#directories.withoutFile(path);
-    if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
-    return true;
+  }
+
+  /** Like `delete`, for a live key. */
+  deleteEtcdKey({ file }: EtcdVersion): void {
+    const old = must(file, 'a live key must have a file');
+    const { path } = old;
+    this.#recordDelete(path, old);
+    this.#directories = this.#directories.withoutFile(path);
   }
 
   /**
@@ -192,25 +217,15 @@ export class Draft {
    */
   deleteAll(paths: readonly Path[], files: readonly File[]): void {
     if (paths.length === 0) return;
-    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     for (const [i, path] of paths.entries()) {
       // A packed file must be copied, because its event would keep its whole block in memory.
       const found = files[i];
-      const old = found instanceof WrittenFile ? found : (this.#files.get(path) as File);
-      this.#emitEvent('delete', path, null, old);
-      this.#adjustByteTotals(path, old, -1);
-      this.#filesDigestSum.subtractFile(path, old);
-      if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
-      this.#updateEtcdIndex(path, null);
+      const isObject = found instanceof NativeFile || isEtcdFile(found);
+      this.#recordDelete(path, isObject ? found : (this.#nativeFiles.get(path) as File));
     }
-    this.#files = this.#files.withoutAll(paths);
+    const nativePaths = this.etcd === null ? paths : paths.filter((path) => !isInEtcd(path));
+    this.#nativeFiles = this.#nativeFiles.withoutAll(nativePaths);
     this.#directories = this.#directories.withoutFiles(paths);
-  }
-
-  /** Records in the etcd index that the file of `key` was written, or deleted if `file` is `null`. */
-  updateEtcdKey(key: string, file: File | null): void {
-    if (this.etcd === null || this.#etcdBefore === null) return;
-    this.etcd = withFileEvent(this.etcd, key, file, this.#etcdBefore.revision + 1);
   }
 
   /** Prevents `getCompactedEtcd` from compacting beyond `revision`. */
@@ -292,22 +307,55 @@ export class Draft {
     this.#emitEvent('nop', rootPath, null, null);
   }
 
-  #updateEtcdIndex(path: Path, file: File | null): void {
-    if (this.etcd === null || !isInEtcd(path)) return;
-    this.updateEtcdKey(must(etcdPathToKey(path), 'a file under /etcd must encode a key'), file);
+  get #etcdRevision(): number {
+    return must(this.#etcdBefore, 'the etcd API must be enabled').revision + 1;
+  }
+
+  #createRecord(old: File | undefined, lease: LeaseId): FileRecord {
+    const changed = nextRevision(this.#revision);
+    const { by, wallSeconds } = this.#authorship;
+    return { created: old?.created ?? changed, changed, lease, by, wallSeconds };
+  }
+
+  #recordWrite(path: Path, file: File, digest: Digest, old: File | null): void {
+    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
+    this.#filesDigestSum.addDigest(digest);
+    this.#emitEvent('set', path, file, old);
+    this.#adjustByteTotals(path, file, 1);
+    if (old === null) this.#directories = this.#directories.withFile(path);
+    else {
+      this.#adjustByteTotals(path, old, -1);
+      this.#filesDigestSum.subtractFile(path, old);
+    }
+    const leaseBefore = old?.lease ?? noLease;
+    if (leaseBefore === file.lease) return;
+    if (leaseBefore !== noLease) this.#detachFromLease(path, leaseBefore);
+    if (file.lease !== noLease) this.#attachToLease(path, file.lease);
+  }
+
+  /** The caller must update the directories and the native files. */
+  #recordDelete(path: Path, old: File): void {
+    this.#emitEvent('delete', path, null, old);
+    this.#adjustByteTotals(path, old, -1);
+    this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
+    this.#filesDigestSum.subtractFile(path, old);
+    if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
+    if (this.etcd === null || !isEtcdFile(old)) return;
+    const update = this.etcd.importId === 0 ? withChange : withKey;
+    this.etcd = update(this.etcd, createTombstone(old.key, this.#etcdRevision), old);
   }
 
   /** Files outside /etcd come first. */
   *#deleteInKeyOrder({ files }: Lease): Steps<void> {
-    const keys: string[] = [];
+    const versions: EtcdVersion[] = [];
     for (const [path] of files.entries()) {
-      const key = etcdPathToKey(path);
-      if (key === null) this.#deleteWithoutEtcdIndex(path);
-      else keys.push(key);
+      const file = this.files.get(path);
+      if (isEtcdFile(file)) versions.push(file);
+      else this.delete(path);
       yield;
     }
-    for (const key of yield* toSteps(scanSort(keys, compareText))) {
-      this.deleteEtcdKey(key);
+    for (const kv of yield* toSteps(scanSort(versions, (a, b) => compareText(a.key, b.key)))) {
+      this.deleteEtcdKey(kv);
       yield;
     }
   }

@@ -79,6 +79,7 @@ export type {
 } from './etcd/types.ts';
 export { etcdLimitReasons } from './etcd/types.ts';
 export type { ValueBatch, ValueScan } from './etcd/value-scans.ts';
+export { type EtcdFile, type EtcdVersion, isEtcdFile } from './etcd/version.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
 export {
   extractKeySpaces,
@@ -131,6 +132,7 @@ export type {
 } from './state.ts';
 export { defaultTreeLimits, emptyTree } from './state.ts';
 export { runSteps, type Steps } from './steps.ts';
+export { FileMap } from './storage/file-map.ts';
 export { isLargeValue, isResidentPath, largePartBytes } from './storage/large-values.ts';
 export type { CompactEvent, ValueLocation, ValueSource } from './storage/stored.ts';
 export {

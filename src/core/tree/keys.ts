@@ -3,7 +3,8 @@ import { decodeText, type KeyForm, keyForms, utf8 } from '../../base/index.ts';
 import { baseName, heldKeysFile, isInKeys, keysDirectory, type Path } from '../paths/index.ts';
 import { badMutation, type Refusal } from './commands/guards.ts';
 import type { Draft } from './draft.ts';
-import { emptyTree, type TreeState } from './state.ts';
+import type { TreeState } from './state.ts';
+import { FileMap } from './storage/file-map.ts';
 import { authorsVersion, type File } from './types.ts';
 
 /** The JSON contents of `/ctl/keys/SPACE`. */
@@ -96,9 +97,9 @@ export type KeySpaceState = Pick<TreeState, 'files'>;
 
 /** Returns a copy of the state that contains only the key space files. */
 export function extractKeySpaces(state: KeySpaceState): KeySpaceState {
-  let { files } = emptyTree();
-  for (const [path, file] of keyFiles(state)) files = files.with(path, file);
-  return { files };
+  let { native } = new FileMap();
+  for (const [path, file] of keyFiles(state)) native = native.with(path, file);
+  return { files: new FileMap(native) };
 }
 
 /** Returns the names of the spaces that issue no keys until an operator sets their start. */

@@ -10,8 +10,7 @@ import { isInSlots, isSlot, type Path, slotName, slotsDirectory } from '../paths
 import type { Refusal } from './commands/guards.ts';
 import type { Draft } from './draft.ts';
 import type { TreeState } from './state.ts';
-import type { PathMap } from './storage/path-map.ts';
-import type { File } from './types.ts';
+import type { FileMap } from './storage/file-map.ts';
 
 /**
  * A voter slot, /ctl/cal/NAME. `holder` is the file's body: a member's id, or empty to request
@@ -20,7 +19,7 @@ import type { File } from './types.ts';
 export type Slot = { readonly path: Path; readonly memberId: string };
 
 /** Returns all slots, in walk order. */
-export function listSlots(files: PathMap<File>): Slot[] {
+export function listSlots(files: FileMap): Slot[] {
   const slots: Slot[] = [];
   for (const [path, file] of files.entries(slotsDirectory)) {
     if (!isInSlots(path)) break;
@@ -47,7 +46,7 @@ export function checkSlot(
 
 /** A separate function, because V8 allocates a function's closure context on every call. */
 function checkInSlots(
-  files: PathMap<File>,
+  files: FileMap,
   state: TreeState,
   path: Path,
   body: Uint8Array | null,
@@ -75,7 +74,7 @@ function checkInSlots(
  * must still contain a voter. Outgoing voters do not count, because they are about to lose their
  * slots.
  */
-function checkVacating(files: PathMap<File>, membership: Membership, path: Path): Refusal | null {
+function checkVacating(files: FileMap, membership: Membership, path: Path): Refusal | null {
   const body = files.get(path)?.body;
   if (body === undefined || body.length === 0) return null;
   const voters: readonly string[] = membership.voters;

@@ -18,9 +18,9 @@ import { estimateLeaseRetainedBytes, type Lease } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
 import { zeroDigest } from './snapshot/digest.ts';
 import { Directories } from './storage/directories.ts';
+import { FileMap } from './storage/file-map.ts';
 import { PathMap } from './storage/path-map.ts';
-import { bodyLength } from './storage/stored.ts';
-import type { Digest, Event, File, TreeLimits } from './types.ts';
+import type { Digest, Event, TreeLimits } from './types.ts';
 
 /**
  * The replicated state at one applied index. It is immutable and cheap to retain: `apply` returns a
@@ -34,7 +34,7 @@ export type TreeState = {
   readonly appliedTerm: Term;
   /** The highest entry timestamp so far. T5: it never decreases. */
   readonly clusterTime: ClusterTime;
-  readonly files: PathMap<File>;
+  readonly files: FileMap;
   readonly directories: Directories;
   /** The sum of the digests of all files. */
   readonly filesDigest: Digest;
@@ -84,7 +84,7 @@ export type View = {
   readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
 
-export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'buildIndexes'> & {
+export type VisibleFiles = Pick<FileMap, 'get' | 'has' | 'buildIndexes'> & {
   /**
    * See `PathMap.scan`. The scan may end at the first path that does not start with `within`. It
    * also yields paths that the reader may not see, to report its position, so the caller must check
@@ -92,7 +92,7 @@ export type VisibleFiles = Pick<PathMap<File>, 'get' | 'has' | 'buildIndexes'> &
    */
   readonly scan: (from: Path, isAfter: boolean, within: string) => Iterable<Path | null>;
   /** See `PathMap.scanEntries`. Only a reader that may see every file has it. */
-  readonly scanEntries?: PathMap<File>['scanEntries'];
+  readonly scanEntries?: FileMap['scanEntries'];
 };
 
 export type VisibleDirectories = Pick<Directories, 'buildIndexes'> & {
@@ -128,7 +128,7 @@ export function emptyTree(): TreeState {
     appliedIndex: noIndex,
     appliedTerm: noTerm,
     clusterTime: noTime,
-    files: PathMap.empty<File>(bodyLength),
+    files: new FileMap(),
     directories: Directories.empty(),
     filesDigest: zeroDigest,
     lastEvent: null,

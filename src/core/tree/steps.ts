@@ -42,7 +42,12 @@ export function runSteps<T>(steps: Steps<T>, count: number, before: TreeState): 
   }
   // Otherwise the next reader of `before` would have to process all of these writes at once.
   const { files, directories, leases } = before;
-  for (const map of [files, directories.shallowChildCounts, directories.deepChildCounts, leases])
+  for (const map of [
+    files.native,
+    directories.shallowChildCounts,
+    directories.deepChildCounts,
+    leases,
+  ])
     map.detachFromUndoLog(Number.POSITIVE_INFINITY);
   return { neededFiles: neededFiles ?? [] };
 }

@@ -407,6 +407,8 @@ export type Digest = {
 /** A file, with the author of its last write. */
 export type File = Authorship & {
   readonly body: Uint8Array;
+  /** The length of the body, if reading that has a cost. */
+  readonly length?: number;
   /**
    * The revision that created the file. It increases if the file is deleted and recreated, so it
    * serves as a fencing token.

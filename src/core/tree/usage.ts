@@ -144,8 +144,8 @@ function keyGrowth(etcd: EtcdState, { key, value, lease }: EtcdImportedKey | Etc
   if (old === undefined) {
     return newFileBytes(etcdKeyToPath(key)) + overheadBytes.etcdKey + key.length + value.length;
   }
-  const isTied = lease !== 0n && old.lease === 0n;
-  return Math.max(0, value.length - old.valueLength) + (isTied ? overheadBytes.leasedFile : 0);
+  const isTied = lease !== 0n && old.etcdLease === 0n;
+  return Math.max(0, value.length - old.length) + (isTied ? overheadBytes.leasedFile : 0);
 }
 
 /**

@@ -1,9 +1,9 @@
 // The values that a command needs in memory.
 import { limits } from '../../base/index.ts';
 import type { EtcdKeys } from './etcd/history.ts';
-import type { EtcdKeyValue } from './etcd/key-value.ts';
 import { findRanks } from './etcd/ranges.ts';
 import type { EtcdCompare, EtcdTxn } from './etcd/types.ts';
+import type { EtcdVersion } from './etcd/version.ts';
 import { mixFileFields, sameDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
 import { bodyLength, isLoaded, WrittenFile } from './storage/stored.ts';
@@ -17,7 +17,8 @@ const isEquality = (relation: Relation): boolean => relation === 'equal' || rela
 /** Returns true if the file stores a digest, and that proves that `body` is not its value. */
 export const differsByDigest = (file: File, body: Uint8Array): boolean =>
   file instanceof WrittenFile &&
-  !sameDigest(file, mixFileFields(file.path, body, file.created, file.changed, file.lease, file));
+  file.digest !== undefined &&
+  !sameDigest(file, mixFileFields(file.path, body, file));
 
 /** Returns true if a comparison needs no body, because the value cannot equal the operand. */
 export const isKnownToDiffer = (file: File, operand: Uint8Array, relation: Relation): boolean =>
@@ -80,7 +81,7 @@ export function findOperationValue({ files }: Files, operation: Operation): File
   return operation.kind === 'get' || bodyLength(file) <= counterBytesMax ? file : undefined;
 }
 
-export const findComparedEtcdValue = (kv: EtcdKeyValue, compare: EtcdCompare): File | undefined =>
+export const findComparedEtcdValue = (kv: EtcdVersion, compare: EtcdCompare): File | undefined =>
   compare.kind !== 'value' ||
   kv.file === null ||
   isKnownToDiffer(kv.file, compare.operand, compare.relation)

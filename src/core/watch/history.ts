@@ -229,8 +229,8 @@ export class History {
    * Yields the replaced files that listings in progress may still read, although their events may
    * have been evicted. Yields `null` for other work.
    */
-  *scanPinnedFiles(): Generator<File | null, void> {
-    for (const { files } of this.#pins.views) yield* files.scanReplacedValues();
+  scanPinnedFiles(): Generator<File | null, void> {
+    return this.#pins.scanReplacedFiles();
   }
 
   /** Returns the event at a revision. A revision below 1 is treated as 1. */
@@ -332,6 +332,8 @@ export class History {
 
   #evictOldestView(): void {
     const size = this.#events.sizeAt(this.#oldestRevision);
+    const event = this.#pins.isEmpty ? null : this.#events.at(this.#oldestRevision);
+    if (event !== null) this.#pins.recordCompacted(event);
     this.#pastViews.evict(this.#oldestRevision++);
     if (this.#oldestRevision >= this.#currentStateFirstRevision) this.#pastViews.clear();
     this.#readableRevisionsBytes -= viewBytes + size;

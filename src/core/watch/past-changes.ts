@@ -184,13 +184,13 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
           revision: ++through,
           by: commit.by,
           wallSeconds: commit.wallSeconds,
-          isLeased: kv.lease !== 0n,
+          isLeased: kv.etcdLease !== 0n,
           source,
           previous: previous && {
             file: must(previous.file, 'a replaced version must have a value'),
             created:
               previous.file?.created || etcdTimeline.estimateTreeRevision(previous.createRevision),
-            isLeased: previous.lease !== 0n,
+            isLeased: previous.etcdLease !== 0n,
           },
         };
       }

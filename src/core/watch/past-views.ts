@@ -1,5 +1,13 @@
-import { must, type Revision, Ring } from '../../base/index.ts';
-import type { UnfilteredView, View } from '../tree/index.ts';
+import { appended, must, type Revision, Ring } from '../../base/index.ts';
+import {
+  type EtcdFile,
+  FileMap,
+  isEtcdFile,
+  StoredEvent,
+  type TreeState,
+  type UnfilteredView,
+  type View,
+} from '../tree/index.ts';
 
 export type PastView = UnfilteredView & Pick<View, 'leases'>;
 
@@ -8,17 +16,23 @@ const cachedViewsMax = 64;
 
 /** A stored view serves as the base for at most this many later revisions. */
 const derivedRevisionsMax = 64;
+/** A stored view may outlive the revisions that it lists, so it lists no larger values. */
+const listedValueBytesMax = 16 * 1024;
 
 type StoredView = {
   /** The first revision that this view serves. The revisions of one change share a view. */
   readonly firstRevision: number;
   /** Has a private file map, which no reader iterates. */
   readonly view: UnfilteredView;
+  /** The following revisions, if each of them put one etcd key. */
+  etcdPuts: EtcdPut[] | null;
 };
 
+type EtcdPut = Pick<UnfilteredView, 'directories'> & { readonly file: EtcdFile };
+
 /**
- * The views of past revisions. Most revisions only overwrite one file, so their view can be derived
- * on demand from an older view and a number of writes. Only the first view in a run of such
+ * The views of past revisions. Most revisions only overwrite one file or put one etcd key, so their
+ * view can be derived on demand from an older view. Only the first view in a run of such
  * revisions is stored.
  */
 export class PastViews {
@@ -36,25 +50,30 @@ export class PastViews {
    */
   constructor(view: UnfilteredView, leases: View['leases']) {
     this.#leases = leases;
-    this.#storedViews = new Ring(0, { firstRevision: view.revision, view: privateCopy(view) });
+    this.#storedViews = new Ring(0, {
+      firstRevision: view.revision,
+      view: privateCopy(view),
+      etcdPuts: null,
+    });
   }
 
   /** Adds the next view, which serves the revisions from `firstRevision` up to its own. */
-  push(firstRevision: number, view: UnfilteredView): void {
+  push(firstRevision: number, view: TreeState): void {
     const last = this.#storedViews.at(this.#storedViews.endIndex - 1);
-    if (last !== null && firstRevision === view.revision && isDerivable(last.view, view)) return;
-    this.#storedViews.push({ firstRevision, view: privateCopy(view) });
+    if (last !== null && firstRevision === view.revision && extend(last, view)) return;
+    this.#storedViews.push({ firstRevision, view: privateCopy(view), etcdPuts: null });
   }
 
   /** Returns the view at a revision that has been pushed and not evicted. */
   at(revision: number): PastView {
-    const { view } = this.#storedAt(this.#findPosition(revision));
+    const stored = this.#storedAt(this.#findPosition(revision));
+    const { view, etcdPuts } = stored;
     const later = Math.max(0, revision - view.revision);
     const at = (view.revision + later) as Revision;
     const cached = this.#cache.get(at) ?? {
       revision: at,
-      files: view.files.versionAfterWrites(later) ?? view.files,
-      directories: view.directories.copyForReader(),
+      files: deriveFiles(stored, later),
+      directories: (etcdPuts?.[later - 1] ?? view).directories.copyForReader(),
       leases: this.#leases,
     };
     // Reinsert the view to maintain LRU order.
@@ -106,14 +125,37 @@ export class PastViews {
   }
 }
 
+const copyFiles = ({ native, etcdKeys }: FileMap, writes: number): FileMap =>
+  new FileMap(native.versionAfterWrites(writes) ?? native, etcdKeys);
+
 const privateCopy = ({ revision, files, directories }: UnfilteredView): UnfilteredView => ({
   revision,
-  files: files.versionAfterWrites(0) ?? files,
+  files: copyFiles(files, 0),
   directories,
 });
 
-function isDerivable(base: UnfilteredView, view: UnfilteredView): boolean {
-  const later = view.revision - base.revision;
-  const isNear = later <= derivedRevisionsMax && view.files.isDerivableFrom(base.files, later);
-  return isNear && view.directories === base.directories;
+function deriveFiles({ view: { files }, etcdPuts }: StoredView, later: number): FileMap {
+  if (etcdPuts === null) return copyFiles(files, later);
+  let keys = files.etcdKeys;
+  for (const { file } of etcdPuts.slice(0, later)) keys = keys.with(file);
+  return copyFiles(new FileMap(files.native, keys), 0);
+}
+
+/** Makes `stored` serve the revision of `state` too, if it can. That must be the only one of its change. */
+function extend(
+  stored: StoredView,
+  { revision, files, directories, lastEvent }: TreeState,
+): boolean {
+  const { view } = stored;
+  const later = revision - view.revision;
+  if (later > derivedRevisionsMax) return false;
+  if (files.etcdKeys === view.files.etcdKeys)
+    return (
+      directories === view.directories && files.native.isDerivableFrom(view.files.native, later)
+    );
+  const file = lastEvent instanceof StoredEvent ? lastEvent.file : null;
+  const isNext = later === (stored.etcdPuts?.length ?? 0) + 1;
+  if (!isNext || !isEtcdFile(file) || file.length > listedValueBytesMax) return false;
+  stored.etcdPuts = appended(stored.etcdPuts, { file, directories });
+  return true;
 }

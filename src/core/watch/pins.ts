@@ -1,4 +1,6 @@
 import { limits } from '../../base/index.ts';
+import { isInEtcd } from '../paths/index.ts';
+import { bodyLength, type Event, type File, StoredEvent } from '../tree/index.ts';
 import type { PastView } from './past-views.ts';
 
 /**
@@ -12,6 +14,12 @@ export type PinStep = 'begin' | 'continue' | 'end';
  * batches of this many writes.
  */
 const lagMax = 512;
+
+/** Estimated memory of an etcd key's replaced file, without its key and value. */
+const etcdFileBytes = 224;
+/** The nodes of the etcd index that one write copies, and the size of all nodes for each key. */
+const copiedNodeBytes = 600;
+const nodeBytesPerKey = 16;
 
 /**
  * The oldest revision that is readable without a pin, and the size of the history from that
@@ -32,6 +40,10 @@ type Pin = {
   sweepsSinceRead: number;
   /** An upper bound on what the view still retains through the undo log. */
   undoLogBytes: number;
+  /** The etcd files of the view that compacted revisions replaced, their size, and all etcd writes. */
+  readonly etcdFiles: File[];
+  etcdFileBytes: number;
+  etcdWriteCount: number;
   /** The pin's size at the last update. */
   bytes: number;
 };
@@ -62,8 +74,30 @@ export class Pins {
     return Math.min(...this.#pins.keys());
   }
 
-  get views(): PastView[] {
-    return [...this.#pins.values()].map(({ view }) => view);
+  get isEmpty(): boolean {
+    return this.#pins.size === 0;
+  }
+
+  /** Yields the replaced files that only the views may still retain, and `null` for other work. */
+  *scanReplacedFiles(): Generator<File | null, void> {
+    for (const { view, etcdFiles } of [...this.#pins.values()]) {
+      yield* view.files.native.scanReplacedValues();
+      yield* etcdFiles;
+    }
+  }
+
+  /** Called with the event of each revision that the history compacts. The etcd index has no undo log. */
+  recordCompacted(event: Event): void {
+    if (!(event instanceof StoredEvent) || !isInEtcd(event.path)) return;
+    const old = event.previousFile;
+    for (const pin of this.#pins.values()) {
+      const { revision, files } = pin.view;
+      if (event.revision <= revision || files.etcdKeys.size === 0) continue;
+      pin.etcdWriteCount++;
+      if (old === null || old.changed > revision) continue;
+      pin.etcdFiles.push(old);
+      pin.etcdFileBytes += etcdFileBytes + event.path.length + bodyLength(old);
+    }
   }
 
   /** Returns the pinned view of `revision`, and restarts its idle time. */
@@ -80,6 +114,9 @@ export class Pins {
       listingCount: 0,
       sweepsSinceRead: 0,
       undoLogBytes: lags(view) ? history.bytes : 0,
+      etcdFiles: [],
+      etcdFileBytes: 0,
+      etcdWriteCount: 0,
       bytes: 0,
     };
     pin.firstRevision = Math.min(pin.firstRevision, revision);
@@ -122,7 +159,7 @@ export class Pins {
       pin.undoLogBytes = lags(view) ? pin.undoLogBytes + writtenBytes : 0;
       // Until the revision is compacted, the undo log counts towards the history's size, not the
       // pin's.
-      pin.bytes = getRetainedBytes(view) + (isCompacted ? pin.undoLogBytes : 0);
+      pin.bytes = getRetainedBytes(pin) + (isCompacted ? pin.undoLogBytes : 0);
       this.#bytes += pin.bytes;
     }
     while (this.#bytes > this.#bytesMax) {
@@ -165,7 +202,7 @@ export class Pins {
 }
 
 const getMaps = ({ files, directories }: PastView) => [
-  files,
+  files.native,
   directories.shallowChildCounts,
   directories.deepChildCounts,
 ];
@@ -173,5 +210,7 @@ const getMaps = ({ files, directories }: PastView) => [
 const lags = (view: PastView): boolean =>
   getMaps(view).some(({ laterWriteCount }) => laterWriteCount > 0);
 
-const getRetainedBytes = (view: PastView): number =>
-  getMaps(view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0);
+const getRetainedBytes = (pin: Pin): number =>
+  getMaps(pin.view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0) +
+  pin.etcdFileBytes +
+  Math.min(pin.etcdWriteCount * copiedNodeBytes, pin.view.files.etcdKeys.size * nodeBytesPerKey);

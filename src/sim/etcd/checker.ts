@@ -1,4 +1,4 @@
-import type { TreeState } from '../../core/tree/index.ts';
+import { EtcdKeyValue, type TreeState } from '../../core/tree/index.ts';
 import type { ReplayedEntry } from '../checkers/commands.ts';
 import { Violation } from '../witness.ts';
 import { type ClockBounds, checkLeases } from './check-leases.ts';
@@ -44,7 +44,10 @@ export class EtcdChecker {
   compareState(id: string, { etcd }: TreeState): void {
     if (etcd === null) return;
     const { keys, revision } = this.#timeline.latest;
-    const held = [etcd.revision, ...[...etcd.keys].map(formatKey).sort()].join(' ');
+    const held = [
+      etcd.revision,
+      ...[...etcd.keys].map((kv) => formatKey(new EtcdKeyValue(kv))).sort(),
+    ].join(' ');
     const expected = [revision, ...[...keys.values()].map(formatKey).sort()].join(' ');
     if (held !== expected) throw new Violation('etcdState', `${id} has ${held}, not ${expected}`);
   }

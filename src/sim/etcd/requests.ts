@@ -1,5 +1,5 @@
 // Draws the requests of the etcd clients. Few keys are used, so that the clients conflict.
-import type { Prng } from '../../base/index.ts';
+import { limits, type Prng } from '../../base/index.ts';
 import { drawWeighted } from '../weights.ts';
 import type { Comparison, EtcdRequest, KeyRange, KvRequest, Put, Range, Txn } from './records.ts';
 
@@ -49,7 +49,9 @@ export class RequestSource {
 
   drawPut(key = this.#pick(keys)): Put {
     const lease = this.#oneIn(4) ? (this.#getLeases().at(-1 - this.#prng.below(3))?.id ?? 0n) : 0n;
-    const value = `${this.#client.name}.${++this.#uniqueValueCounter}`;
+    const name = `${this.#client.name}.${++this.#uniqueValueCounter}`;
+    // Only a long value of an etcd key moves to the disk.
+    const value = name.padEnd(this.#uniqueValueCounter % 3 === 0 ? 0 : limits.diskValueBytesMin);
     return { kind: 'put', key, value, lease, prevKv: this.#oneIn(2) };
   }
 

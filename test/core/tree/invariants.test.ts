@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { leaseId, must, noBytes, revision, utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
-import { checkTree, checkTreeStep, type TreeState } from '../../../src/core/tree/index.ts';
+import { checkTree, checkTreeStep, FileMap, type TreeState } from '../../../src/core/tree/index.ts';
 import { DigestSum, zeroDigest } from '../../../src/core/tree/snapshot/digest.ts';
 import { Driver, idOf } from './driver.ts';
 
@@ -40,7 +40,9 @@ describe('checkTree() detects violations', () => {
   ];
   const changed = (change: object): TreeState => ({
     ...state,
-    files: state.files.with(path('/a/b'), { ...file, body: file.body, ...change }),
+    files: new FileMap(
+      state.files.native.with(path('/a/b'), { ...file, body: file.body, ...change }),
+    ),
   });
   const counted = (at: string, count: number): TreeState => ({
     ...state,
@@ -48,7 +50,10 @@ describe('checkTree() detects violations', () => {
   });
   const withBody = (at: string, body: string): TreeState => {
     const old = must(state.files.get(path(at)), 'a file');
-    return { ...state, files: state.files.with(path(at), { ...old, body: utf8(body) }) };
+    return {
+      ...state,
+      files: new FileMap(state.files.native.with(path(at), { ...old, body: utf8(body) })),
+    };
   };
 
   test('accepts a valid state', () => {

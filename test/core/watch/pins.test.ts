@@ -3,9 +3,9 @@ import { expect, test } from 'vitest';
 import { decodeUtf8, limits } from '../../../src/base/index.ts';
 import { History } from '../../../src/core/watch/index.ts';
 import { Driver } from '../tree/driver.ts';
+import { EtcdDriver } from '../tree/etcd/support.ts';
 
-function setUp(bytesMax = 1e9) {
-  const driver = new Driver(undefined, false);
+function setUp(bytesMax = 1e9, driver = new Driver(undefined, false)) {
   const history = new History({
     revisionsMax: 10,
     bytesMax,
@@ -81,7 +81,7 @@ test('repeated writes to one file do not increase the memory that a pinned view 
   set('/a', 'old');
   const at = pin();
   for (let i = 0; i < 200; i++) set('/a', 'x'.repeat(10_000));
-  expect(history.viewAt(at).files.laterWriteCount).toBe(0);
+  expect(history.viewAt(at).files.native.laterWriteCount).toBe(0);
   expect(read(at)).toEqual(['/a=old']);
 });
 
@@ -119,7 +119,7 @@ test('applying one entry copies a bounded number of writes from the undo log, re
   const revisions = Array.from({ length: 50 }, (_, i) => i + 1);
   for (const revision of revisions) history.pin(revision, 'begin');
   const lag = () =>
-    revisions.reduce((sum, at) => sum + history.viewAt(at).files.laterWriteCount, 0);
+    revisions.reduce((sum, at) => sum + history.viewAt(at).files.native.laterWriteCount, 0);
   const before = lag();
   set('/busy');
   expect(before - lag()).toBeGreaterThan(0);
@@ -142,4 +142,17 @@ test('lists the replaced files that a pinned revision can still read', () => {
   history.pin(at, 'end');
   for (let i = 0; i <= limits.pinLingerSeconds; i++) history.sweep();
   expect(listPinned()).toEqual([]);
+});
+
+test('a pinned view counts and lists the etcd files that it alone retains, once for each key', () => {
+  const driver = new EtcdDriver({ checked: false });
+  const { history, pin, read, remove, set } = setUp(200_000, driver);
+  for (let i = 0; i < 30; i++) set(`/etcd/${i}=`, 'x'.repeat(10_000));
+  const at = pin();
+  const old = driver.state.files.get('/etcd/0=');
+  for (let i = 0; i < 200; i++) set('/etcd/0=', 'y'.repeat(10_000));
+  expect([...history.scanPinnedFiles()].filter((file) => file !== null)).toEqual([old]);
+  expect(history.viewAt(at).files.get('/etcd/0=')).toBe(old);
+  for (let i = 1; i < 30; i++) remove(`/etcd/${i}=`);
+  expect(read(at)).toBe('compacted');
 });

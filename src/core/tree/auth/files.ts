@@ -2,7 +2,7 @@
 // are frozen (see `Refusal`).
 import { decodeUtf8, parseRecord, utf8 } from '../../../base/index.ts';
 import { etcdAuthDirectory, isBelow, joinPath, type Path } from '../../paths/index.ts';
-import type { PathMap } from '../storage/path-map.ts';
+import type { FileMap } from '../storage/file-map.ts';
 import type { File } from '../types.ts';
 import { encodeAuthName } from './names.ts';
 import { type EtcdAuth, type EtcdRole, type EtcdUser, emptyEtcdAuth, toNamed } from './types.ts';
@@ -45,5 +45,5 @@ export function parseEtcdAuth(files: Iterable<readonly [Path, Pick<File, 'body'>
   return auth.revision > emptyEtcdAuth.revision ? auth : emptyEtcdAuth;
 }
 
-export const loadEtcdAuth = (files: PathMap<File>): EtcdAuth =>
+export const loadEtcdAuth = (files: FileMap): EtcdAuth =>
   files.has(authStatusFile) ? parseEtcdAuth(files.entries(etcdAuthDirectory)) : emptyEtcdAuth;

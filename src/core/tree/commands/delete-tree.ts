@@ -12,7 +12,7 @@ import {
 } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import { checkNotImporting } from '../etcd/native-writes.ts';
-import type { PathMap } from '../storage/path-map.ts';
+import type { FileMap } from '../storage/file-map.ts';
 import { bodyLength } from '../storage/stored.ts';
 import type { Command, File, Reply, TreeLimits } from '../types.ts';
 import { badMutation, type Refusal } from './guards.ts';
@@ -44,7 +44,7 @@ export function deleteTreeStep(
 }
 
 /** The limit on bytes applies once `filesMin` files have been examined. */
-function selectFiles(files: PathMap<File>, command: DeleteTree, filesMin: number) {
+function selectFiles(files: FileMap, command: DeleteTree, filesMin: number) {
   const { path, from, upTo, limit, isCheck } = command;
   const paths: Path[] = [];
   const found: File[] = [];

@@ -1,3 +1,4 @@
+import { noBytes } from '../../../base/index.ts';
 import type { Scan } from '../scans.ts';
 import { ByteWriter } from '../snapshot/bytes.ts';
 import { crc32 } from '../snapshot/crc32.ts';
@@ -23,9 +24,9 @@ export function* scanEtcdHash(etcd: EtcdState, revision: number): Scan<number> {
     scratch.clear();
     scratch.int32(hash);
     scratch.int32(mixKey(kv).a);
-    scratch.int32(isOnDisk ? file.checksum : crc32(kv.value));
+    scratch.int32(isOnDisk ? file.checksum : crc32(file?.body ?? noBytes));
     hash = scratch.withBuffer(mixBytes).a;
-    cost += 2 + ((kv.key.length + (isOnDisk ? 0 : kv.valueLength)) >>> 8);
+    cost += 2 + ((kv.key.length + (isOnDisk ? 0 : kv.length)) >>> 8);
     if (cost < costPerStep) continue;
     yield cost;
     cost = 0;

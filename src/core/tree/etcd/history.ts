@@ -1,8 +1,8 @@
 import { KeySearch } from '../../../base/index.ts';
 import { largePartBytes } from '../storage/large-values.ts';
 import { KeyTree } from './key-tree.ts';
-import type { EtcdKeyValue } from './key-value.ts';
 import type { EtcdKeyRange } from './types.ts';
+import type { EtcdVersion } from './version.ts';
 
 /** A chunk ends at either size. They bound the work of `keysAt` and the memory that a compaction leaves. */
 const chunkChangesMax = 1024;
@@ -15,10 +15,10 @@ const chunkBytesMax = 4 * 1024 * 1024;
  */
 const changeOverheadBytes = 700;
 
-export type EtcdKeys = KeyTree<EtcdKeyValue>;
+export type EtcdKeys = KeyTree<EtcdVersion>;
 
 /** `kv` is a tombstone for a delete, and `previous` is `null` if the key did not exist. */
-export type EtcdChange = { readonly kv: EtcdKeyValue; readonly previous: EtcdKeyValue | null };
+export type EtcdChange = { readonly kv: EtcdVersion; readonly previous: EtcdVersion | null };
 
 /** Consecutive changes. Successive histories share the last chunk and append to its arrays. */
 type ChangeChunk = {
@@ -28,8 +28,8 @@ type ChangeChunk = {
   readonly liveKeysAtStart: EtcdKeys;
   readonly bytesBefore: number;
   readonly largeBytesBefore: number;
-  readonly versions: EtcdKeyValue[];
-  readonly previousVersions: (EtcdKeyValue | null)[];
+  readonly versions: EtcdVersion[];
+  readonly previousVersions: (EtcdVersion | null)[];
 };
 
 type ChunkList = {
@@ -42,10 +42,10 @@ type ChunkList = {
 const searchByChunk = new WeakMap<ChangeChunk, KeySearch>();
 
 const createSearch = ({ firstPosition, versions }: ChangeChunk, end: number): KeySearch =>
-  new KeySearch((at) => (versions[at - firstPosition] as EtcdKeyValue).key, firstPosition, end);
+  new KeySearch((at) => (versions[at - firstPosition] as EtcdVersion).key, firstPosition, end);
 
-const changeBytes = (kv: EtcdKeyValue, previous: EtcdKeyValue | null): number =>
-  changeOverheadBytes + 2 * kv.key.length + (previous?.valueLength ?? 0);
+const changeBytes = (kv: EtcdVersion, previous: EtcdVersion | null): number =>
+  changeOverheadBytes + 2 * kv.key.length + (previous?.length ?? 0);
 
 /**
  * An immutable list of the changes since the last compaction, in order. Changes have consecutive
@@ -93,14 +93,14 @@ export class EtcdHistory {
   }
 
   /** Appends a change. `liveKeysAtStart` are the live keys before it. */
-  with(kv: EtcdKeyValue, previous: EtcdKeyValue | null, liveKeysAtStart: EtcdKeys): EtcdHistory {
+  with(kv: EtcdVersion, previous: EtcdVersion | null, liveKeysAtStart: EtcdKeys): EtcdHistory {
     const list = this.#listForAppend(liveKeysAtStart);
     const chunk = list.chunks[list.chunks.length - 1] as ChangeChunk;
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
-    previous?.markReplaced(this.endPosition);
+    if (previous !== null) previous.replacedAtPosition = this.endPosition;
     const endBytes = this.#cumulativeBytesAtEnd + changeBytes(kv, previous);
-    const largeBytes = largePartBytes(previous?.valueLength ?? 0);
+    const largeBytes = largePartBytes(previous?.length ?? 0);
     return new EtcdHistory(
       list,
       this.startPosition,
@@ -116,7 +116,7 @@ export class EtcdHistory {
    * Returns whether no change of this history replaces `kv`, or `null` if the caller must look up its
    * key. A lookup for every version would take nearly half of the time of a snapshot.
    */
-  isLatest(kv: EtcdKeyValue): boolean | null {
+  isLatest(kv: EtcdVersion): boolean | null {
     const position = kv.replacedAtPosition;
     if (position < 0) return true;
     if (position < this.startPosition || position >= this.endPosition) return null;
@@ -139,8 +139,8 @@ export class EtcdHistory {
     } = chunks[0] as ChangeChunk;
     let [bytes, largeBytes] = [bytesBefore, largeBytesBefore];
     for (let i = 0; i < position - first; i++) {
-      bytes += changeBytes(versions[i] as EtcdKeyValue, previousVersions[i] ?? null);
-      largeBytes += largePartBytes(previousVersions[i]?.valueLength ?? 0);
+      bytes += changeBytes(versions[i] as EtcdVersion, previousVersions[i] ?? null);
+      largeBytes += largePartBytes(previousVersions[i]?.length ?? 0);
     }
     return new EtcdHistory(
       { chunks, lastKeysLookup: null },
@@ -165,7 +165,7 @@ export class EtcdHistory {
         previousVersions,
       } = this.#list.chunks[nth] as ChangeChunk;
       for (const stop = Math.min(end, this.#chunkEnd(nth)); at < stop; at++) {
-        const kv = versions[at - first] as EtcdKeyValue;
+        const kv = versions[at - first] as EtcdVersion;
         changes.push({ kv, previous: previousVersions[at - first] ?? null });
       }
     }
@@ -185,7 +185,7 @@ export class EtcdHistory {
       for (; at < stop; at = search.findNext(at + 1, key, endKey)) {
         const i = at - chunk.firstPosition;
         yield {
-          kv: chunk.versions[i] as EtcdKeyValue,
+          kv: chunk.versions[i] as EtcdVersion,
           previous: chunk.previousVersions[i] ?? null,
         };
       }
@@ -202,7 +202,7 @@ export class EtcdHistory {
     let high = this.#chunkEnd(nth);
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((versions[middle - firstPosition] as EtcdKeyValue).modRevision < revision)
+      if ((versions[middle - firstPosition] as EtcdVersion).modRevision < revision)
         low = middle + 1;
       else high = middle;
     }
@@ -218,7 +218,7 @@ export class EtcdHistory {
     const nth = this.#findChunk(({ bytesBefore }) => bytesBefore < target);
     const { bytesBefore, versions, previousVersions } = this.#list.chunks[nth] as ChangeChunk;
     for (let i = 0, bytes = bytesBefore; ; i++) {
-      const kv = versions[i] as EtcdKeyValue;
+      const kv = versions[i] as EtcdVersion;
       bytes += changeBytes(kv, previousVersions[i] ?? null);
       if (bytes >= target) return kv.modRevision;
     }
@@ -253,17 +253,17 @@ export class EtcdHistory {
       keys = list.chunks[nth + 1]?.liveKeysAtStart ?? latest;
       for (let i = length - 1; i >= at; i--) {
         const old = previousVersions[i] ?? null;
-        keys = old === null ? keys.without((versions[i] as EtcdKeyValue).key) : keys.with(old);
+        keys = old === null ? keys.without((versions[i] as EtcdVersion).key) : keys.with(old);
       }
     }
     list.lastKeysLookup = { position, keys };
     return keys;
   }
 
-  #versionAt(position: number, latest: EtcdKeys, key: string): EtcdKeyValue | null {
+  #versionAt(position: number, latest: EtcdKeys, key: string): EtcdVersion | null {
     const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
     const { firstPosition, versions } = this.#list.chunks[nth] as ChangeChunk;
-    const { modRevision } = versions[position - firstPosition] as EtcdKeyValue;
+    const { modRevision } = versions[position - firstPosition] as EtcdVersion;
     const atChunkEnd = (this.#list.chunks[nth + 1]?.liveKeysAtStart ?? latest).get(key) ?? null;
     if (atChunkEnd !== null && atChunkEnd.modRevision < modRevision) return atChunkEnd;
     const [next] = this.search(position, this.#chunkEnd(nth), key, `${key}\0`);

@@ -5,9 +5,8 @@ import { etcdKeyToPath } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
-import { EtcdKeyValue } from './key-value.ts';
 import { getEtcdRequestLimits } from './limits.ts';
-import { type EtcdState, findEtcdLease, restartHistoryAt, withKey } from './state.ts';
+import { type EtcdState, findEtcdLease, restartHistoryAt } from './state.ts';
 import { isLeaseFull } from './txn.ts';
 import type { EtcdImportedKey, EtcdOutcome, EtcdReason } from './types.ts';
 
@@ -23,7 +22,7 @@ export function* beginImport(
   // The new revision ends every watch, since none can report the imported keys.
   draft.etcd = { ...restartHistoryAt(etcd, etcd.revision + 1), importId };
   const keys = etcd.keys.slice(0, limits.etcdImportKeysMax);
-  for (const { key } of keys) draft.deleteEtcdKey(key);
+  for (const kv of keys) draft.deleteEtcdKey(kv);
   let left = etcd.keys.size + etcd.leases.size - keys.length;
   let budget = limits.etcdImportKeysMax - keys.length;
   for (const { lease } of etcd.leases) {
@@ -50,24 +49,23 @@ export function importKeys(
     return 'requestTooLarge';
   }
   if (!keys.every(isValid)) return 'invalidImport';
-  let etcd = before;
   let { revision } = before;
   let skipped = 0;
-  for (const { key, value, createRevision, modRevision, version, lease: id } of keys) {
+  for (const imported of keys) {
+    const { key, value, modRevision, lease: id } = imported;
     const path = etcdKeyToPath(key);
     if (path.length > state.limits.pathBytesMax) return 'keyTooLong';
-    const lease = id === 0n ? noLease : findEtcdLease(etcd, id);
+    const lease = id === 0n ? noLease : findEtcdLease(before, id);
     if (lease === undefined) {
       skipped++;
       continue;
     }
-    const old = draft.files.get(path);
+    const old = draft.etcd?.keys.get(key)?.file ?? null;
     if (lease !== old?.lease && isLeaseFull(draft, state, lease, path)) return 'tooManyLeaseKeys';
-    const file = draft.setWithoutEtcdIndex(path, value, lease, old);
-    etcd = withKey(etcd, new EtcdKeyValue(key, createRevision, modRevision, version, id, file));
+    draft.putEtcdKey(key, path, value, lease, old, imported);
     revision = Math.max(revision, modRevision);
   }
-  draft.etcd = restartHistoryAt(etcd, revision);
+  draft.etcd = restartHistoryAt(draft.etcd ?? before, revision);
   return { kind: 'imported', skipped };
 }
 

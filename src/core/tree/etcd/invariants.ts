@@ -1,5 +1,5 @@
-import { assert, noLease, sameBytes } from '../../../base/index.ts';
-import { etcdPathToKey, isInEtcd } from '../../paths/index.ts';
+import { assert, noLease } from '../../../base/index.ts';
+import { etcdDirectory, isInEtcd } from '../../paths/index.ts';
 import { leaseKey } from '../lease.ts';
 import { sameDigest } from '../snapshot/digest.ts';
 import type { TreeState } from '../state.ts';
@@ -10,7 +10,7 @@ export function checkEtcd(state: TreeState, etcd: EtcdState): void {
   checkKeys(state, etcd);
   checkHistory(etcd);
   let rebuilt = createEtcdState(0);
-  for (const kv of etcd.keys) rebuilt = withKey(rebuilt, kv);
+  for (const kv of etcd.keys) rebuilt = withKey(rebuilt, kv, null);
   for (const { id, lease } of etcd.leases) {
     assert(state.leases.has(leaseKey(lease)), 'T9: an etcd lease must be a lease of the tree');
     assert(etcdLeaseId(etcd, lease) === id, 'T9: an etcd lease must be found by both its ids');
@@ -23,20 +23,19 @@ export function checkEtcd(state: TreeState, etcd: EtcdState): void {
 }
 
 function checkKeys({ files }: TreeState, etcd: EtcdState): void {
-  let count = 0;
-  for (const [path, file] of files.entries()) {
-    if (!isInEtcd(path)) continue;
-    count++;
-    const kv = etcd.keys.get(etcdPathToKey(path) ?? '');
-    assert(kv !== undefined, 'T9: a file under /etcd must have a key');
-    assert(sameBytes(kv.value, file.body), 'T9: a key must have the value of its file');
+  assert(
+    files.etcdKeys === etcd.keys && !isInEtcd(files.native.nextAfter(etcdDirectory) ?? ''),
+    'T9: the files under /etcd must be the keys of the index',
+  );
+  for (const { file, etcdLease, modRevision } of etcd.keys) {
+    assert(file !== null, 'T9: every key must have a file');
     assert(
-      kv.lease === etcdLeaseId(etcd, file.lease) && (kv.lease === 0n) === (file.lease === noLease),
+      etcdLease === etcdLeaseId(etcd, file.lease) &&
+        (etcdLease === 0n) === (file.lease === noLease),
       'T9: a key must have the lease of its file',
     );
-    assert(kv.modRevision <= etcd.revision, 'T10: a key cannot be newer than the index');
+    assert(modRevision <= etcd.revision, 'T10: a key cannot be newer than the index');
   }
-  assert(count === etcd.keys.size, 'T9: every key must have a file');
 }
 
 function checkHistory({ history, keys, revision, compactRevision }: EtcdState): void {

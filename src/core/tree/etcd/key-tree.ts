@@ -107,7 +107,7 @@ function createBranch<T extends Keyed>(children: Node<T>[]): Branch<T> {
 const width = <T>(node: Node<T>): number =>
   node instanceof Branch ? node.children.length : node.length;
 
-function findChild<T>({ separatorKeys }: Branch<T>, key: string): number {
+function findChild({ separatorKeys }: Pick<Branch<never>, 'separatorKeys'>, key: string): number {
   let low = 0;
   let high = separatorKeys.length;
   while (low < high) {
@@ -119,7 +119,7 @@ function findChild<T>({ separatorKeys }: Branch<T>, key: string): number {
 }
 
 /** Returns the index of the first item that is not before `key`. */
-function findItem(items: readonly Keyed[], key: string): number {
+export function findItem(items: readonly Keyed[], key: string): number {
   let low = 0;
   let high = items.length;
   while (low < high) {
@@ -204,4 +204,35 @@ function remove<T extends Keyed>(node: Node<T>, key: string): Node<T> {
     separatorKeys.toSpliced(Math.max(0, at - 1), 1),
     length,
   );
+}
+
+const sorterChunkMax = 1024;
+
+/** Sorts items with distinct keys as they arrive. It is fastest if they are nearly in order. */
+export class KeySorter<T extends Keyed> {
+  readonly #chunks: T[][] = [[]];
+  /** As in a `Branch`. */
+  readonly #separatorKeys: string[] = [];
+
+  add(item: T): void {
+    const { key } = item;
+    const separatorKeys = this.#separatorKeys;
+    const isInLast = key >= (separatorKeys.at(-1) ?? '');
+    const nth = isInLast ? separatorKeys.length : findChild({ separatorKeys }, key);
+    const chunk = this.#chunks[nth] as T[];
+    if ((chunk.at(-1)?.key ?? '') < key) chunk.push(item);
+    else chunk.splice(findItem(chunk, key), 0, item);
+    if (chunk.length < sorterChunkMax) return;
+    const upper = chunk.splice(sorterChunkMax >>> 1);
+    this.#chunks.splice(nth + 1, 0, upper);
+    separatorKeys.splice(nth, 0, (upper[0] as T).key);
+  }
+
+  /** Removes and returns all items. */
+  takeSorted(): T[] {
+    this.#separatorKeys.length = 0;
+    const items: T[] = [];
+    for (const chunk of this.#chunks.splice(0, Number.POSITIVE_INFINITY, [])) items.push(...chunk);
+    return items;
+  }
 }

@@ -1,52 +1,31 @@
 import { noBytes } from '../../../base/index.ts';
-import { bodyLength } from '../storage/stored.ts';
-import type { File } from '../types.ts';
+import type { EtcdFile, EtcdVersion } from './version.ts';
 
-/** One version of a key. A tombstone has only a key and a `modRevision`; its `version` is 0. */
+/** A version with the fields of etcd's `KeyValue`, for a response. It reads its value on demand. */
 export class EtcdKeyValue {
   readonly key: string;
   readonly createRevision: number;
   readonly modRevision: number;
   readonly version: number;
   readonly lease: bigint;
-  /** Holds the value, which the index therefore shares with the tree. */
-  readonly file: File | null;
-  #replacedAtPosition = -1;
+  /** `null` for a tombstone, or if the response has no values. */
+  file: EtcdFile | null;
 
-  constructor(
-    key: string,
-    createRevision: number,
-    modRevision: number,
-    version: number,
-    lease: bigint,
-    file: File | null,
-  ) {
-    this.key = key;
-    this.createRevision = createRevision;
-    this.modRevision = modRevision;
-    this.version = version;
-    this.lease = lease;
-    this.file = file;
+  constructor(kv: EtcdVersion, hasValue = true) {
+    this.key = kv.key;
+    this.createRevision = kv.createRevision;
+    this.modRevision = kv.modRevision;
+    this.version = kv.version;
+    this.lease = kv.etcdLease;
+    this.file = hasValue ? kv.file : null;
   }
 
-  /** Where a history last recorded a change to this version, or -1. That entry may have been rejected. */
-  get replacedAtPosition(): number {
-    return this.#replacedAtPosition;
-  }
-
-  markReplaced(position: number): void {
-    this.#replacedAtPosition = position;
-  }
-
-  /** Creates a new view on each access. */
+  /** Creates a new view or copy on each access. */
   get value(): Uint8Array {
     return this.file?.body ?? noBytes;
   }
 
   get valueLength(): number {
-    return bodyLength(this.file);
+    return this.file?.length ?? 0;
   }
 }
-
-export const createTombstone = (key: string, revision: number): EtcdKeyValue =>
-  new EtcdKeyValue(key, 0, revision, 0, 0n, null);

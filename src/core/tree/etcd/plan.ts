@@ -4,7 +4,6 @@ import { matchesRelation, matchesValue } from '../commands/transaction.ts';
 import type { Steps } from '../steps.ts';
 import { findComparedEtcdValue } from '../values.ts';
 import type { EtcdKeys } from './history.ts';
-import { createTombstone, type EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, countHeldEtcdKeys, findRanks } from './ranges.ts';
 import type { EtcdState } from './state.ts';
 import type {
@@ -16,6 +15,7 @@ import type {
   EtcdTxn,
 } from './types.ts';
 import { scanEveryValue, type ValueScan } from './value-scans.ts';
+import { createTombstone, type EtcdVersion } from './version.ts';
 
 export type TxnPlan = {
   readonly branches: boolean[];
@@ -96,7 +96,7 @@ function* scanSelect(keys: EtcdKeys, txn: EtcdTxn, plan: TxnPlan): ValueScan<voi
 function* scanCompare(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): ValueScan<boolean> {
   const [from, to] = findRanks(keys, compare);
   if (from === to) return matches(missingKey, compare);
-  const test = (kv: EtcdKeyValue): boolean =>
+  const test = (kv: EtcdVersion): boolean =>
     compare.rangeEnd === '' ? matches(kv, compare) : matchesWithinLimit(kv, compare, plan);
   for (let at = from; at < to; at += keysPerStep) {
     const kvs = keys.slice(at, Math.min(to, at + keysPerStep));
@@ -110,12 +110,12 @@ function* scanCompare(keys: EtcdKeys, compare: EtcdCompare, plan: TxnPlan): Valu
   return true;
 }
 
-function matchesWithinLimit(kv: EtcdKeyValue, compare: EtcdCompare, plan: TxnPlan): boolean {
+function matchesWithinLimit(kv: EtcdVersion, compare: EtcdCompare, plan: TxnPlan): boolean {
   plan.compareCost += 1 + (compare.kind === 'value' ? compare.operand.length >>> 6 : 0);
   return plan.compareCost <= limits.etcdCompareWorkMax && matches(kv, compare);
 }
 
-function matches(kv: EtcdKeyValue, compare: EtcdCompare): boolean {
+function matches(kv: EtcdVersion, compare: EtcdCompare): boolean {
   const { relation } = compare;
   switch (compare.kind) {
     case 'version':
@@ -125,7 +125,7 @@ function matches(kv: EtcdKeyValue, compare: EtcdCompare): boolean {
     case 'mod':
       return matchesRelation(kv.modRevision - compare.operand, relation);
     case 'lease':
-      return matchesRelation(Number(kv.lease - compare.operand), relation);
+      return matchesRelation(Number(kv.etcdLease - compare.operand), relation);
     case 'value':
       return kv.file !== null && matchesValue(kv.file, compare.operand, relation);
     default:

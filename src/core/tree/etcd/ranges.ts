@@ -7,6 +7,7 @@ import { scanSort } from './sort.ts';
 import type { EtcdState } from './state.ts';
 import type { EtcdKeyRange, EtcdRange } from './types.ts';
 import { scanSortByValue, type ValueScan } from './value-scans.ts';
+import type { EtcdVersion } from './version.ts';
 
 /** The number of keys that a scan examines between two yields, and the cost that it reports for them. */
 const batchKeys = 1024;
@@ -47,7 +48,7 @@ export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdCha
 export function readEtcdKey(etcd: EtcdState, range: EtcdRange): EtcdRangeResult | null {
   if (range.rangeEnd !== '' || range.countOnly || range.keysOnly || hasFilter(range)) return null;
   const kv = etcdKeysAt(etcd, range.revision, range).get(range.key);
-  const kvs = kv === undefined ? [] : [kv];
+  const kvs = kv === undefined ? [] : [new EtcdKeyValue(kv)];
   return { kvs, count: kvs.length, more: false };
 }
 
@@ -93,7 +94,7 @@ export function* scanKeys(keys: EtcdKeys, range: EtcdRange): ValueScan<EtcdRange
       : keys.slice(from + done, Math.min(to, from + done + batchKeys));
     for (const kv of batch) {
       if (isFiltered && !passesFilter(kv, range)) continue;
-      kvs.push(range.keysOnly && sortTarget !== 'value' ? withoutValue(kv) : kv);
+      kvs.push(new EtcdKeyValue(kv, !range.keysOnly || sortTarget === 'value'));
     }
   }
   if (!isByKey) kvs = yield* sortByTarget(kvs, sortTarget, sortOrder === 'descend' ? -1 : 1);
@@ -101,15 +102,12 @@ export function* scanKeys(keys: EtcdKeys, range: EtcdRange): ValueScan<EtcdRange
   if (more) kvs.length = limit;
   if (range.keysOnly && sortTarget === 'value') {
     for (const [i, kv] of kvs.entries()) {
-      kvs[i] = withoutValue(kv);
+      kv.file = null;
       if (i % batchKeys === batchKeys - 1) yield batchCost;
     }
   }
   return { kvs, count, more };
 }
-
-const withoutValue = (kv: EtcdKeyValue): EtcdKeyValue =>
-  new EtcdKeyValue(kv.key, kv.createRevision, kv.modRevision, kv.version, kv.lease, null);
 
 const hasFilter = (range: EtcdRange): boolean =>
   range.minModRevision !== 0 ||
@@ -120,7 +118,7 @@ const hasFilter = (range: EtcdRange): boolean =>
 const isWithin = (revision: number, min: number, max: number): boolean =>
   revision >= min && (max === 0 || revision <= max);
 
-const passesFilter = (kv: EtcdKeyValue, range: EtcdRange): boolean =>
+const passesFilter = (kv: EtcdVersion, range: EtcdRange): boolean =>
   isWithin(kv.modRevision, range.minModRevision, range.maxModRevision) &&
   isWithin(kv.createRevision, range.minCreateRevision, range.maxCreateRevision);
 

@@ -1,7 +1,7 @@
 // Computes the response to a transaction. Only the node that received the request does this.
 
 import type { EtcdKeys } from './history.ts';
-import type { EtcdKeyValue } from './key-value.ts';
+import { EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
 import type { EtcdResult, EtcdTxnResult } from './result-types.ts';
 import type { EtcdState } from './state.ts';
@@ -92,7 +92,7 @@ class TxnReplay {
         if (at > from) yield changesPerStep >>> 4;
         const to = Math.min(from + count, at + changesPerStep);
         for (const change of this.#etcd.history.slice(at, to)) {
-          if (change.previous !== null) previous.push(change.previous);
+          if (change.previous !== null) previous.push(new EtcdKeyValue(change.previous));
         }
       }
     }

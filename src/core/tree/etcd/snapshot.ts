@@ -1,7 +1,6 @@
 // The etcd index in a snapshot. docs/internals/snapshot-format.md specifies the records.
 
 import { decodeAsciiRange, leaseId, limits, noLease, noRevision } from '../../../base/index.ts';
-import { comparePaths, etcdKeyToPath } from '../../paths/index.ts';
 import { loadEtcdAuth } from '../auth/files.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
@@ -14,16 +13,25 @@ import {
   writeReference,
 } from '../snapshot/references.ts';
 import type { TreeState } from '../state.ts';
-import type { UnpackedFile } from '../storage/packed-files.ts';
+import { FileMap } from '../storage/file-map.ts';
+import type { FileRecord } from '../storage/file-record.ts';
+import type { PathMap } from '../storage/path-map.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
 import { bodyLength, StoredFile } from '../storage/stored.ts';
 import type { File } from '../types.ts';
 import { EtcdHistory, type EtcdKeys } from './history.ts';
-import { KeyTree } from './key-tree.ts';
-import { createTombstone, EtcdKeyValue } from './key-value.ts';
+import { findItem, KeyTree } from './key-tree.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
 import { createEtcdState, etcdLeaseId, mixKey, withLease } from './state.ts';
+import {
+  createShortEtcdFile,
+  createTombstone,
+  type EtcdFile,
+  type EtcdVersion,
+  isShortValue,
+  LongEtcdFile,
+} from './version.ts';
 
 /** The tag after a version's key and `modRevision`. The value of a live version is stored in its file. */
 export const versionKinds = { tombstone: 0, live: 1, replaced: 2 } as const;
@@ -63,7 +71,7 @@ export function* writeEtcdRecords(
     writer.varint(lease);
     yield writer.endRecord(from);
   }
-  const write = (kv: EtcdKeyValue): void => {
+  const write = (kv: EtcdVersion): void => {
     const from = writer.beginRecord();
     const isLive = kv.version > 0 && (history.isLatest(kv) ?? keys.get(kv.key) === kv);
     const file = isLive ? null : kv.file;
@@ -88,7 +96,7 @@ export function* writeEtcdRecords(
   }
 }
 
-function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): void {
+function writeVersion(writer: ByteWriter, kv: EtcdVersion, isLive: boolean): void {
   const { key } = kv;
   writer.varint(key.length);
   writer.latin1(key);
@@ -97,7 +105,7 @@ function writeVersion(writer: ByteWriter, kv: EtcdKeyValue, isLive: boolean): vo
   writer.byte(isLive ? versionKinds.live : versionKinds.replaced);
   writer.varint(kv.createRevision);
   writer.varint(kv.version);
-  if (!isLive) writeEtcdLeaseId(writer, kv.lease);
+  if (!isLive) writeEtcdLeaseId(writer, kv.etcdLease);
 }
 
 /** A value on disk has this checksum already, so a snapshot does not need to read it. */
@@ -122,9 +130,19 @@ export function readEtcdHeader(reader: ByteReader): EtcdHeader {
   return { revision, compactRevision, historyBytesMax, importId, leaseCount, changeCount };
 }
 
-type DecodedFiles = Pick<TreeState, 'files' | 'leases'> & {
-  /** The files under /etcd, in walk order. */
-  readonly etcdFiles: readonly UnpackedFile[];
+type DecodedFiles = Pick<TreeState, 'leases'> & {
+  readonly files: PathMap<File>;
+  /** The files under /etcd, sorted by key. Their etcd fields are not set yet. */
+  readonly etcdFiles: readonly EtcdFile[];
+};
+
+/** A snapshot has only the etcd fields of a replaced version. */
+const noRecord: FileRecord = {
+  created: noRevision,
+  changed: noRevision,
+  lease: noLease,
+  by: null,
+  wallSeconds: 0,
 };
 
 export class EtcdIndexReader {
@@ -137,7 +155,7 @@ export class EtcdIndexReader {
   readonly #slabs = new SlabAllocator();
   /** Has only the leases. */
   #leaseOnlyState: EtcdState;
-  readonly #keysBeforeHistory: EtcdKeyValue[] = [];
+  readonly #keysBeforeHistory: EtcdVersion[] = [];
   #keys: EtcdKeys = new KeyTree();
   #history = EtcdHistory.empty();
   #lastChangeRevision = 1;
@@ -184,7 +202,7 @@ export class EtcdIndexReader {
   /**
    * Reads the next record. `bytes` is the buffer that `reader` reads.
    *
-   * @returns the file of the record's value, if it has one.
+   * @returns the file of the record's value, if it has one that can move to the disk.
    */
   readRecord(
     reader: ByteReader,
@@ -201,10 +219,10 @@ export class EtcdIndexReader {
     }
     const { offset, remainingBytes } = reader;
     const key = readKey(reader, bytes);
-    const previous = this.#keys.get(key) ?? null;
-    // All versions of a key share one string.
-    const kv = this.#readVersion(reader, previous?.key ?? key, reference);
-    const file = kv.file instanceof StoredFile && kv.file.created === noRevision ? kv.file : null;
+    const previous = this.#keysBeforeHistoryLeft > 0 ? null : (this.#keys.get(key) ?? null);
+    // The replaced versions of a key share one string.
+    const kv = this.#readVersion(reader, bytes, previous?.key ?? key, reference);
+    const file = kv.file?.created === noRevision ? kv.file : null;
     const hasValueChecksum = file !== null && this.#format >= 3;
     const valueBytes = hasValueChecksum && reference === null ? file.length : 0;
     this.checksum.addDigest(mixBytes(bytes, remainingBytes - valueBytes, offset));
@@ -213,7 +231,7 @@ export class EtcdIndexReader {
       this.#keysBeforeHistoryLeft--;
       this.#addBaseKey(reader, kv);
     } else this.#addChange(reader, kv, previous);
-    return file;
+    return file instanceof StoredFile ? file : null;
   }
 
   /** Returns the index, or the reason why it does not match the files. */
@@ -228,7 +246,7 @@ export class EtcdIndexReader {
       revision,
       compactRevision,
       importId,
-      auth: loadEtcdAuth(this.#tree.files),
+      auth: loadEtcdAuth(new FileMap(this.#tree.files)),
     };
   }
 
@@ -244,54 +262,75 @@ export class EtcdIndexReader {
     this.#leaseOnlyState = withLease(etcd, id, lease);
   }
 
-  #readVersion(reader: ByteReader, key: string, reference: ValueReference | null): EtcdKeyValue {
+  #readVersion(
+    reader: ByteReader,
+    bytes: Uint8Array,
+    key: string,
+    reference: ValueReference | null,
+  ): EtcdVersion {
     const modRevision = reader.varint();
     if (modRevision > this.#header.revision) reader.fail('an etcd key has a future revision');
     const kind = reader.byte();
     if (kind === versionKinds.tombstone) return createTombstone(key, modRevision);
-    const [created, version] = [reader.varint(), reader.varint()];
+    const created = reader.varint();
+    const version = reader.varint();
     if (created < 1 || created > modRevision || version < 1) {
       reader.fail('etcd key revisions out of order');
     }
-    if (kind === versionKinds.replaced) {
-      const lease = readEtcdLeaseId(reader);
-      const file = this.#readReplacedValue(reader, reference);
-      return new EtcdKeyValue(key, created, modRevision, version, lease, file);
-    }
-    if (kind !== versionKinds.live) reader.fail('unknown kind of etcd version');
-    const file = this.#findFile(key) ?? reader.fail('an etcd key has no file');
-    const lease = etcdLeaseId(this.#leaseOnlyState, file.lease);
-    if (lease === 0n && file.lease !== noLease) reader.fail('the lease of an etcd key has no id');
-    const kv = new EtcdKeyValue(key, created, modRevision, version, lease, file);
+    const isLive = kind === versionKinds.live;
+    if (!isLive && kind !== versionKinds.replaced) reader.fail('unknown kind of etcd version');
+    const file = isLive
+      ? this.#findFile(reader, key)
+      : this.#readReplaced(reader, bytes, key, reference);
+    file.createRevision = created;
+    file.modRevision = modRevision;
+    file.version = version;
+    if (!isLive) return file;
     this.#liveKeyCount++;
     this.#liveKeyBytes += key.length;
-    this.#liveKeysDigest.addDigest(mixKey(kv));
-    return kv;
-  }
-
-  /** The base keys are nearly in the order of their files, and a lookup would miss the CPU's cache. */
-  #findFile(key: string): File | undefined {
-    const { etcdFiles, files } = this.#tree;
-    const path = etcdKeyToPath(key);
-    while (this.#keysBeforeHistoryLeft !== 0 && this.#nextFileIndex < etcdFiles.length) {
-      const next = etcdFiles[this.#nextFileIndex] as UnpackedFile;
-      const order = next.path === path ? 0 : comparePaths(next.path, path);
-      if (order > 0) break;
-      this.#nextFileIndex++;
-      if (order === 0) return next.file;
-    }
-    return files.get(path);
-  }
-
-  #readReplacedValue(reader: ByteReader, reference: ValueReference | null): StoredFile {
-    const value = reference?.length ?? reader.copyRestToSlab(this.#slabs);
-    const file = new StoredFile(value, noRevision, noRevision, noLease, null, 0);
-    if (reference !== null) this.#values?.attach(file, reference);
-    else if (this.#values?.shouldAdopt(etcdPrefix, file.length)) this.#values.adopt(file);
+    this.#liveKeysDigest.addDigest(mixKey(file));
     return file;
   }
 
-  #addBaseKey(reader: ByteReader, kv: EtcdKeyValue): void {
+  /** The keys from before the history are in order, so they need no search. */
+  #findFile(reader: ByteReader, key: string): EtcdFile {
+    const { etcdFiles } = this.#tree;
+    let at = this.#keysBeforeHistoryLeft === 0 ? findItem(etcdFiles, key) : this.#nextFileIndex;
+    while (at < etcdFiles.length && (etcdFiles[at] as EtcdFile).key < key) at++;
+    this.#nextFileIndex = at + 1;
+    const file = etcdFiles[at];
+    if (file?.key !== key) return reader.fail('an etcd key has no file');
+    if (file.version > 0) reader.fail('an etcd change does not follow its key');
+    file.etcdLease = etcdLeaseId(this.#leaseOnlyState, file.lease);
+    if (file.etcdLease === 0n && file.lease !== noLease)
+      reader.fail('the lease of an etcd key has no id');
+    return file;
+  }
+
+  #readReplaced(
+    reader: ByteReader,
+    bytes: Uint8Array,
+    key: string,
+    reference: ValueReference | null,
+  ): EtcdFile {
+    const lease = readEtcdLeaseId(reader);
+    const length = reader.remainingBytes;
+    const isAdopted = reference === null && this.#values?.shouldAdopt(etcdPrefix, length) === true;
+    let file: EtcdFile;
+    if (reference === null && !isAdopted && isShortValue(length)) {
+      file = createShortEtcdFile(key, bytes, reader.skip(length), reader.offset, noRecord);
+    } else {
+      const body =
+        reference?.length ?? (isAdopted ? reader.restAsView() : reader.copyRestToSlab(this.#slabs));
+      file = new LongEtcdFile(key, body, noRecord, zeroDigest);
+      if (reference !== null) this.#values?.attach(file, reference);
+      else if (isAdopted) this.#values?.adopt(file);
+    }
+    file.etcdLease = lease;
+    return file;
+  }
+
+  #addBaseKey(reader: ByteReader, kv: EtcdVersion): void {
     const base = this.#keysBeforeHistory;
     if (kv.version === 0 || kv.key <= (base.at(-1)?.key ?? ''))
       reader.fail('etcd keys out of order');
@@ -299,7 +338,7 @@ export class EtcdIndexReader {
     if (this.#keysBeforeHistoryLeft === 0) this.#keys = KeyTree.fromSorted(base.splice(0));
   }
 
-  #addChange(reader: ByteReader, kv: EtcdKeyValue, previous: EtcdKeyValue | null): void {
+  #addChange(reader: ByteReader, kv: EtcdVersion, previous: EtcdVersion | null): void {
     const { modRevision, createRevision, version } = kv;
     if (modRevision < Math.max(this.#lastChangeRevision, this.#header.compactRevision)) {
       reader.fail('etcd changes out of order');

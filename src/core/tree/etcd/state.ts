@@ -3,10 +3,10 @@ import { type LeaseId, limits, noLease } from '../../../base/index.ts';
 import { type EtcdAuth, emptyEtcdAuth } from '../auth/types.ts';
 import { ByteWriter } from '../snapshot/bytes.ts';
 import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
-import type { Digest, File } from '../types.ts';
+import type { Digest } from '../types.ts';
 import { EtcdHistory, type EtcdKeys } from './history.ts';
 import { KeyTree } from './key-tree.ts';
-import { createTombstone, EtcdKeyValue } from './key-value.ts';
+import type { EtcdVersion } from './version.ts';
 
 /** Links an etcd lease id to a lease of the tree. `key` is the id by which its tree is sorted. */
 type EtcdLease = { readonly key: string; readonly id: bigint; readonly lease: LeaseId };
@@ -16,7 +16,7 @@ export type EtcdState = {
   readonly revision: number;
   /** The oldest revision that can be read or watched, or 0 before the first compaction. */
   readonly compactRevision: number;
-  /** The live keys: exactly one for each file under /etcd. */
+  /** The live keys, which are also the files under /etcd. */
   readonly keys: EtcdKeys;
   /** The changes from `compactRevision` on, including those of that revision. */
   readonly history: EtcdHistory;
@@ -50,13 +50,19 @@ export const createEtcdState = (historyBytesMax: number): EtcdState => ({
 const scratch = new ByteWriter();
 
 /** Returns the digest of a live key, in a shared object that the next call overwrites. */
-export function mixKey({ key, createRevision, modRevision, version, lease }: EtcdKeyValue): Digest {
+export function mixKey({
+  key,
+  createRevision,
+  modRevision,
+  version,
+  etcdLease,
+}: EtcdVersion): Digest {
   scratch.clear();
   scratch.text(key);
   scratch.varint(createRevision);
   scratch.varint(modRevision);
   scratch.varint(version);
-  if (lease !== 0n) scratch.text(String(lease));
+  if (etcdLease !== 0n) scratch.text(String(etcdLease));
   return scratch.withBuffer(mixBytes);
 }
 
@@ -69,8 +75,8 @@ function mixLease(id: bigint, lease: LeaseId): Digest {
 
 function update(
   etcd: EtcdState,
-  kv: EtcdKeyValue,
-  previous: EtcdKeyValue | null,
+  kv: EtcdVersion,
+  previous: EtcdVersion | null,
   history: EtcdHistory,
   revision: number,
 ): EtcdState {
@@ -95,37 +101,19 @@ function update(
 }
 
 /** Stores a version, or removes the key of a tombstone, without a revision or a change in the history. */
-export const withKey = (etcd: EtcdState, kv: EtcdKeyValue): EtcdState =>
-  update(etcd, kv, etcd.keys.get(kv.key) ?? null, etcd.history, etcd.revision);
+export const withKey = (
+  etcd: EtcdState,
+  kv: EtcdVersion,
+  previous: EtcdVersion | null,
+): EtcdState => update(etcd, kv, previous, etcd.history, etcd.revision);
 
 /** Stores a version or tombstone, appends it to the history, and advances to its revision. */
 export const withChange = (
   etcd: EtcdState,
-  kv: EtcdKeyValue,
-  previous: EtcdKeyValue | null = etcd.keys.get(kv.key) ?? null,
+  kv: EtcdVersion,
+  previous: EtcdVersion | null,
 ): EtcdState =>
   update(etcd, kv, previous, etcd.history.with(kv, previous, etcd.keys), kv.modRevision);
-
-/** Records that the file of `key` was written at `revision`, or deleted if `file` is `null`. */
-export function withFileEvent(
-  etcd: EtcdState,
-  key: string,
-  file: File | null,
-  revision: number,
-): EtcdState {
-  const previous = etcd.keys.get(key) ?? null;
-  // All versions of a key share one string.
-  const shared = previous?.key ?? key;
-  if (file === null) {
-    const tombstone = createTombstone(shared, revision);
-    return etcd.importId === 0 ? withChange(etcd, tombstone, previous) : withKey(etcd, tombstone);
-  }
-  const created = previous?.createRevision ?? revision;
-  const version = (previous?.version ?? 0) + 1;
-  const lease = etcdLeaseId(etcd, file.lease);
-  const kv = new EtcdKeyValue(shared, created, revision, version, lease, file);
-  return withChange(etcd, kv, previous);
-}
 
 /** Returns the tree's id of the etcd lease `id`, or `undefined` if there is no such lease. */
 export const findEtcdLease = (etcd: EtcdState, id: bigint): LeaseId | undefined =>

@@ -86,7 +86,7 @@ function checkPuts(draft: Draft, etcd: EtcdState, { operations }: TxnPlan): Etcd
     const { key, lease, ignoreValue, ignoreLease } = operation;
     if ((ignoreValue || ignoreLease) && etcd.keys.get(key) === undefined) return 'keyNotFound';
     if (lease !== 0n && findUsableLease(draft, etcd, lease) === undefined) return 'leaseNotFound';
-    if (ignoreValue) reusedBytes += etcd.keys.get(key)?.valueLength ?? 0;
+    if (ignoreValue) reusedBytes += etcd.keys.get(key)?.length ?? 0;
   }
   return reusedBytes > limits.etcdReusedBytesMax ? 'requestTooLarge' : null;
 }
@@ -132,7 +132,7 @@ function* readReusedValues(
   if (!files.every(isLoaded)) yield files;
   return operations.map((it) =>
     reusesValue(it)
-      ? { ...it, value: must(keys.get(it.key), 'a reused key must exist').value }
+      ? { ...it, value: must(keys.get(it.key)?.file, 'a reused key must exist').body }
       : it,
   );
 }
@@ -147,15 +147,15 @@ function toStorablePath({ limits: { pathBytesMax } }: TreeState, key: string): P
 function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): EtcdReason | null {
   const path = toStorablePath(state, it.key);
   if (path === null) return 'keyTooLong';
-  const old = draft.files.get(path);
+  const old = draft.etcd?.keys.get(it.key)?.file ?? null;
   let lease = it.lease === 0n ? noLease : (findEtcdLease(etcd, it.lease) ?? noLease);
   if (it.ignoreValue || it.ignoreLease) {
     // An earlier operation may have deleted the key.
-    if (old === undefined) return 'keyNotFound';
+    if (old === null) return 'keyNotFound';
     if (it.ignoreLease) lease = old.lease;
   }
   if (lease !== old?.lease && isLeaseFull(draft, state, lease, path)) return 'tooManyLeaseKeys';
-  draft.updateEtcdKey(it.key, draft.setWithoutEtcdIndex(path, it.value, lease, old));
+  draft.putEtcdKey(it.key, path, it.value, lease, old);
   return null;
 }
 
@@ -165,8 +165,8 @@ function* deleteRange(draft: Draft, range: EtcdDeleteRange): Steps<number> {
   const { keys } = must(draft.etcd, 'the etcd API must be enabled');
   const [from, to] = findRanks(keys, range);
   for (let at = from; at < to; at += keysPerLookup) {
-    for (const { key } of keys.slice(at, Math.min(to, at + keysPerLookup))) {
-      draft.deleteEtcdKey(key);
+    for (const kv of keys.slice(at, Math.min(to, at + keysPerLookup))) {
+      draft.deleteEtcdKey(kv);
       yield;
     }
   }

@@ -14,14 +14,14 @@ export type ValueScan<T> = Generator<number | ValueBatch, T, undefined>;
 const batchKeysMax = 1024;
 
 /** Calls `test` for each key while its `neededFile` is loaded. Returns false as soon as `test` does. */
-export function* scanEveryValue(
-  kvs: readonly EtcdKeyValue[],
-  test: (kv: EtcdKeyValue) => boolean,
-  neededFile: (kv: EtcdKeyValue) => File | null | undefined = ({ file }) => file,
+export function* scanEveryValue<T extends Pick<EtcdKeyValue, 'file'>>(
+  kvs: readonly T[],
+  test: (kv: T) => boolean,
+  neededFile: (kv: T) => File | null | undefined = ({ file }) => file,
 ): ValueScan<boolean> {
   let [start, bytes] = [0, 0];
   for (let end = 1; end <= kvs.length; end++) {
-    bytes += (kvs[end - 1] as EtcdKeyValue).valueLength;
+    bytes += (kvs[end - 1] as T).file?.length ?? 0;
     const isFull = bytes >= limits.etcdResponsePartBytes || end - start === batchKeysMax;
     if (!isFull && end < kvs.length) continue;
     const batch = kvs.slice(start, end);

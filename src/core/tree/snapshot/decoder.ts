@@ -16,24 +16,33 @@ import {
   sameBytes,
   term,
 } from '../../../base/index.ts';
-import { decodePathBytes, isInEtcd, parsePath, rootPath } from '../../paths/index.ts';
+import {
+  decodePathBytes,
+  etcdPathBytesToKey,
+  isInEtcd,
+  parsePath,
+  rootPath,
+} from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
+import { KeySorter } from '../etcd/key-tree.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
+import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from '../etcd/version.ts';
 import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
+import { FileMap } from '../storage/file-map.ts';
 import { readFileRecord } from '../storage/file-record.ts';
-import { fileLargePartBytes, isLargeValue, largePartBytes } from '../storage/large-values.ts';
-import type { Namespace } from '../storage/namespace.ts';
+import { fileLargePartBytes, largePartBytes } from '../storage/large-values.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
-import { packedBytesMax, type UnpackedFile } from '../storage/packed-files.ts';
+import { packedBytesMax } from '../storage/packed-files.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
-import { isLoaded, StoredEvent, StoredFile, WrittenFile } from '../storage/stored.ts';
+import { isLoaded, NativeFile, StoredEvent, StoredFile } from '../storage/stored.ts';
 import {
   type Authorship,
   authorsVersion,
   type Digest,
   type Event,
   etcdVersion,
+  type File,
   laterLimits,
   newestVersion,
   sessionsVersion,
@@ -90,7 +99,7 @@ type SnapshotHeader = {
 };
 
 /** The files and leases of a snapshot. */
-type DecodedTree = Namespace & ReturnType<LeasesReader['finish']>;
+type DecodedTree = ReturnType<NamespaceBuilder['finish']> & ReturnType<LeasesReader['finish']>;
 
 /** Decodes a snapshot incrementally, from chunks that may be split at any byte. */
 export type SnapshotDecoder = {
@@ -165,7 +174,8 @@ class TreeSnapshotDecoder {
   #tree: DecodedTree | null = null;
   /** `null` until the first record of the etcd index. */
   #etcdReader: EtcdIndexReader | null = null;
-  readonly #etcdFiles: UnpackedFile[] = [];
+  readonly #etcdFiles = new KeySorter<EtcdFile>();
+  #fileCount = 0;
 
   constructor({ values = null, copies = false }: DecoderOptions) {
     this.#diskValues = values;
@@ -263,12 +273,12 @@ class TreeSnapshotDecoder {
       this.#lastEventPreviousValue = readFlag(reader) ? reader.rest() : null;
     } else if (this.#leases.size < header.leaseCount) {
       this.#leases.readLease(reader, header.state.behaviourVersion);
-    } else if (this.#namespace.size < header.fileCount) {
+    } else if (this.#fileCount < header.fileCount) {
       file = this.#readFile(reader, header, reference, digest);
     } else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
       this.#etcdReader ??= new EtcdIndexReader(
         header.etcd,
-        { ...this.#finishTree(header), etcdFiles: this.#etcdFiles },
+        { ...this.#finishTree(header), etcdFiles: this.#etcdFiles.takeSorted() },
         snapshotFormatFor(header.state.behaviourVersion),
         this.#diskValues,
       );
@@ -323,27 +333,30 @@ class TreeSnapshotDecoder {
       header.etcd !== null || this.#diskValues !== null || largePartBytes(bodyBytes) > 0;
     const name = needsName ? decodePathBytes(path) : rootPath;
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
-    // The etcd index refers to its files, and every lookup of a packed file would make a copy.
-    const isEtcdFile = header.etcd !== null && isInEtcd(name);
+    this.#fileCount++;
+    const key =
+      header.etcd !== null && isInEtcd(name)
+        ? (etcdPathBytesToKey(path) ?? reader.fail('a file under /etcd has no key'))
+        : null;
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
-    const isLarge =
-      reference !== null ||
-      isAdopted ||
-      bodyBytes > packedBytesMax ||
-      (isEtcdFile && isLargeValue(name, bodyBytes));
-    if (!isLarge && !isEtcdFile) {
-      this.#namespace.add(path, record, end, null);
+    const isSmall = key === null ? bodyBytes <= packedBytesMax : isShortValue(bodyBytes);
+    if (isSmall && reference === null && !isAdopted) {
+      if (key === null) this.#namespace.add(path, record, end, null);
+      else this.#etcdFiles.add(createShortEtcdFile(key, path.bytes, bodyAt, end, record));
       return null;
     }
-    const body = reference?.length ?? this.#slabs.copy(path.bytes, bodyAt, end);
-    const file = isLarge
-      ? new WrittenFile(name, body, created, changed, lease, record, digest)
-      : new StoredFile(body, created, changed, lease, record.by, record.wallSeconds);
+    // An adopted value leaves memory soon, so it needs no copy.
+    const body =
+      reference?.length ??
+      (isAdopted ? path.bytes.subarray(bodyAt, end) : this.#slabs.copy(path.bytes, bodyAt, end));
+    const file =
+      key === null
+        ? new NativeFile(name, body, record, digest)
+        : new LongEtcdFile(key, body, record, digest);
     if (reference !== null) this.#diskValues?.attach(file, reference);
     else if (isAdopted) this.#diskValues?.adopt(file);
-    const unpacked = { path: name, file };
-    if (isEtcdFile) this.#etcdFiles.push(unpacked);
-    this.#namespace.add(path, record, end, unpacked);
+    if (file instanceof LongEtcdFile) this.#etcdFiles.add(file);
+    else this.#namespace.add(path, record, end, { path: name, file });
     return file;
   }
 
@@ -357,14 +370,16 @@ class TreeSnapshotDecoder {
     const tree = this.#finishTree(header);
     const etcd = this.#etcdReader?.finish() ?? null;
     if (typeof etcd === 'string') return this.#fail(etcd);
+    const files = new FileMap(tree.files, etcd?.keys);
     return {
       ...header.state,
       ...tree,
+      files,
       etcd,
       filesDigest: this.#filesDigestSum.sum,
       fileBytes: this.#fileBytes,
       largeValueBytes: this.#largeValueBytes,
-      lastEvent: this.#rebuildLastEvent(header, tree.files),
+      lastEvent: this.#rebuildLastEvent(header, files),
     };
   }
 
@@ -408,9 +423,7 @@ function copyRecord(
 ): void {
   const start = writer.beginRecord();
   const isReferenced = file !== null && file.source !== null;
-  const flags = isReferenced
-    ? writeReference(writer, file, file instanceof WrittenFile ? file : null)
-    : 0;
+  const flags = isReferenced ? writeReference(writer, file, (file as File).digest ?? null) : 0;
   writer.raw(bytes, from, isReferenced ? end - file.length : end);
   writer.endRecord(start, flags);
 }

@@ -2,7 +2,7 @@ import { readUint32LE } from '../../../base/index.ts';
 import type { Path, PathBytes } from '../../paths/index.ts';
 import { hashAuthor } from '../authors.ts';
 import type { FileRecord } from '../storage/file-record.ts';
-import type { Authorship, Digest, File } from '../types.ts';
+import type { Digest, File } from '../types.ts';
 
 export const zeroDigest: Digest = { a: 0, b: 0, c: 0, d: 0 };
 
@@ -70,21 +70,14 @@ export class DigestSum implements Digest {
  * overwrites.
  */
 export const mixFile = (path: Path, file: Omit<File, 'digest'>): Digest =>
-  mixFileFields(path, file.body, file.created, file.changed, file.lease, file);
+  mixFileFields(path, file.body, file);
 
-/** Like `mixFile`, but takes the file's fields separately. */
-export function mixFileFields(
-  path: Path,
-  body: Uint8Array,
-  created: number,
-  changed: number,
-  lease: number,
-  authorship: Authorship,
-): Digest {
+/** Like `mixFile`, but takes the body separately. */
+export function mixFileFields(path: Path, body: Uint8Array, file: FileRecord): Digest {
   mixer.reset();
   mixer.mixAscii(path);
   mixer.mixByteRange(body);
-  return finishFileDigest(body.length, created, changed, lease, authorship);
+  return finishFileDigest(body.length, file);
 }
 
 /**
@@ -100,15 +93,12 @@ export function mixEncodedFile(
   mixer.reset();
   mixer.mixByteRange(bytes, offset, offset + length);
   mixer.mixByteRange(bytes, bodyAt, end);
-  return finishFileDigest(end - bodyAt, file.created, file.changed, file.lease, file);
+  return finishFileDigest(end - bodyAt, file);
 }
 
 function finishFileDigest(
   length: number,
-  created: number,
-  changed: number,
-  lease: number,
-  { by, wallSeconds }: Authorship,
+  { created, changed, lease, by, wallSeconds }: FileRecord,
 ): Digest {
   mixer.mixBlock(length, created | 0, changed | 0, lease | 0);
   mixer.mixBlock(0, highBits(created), highBits(changed), highBits(lease));

@@ -18,7 +18,7 @@ import { PathMap, PathMapBuilder } from './path-map.ts';
 
 /** The files and directories of a state. */
 export type Namespace = {
-  readonly files: PathMap<File>;
+  readonly files: Pick<PathMap<File>, 'has'>;
   readonly directories: Directories;
 };
 
@@ -60,11 +60,6 @@ export class NamespaceBuilder {
     this.#enterDirectory(rootPath);
   }
 
-  /** The number of files. */
-  get size(): number {
-    return this.#files.size;
-  }
-
   /**
    * Validates and records the path of the next file. @returns the reason if the path is invalid,
    * otherwise `null`.
@@ -93,12 +88,12 @@ export class NamespaceBuilder {
     return null;
   }
 
-  /** Adds the file whose path was last passed to `acceptNextPath`. See `PackedFilesBuilder.add`. */
+  /** Adds the native file whose path was last passed to `acceptNextPath`. See `PackedFilesBuilder.add`. */
   add(path: PathBytes, file: FileRecord, end: number, unpacked: UnpackedFile | null): void {
     this.#files.add(path, file, end, unpacked);
   }
 
-  finish(hasAuthors: boolean): Namespace {
+  finish(hasAuthors: boolean): { files: PathMap<File>; directories: Directories } {
     while (this.#openDirectories.length > 0) this.#leaveDirectory();
     const directories = new Directories(this.#shallowDirectories.finish(), this.#deepDirectories);
     return { files: this.#files.finish(hasAuthors), directories };

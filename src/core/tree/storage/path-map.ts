@@ -22,7 +22,7 @@ const oldValueBytes = 160;
 
 const weightless = (): number => 0;
 
-type EntryBatch<V> = { readonly paths: Path[]; readonly values: (V | undefined)[] };
+export type EntryBatch<V> = { readonly paths: Path[]; readonly values: (V | undefined)[] };
 
 /**
  * Compact, indexed storage for the initial values of a map. Values can be removed but not added.

@@ -32,6 +32,14 @@ export class SlabAllocator {
     return copy;
   }
 
+  /** Returns a read-only array with one byte for each character of `text`. */
+  copyLatin1(text: string): Uint8Array {
+    if (text === '') return noBytes;
+    const copy = this.#allocate(text.length);
+    for (let i = 0; i < text.length; i++) copy[i] = text.charCodeAt(i);
+    return copy;
+  }
+
   #allocate(length: number): Uint8Array {
     if (length >= ownBytesMin) return new Uint8Array(length);
     if (this.#usedBytes + length > this.#slab.byteLength) {

@@ -1,6 +1,7 @@
 import { type LeaseId, must, noBytes, noLease, type Revision } from '../../../base/index.ts';
 import type { Path } from '../../paths/index.ts';
 import type { Author, Authorship, Digest, Event, File } from '../types.ts';
+import type { FileRecord } from './file-record.ts';
 
 /** A file of values on this node's disk. */
 export type ValueSource = {
@@ -91,37 +92,44 @@ export class StoredFile implements File {
 
 /**
  * A file that was written since this node started, or has a large body. It doubles as its own digest,
- * so that replacing it does not need the body, and stores its path so that an overwrite can reuse
- * that string.
+ * so that replacing it does not need the body.
  */
-export class WrittenFile extends StoredFile implements Digest {
-  readonly path: Path;
+export abstract class WrittenFile extends StoredFile implements Digest {
+  abstract readonly path: Path;
   readonly a: number;
   readonly b: number;
   readonly c: number;
   readonly d: number;
 
   constructor(
-    path: Path,
     body: Uint8Array | number,
-    created: Revision,
-    changed: Revision,
-    lease: LeaseId,
-    { by, wallSeconds }: Authorship,
+    { created, changed, lease, by, wallSeconds }: FileRecord,
     { a, b, c, d }: Digest,
   ) {
     super(body, created, changed, lease, by, wallSeconds);
-    this.path = path;
     this.a = a;
     this.b = b;
     this.c = c;
     this.d = d;
   }
 
-  get digest(): Digest {
+  get digest(): Digest | undefined {
     return this;
   }
 }
+
+/** A written file that is not an etcd key. It stores its path so that an overwrite can reuse that string. */
+export class NativeFile extends WrittenFile {
+  readonly path: Path;
+
+  constructor(path: Path, body: Uint8Array | number, record: FileRecord, digest: Digest) {
+    super(body, record, digest);
+    this.path = path;
+  }
+}
+
+/** A file that describes the event that wrote it, except for the previous value. */
+type NamedFile = File & { readonly path: Path };
 
 /**
  * An event as stored in the history. It references the old and new files, which hold the bodies.
@@ -172,14 +180,6 @@ export class StoredEvent implements Event {
     return bodyLength(this.#file) + bodyLength(this.#previousFile);
   }
 
-  /**
-   * The written file, which describes the whole event except the previous value, or `null` if there
-   * is none.
-   */
-  get writtenFile(): WrittenFile | null {
-    return this.#file instanceof WrittenFile ? this.#file : null;
-  }
-
   get file(): File | null {
     return this.#file;
   }
@@ -190,21 +190,19 @@ export class StoredEvent implements Event {
 }
 
 /** The compact form of an event, for long-term retention. */
-export type CompactEvent = WrittenFile | Event;
+export type CompactEvent = NamedFile | Event;
 
 /** Returns an event's compact form, and the previous file if that form does not include it. */
 export const compactEvent = (
   event: Event,
 ): { readonly trace: CompactEvent; readonly before: File | null } =>
-  event instanceof StoredEvent && event.writtenFile !== null
-    ? { trace: event.writtenFile, before: event.previousFile }
+  event instanceof StoredEvent && event.file !== null && 'path' in event.file
+    ? { trace: event.file as NamedFile, before: event.previousFile }
     : { trace: event, before: null };
 
 /** The inverse of `compactEvent`. */
 export const expandEvent = (trace: CompactEvent, before: File | null): Event =>
-  trace instanceof WrittenFile
-    ? new StoredEvent('set', trace.path, trace.changed, trace, before, trace)
-    : trace;
+  'kind' in trace ? trace : new StoredEvent('set', trace.path, trace.changed, trace, before, trace);
 
 /** Returns true if the file that an event replaced or deleted is known to have had a lease. */
 export const wasLeased = (event: Event): boolean =>
@@ -213,7 +211,7 @@ export const wasLeased = (event: Event): boolean =>
 /** The length of a file's body, without allocating a view of it. */
 export const bodyLength = (file: File | null | undefined): number => {
   if (file === null || file === undefined) return 0;
-  return file instanceof StoredFile ? file.length : file.body.length;
+  return file.length ?? file.body.length;
 };
 
 /** Returns the combined length of an event's new and previous bodies. */

@@ -23,7 +23,7 @@ export interface SnapshotValues {
 export interface SnapshotContents {
   readonly revision: number;
   /** The live keys, in ascending order of `modRevision`. */
-  readonly keys: readonly KeyValue[];
+  readonly keys: Pick<readonly KeyValue[], 'length' | 'at'>;
   /** Supplies the values of `keys`, if they may not be in memory. */
   readonly values?: SnapshotValues;
   /** In the order of `compareSnapshotLeases`. */
@@ -55,7 +55,7 @@ const toBucket = <T>(
 function toKeyBucket({ keys, revision, values }: SnapshotContents): BoltBucket {
   const needsMarker = (keys.at(-1)?.modRevision ?? 1) < revision;
   const encode = (index: number, getValue: (kv: KeyValue) => Uint8Array): BoltEntry => {
-    const kv = keys[index];
+    const kv = keys.at(index);
     // The position only has to distinguish the keys of one revision, so the index serves.
     const key = encodeRevisionKey(kv?.modRevision ?? revision, index);
     if (kv === undefined) return { key: Uint8Array.of(...key, tombstoneMark), value: noBytes };
@@ -76,7 +76,7 @@ function toKeyBucket({ keys, revision, values }: SnapshotContents): BoltBucket {
     entryAt: (index) => encode(index, (kv) => values?.takeAt(index) ?? kv.value),
     measureAt(index) {
       const { key, value } = encode(index, () => noBytes);
-      const length = values?.lengthAt(index) ?? keys[index]?.value.length ?? 0;
+      const length = values?.lengthAt(index) ?? keys.at(index)?.value.length ?? 0;
       return { key, valueBytes: value.length + valueFieldBytes(length) };
     },
   };

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
 import { type ClusterError, limits, must, Ring } from '../../../base/index.ts';
 import {
-  type EtcdKeyValue,
+  EtcdKeyValue,
+  type EtcdVersion,
   leaseKey,
   type Scan,
   scanSort,
@@ -83,12 +84,12 @@ export const snapshotService: ServiceFactory = (context) => {
 
 /** Holds the values of the next few pages. */
 class ValueWindow implements SnapshotValues {
-  readonly #keys: readonly EtcdKeyValue[];
+  readonly #keys: readonly EtcdVersion[];
   /** By the index of their key. */
   readonly #bodies = new Ring<Uint8Array>(0);
   #bytes = 0;
 
-  constructor(keys: readonly EtcdKeyValue[]) {
+  constructor(keys: readonly EtcdVersion[]) {
     this.#keys = keys;
   }
 
@@ -97,7 +98,7 @@ class ValueWindow implements SnapshotValues {
   }
 
   lengthAt(index: number): number {
-    return this.#keys[index]?.valueLength ?? 0;
+    return this.#keys[index]?.length ?? 0;
   }
 
   takeAt(index: number): Uint8Array {
@@ -113,7 +114,7 @@ class ValueWindow implements SnapshotValues {
     const files = batch.flatMap(({ file }) => file ?? []);
     const onLoaded = (error: ClusterError | null): void => {
       if (error !== null) return done(error);
-      for (const { value } of batch) this.#bodies.push(value);
+      for (const { body } of files) this.#bodies.push(body);
       this.#bytes += bytes;
       done(null);
     };
@@ -139,7 +140,7 @@ function* scanLayout(
     const lengthMs = state.leases.get(leaseKey(lease))?.lengthMs ?? 0;
     if (leases.push({ id, ttl: Math.ceil(lengthMs / 1000) }) % keysPerStep === 0) yield keysPerStep;
   }
-  const keys: EtcdKeyValue[] = [];
+  const keys: EtcdVersion[] = [];
   for (const kv of etcd.keys) if (keys.push(kv) % keysPerStep === 0) yield pageCost;
   const sorted = yield* scanSort(keys, (a, b) => a.modRevision - b.modRevision);
   const values = new ValueWindow(sorted);
@@ -149,7 +150,13 @@ function* scanLayout(
       ? { isEnabled: tokenKey !== null, revision, users: [...users], roles: [...roles] }
       : undefined,
     revision: etcd.revision,
-    keys: sorted,
+    keys: {
+      length: sorted.length,
+      at: (index) => {
+        const kv = sorted.at(index);
+        return kv && new EtcdKeyValue(kv);
+      },
+    },
     values,
     leases: yield* scanSort(leases, compareSnapshotLeases),
   });

@@ -6,7 +6,7 @@ import type { EtcdFacts } from './messages.ts';
 export function findEtcdFacts({ etcd }: Pick<TreeState, 'etcd'>, path: Path): EtcdFacts | null {
   const kv = isInEtcd(path) ? etcd?.keys.get(etcdPathToKey(path) ?? '') : undefined;
   if (kv === undefined) return null;
-  const { createRevision, modRevision, version, lease } = kv;
+  const { createRevision, modRevision, version, etcdLease: lease } = kv;
   return {
     createRevision,
     modRevision,

@@ -2,7 +2,7 @@
 import { isInEtcd, parsePath } from '../../../core/paths/index.ts';
 import {
   bodyLength,
-  type EtcdKeyValue,
+  type EtcdVersion,
   eventFiles,
   type File,
   isLoaded,
@@ -72,7 +72,7 @@ export function* listValues(state: TreeState, history: History): Generator<Named
   }
 }
 
-const nameVersion = ({ key, modRevision, file }: EtcdKeyValue): NamedFile => ({
+const nameVersion = ({ key, modRevision, file }: EtcdVersion): NamedFile => ({
   isEtcd: true,
   name: key,
   changed: modRevision,

@@ -4,8 +4,8 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { leaseId, limits, utf8 } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
-import { EtcdKeyValue } from '../../../../src/core/tree/etcd/key-value.ts';
 import { createEtcdState, withChange } from '../../../../src/core/tree/etcd/state.ts';
+import { createTombstone } from '../../../../src/core/tree/etcd/version.ts';
 import {
   decodeReply,
   type EtcdCompare,
@@ -323,11 +323,12 @@ it('encodes and decodes every kind of reply', () => {
 it.each([1, 1024])(
   'frees a rejected change that follows %i others in the history',
   async (count) => {
-    const version = (n: number) => new EtcdKeyValue('a', 2, n + 1, n, 0n, null);
+    const change = (n: number) =>
+      withChange(etcd, { ...createTombstone('a', n + 1), version: n }, etcd.keys.get('a') ?? null);
     let etcd = createEtcdState(2 ** 30);
-    for (let n = 1; n <= count; n++) etcd = withChange(etcd, version(n));
-    const rejected = (() => new WeakRef(withChange(etcd, version(count + 1)).keys.get('a')))();
-    etcd = withChange(etcd, version(count + 1));
+    for (let n = 1; n <= count; n++) etcd = change(n);
+    const rejected = (() => new WeakRef(change(count + 1).keys.get('a')))();
+    etcd = change(count + 1);
     await setImmediate();
     setFlagsFromString('--expose-gc');
     runInNewContext('gc')();

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createPrng } from '../../../../src/base/index.ts';
-import { KeyTree } from '../../../../src/core/tree/etcd/key-tree.ts';
+import { KeySorter, KeyTree } from '../../../../src/core/tree/etcd/key-tree.ts';
 
 it('matches a sorted list while it grows and shrinks, and leaves older versions unchanged', () => {
   const { below } = createPrng(Number(process.env['RANDOM_SEED'] ?? 1));
@@ -44,4 +44,14 @@ it.each([0, 1, 17, 257, 600])('is built from %i sorted items', (length) => {
   expect(items.map(({ key }) => tree.get(key))).toEqual(items);
   expect(items.map(({ key }) => tree.rank(key))).toEqual([...items.keys()]);
   expect(items.reduce((rest, { key }) => rest.without(key), tree).size).toBe(0);
+});
+
+it('sorts keys that arrive in order, nearly in order or at random', () => {
+  const { below } = createPrng(1);
+  const sorter = new KeySorter<{ key: string }>();
+  for (const disorder of [1, 50, 100_000]) {
+    const keys = Array.from({ length: 5000 }, (_, i) => `${1e6 + i + below(disorder)}-${i}`);
+    for (const key of keys) sorter.add({ key });
+    expect(sorter.takeSorted().map(({ key }) => key)).toEqual(keys.sort());
+  }
 });

@@ -34,9 +34,9 @@ it.each([
 ])('rejects with %s before it deletes anything', (reason, operation) => {
   const tree = new EtcdDriver({ checked: false, version });
   tree.fill('k', 10);
-  const { files } = tree.state;
+  const { directories } = tree.state;
   expect(tree.act(txn(del('k', '\0'), operation))).toBe(reason);
-  expect(files.laterWriteCount).toBe(0);
+  expect(directories.shallowChildCounts.laterWriteCount).toBe(0);
 });
 
 it('a range set contains exactly the keys of its ranges', () => {

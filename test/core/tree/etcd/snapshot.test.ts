@@ -2,7 +2,6 @@ import { expect, test } from 'vitest';
 import { concatBytes, createPrng } from '../../../../src/base/index.ts';
 import { etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import { EtcdHistory } from '../../../../src/core/tree/etcd/history.ts';
-import { EtcdKeyValue } from '../../../../src/core/tree/etcd/key-value.ts';
 import { withChange, withKey, withLease } from '../../../../src/core/tree/etcd/state.ts';
 import {
   checkTree,
@@ -27,7 +26,7 @@ function decode(bytes, chunkBytes = bytes.length) {
 
 const listChanges = ({ etcd: { history } }) =>
   history
-    .slice(history.start, history.end)
+    .slice(history.startPosition, history.endPosition)
     .map(({ kv, previous }) => [plainKv(kv), previous && plainKv(previous)]);
 
 /** Has keys from before the compaction, replaced and deleted versions, and leases. */
@@ -117,17 +116,23 @@ test('every truncation and every flipped bit is rejected as corruption', () => {
 
 const { state: sample } = createSample();
 const withIndex = (etcd) => ({ ...sample, etcd });
-const version = (key, create, mod, count) =>
-  new EtcdKeyValue(key, create, mod, count, 0n, sample.etcd.keys.get('/a').file);
+const a = sample.etcd.keys.get('/a');
+const version = (key, createRevision, modRevision, count) => ({
+  ...{ key, createRevision, modRevision, version: count },
+  ...{ etcdLease: 0n, file: a.file, length: a.length, replacedAtPosition: -1 },
+});
 
 test.each([
-  ['a key without a file', withChange(sample.etcd, version('/x', 5, 5, 1)), /no file/, /^T9/],
-  ['a skipped version', withChange(sample.etcd, version('/a', 2, 5, 9)), /not follow/, null],
+  ['a key without a file', withChange(sample.etcd, version('/x', 5, 5, 1), null), /no file/, /^T9/],
+  ['a skipped version', withChange(sample.etcd, version('/a', 2, 5, 9), a), /not follow/, null],
   ['an unknown lease', withLease(sample.etcd, 9n, 999), /missing or shared lease/, /^T9/],
   ['a key from the future', { ...sample.etcd, revision: 3 }, /future revision/, /^T10/],
   [
     'a file without a key',
-    { ...withKey(sample.etcd, version('/c', 0, 4, 0)), history: EtcdHistory.empty() },
+    {
+      ...withKey(sample.etcd, version('/c', 0, 4, 0), sample.etcd.keys.get('/c')),
+      history: EtcdHistory.empty(),
+    },
     /do not match the files/,
     /^T9/,
   ],
@@ -144,7 +149,7 @@ test('the digest covers the revisions, the limit, the numbers of live keys and t
     { ...etcd, revision: 5 },
     { ...etcd, compactRevision: 2 },
     { ...etcd, historyBytesMax: 1 },
-    withKey(etcd, version('/a', 2, 4, 4)),
+    withKey(etcd, version('/a', 2, 4, 4), a),
     withLease(etcd, 9n, 1),
   ];
   const digests = variants.map((each) => formatStateDigest(withIndex(each)));

@@ -3,7 +3,7 @@ import {
   type Command,
   defaultTreeLimits,
   type EtcdAction,
-  type EtcdKeyValue,
+  EtcdKeyValue,
   type EtcdOperation,
   type EtcdTxn,
   emptyTree,
@@ -42,14 +42,12 @@ export const txn = (...success: EtcdOperation[]): EtcdTxn => ({
   failure: [],
 });
 
-export const plainKv = (kv: EtcdKeyValue) => ({
-  key: kv.key,
-  value: decodeUtf8(kv.value),
-  create: kv.createRevision,
-  mod: kv.modRevision,
-  version: kv.version,
-  lease: kv.lease,
-});
+/** Takes a key of a result, or a version of the index. */
+export function plainKv(given) {
+  const kv = given instanceof EtcdKeyValue ? given : new EtcdKeyValue(given);
+  const { key, createRevision: create, modRevision: mod, version, lease } = kv;
+  return { key, value: decodeUtf8(kv.value), create, mod, version, lease };
+}
 
 /** A tree with the etcd API enabled. Every command passes through its log encoding. */
 export class EtcdDriver extends Driver {

@@ -1,7 +1,7 @@
 import { assert, type ClusterError } from '../../../../base/index.ts';
 import {
   checkEtcdTxn,
-  type EtcdKeyValue,
+  EtcdKeyValue,
   type EtcdTxn,
   type Reply,
 } from '../../../../core/tree/index.ts';
@@ -118,7 +118,7 @@ class Contender {
     if (own === undefined) return this.#call.fail(keyLostError);
     this.#call.runScanInSlices(scanQueue(etcd, name, own.createRevision), (predecessor) => {
       this.#mayRemoveKey = predecessor !== null;
-      if (predecessor === null) onAcquired(own, etcd.revision);
+      if (predecessor === null) onAcquired(new EtcdKeyValue(own), etcd.revision);
       else this.#waitForDeletion([predecessor.key, own.key], etcd.revision + 1);
     });
   }

@@ -1,12 +1,13 @@
 // The reads and writes that locks and elections are made of.
 import { noBytes } from '../../../../base/index.ts';
-import type {
-  EtcdKeyRange,
+import {
+  type EtcdKeyRange,
   EtcdKeyValue,
-  EtcdOperation,
-  EtcdState,
-  EtcdTxn,
-  Scan,
+  type EtcdOperation,
+  type EtcdState,
+  type EtcdTxn,
+  type EtcdVersion,
+  type Scan,
 } from '../../../../core/tree/index.ts';
 
 /** Returns the range of the keys that compete for `name`. */
@@ -56,7 +57,7 @@ export function* scanQueue(
   const { key, rangeEnd } = toQueueRange(name);
   const end = etcd.keys.rank(rangeEnd);
   const sign = before === undefined ? 1 : -1;
-  let best = null as EtcdKeyValue | null;
+  let best = null as EtcdVersion | null;
   for (let at = etcd.keys.rank(key); at < end; at += keysPerStep) {
     for (const kv of etcd.keys.slice(at, Math.min(end, at + keysPerStep))) {
       if (before !== undefined && kv.createRevision >= before) continue;
@@ -64,5 +65,5 @@ export function* scanQueue(
     }
     if (at + keysPerStep < end) yield 8;
   }
-  return best;
+  return best && new EtcdKeyValue(best);
 }

@@ -15,15 +15,16 @@ export const etcdEstimates = {
   watch: 1536,
   /** A keep-alive that has no response yet. */
   renewal: 192,
-  /** A key of a result: shared with the index, copied without its value, or being sorted by value. */
-  sharedKey: 24,
+  /** A lease in a list. */
+  listedLease: 24,
+  /** A key of a result, without its value, and one that is being sorted by value. */
   copiedKey: 112,
-  sortedKey: 256,
+  sortedKey: 336,
   /** The part of the index that a read of a past revision rebuilds. */
   pastIndex: 256 * 1024,
   /** A response that waits to be encoded, each of its events, and each value of its next part. */
   queuedResponse: 2048,
-  queuedEvent: 96,
+  queuedEvent: 240,
   queuedValue: 48,
   /** One byte array in the queue of an HTTP/2 stream. */
   unsentPart: 160,

@@ -10,14 +10,14 @@ import { etcdEstimates } from '../flow/estimates.ts';
 
 /** @param deletedCount Keys that are missing from `etcd`, but that the range may still return. */
 export function estimateRange(etcd: EtcdState, range: EtcdRange, deletedCount = 0): number {
-  const { copiedKey, pastIndex, sharedKey, sortedKey } = etcdEstimates;
+  const { copiedKey, pastIndex, sortedKey } = etcdEstimates;
   const count = countHeldEtcdKeys(etcd, range) + deletedCount;
   const isPast = range.revision > 0 && range.revision < etcd.revision;
   const indexBytes = isPast && range.rangeEnd !== '' ? pastIndex : 0;
   // A sort by value holds one whole value as its pivot.
   if (range.sortTarget === 'value')
     return indexBytes + count * sortedKey + limits.etcdRequestBytesMax;
-  return indexBytes + count * (range.keysOnly ? copiedKey : sharedKey);
+  return indexBytes + count * copiedKey;
 }
 
 /** Assumes the larger branch of each transaction. */

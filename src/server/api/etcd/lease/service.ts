@@ -90,7 +90,7 @@ export const leaseService: ServiceFactory = (context) => {
         );
       };
       call.afterReadBarrier(() =>
-        call.reserveResult(context.etcdState().leases.size * etcdEstimates.sharedKey, list),
+        call.reserveResult(context.etcdState().leases.size * etcdEstimates.listedLease, list),
       );
     }),
   ];

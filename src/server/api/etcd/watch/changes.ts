@@ -1,6 +1,11 @@
 // Reads changes from the history in batches, and turns them into the events that a watch asked for.
 import { limits } from '../../../../base/index.ts';
-import type { EtcdChange, EtcdState, Scan } from '../../../../core/tree/index.ts';
+import {
+  type EtcdChange,
+  EtcdKeyValue,
+  type EtcdState,
+  type Scan,
+} from '../../../../core/tree/index.ts';
 import { eventBytes, type WatchEvent } from '../../../../protocol/etcd/index.ts';
 
 /** Bit flags that say which events a watch receives, and in which form. */
@@ -18,7 +23,7 @@ export type ChangeBatch = {
 export type EventBatch = { readonly events: readonly WatchEvent[]; readonly bytes: number };
 
 const changeBytes = ({ kv, previous }: EtcdChange): number =>
-  2 * kv.key.length + kv.valueLength + (previous?.valueLength ?? 0);
+  2 * kv.key.length + kv.length + (previous?.length ?? 0);
 
 /** Returns true if a batch of `count` changes cannot take one more, with which it has `bytes`. */
 const isOverLimit = (count: number, bytes: number): boolean =>
@@ -119,12 +124,15 @@ export class SharedChange {
   readonly #eventWithPrevKv: WatchEvent;
   readonly revision: number;
 
-  constructor({ kv, previous }: EtcdChange) {
+  constructor({ kv: version, previous }: EtcdChange) {
+    const kv = new EtcdKeyValue(version);
     const type = kv.version === 0 ? 'DELETE' : 'PUT';
     this.revision = kv.modRevision;
     this.#eventWithoutPrevKv = { type, kv, prevKv: null };
     this.#eventWithPrevKv =
-      previous === null ? this.#eventWithoutPrevKv : { type, kv, prevKv: previous };
+      previous === null
+        ? this.#eventWithoutPrevKv
+        : { type, kv, prevKv: new EtcdKeyValue(previous) };
   }
 
   /** Returns `null` if the options filter this change out. */

@@ -99,7 +99,7 @@ function locateEntry({ state }: ReportContext, path: Path, file: File): Placemen
   if (isInEtcd(path)) {
     // etcd's locks and elections name each key after its lease.
     const kv = state.etcd?.keys.get(etcdPathToKey(path) ?? '');
-    if (kv === undefined || baseName(path) !== `${kv.lease.toString(16)}=`) return null;
+    if (kv === undefined || baseName(path) !== `${kv.etcdLease.toString(16)}=`) return null;
     return { lock: directory, kind: 'etcd', mode: null, token: kv.createRevision };
   }
   if (path !== sequencePath(`${directory}/`, file.created)) {

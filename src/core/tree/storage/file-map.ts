@@ -1,0 +1,136 @@
+import {
+  comparePaths,
+  endOfSubtree,
+  etcdDirectory,
+  etcdPathToKey,
+  isInEtcd,
+  type Path,
+  rootPath,
+} from '../../paths/index.ts';
+import type { EtcdKeys } from '../etcd/history.ts';
+import { KeyTree } from '../etcd/key-tree.ts';
+import { visitInWalkOrder } from '../etcd/walk-order.ts';
+import type { File } from '../types.ts';
+import { type EntryBatch, PathMap } from './path-map.ts';
+import { bodyLength } from './stored.ts';
+
+export const noEtcdKeys: EtcdKeys = new KeyTree();
+const etcdEnd = endOfSubtree(etcdDirectory);
+const batchMax = 64;
+
+const precedesEtcd = (path: Path): boolean => comparePaths(path, etcdDirectory) < 0;
+
+/**
+ * An immutable map of all files. Once the etcd API is enabled, those under /etcd are only in its
+ * index. The methods are those of `PathMap`.
+ */
+export class FileMap {
+  readonly native: PathMap<File>;
+  readonly etcdKeys: EtcdKeys;
+
+  constructor(native: PathMap<File> = PathMap.empty<File>(bodyLength), etcdKeys = noEtcdKeys) {
+    this.native = native;
+    this.etcdKeys = etcdKeys;
+  }
+
+  get size(): number {
+    return this.native.size + this.etcdKeys.size;
+  }
+
+  get(path: Path): File | undefined {
+    if (this.etcdKeys.size === 0 || !isInEtcd(path)) return this.native.get(path);
+    return this.etcdKeys.get(etcdPathToKey(path) ?? '')?.file ?? undefined;
+  }
+
+  has(path: Path): boolean {
+    return this.get(path) !== undefined;
+  }
+
+  buildIndexes(): Generator<void, void> {
+    return this.native.buildIndexes();
+  }
+
+  nextAfter(position: Path): Path | null {
+    const next = this.native.nextAfter(position);
+    if (!this.#hasKeysFrom(position) || (next !== null && precedesEtcd(next))) return next;
+    return this.#readKeys(position, true, 1, 1).paths[0] ?? next;
+  }
+
+  lastBefore(position: Path): Path | null {
+    const last = this.native.lastBefore(position);
+    if (precedesEtcd(position) || (last !== null && !precedesEtcd(last))) return last;
+    return this.#readKeys(position, true, 1, -1).paths[0] ?? last;
+  }
+
+  entries(from: Path = rootPath): Generator<[Path, File], void> {
+    return this.#hasKeysFrom(from) ? this.#allEntries(from) : this.native.entries(from);
+  }
+
+  scan(position: Path, isAfter: boolean): Generator<Path | null, void> {
+    return this.#hasKeysFrom(position)
+      ? this.#scanAll(position, isAfter)
+      : this.native.scan(position, isAfter);
+  }
+
+  scanEntries(position: Path, isAfter: boolean): Generator<EntryBatch<File> | null, void> {
+    return this.#hasKeysFrom(position)
+      ? this.#scanAllEntries(position, isAfter)
+      : this.native.scanEntries(position, isAfter);
+  }
+
+  #hasKeysFrom(position: Path): boolean {
+    return this.etcdKeys.size > 0 && comparePaths(position, etcdEnd) < 0;
+  }
+
+  *#allEntries(from: Path): Generator<[Path, File], void> {
+    for (const entry of precedesEtcd(from) ? this.native.entries(from) : []) {
+      if (!precedesEtcd(entry[0])) break;
+      yield entry;
+    }
+    for (const { paths, values } of this.#scanKeys(from, false))
+      for (let i = 0; i < paths.length; i++) yield [paths[i] as Path, values[i] as File];
+    yield* this.native.entries(etcdEnd);
+  }
+
+  *#scanAll(position: Path, isAfter: boolean): Generator<Path | null, void> {
+    for (const path of precedesEtcd(position) ? this.native.scan(position, isAfter) : []) {
+      if (path !== null && !precedesEtcd(path)) break;
+      yield path;
+    }
+    for (const { paths } of this.#scanKeys(position, isAfter)) yield* paths;
+    yield* this.native.scan(etcdEnd, true);
+  }
+
+  *#scanAllEntries(position: Path, isAfter: boolean): Generator<EntryBatch<File> | null, void> {
+    for (const batch of precedesEtcd(position) ? this.native.scanEntries(position, isAfter) : []) {
+      const end = batch?.paths.findIndex((path) => !precedesEtcd(path)) ?? -1;
+      if (batch === null || end < 0) {
+        yield batch;
+        continue;
+      }
+      if (end > 0) yield { paths: batch.paths.slice(0, end), values: batch.values.slice(0, end) };
+      break;
+    }
+    yield* this.#scanKeys(position, isAfter);
+    yield* this.native.scanEntries(etcdEnd, true);
+  }
+
+  /** The first batch is small, because most callers read only a few files. */
+  *#scanKeys(position: Path, isAfter: boolean): Generator<EntryBatch<File>, void> {
+    for (let batch = this.#readKeys(position, isAfter, 1, 1); batch.paths.length > 0; ) {
+      yield batch;
+      const count = Math.min(8 * batch.paths.length, batchMax);
+      batch = this.#readKeys(batch.paths.at(-1) as Path, true, count, 1);
+    }
+  }
+
+  #readKeys(position: Path, excludes: boolean, count: number, step: 1 | -1): EntryBatch<File> {
+    const batch: EntryBatch<File> = { paths: [], values: [] };
+    visitInWalkOrder(this.etcdKeys, position, step, (path, file) => {
+      if (excludes && batch.paths.length === 0 && path === position) return true;
+      batch.values.push(file);
+      return batch.paths.push(path) < count;
+    });
+    return batch;
+  }
+}
