@@ -62,6 +62,7 @@ export class LocalSnapshot {
   }
 
   async write(sink: SnapshotSink, chunk: Uint8Array): Promise<void> {
+    if (chunk.length === 0) return;
     this.#bytes += chunk.length;
     await sink.write(chunk);
     if (this.#didLastChunkQueueValues) await this.#values.waitIfBacklogged();

@@ -4,7 +4,7 @@ import { ByteWriter } from '../snapshot/bytes.ts';
 import { crc32 } from '../snapshot/crc32.ts';
 import { mixBytes } from '../snapshot/digest.ts';
 import { StoredFile } from '../storage/stored.ts';
-import { etcdKeysAt, pastKeysCost } from './ranges.ts';
+import { positionAfter } from './ranges.ts';
 import { type EtcdState, mixKey } from './state.ts';
 
 const costPerStep = 64;
@@ -17,8 +17,9 @@ const scratch = new ByteWriter();
 export function* scanEtcdHash(etcd: EtcdState, revision: number): Scan<number> {
   // Some clients take 0 for a missing hash, so an empty store must have another.
   let hash = 1;
-  let cost = pastKeysCost;
-  for (const kv of etcdKeysAt(etcd, revision)) {
+  let cost = 0;
+  const keys = yield* etcd.history.scanKeysAt(positionAfter(etcd, revision), etcd.keys);
+  for (const kv of keys) {
     const { file } = kv;
     const isOnDisk = file instanceof StoredFile && file.source !== null;
     scratch.clear();

@@ -1,16 +1,20 @@
 import { KeySearch } from '../../../base/index.ts';
+import type { Scan } from '../scans.ts';
 import { largePartBytes } from '../storage/large-values.ts';
-import { KeyTree } from './key-tree.ts';
-import type { EtcdKeyRange } from './types.ts';
+import type { KeyTree } from './key-tree.ts';
 import type { EtcdVersion } from './version.ts';
 
-/** A chunk ends at either size. They bound the work of `keysAt` and the memory that a compaction leaves. */
+/** A chunk ends at either size. They bound the work of a past read and the memory that a compaction leaves. */
 const chunkChangesMax = 1024;
 const chunkBytesMax = 4 * 1024 * 1024;
 
+/** The cost of searching one chunk, in scan steps. */
+export const chunkSearchSteps = 4;
+const undoStepChanges = 128;
+
 /**
- * The memory that a change retains besides its key and the value that it replaced: the version, its
- * file and buffer, and a share of its chunk's key tree. It decides when history is compacted, so it
+ * The most memory that a change retains besides its key and the value that it replaced: the version,
+ * and a share of its chunk's `keysAtStart`. It decides when history is compacted, so it
  * must not change within a behaviour version.
  */
 const changeOverheadBytes = 700;
@@ -24,8 +28,9 @@ export type EtcdChange = { readonly kv: EtcdVersion; readonly previous: EtcdVers
 type ChangeChunk = {
   /** The position of the first change. */
   readonly firstPosition: number;
-  /** The live keys, and the size of all changes ever recorded, before that change. */
-  readonly liveKeysAtStart: EtcdKeys;
+  /** The live keys before that change, once a range was read at an earlier position. */
+  keysAtStart: EtcdKeys | null;
+  /** The size of all changes ever recorded before that change. */
   readonly bytesBefore: number;
   readonly largeBytesBefore: number;
   readonly versions: EtcdVersion[];
@@ -34,7 +39,7 @@ type ChangeChunk = {
 
 type ChunkList = {
   readonly chunks: readonly ChangeChunk[];
-  /** The last result of `keysAt`, because a client reads every page of a list at one revision. */
+  /** The last result of `scanKeysAt`, because a client reads every page of a list at one revision. */
   lastKeysLookup: { readonly position: number; readonly keys: EtcdKeys } | null;
 };
 
@@ -46,6 +51,12 @@ const createSearch = ({ firstPosition, versions }: ChangeChunk, end: number): Ke
 
 const changeBytes = (kv: EtcdVersion, previous: EtcdVersion | null): number =>
   changeOverheadBytes + 2 * kv.key.length + (previous?.length ?? 0);
+
+const undo = (keys: EtcdKeys, changes: readonly EtcdChange[]): EtcdKeys =>
+  changes.reduceRight(
+    (later, { kv, previous }) => (previous ? later.with(previous) : later.without(kv.key)),
+    keys,
+  );
 
 /**
  * An immutable list of the changes since the last compaction, in order. Changes have consecutive
@@ -92,9 +103,9 @@ export class EtcdHistory {
     return this.#cumulativeBytesAtEnd - this.#cumulativeBytesAtStart;
   }
 
-  /** Appends a change. `liveKeysAtStart` are the live keys before it. */
-  with(kv: EtcdVersion, previous: EtcdVersion | null, liveKeysAtStart: EtcdKeys): EtcdHistory {
-    const list = this.#listForAppend(liveKeysAtStart);
+  /** Appends a change. */
+  with(kv: EtcdVersion, previous: EtcdVersion | null): EtcdHistory {
+    const list = this.#listForAppend();
     const chunk = list.chunks[list.chunks.length - 1] as ChangeChunk;
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
@@ -224,53 +235,50 @@ export class EtcdHistory {
     }
   }
 
-  /**
-   * Returns the live keys before the change at `position`, by redoing or undoing at most half a
-   * chunk. `latest` are the live keys at `endPosition`. Keys outside `range` may be missing.
-   */
-  keysAt(position: number, latest: EtcdKeys, range?: EtcdKeyRange): EtcdKeys {
-    if (position === this.endPosition) return latest;
-    if (range?.rangeEnd === '') {
-      const kv = this.#versionAt(position, latest, range.key);
-      return new KeyTree(kv === null ? [] : [kv]);
+  /** Returns the version of `key` before the change at `position`. `latest` are the live keys at `endPosition`. */
+  *scanVersionAt(position: number, latest: EtcdKeys, key: string): Scan<EtcdVersion | undefined> {
+    const live = latest.get(key);
+    if (live !== undefined && live.modRevision < this.revisionAt(position)) return live;
+    for (const change of this.search(position, this.endPosition, key, `${key}\0`)) {
+      if (change !== null) return change.previous ?? undefined;
+      yield chunkSearchSteps;
     }
+    return live;
+  }
+
+  /**
+   * Returns the live keys before the change at `position`, by undoing the later changes. It keeps
+   * the result for the start of each chunk, so that no read has to undo that chunk again.
+   */
+  *scanKeysAt(position: number, latest: EtcdKeys): Scan<EtcdKeys> {
+    if (position === this.endPosition) return latest;
     const list = this.#list;
     if (list.lastKeysLookup?.position === position) return list.lastKeysLookup.keys;
-    const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
-    const {
-      firstPosition: first,
-      liveKeysAtStart,
-      versions,
-      previousVersions,
-    } = list.chunks[nth] as ChangeChunk;
-    const [at, length] = [position - first, this.#chunkEnd(nth) - first];
-    let keys = liveKeysAtStart;
-    if (at <= length - at) {
-      for (const kv of versions.slice(0, at)) {
-        keys = kv.version === 0 ? keys.without(kv.key) : keys.with(kv);
+    const { chunks } = list;
+    const target = this.#findChunk(({ firstPosition }) => firstPosition <= position);
+    let nth = target;
+    while (chunks[nth + 1]?.keysAtStart === null) nth++;
+    let keys = chunks[nth + 1]?.keysAtStart ?? latest;
+    for (; nth >= target; nth--) {
+      const chunk = chunks[nth] as ChangeChunk;
+      const from = Math.max(position, chunk.firstPosition);
+      const to = this.#chunkEnd(nth);
+      for (let at = to; at > from && !(nth > target && chunk.keysAtStart); at -= undoStepChanges) {
+        keys = undo(keys, this.slice(Math.max(from, at - undoStepChanges), at));
+        yield undoStepChanges;
       }
-    } else {
-      keys = list.chunks[nth + 1]?.liveKeysAtStart ?? latest;
-      for (let i = length - 1; i >= at; i--) {
-        const old = previousVersions[i] ?? null;
-        keys = old === null ? keys.without((versions[i] as EtcdVersion).key) : keys.with(old);
-      }
+      if (nth > target) keys = chunk.keysAtStart ??= keys;
     }
     list.lastKeysLookup = { position, keys };
     return keys;
   }
 
-  #versionAt(position: number, latest: EtcdKeys, key: string): EtcdVersion | null {
-    const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
-    const { firstPosition, versions } = this.#list.chunks[nth] as ChangeChunk;
-    const { modRevision } = versions[position - firstPosition] as EtcdVersion;
-    const atChunkEnd = (this.#list.chunks[nth + 1]?.liveKeysAtStart ?? latest).get(key) ?? null;
-    if (atChunkEnd !== null && atChunkEnd.modRevision < modRevision) return atChunkEnd;
-    const [next] = this.search(position, this.#chunkEnd(nth), key, `${key}\0`);
-    return next ? next.previous : atChunkEnd;
+  /** Returns the revision of the change at `position`, or infinity at `endPosition`. */
+  revisionAt(position: number): number {
+    return this.slice(position, position + 1)[0]?.kv.modRevision ?? Number.POSITIVE_INFINITY;
   }
 
-  #listForAppend(liveKeysAtStart: EtcdKeys): ChunkList {
+  #listForAppend(): ChunkList {
     const { chunks } = this.#list;
     const last = chunks[chunks.length - 1];
     const length = this.endPosition - (last?.firstPosition ?? 0);
@@ -293,7 +301,7 @@ export class EtcdHistory {
     const bytesBefore = this.#cumulativeBytesAtEnd;
     const chunk = {
       firstPosition: this.endPosition,
-      liveKeysAtStart,
+      keysAtStart: null,
       bytesBefore,
       largeBytesBefore: this.#cumulativeLargeBytesAtEnd,
       versions: [],

@@ -3,6 +3,7 @@ import { etcdDirectory, isInEtcd } from '../../paths/index.ts';
 import { leaseKey } from '../lease.ts';
 import { sameDigest } from '../snapshot/digest.ts';
 import type { TreeState } from '../state.ts';
+import { runAllSteps, toSteps } from '../steps.ts';
 import { createEtcdState, type EtcdState, etcdLeaseId, withKey, withLease } from './state.ts';
 
 /** Asserts the invariants of the etcd index. It reads every key and change. */
@@ -40,7 +41,12 @@ function checkKeys({ files }: TreeState, etcd: EtcdState): void {
 
 function checkHistory({ history, keys, revision, compactRevision }: EtcdState): void {
   assert(compactRevision <= revision, 'T10: the compaction cannot be ahead of the revision');
-  let replayed = history.keysAt(history.startPosition, keys);
+  let replayed = runAllSteps(toSteps(history.scanKeysAt(history.startPosition, keys)));
+  const firstRevision = history.revisionAt(history.startPosition);
+  assert(
+    [...replayed].every(({ modRevision }) => modRevision < firstRevision),
+    'T10: the history must start with a whole revision',
+  );
   let last = compactRevision;
   for (const { kv, previous } of history.slice(history.startPosition, history.endPosition)) {
     assert(

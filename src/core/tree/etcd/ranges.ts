@@ -1,6 +1,8 @@
 // Range reads. They use only immutable structures, so later writes and compactions do not affect them.
 import { unreachable } from '../../../base/index.ts';
+import type { Scan } from '../scans.ts';
 import type { EtcdChange, EtcdKeys } from './history.ts';
+import { KeyTree } from './key-tree.ts';
 import { EtcdKeyValue } from './key-value.ts';
 import type { EtcdRangeResult } from './result-types.ts';
 import { scanSort } from './sort.ts';
@@ -12,8 +14,6 @@ import type { EtcdVersion } from './version.ts';
 /** The number of keys that a scan examines between two yields, and the cost that it reports for them. */
 const batchKeys = 1024;
 const batchCost = 64;
-/** The cost of reconstructing the keys of a past revision. */
-export const pastKeysCost = 256;
 
 /** Returns the ranks [from, to) of the keys in the range. */
 export function findRanks(keys: EtcdKeys, { key, rangeEnd }: EtcdKeyRange): [number, number] {
@@ -31,23 +31,22 @@ export function checkEtcdRevision(
   return revision > 0 && revision < etcd.compactRevision ? 'compacted' : null;
 }
 
-/** Returns the live keys, at least those of `range`, at a revision that `checkEtcdRevision` accepts. */
-export function etcdKeysAt(etcd: EtcdState, revision: number, range?: EtcdKeyRange): EtcdKeys {
-  const { history, keys } = etcd;
-  return revision <= 0 ? keys : history.keysAt(history.findPosition(revision + 1), keys, range);
-}
+/** Returns the position in the history after a revision that `checkEtcdRevision` accepts. */
+export const positionAfter = ({ history }: EtcdState, revision: number): number =>
+  revision <= 0 ? history.endPosition : history.findPosition(revision + 1);
 
 /** Returns the changes of one revision, which must not be below `compactRevision`. */
 export const etcdChangesAt = ({ history }: EtcdState, revision: number): EtcdChange[] =>
   history.slice(history.findPosition(revision), history.findPosition(revision + 1));
 
 /**
- * Reads a single key, which needs no scan. Returns `null` for any other range, and for one with
- * options that affect the result. The caller must have checked its revision.
+ * Reads a single key without a scan. Returns `null` for any other range, for one with options that
+ * affect the result, and if the key may have changed since the revision, which the caller must have checked.
  */
-export function readEtcdKey(etcd: EtcdState, range: EtcdRange): EtcdRangeResult | null {
+export function readEtcdKey({ keys }: EtcdState, range: EtcdRange): EtcdRangeResult | null {
   if (range.rangeEnd !== '' || range.countOnly || range.keysOnly || hasFilter(range)) return null;
-  const kv = etcdKeysAt(etcd, range.revision, range).get(range.key);
+  const kv = keys.get(range.key);
+  if (range.revision > 0 && (kv === undefined || kv.modRevision > range.revision)) return null;
   const kvs = kv === undefined ? [] : [new EtcdKeyValue(kv)];
   return { kvs, count: kvs.length, more: false };
 }
@@ -65,14 +64,27 @@ export function countHeldEtcdKeys({ keys, history }: EtcdState, range: EtcdRange
 }
 
 /** Reads a range. The caller must have checked its revision with `checkEtcdRevision`. */
-export function* scanEtcdRange(etcd: EtcdState, range: EtcdRange): ValueScan<EtcdRangeResult> {
-  const keys = etcdKeysAt(etcd, range.revision, range);
-  if (keys !== etcd.keys) yield pastKeysCost;
-  return yield* scanKeys(keys, range);
+export const scanEtcdRange = (etcd: EtcdState, range: EtcdRange): ValueScan<EtcdRangeResult> =>
+  scanRangeAt(etcd, positionAfter(etcd, range.revision), range);
+
+function* scanKeysOfRange(
+  { history, keys }: EtcdState,
+  position: number,
+  { key, rangeEnd }: EtcdKeyRange,
+): Scan<EtcdKeys> {
+  if (rangeEnd !== '') return yield* history.scanKeysAt(position, keys);
+  const kv = yield* history.scanVersionAt(position, keys, key);
+  return new KeyTree(kv === undefined ? [] : [kv]);
 }
 
-/** Reads a range from `keys`, ignoring its revision. */
-export function* scanKeys(keys: EtcdKeys, range: EtcdRange): ValueScan<EtcdRangeResult> {
+/** Reads a range before the change at `position`, ignoring the range's revision. */
+export function* scanRangeAt(
+  etcd: EtcdState,
+  position: number,
+  range: EtcdRange,
+): ValueScan<EtcdRangeResult> {
+  const isLatest = position === etcd.history.endPosition;
+  const keys = isLatest ? etcd.keys : yield* scanKeysOfRange(etcd, position, range);
   const { sortOrder, sortTarget } = range;
   let [from, to] = findRanks(keys, range);
   const count = to - from;

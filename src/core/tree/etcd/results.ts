@@ -1,11 +1,10 @@
 // Computes the response to a transaction. Only the node that received the request does this.
 
-import type { EtcdKeys } from './history.ts';
 import { EtcdKeyValue } from './key-value.ts';
-import { checkEtcdRevision, etcdKeysAt, pastKeysCost, scanKeys } from './ranges.ts';
+import { checkEtcdRevision, positionAfter, scanRangeAt } from './ranges.ts';
 import type { EtcdResult, EtcdTxnResult } from './result-types.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdDecision, EtcdOperation, EtcdRange, EtcdTxn } from './types.ts';
+import type { EtcdDecision, EtcdOperation, EtcdTxn } from './types.ts';
 import type { ValueScan } from './value-scans.ts';
 
 const changesPerStep = 1024;
@@ -75,10 +74,9 @@ class TxnReplay {
   *#replayOperation(it: EtcdOperation): ValueScan<EtcdResult | null> {
     if (it.kind === 'txn') return yield* this.replayTxn(it);
     if (it.kind === 'range') {
-      const keys = this.#keysFor(it);
-      if (keys === null) return null;
-      if (keys !== this.#etcd.keys) yield pastKeysCost;
-      const { kvs, count, more } = yield* scanKeys(keys, it);
+      const position = this.#findPosition(it.revision);
+      if (position === null) return null;
+      const { kvs, count, more } = yield* scanRangeAt(this.#etcd, position, it);
       if (kvs.length > 1) yield kvs.length >>> 4;
       return { kind: 'range', revision: this.#revision, kvs, count, more };
     }
@@ -102,13 +100,9 @@ class TxnReplay {
     return { kind: 'deleteRange', revision, deletedCount, previous };
   }
 
-  #keysFor(range: EtcdRange): EtcdKeys | null {
+  #findPosition(revision: number): number | null {
+    if (revision <= 0) return this.#isHistoryRetained ? this.#historyPosition : null;
     const etcd = this.#etcd;
-    const { revision } = range;
-    if (revision > 0) {
-      return checkEtcdRevision(etcd, revision) === null ? etcdKeysAt(etcd, revision, range) : null;
-    }
-    if (!this.#isHistoryRetained) return null;
-    return etcd.history.keysAt(this.#historyPosition, etcd.keys, range);
+    return checkEtcdRevision(etcd, revision) === null ? positionAfter(etcd, revision) : null;
   }
 }

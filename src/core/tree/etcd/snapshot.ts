@@ -5,7 +5,7 @@ import { loadEtcdAuth } from '../auth/files.ts';
 import { leaseKey } from '../lease.ts';
 import type { ByteReader, ByteWriter } from '../snapshot/bytes.ts';
 import { crc32 } from '../snapshot/crc32.ts';
-import { DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
+import { addDigests, DigestSum, mixBytes, zeroDigest } from '../snapshot/digest.ts';
 import {
   type DecoderValues,
   type ValuePlacer,
@@ -16,11 +16,12 @@ import type { TreeState } from '../state.ts';
 import { FileMap } from '../storage/file-map.ts';
 import type { FileRecord } from '../storage/file-record.ts';
 import type { PathMap } from '../storage/path-map.ts';
+import { ShardedMap } from '../storage/sharded-map.ts';
 import { SlabAllocator } from '../storage/slabs.ts';
 import { bodyLength, StoredFile } from '../storage/stored.ts';
 import type { File } from '../types.ts';
-import { EtcdHistory, type EtcdKeys } from './history.ts';
-import { findItem, KeyTree } from './key-tree.ts';
+import { EtcdHistory } from './history.ts';
+import { findItem, KeySorter, KeyTree } from './key-tree.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
 import { createEtcdState, etcdLeaseId, mixKey, withLease } from './state.ts';
@@ -58,20 +59,21 @@ type EtcdEncoding = {
   readonly checksum: DigestSum;
 };
 
-/** Writes the records of the index, and yields after each one. */
+/** Writes the records of the index, and yields after each one. It yields 'pause' after other work. */
 export function* writeEtcdRecords(
   writer: ByteWriter,
   etcd: EtcdState,
   { format, place, checksum }: EtcdEncoding,
-): Generator<void, void> {
+): Generator<'pause' | undefined, void> {
   const { history, keys } = etcd;
   for (const { id, lease } of etcd.leases) {
     const from = writer.beginRecord();
     writeEtcdLeaseId(writer, id);
     writer.varint(lease);
-    yield writer.endRecord(from);
+    writer.endRecord(from);
+    yield;
   }
-  const write = (kv: EtcdVersion): void => {
+  const write = (kv: EtcdVersion): undefined => {
     const from = writer.beginRecord();
     const isLive = kv.version > 0 && (history.isLatest(kv) ?? keys.get(kv.key) === kv);
     const file = isLive ? null : kv.file;
@@ -86,14 +88,40 @@ export function* writeEtcdRecords(
     checksum.addDigest(writer.withBuffer((bytes) => mixBytes(bytes, to - fieldsFrom, fieldsFrom)));
     if (file !== null && format >= 3) addValueChecksum(checksum, file);
   };
-  const base = history.keysAt(history.startPosition, keys);
+  const firstRevision = history.revisionAt(history.startPosition);
+  const { replaced, count } = yield* findKeysBeforeHistory(etcd, firstRevision);
   const from = writer.beginRecord();
-  writer.varint(base.size);
-  yield writer.endRecord(from);
-  for (const kv of base) yield write(kv);
+  writer.varint(count);
+  writer.endRecord(from);
+  yield;
+  let [next, skipped] = [0, 0];
+  for (const kv of keys) {
+    for (; next < replaced.length && (replaced[next] as EtcdVersion).key < kv.key; next++)
+      yield write(replaced[next] as EtcdVersion);
+    if (kv.modRevision < firstRevision) yield write(kv);
+    else if (++skipped % changesPerBatch === 0) yield 'pause';
+  }
+  for (const kv of replaced.slice(next)) yield write(kv);
   for (let at = history.startPosition; at < history.endPosition; at += changesPerBatch) {
     for (const { kv } of history.slice(at, at + changesPerBatch)) yield write(kv);
   }
+}
+
+/** Counts the keys that were live before the history, and sorts those that it has replaced. */
+function* findKeysBeforeHistory(
+  { history, keys }: EtcdState,
+  firstRevision: number,
+): Generator<'pause', { replaced: EtcdVersion[]; count: number }> {
+  const sorter = new KeySorter<EtcdVersion>();
+  let count = keys.size;
+  for (let at = history.startPosition; at < history.endPosition; at += changesPerBatch) {
+    if (at > history.startPosition) yield 'pause';
+    for (const { kv, previous } of history.slice(at, at + changesPerBatch)) {
+      count += Number(previous !== null) - Number(kv.version > 0);
+      if (previous !== null && previous.modRevision < firstRevision) sorter.add(previous);
+    }
+  }
+  return { replaced: sorter.takeSorted(), count };
 }
 
 function writeVersion(writer: ByteWriter, kv: EtcdVersion, isLive: boolean): void {
@@ -155,8 +183,9 @@ export class EtcdIndexReader {
   readonly #slabs = new SlabAllocator();
   /** Has only the leases. */
   #leaseOnlyState: EtcdState;
-  readonly #keysBeforeHistory: EtcdVersion[] = [];
-  #keys: EtcdKeys = new KeyTree();
+  #lastBaseKey = '';
+  /** The versions that a later change must replace. */
+  readonly #replacedByKey = new ShardedMap<EtcdVersion, string>();
   #history = EtcdHistory.empty();
   #lastChangeRevision = 1;
   readonly #liveKeysDigest = new DigestSum(zeroDigest);
@@ -180,17 +209,9 @@ export class EtcdIndexReader {
     this.#leaseOnlyState = createEtcdState(header.historyBytesMax);
   }
 
-  /** The part of the index that has been read. */
+  /** The part of the index that has been read, except for its keys. */
   get partialState(): EtcdState {
-    const digest = new DigestSum(this.#leaseOnlyState.digest);
-    digest.addDigest(this.#liveKeysDigest);
-    return {
-      ...this.#leaseOnlyState,
-      keys: this.#keys,
-      history: this.#history,
-      digest,
-      keyBytes: this.#liveKeyBytes,
-    };
+    return { ...this.#leaseOnlyState, history: this.#history };
   }
 
   get isComplete(): boolean {
@@ -219,7 +240,8 @@ export class EtcdIndexReader {
     }
     const { offset, remainingBytes } = reader;
     const key = readKey(reader, bytes);
-    const previous = this.#keysBeforeHistoryLeft > 0 ? null : (this.#keys.get(key) ?? null);
+    const previous =
+      this.#keysBeforeHistoryLeft > 0 ? null : (this.#replacedByKey.get(key) ?? null);
     // The replaced versions of a key share one string.
     const kv = this.#readVersion(reader, bytes, previous?.key ?? key, reference);
     const file = kv.file?.created === noRevision ? kv.file : null;
@@ -231,18 +253,22 @@ export class EtcdIndexReader {
       this.#keysBeforeHistoryLeft--;
       this.#addBaseKey(reader, kv);
     } else this.#addChange(reader, kv, previous);
+    if (file !== null) this.#replacedByKey.set(key, kv);
+    else if (previous !== null) this.#replacedByKey.delete(key);
     return file instanceof StoredFile ? file : null;
   }
 
   /** Returns the index, or the reason why it does not match the files. */
   finish(): EtcdState | string {
     const { revision, compactRevision, importId } = this.#header;
-    const { size } = this.#keys;
-    if (size !== this.#liveKeyCount || size !== this.#tree.etcdFiles.length) {
+    const { etcdFiles } = this.#tree;
+    if (this.#replacedByKey.size > 0 || this.#liveKeyCount !== etcdFiles.length)
       return 'the etcd keys do not match the files under /etcd';
-    }
     return {
       ...this.partialState,
+      keys: KeyTree.fromSorted<EtcdVersion>(etcdFiles),
+      digest: addDigests(this.#leaseOnlyState.digest, this.#liveKeysDigest),
+      keyBytes: this.#liveKeyBytes,
       revision,
       compactRevision,
       importId,
@@ -331,11 +357,9 @@ export class EtcdIndexReader {
   }
 
   #addBaseKey(reader: ByteReader, kv: EtcdVersion): void {
-    const base = this.#keysBeforeHistory;
-    if (kv.version === 0 || kv.key <= (base.at(-1)?.key ?? ''))
-      reader.fail('etcd keys out of order');
-    base.push(kv);
-    if (this.#keysBeforeHistoryLeft === 0) this.#keys = KeyTree.fromSorted(base.splice(0));
+    if (kv.version === 0 || kv.key <= this.#lastBaseKey) reader.fail('etcd keys out of order');
+    this.#lastBaseKey = kv.key;
+    this.#lastChangeRevision = Math.max(this.#lastChangeRevision, kv.modRevision + 1);
   }
 
   #addChange(reader: ByteReader, kv: EtcdVersion, previous: EtcdVersion | null): void {
@@ -348,10 +372,8 @@ export class EtcdIndexReader {
         ? previous !== null
         : version === (previous?.version ?? 0) + 1 &&
           createRevision === (previous?.createRevision ?? modRevision);
-    const replacesLive = previous !== null && previous.file?.created !== noRevision;
-    if (!isSuccessor || replacesLive) reader.fail('an etcd change does not follow its key');
-    this.#history = this.#history.with(kv, previous, this.#keys);
-    this.#keys = version === 0 ? this.#keys.without(kv.key) : this.#keys.with(kv);
+    if (!isSuccessor) reader.fail('an etcd change does not follow its key');
+    this.#history = this.#history.with(kv, previous);
     this.#lastChangeRevision = modRevision;
   }
 }

@@ -112,8 +112,7 @@ export const withChange = (
   etcd: EtcdState,
   kv: EtcdVersion,
   previous: EtcdVersion | null,
-): EtcdState =>
-  update(etcd, kv, previous, etcd.history.with(kv, previous, etcd.keys), kv.modRevision);
+): EtcdState => update(etcd, kv, previous, etcd.history.with(kv, previous), kv.modRevision);
 
 /** Returns the tree's id of the etcd lease `id`, or `undefined` if there is no such lease. */
 export const findEtcdLease = (etcd: EtcdState, id: bigint): LeaseId | undefined =>

@@ -175,6 +175,7 @@ class TreeSnapshotDecoder {
   /** `null` until the first record of the etcd index. */
   #etcdReader: EtcdIndexReader | null = null;
   readonly #etcdFiles = new KeySorter<EtcdFile>();
+  #etcdKeyBytes = 0;
   #fileCount = 0;
 
   constructor({ values = null, copies = false }: DecoderOptions) {
@@ -193,7 +194,8 @@ class TreeSnapshotDecoder {
 
   usageBytes(): number {
     const etcd = this.#etcdReader?.partialState;
-    const etcdBytes = etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes;
+    const etcdBytes =
+      this.#etcdKeyBytes + (etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes);
     const diskBytes =
       this.#diskValues === null ? 0 : this.#largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
     return this.#fileBytes + this.#leases.usageBytes + etcdBytes - diskBytes;
@@ -338,6 +340,7 @@ class TreeSnapshotDecoder {
       header.etcd !== null && isInEtcd(name)
         ? (etcdPathBytesToKey(path) ?? reader.fail('a file under /etcd has no key'))
         : null;
+    if (key !== null) this.#etcdKeyBytes += overheadBytes.etcdKey + key.length;
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
     const isSmall = key === null ? bodyBytes <= packedBytesMax : isShortValue(bodyBytes);
     if (isSmall && reference === null && !isAdopted) {

@@ -1,4 +1,4 @@
-import { assert, compareText, type Membership } from '../../../base/index.ts';
+import { assert, compareText, type Membership, noBytes } from '../../../base/index.ts';
 import { AuthorWriter, noAuthorship } from '../authors.ts';
 import { writeEtcdHeader, writeEtcdRecords } from '../etcd/snapshot.ts';
 import type { Lease } from '../lease.ts';
@@ -66,7 +66,8 @@ export const eventKinds: readonly (Event['kind'] | null)[] = [null, 'set', 'dele
 const chunkBytes = 64 * 1024;
 
 /**
- * Encodes a state in chunks of at most 64 KiB, so that the caller can interleave other work. Equal
+ * Encodes a state in chunks of at most 64 KiB, so that the caller can interleave other work. Some
+ * may be empty. Equal
  * states produce identical bytes, regardless of their history and of the node.
  *
  * @param place  selects the local form, which needs format 3 or later. The bodies that it leaves in the
@@ -103,12 +104,13 @@ export function* encodeSnapshot(
   }
   const etcdChecksum = new DigestSum(zeroDigest);
   if (state.etcd !== null) {
-    for (const _ of writeEtcdRecords(writer, state.etcd, {
+    for (const step of writeEtcdRecords(writer, state.etcd, {
       format,
       place,
       checksum: etcdChecksum,
     })) {
-      if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
+      if (step === 'pause') yield noBytes;
+      else if (writer.length >= chunkBytes) yield* takeFullChunks(writer);
     }
   }
   writeRecord(writer, encodeDigest(snapshotDigest(state, etcdChecksum)));

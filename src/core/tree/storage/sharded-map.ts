@@ -12,12 +12,12 @@ const movesPerWrite = 8;
  * with deleted entries, and every node would do so on the same write. With millions of files the
  * cluster would stall for as long as an election timeout.
  */
-export class ShardedMap<V> {
-  readonly #initialMap = new Map<Path, V>();
+export class ShardedMap<V, K extends string = Path> {
+  readonly #initialMap = new Map<K, V>();
   /** Set once the first map is full. Each write then moves a few of its entries into shards. */
   #sharded: {
-    readonly shards: Map<Path, V>[];
-    readonly unmovedEntries: Iterator<[Path, V]>;
+    readonly shards: Map<K, V>[];
+    readonly unmovedEntries: Iterator<[K, V]>;
   } | null = null;
   #size = 0;
 
@@ -25,15 +25,15 @@ export class ShardedMap<V> {
     return this.#size;
   }
 
-  get(path: Path): V | undefined {
+  get(path: K): V | undefined {
     return this.#mapFor(path).get(path);
   }
 
-  has(path: Path): boolean {
+  has(path: K): boolean {
     return this.#mapFor(path).has(path);
   }
 
-  set(path: Path, value: V): void {
+  set(path: K, value: V): void {
     const map = this.#mapFor(path);
     const before = map.size;
     this.#size += map.set(path, value).size - before;
@@ -41,28 +41,28 @@ export class ShardedMap<V> {
     for (let i = 0; i < movesPerWrite && this.#initialMap.size > 0; i++) this.#moveEntryToShard();
   }
 
-  delete(path: Path): void {
+  delete(path: K): void {
     if (this.#mapFor(path).delete(path)) this.#size--;
   }
 
   /** Iterates in no particular order. */
-  *[Symbol.iterator](): Generator<[Path, V], void> {
+  *[Symbol.iterator](): Generator<[K, V], void> {
     yield* this.#initialMap;
     for (const shard of this.#sharded?.shards ?? []) yield* shard;
   }
 
-  #mapFor(path: Path): Map<Path, V> {
+  #mapFor(path: K): Map<K, V> {
     const first = this.#initialMap;
     if (this.#sharded === null || (first.size > 0 && first.has(path))) return first;
-    return this.#sharded.shards[hashPath(path) & (shardCount - 1)] as Map<Path, V>;
+    return this.#sharded.shards[hashPath(path as string as Path) & (shardCount - 1)] as Map<K, V>;
   }
 
   #moveEntryToShard(): void {
     this.#sharded ??= {
-      shards: Array.from({ length: shardCount }, () => new Map<Path, V>()),
+      shards: Array.from({ length: shardCount }, () => new Map<K, V>()),
       unmovedEntries: this.#initialMap.entries(),
     };
-    const [path, value] = this.#sharded.unmovedEntries.next().value as [Path, V];
+    const [path, value] = this.#sharded.unmovedEntries.next().value as [K, V];
     this.#initialMap.delete(path);
     this.#mapFor(path).set(path, value);
   }

@@ -31,7 +31,11 @@ export class BackgroundWork {
 
   /** Counts one step of a loop, and returns true if the loop should `pause`. */
   get isSliceOver(): boolean {
-    if (++this.#stepCount % stepsPerCheck !== 0) return false;
+    return ++this.#stepCount % stepsPerCheck === 0 && this.isSliceOverNow;
+  }
+
+  /** Like `isSliceOver`, for a loop with long steps. */
+  get isSliceOverNow(): boolean {
     return this.#deps.clock.now() - this.#sliceStartMs >= limits.snapshotSliceMs;
   }
 

@@ -6,6 +6,7 @@ import {
   eventFiles,
   type File,
   isLoaded,
+  type Scan,
   type StoredFile,
   type TreeState,
 } from '../../../core/tree/index.ts';
@@ -89,16 +90,18 @@ export function findInEvents(history: History, file: StoredFile): Uint8Array | u
 }
 
 /** Returns this node's file for a value that a peer named, or `null` if it no longer has one. */
-export function findValue(
+export function* scanValue(
   state: TreeState,
   history: History | null,
   identity: ValueIdentity,
-): File | null {
-  const file = identity.isEtcd ? findVersion(state, identity) : findFile(state, history, identity);
+): Scan<File | null> {
+  const file = identity.isEtcd
+    ? yield* scanVersion(state, identity)
+    : findFile(state, history, identity);
   return file !== null && bodyLength(file) === identity.length ? file : null;
 }
 
-function findVersion({ etcd }: TreeState, { name, changed }: ValueIdentity): File | null {
+function* scanVersion({ etcd }: TreeState, { name, changed }: ValueIdentity): Scan<File | null> {
   if (etcd === null) return null;
   const { history, keys } = etcd;
   const live = keys.get(name);
@@ -106,7 +109,7 @@ function findVersion({ etcd }: TreeState, { name, changed }: ValueIdentity): Fil
   const changes = history.slice(history.findPosition(changed), history.findPosition(changed + 1));
   const kv =
     changes.find((change) => change.kv.key === name && change.kv.file !== null)?.kv ??
-    history.keysAt(history.startPosition, keys).get(name);
+    (yield* history.scanVersionAt(history.startPosition, keys, name));
   return kv?.modRevision === changed ? kv.file : null;
 }
 

@@ -11,7 +11,7 @@ import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
 import type { NodeDeps } from '../options.ts';
 import type { BackgroundWork } from './background.ts';
-import { findValue, type StoredValue, toWantedValue } from './identities.ts';
+import { type StoredValue, scanValue, toWantedValue } from './identities.ts';
 
 type PeerCopiesDeps = CommonDeps & {
   readonly applier: Applier;
@@ -80,14 +80,20 @@ export class PeerCopies {
   }
 
   async #respond(to: NodeId, { n, identities }: Wanted): Promise<void> {
-    const { applier, outbox, raft } = this.#deps;
+    const { applier, outbox, raft, valueWork } = this.#deps;
     const aside = await this.#loadAsideState();
     const [state, history] = aside ? [aside.state, null] : [applier.state, applier.history];
     let bytesLeft = responseBytesMax;
-    const files = identities.map((identity) => {
+    const files: (File | null)[] = identities.map(() => null);
+    for (const [i, identity] of identities.entries()) {
       bytesLeft -= identity.length;
-      return bytesLeft < 0 ? null : findValue(state, history, identity);
-    });
+      if (bytesLeft < 0) break;
+      const scan = scanValue(state, history, identity);
+      let step = scan.next();
+      for (; step.done !== true; step = scan.next())
+        if (valueWork.isSliceOverNow && !(await valueWork.pause())) return;
+      files[i] = step.value;
+    }
     const found = await (aside?.readBodies(files) ?? this.#readBodies(files));
     const bodies = found.map((body) => body ?? noBytes);
     outbox.add(to, { kind: 'valuesFound', term: raft.term, n, bodies });

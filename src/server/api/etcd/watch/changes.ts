@@ -1,6 +1,7 @@
 // Reads changes from the history in batches, and turns them into the events that a watch asked for.
 import { limits } from '../../../../base/index.ts';
 import {
+  chunkSearchSteps,
   type EtcdChange,
   EtcdKeyValue,
   type EtcdState,
@@ -57,9 +58,6 @@ export function readBatch(etcd: EtcdState, from: number, to: number): ChangeBatc
   };
 }
 
-/** The cost of searching one chunk of the history, in scan steps. */
-const chunkSearchSteps = 4;
-
 /**
  * Like `readBatch`, but skips the changes outside [key, endKey). If the first revision exceeds the
  * limits, the batch consists of all its changes.
@@ -112,10 +110,11 @@ const followsPutInRevision = ({ kv, previous }: EtcdChange): boolean =>
  * A transaction can put a key and then delete it. As in etcd, the previous value of that delete is
  * the one from before the transaction.
  */
-function rewindDelete({ history, keys }: EtcdState, { kv }: EtcdChange): EtcdChange {
-  const range = { key: kv.key, rangeEnd: '' };
-  const keysBefore = history.keysAt(history.findPosition(kv.modRevision), keys, range);
-  return { kv, previous: keysBefore.get(kv.key) ?? null };
+function rewindDelete({ history }: EtcdState, { kv }: EtcdChange): EtcdChange {
+  const from = history.findPosition(kv.modRevision);
+  for (const first of history.search(from, history.endPosition, kv.key, `${kv.key}\0`))
+    if (first !== null) return { kv, previous: first.previous };
+  return { kv, previous: null };
 }
 
 /** A change with its two event objects. Watches share them, so that each is encoded only once. */

@@ -2,11 +2,13 @@
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../../../src/base/index.ts';
 import { compactAt, createEtcdState, withChange } from '../../../../../src/core/tree/etcd/state.ts';
+import { createTombstone } from '../../../../../src/core/tree/etcd/version.ts';
 import {
   type EtcdChange,
-  EtcdKeyValue,
   type EtcdState,
+  type EtcdVersion,
   readEtcdKey,
+  scanEtcdRange,
 } from '../../../../../src/core/tree/index.ts';
 import { scanRangeBatch } from '../../../../../src/server/api/etcd/watch/changes.ts';
 import { range } from '../../../../core/tree/etcd/support.ts';
@@ -18,7 +20,7 @@ const firstSeed = Number(process.env['RANDOM_SEED'] ?? 1);
 const format = ({ kv, previous }: EtcdChange): string =>
   `${kv.key}@${kv.modRevision}:${kv.version} was ${previous?.modRevision}`;
 
-const versionAt = (all: readonly EtcdKeyValue[], key: string, revision: number) => {
+const versionAt = (all: readonly EtcdVersion[], key: string, revision: number) => {
   const kv = all.findLast((it) => it.key === key && it.modRevision <= revision);
   return kv === undefined || kv.version === 0 ? null : kv;
 };
@@ -44,10 +46,10 @@ test.each(Array.from({ length: scale(10, 1) }, (_, i) => firstSeed + i))(
     const prng = createPrng(seed);
     // Squaring makes some keys busy and others quiet.
     const pickKey = () => `k${Math.floor(prng.below(3000) ** 2 / 3000)}`;
-    const all: EtcdKeyValue[] = [];
+    const all: EtcdVersion[] = [];
     const held: EtcdState[] = [];
 
-    const write = (before: EtcdState, count: number, into: EtcdKeyValue[]): EtcdState => {
+    const write = (before: EtcdState, count: number, into: EtcdVersion[]): EtcdState => {
       const revision = before.revision + 1;
       let etcd = before;
       for (let i = 0, key = ''; i < count; i++) {
@@ -56,9 +58,9 @@ test.each(Array.from({ length: scale(10, 1) }, (_, i) => firstSeed + i))(
         if (!repeats) key = pickKey();
         const old = etcd.keys.get(key);
         const isDelete = old !== undefined && (repeats || prng.below(4) === 0);
-        const kv = new EtcdKeyValue(key, 0, revision, isDelete ? 0 : 1, 0n, null);
+        const kv = { ...createTombstone(key, revision), version: isDelete ? 0 : 1 };
         into.push(kv);
-        etcd = withChange(etcd, kv);
+        etcd = withChange(etcd, kv, old ?? null);
       }
       return etcd;
     };
@@ -68,13 +70,35 @@ test.each(Array.from({ length: scale(10, 1) }, (_, i) => firstSeed + i))(
       const pickRevision = () => oldest + prng.below(etcd.revision - oldest + 1);
       for (let i = 0; i < 40; i++) {
         const [key, revision] = [all[prng.below(all.length)].key, pickRevision()];
-        const kv = readEtcdKey(etcd, range(key, '', { revision }))?.kvs[0] ?? null;
-        expect(kv).toBe(versionAt(all, key, revision));
+        const read = range(key, '', { revision });
+        const { kvs } = readEtcdKey(etcd, read) ?? finish(scanEtcdRange(etcd, read));
+        expect(kvs[0]?.modRevision).toBe(versionAt(all, key, revision)?.modRevision);
+      }
+      // These run in turns, so each may find what another has rebuilt.
+      const revisions = [pickRevision(), pickRevision(), pickRevision()];
+      const scans = revisions.map((revision) => scanEtcdRange(etcd, range('k', 'l', { revision })));
+      const results = scans.map(() => null);
+      while (results.includes(null)) {
+        const i = prng.below(scans.length);
+        const step = results[i] === null ? scans[i].next() : null;
+        if (step?.done) results[i] = step.value.kvs.map((kv) => `${kv.key}@${kv.modRevision}`);
+      }
+      for (const [i, revision] of revisions.entries()) {
+        const then = new Map(
+          all.filter((kv) => kv.modRevision <= revision).map((kv) => [kv.key, kv]),
+        );
+        const live = [...then.values()].filter((kv) => kv.version > 0);
+        expect(results[i].toSorted().join()).toBe(
+          live
+            .map((kv) => `${kv.key}@${kv.modRevision}`)
+            .sort()
+            .join(),
+        );
       }
       for (let i = 0; i < 12; i++) {
         const [key, from] = [i === 0 ? 'k' : pickKey().slice(0, 2 + prng.below(4)), pickRevision()];
         const endKey = key + (i % 3 === 1 ? '\0' : '~');
-        const latest = new Map<string, EtcdKeyValue>();
+        const latest = new Map<string, EtcdVersion>();
         const expected = [];
         for (const kv of all.filter((it) => it.key >= key && it.key < endKey)) {
           let previous = latest.get(kv.key) ?? null;
