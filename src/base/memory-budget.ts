@@ -65,6 +65,8 @@ export type BudgetOptions = {
  */
 const idleHeapBytes = 24 * mib;
 const idleProcessBytes = 192 * mib;
+/** What a small node can take from that allowance for garbage, because V8 then collects sooner. */
+const smallNodeQuotaBytes = 16 * mib;
 
 /** Approximate heap of one pending write and one connection. */
 const proposalCost = 2 * kib;
@@ -78,9 +80,11 @@ export function memoryBudget(
   const heap = Math.max(heapBytes - idleHeapBytes, 8 * mib);
   const buffers = Math.max(processBytes - idleProcessBytes, 16 * mib);
   const both = Math.min(heap, buffers);
-  // A node holds two trees while it receives a snapshot. At most three quarters of a tree's
-  // estimated size is on the heap.
-  const defaultQuota = roundDown(Math.min(0.4 * heap, buffers / (isDiskless ? 6 : 4)));
+  // A node holds two trees while it receives a snapshot, and they may be wholly on the heap.
+  const treeBytes = isDiskless
+    ? buffers / 6
+    : Math.min(buffers / 2, buffers / 4 + smallNodeQuotaBytes);
+  const defaultQuota = roundDown(Math.min(0.4 * heap, treeBytes));
   const quota = quotaBytes ?? defaultQuota;
   const share = (bytes: number, max: number, min = 0): number =>
     Math.floor(Math.min(max, Math.max(min, bytes)));

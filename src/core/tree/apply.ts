@@ -25,7 +25,7 @@ import { Draft } from './draft.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
 import { compactToLimit } from './etcd/state.ts';
 import type { EtcdAction, EtcdOutcome } from './etcd/types.ts';
-import { estimateLeasedFileBytes } from './lease.ts';
+import { noLeasedFiles } from './lease.ts';
 import {
   hasLeaseCapacity,
   type LeaseHolder,
@@ -36,7 +36,6 @@ import { SavedReplies } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import { runAllSteps, type Steps } from './steps.ts';
 import { canHoldFile } from './storage/namespace.ts';
-import { PathMap } from './storage/path-map.ts';
 import {
   authorsVersion,
   type Change,
@@ -419,7 +418,7 @@ function grant(
   const id = leaseId(index);
   const session =
     window === 0 ? null : { window, ackedBelow: 1, replies: SavedReplies.of(), replyBytes: 0 };
-  const files = PathMap.empty(estimateLeasedFileBytes);
+  const files = noLeasedFiles;
   const { owner, address } = holder;
   draft.grantLease({ id, lengthMs, deadline: null, owner, address, files, session });
   return { kind: 'granted', revision: draft.revision, lease: id };

@@ -1,7 +1,6 @@
 import {
   appended,
   type ClusterTime,
-  compareText,
   type LeaseId,
   must,
   nextRevision,
@@ -10,7 +9,6 @@ import {
 } from '../../base/index.ts';
 import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
-import { scanSort } from './etcd/sort.ts';
 import {
   compactToLimit,
   type EtcdState,
@@ -28,20 +26,30 @@ import {
   isShortValue,
   LongEtcdFile,
 } from './etcd/version.ts';
-import { isSingleFileLease, type Lease, leaseDigest, leaseKey, mayUseLease } from './lease.ts';
+import {
+  isSingleFileLease,
+  type Lease,
+  leaseDigest,
+  leaseKey,
+  mayUseLease,
+  withLeasedFile,
+  withoutLeasedFile,
+} from './lease.ts';
 import type { LeaseCounts } from './lease-counts.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
-import { runAllSteps, type Steps, toSteps } from './steps.ts';
+import { runAllSteps, type Steps } from './steps.ts';
 import type { Directories } from './storage/directories.ts';
-import { FileMap, noEtcdKeys } from './storage/file-map.ts';
+import { FileMap } from './storage/file-map.ts';
 import type { FileRecord } from './storage/file-record.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import type { PathMap } from './storage/path-map.ts';
 import { bodyLength, NativeFile, StoredEvent } from './storage/stored.ts';
 import type { Authorship, Digest, Event, File } from './types.ts';
 import { fileUsage, leaseUsage, overheadBytes } from './usage.ts';
+
+const keyOf = (file: File): string | null => (isEtcdFile(file) ? file.key : null);
 
 /**
  * The mutable files and leases of a tree while one change is applied. Each file operation takes the
@@ -98,7 +106,7 @@ export class Draft {
   }
 
   get files(): FileMap {
-    const keys = this.etcd?.keys ?? noEtcdKeys;
+    const keys = this.etcd?.keys ?? this.#files.etcdKeys;
     if (this.#files.native !== this.#nativeFiles || this.#files.etcdKeys !== keys)
       this.#files = new FileMap(this.#nativeFiles, keys);
     return this.#files;
@@ -329,8 +337,8 @@ export class Draft {
     }
     const leaseBefore = old?.lease ?? noLease;
     if (leaseBefore === file.lease) return;
-    if (leaseBefore !== noLease) this.#detachFromLease(path, leaseBefore);
-    if (file.lease !== noLease) this.#attachToLease(path, file.lease);
+    if (leaseBefore !== noLease) this.#detachFromLease(path, file, leaseBefore);
+    if (file.lease !== noLease) this.#attachToLease(path, file, file.lease);
   }
 
   /** The caller must update the directories and the native files. */
@@ -339,7 +347,7 @@ export class Draft {
     this.#adjustByteTotals(path, old, -1);
     this.#filesDigestSum ??= new DigestSum(this.#filesDigestBefore);
     this.#filesDigestSum.subtractFile(path, old);
-    if (old.lease !== noLease) this.#detachFromLease(path, old.lease);
+    if (old.lease !== noLease) this.#detachFromLease(path, old, old.lease);
     if (this.etcd === null || !isEtcdFile(old)) return;
     const update = this.etcd.importId === 0 ? withChange : withKey;
     this.etcd = update(this.etcd, createTombstone(old.key, this.#etcdRevision), old);
@@ -347,15 +355,12 @@ export class Draft {
 
   /** Files outside /etcd come first. */
   *#deleteInKeyOrder({ files }: Lease): Steps<void> {
-    const versions: EtcdVersion[] = [];
-    for (const [path] of files.entries()) {
-      const file = this.files.get(path);
-      if (isEtcdFile(file)) versions.push(file);
-      else this.delete(path);
+    for (const [path] of files.native.entries()) {
+      this.delete(path);
       yield;
     }
-    for (const kv of yield* toSteps(scanSort(versions, (a, b) => compareText(a.key, b.key)))) {
-      this.deleteEtcdKey(kv);
+    for (const { key } of files.etcdKeys) {
+      this.deleteEtcdKey(must(this.etcd?.keys.get(key), 'T4: a leased key must exist'));
       yield;
     }
   }
@@ -370,19 +375,19 @@ export class Draft {
   }
 
   /** The lease's digest needs no update, because each file's digest already covers its lease id. */
-  #attachToLease(path: Path, id: LeaseId): void {
+  #attachToLease(path: Path, file: File, id: LeaseId): void {
     const lease = this.#requireLease(id);
     this.leaseBytes += overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), {
       ...lease,
-      files: lease.files.with(path, true),
+      files: withLeasedFile(lease.files, path, keyOf(file)),
     });
   }
 
-  #detachFromLease(path: Path, id: LeaseId): void {
+  #detachFromLease(path: Path, file: File, id: LeaseId): void {
     if (id === this.#endingLeaseId) return;
     const lease = this.#requireLease(id);
-    const files = lease.files.without(path);
+    const files = withoutLeasedFile(lease.files, path, keyOf(file));
     this.leaseBytes -= overheadBytes.leasedFile;
     this.#leases = this.#leases.with(leaseKey(id), { ...lease, files });
     if (files.size > 0 || !isSingleFileLease(lease)) return;

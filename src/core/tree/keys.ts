@@ -3,7 +3,7 @@ import { decodeText, type KeyForm, keyForms, utf8 } from '../../base/index.ts';
 import { baseName, heldKeysFile, isInKeys, keysDirectory, type Path } from '../paths/index.ts';
 import { badMutation, type Refusal } from './commands/guards.ts';
 import type { Draft } from './draft.ts';
-import type { TreeState } from './state.ts';
+import { emptyTree, type TreeState } from './state.ts';
 import { FileMap } from './storage/file-map.ts';
 import { authorsVersion, type File } from './types.ts';
 
@@ -97,7 +97,7 @@ export type KeySpaceState = Pick<TreeState, 'files'>;
 
 /** Returns a copy of the state that contains only the key space files. */
 export function extractKeySpaces(state: KeySpaceState): KeySpaceState {
-  let { native } = new FileMap();
+  let { native } = emptyTree().files;
   for (const [path, file] of keyFiles(state)) native = native.with(path, file);
   return { files: new FileMap(native) };
 }

@@ -6,7 +6,8 @@ import type { SavedReplies, SavedReply } from './saved-replies.ts';
 import { ByteWriter } from './snapshot/bytes.ts';
 import { copyDigest, mixBytes } from './snapshot/digest.ts';
 import { writeReply } from './snapshot/replies.ts';
-import type { PathMap } from './storage/path-map.ts';
+import { FileMap } from './storage/file-map.ts';
+import { PathMap } from './storage/path-map.ts';
 import { type RetainedBytesEstimator, undoBytesMax } from './storage/undo.ts';
 import type { Author, Digest, Reply } from './types.ts';
 
@@ -24,7 +25,7 @@ export type Lease = {
   /** That client's address without the port. Empty if it is unknown, or the lease predates `leaseReserveVersion`. */
   readonly address: string;
   /** T4: exactly the files whose `lease` field is this lease's id. */
-  readonly files: PathMap<true>;
+  readonly files: FileMap<true>;
   /** `null` for a plain lease. */
   readonly session: Session | null;
 };
@@ -50,7 +51,30 @@ export const estimateLeaseRetainedBytes: RetainedBytesEstimator<Lease> = (lease)
   lease?.session?.replyBytes ?? 0;
 
 /** Each of very many leases has its own map of files, so each map retains only its last few changes. */
-export const estimateLeasedFileBytes: RetainedBytesEstimator<true> = () => undoBytesMax / 8;
+const estimateLeasedFileBytes: RetainedBytesEstimator<true> = () => undoBytesMax / 8;
+
+/** Never written, because all leases without native files share its `PathMap`, which takes a kilobyte. */
+export const noLeasedFiles: FileMap<true> = new FileMap(PathMap.empty<true>());
+
+/** @param key  the file's etcd key, if it has one. */
+export function withLeasedFile(
+  { native, etcdKeys }: FileMap<true>,
+  path: Path,
+  key: string | null,
+): FileMap<true> {
+  if (key !== null) return new FileMap(native, etcdKeys.with({ key, file: true }));
+  const own = native === noLeasedFiles.native ? PathMap.empty(estimateLeasedFileBytes) : native;
+  return new FileMap(own.with(path, true), etcdKeys);
+}
+
+export const withoutLeasedFile = (
+  { native, etcdKeys }: FileMap<true>,
+  path: Path,
+  key: string | null,
+): FileMap<true> =>
+  key === null
+    ? new FileMap(native.without(path), etcdKeys)
+    : new FileMap(native, etcdKeys.without(key));
 
 /**
  * T8: returns true if `by` may use the lease. To all other clients the lease appears not to exist.

@@ -20,7 +20,8 @@ import { zeroDigest } from './snapshot/digest.ts';
 import { Directories } from './storage/directories.ts';
 import { FileMap } from './storage/file-map.ts';
 import { PathMap } from './storage/path-map.ts';
-import type { Digest, Event, TreeLimits } from './types.ts';
+import { bodyLength } from './storage/stored.ts';
+import type { Digest, Event, File, TreeLimits } from './types.ts';
 
 /**
  * The replicated state at one applied index. It is immutable and cheap to retain: `apply` returns a
@@ -80,7 +81,8 @@ export type View = {
   readonly directories: VisibleDirectories;
   /** Leases have no history, so a view of a past revision contains the current leases. */
   readonly leases: Pick<PathMap<VisibleLease>, 'get' | 'scan'>;
-  /** Absent in a view of a past revision. */
+  /** These are absent in a view of a past revision. */
+  readonly behaviourVersion?: number | undefined;
   readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
 
@@ -128,7 +130,7 @@ export function emptyTree(): TreeState {
     appliedIndex: noIndex,
     appliedTerm: noTerm,
     clusterTime: noTime,
-    files: new FileMap(),
+    files: new FileMap(PathMap.empty<File>(bodyLength)),
     directories: Directories.empty(),
     filesDigest: zeroDigest,
     lastEvent: null,

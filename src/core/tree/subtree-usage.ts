@@ -1,19 +1,13 @@
 // Attributes the estimate of `treeUsage` to the files and directories of a subtree.
 import { limits, must, noLease } from '../../base/index.ts';
-import {
-  commonPrefixLength,
-  compileGlob,
-  etcdPathToKey,
-  isBelow,
-  isInEtcd,
-  type Path,
-  rootPath,
-} from '../paths/index.ts';
+import { commonPrefixLength, compileGlob, isBelow, type Path, rootPath } from '../paths/index.ts';
+import { isEtcdFile } from './etcd/version.ts';
 import { listMatches, type Scan } from './scans.ts';
 import type { View } from './state.ts';
 import { directoryAt, listNewDirectories } from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
-import { fileUsage, overheadBytes } from './usage.ts';
+import { newestVersion } from './types.ts';
+import { etcdKeyUsage, fileUsage, overheadBytes } from './usage.ts';
 import type { FileMatch } from './views.ts';
 
 export type UsageQuery = {
@@ -91,8 +85,8 @@ class UsageTally {
     entry.valueBytes += bodyLength(file);
     entry.bytes += fileUsage(path, file);
     if (file.lease !== noLease) entry.bytes += overheadBytes.leasedFile;
-    const key = this.#view.etcd && isInEtcd(path) ? etcdPathToKey(path) : null;
-    if (key !== null) entry.bytes += overheadBytes.etcdKey + key.length;
+    const { behaviourVersion = newestVersion } = this.#view;
+    if (isEtcdFile(file)) entry.bytes += etcdKeyUsage(behaviourVersion, 1, file.key.length);
   }
 
   #addDirectory(path: Path): void {

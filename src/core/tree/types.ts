@@ -221,6 +221,8 @@ export const rosterVersion = 5;
 export const etcdUsersVersion = 5;
 /** The behaviour version from which a command records the change or the connection that sent it. */
 export const changeTagsVersion = 6;
+/** The behaviour version from which every member stores an etcd key once, so that it counts less. */
+export const compactKeysVersion = 6;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 6;
 

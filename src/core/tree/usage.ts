@@ -17,7 +17,13 @@ import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import { isDeep, listNewDirectories } from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
-import { type Command, diskValuesVersion, type File, type Operation } from './types.ts';
+import {
+  type Command,
+  compactKeysVersion,
+  diskValuesVersion,
+  type File,
+  type Operation,
+} from './types.ts';
 
 /** Bytes that each object occupies in addition to its path and value, rounded up from measurements on Node 20. */
 export const overheadBytes = {
@@ -28,8 +34,9 @@ export const overheadBytes = {
   leasedFile: 200,
   /** A response that a session retains until the client acknowledges it. */
   reply: 320,
-  /** The entries of a live key and of a lease in the etcd index. */
-  etcdKey: 160,
+  /** A live etcd key, instead of `file`. */
+  etcdKey: 200,
+  /** A lease's entries in the etcd index. */
   etcdLease: 240,
 } as const;
 
@@ -43,18 +50,35 @@ export function leaseUsage({ files, session }: Lease): number {
   return bytes + replies.length * overheadBytes.reply + replies.resultAndErrorBytes + replyBytes;
 }
 
-export const etcdIndexUsage = ({ keys, keyBytes, leases }: EtcdState): number =>
-  keys.size * overheadBytes.etcdKey + keyBytes + leases.size * overheadBytes.etcdLease;
+/** What an etcd key adds to its file in a release that stores both. */
+const separateKeyBytes = 160;
+/** A key's path is at least this much longer. */
+const pathExtraBytes = '/etcd='.length;
+
+/**
+ * Returns the difference between the usage of `count` etcd keys and the `fileUsage` of their files.
+ * It is negative once no member can run a release that needs more memory.
+ */
+export const etcdKeyUsage = (behaviourVersion: number, count: number, keyBytes: number): number =>
+  behaviourVersion < compactKeysVersion
+    ? count * separateKeyBytes + keyBytes
+    : count * (overheadBytes.etcdKey - overheadBytes.file - pathExtraBytes);
+
+const etcdIndexUsage = ({ behaviourVersion, etcd }: TreeState): number =>
+  etcd === null
+    ? 0
+    : etcdKeyUsage(behaviourVersion, etcd.keys.size, etcd.keyBytes) +
+      etcd.leases.size * overheadBytes.etcdLease;
 
 /**
  * Estimated bytes of all files, directories, leases, sessions and etcd keys, which the quota limits.
  * The etcd history has its own limit, so that a delete always frees quota. Takes constant time.
  */
-export const treeUsage = ({ fileBytes, leaseBytes, directories, etcd }: TreeState): number =>
-  fileBytes +
-  leaseBytes +
-  directories.size * overheadBytes.directory +
-  (etcd === null ? 0 : etcdIndexUsage(etcd));
+export const treeUsage = (state: TreeState): number =>
+  state.fileBytes +
+  state.leaseBytes +
+  state.directories.size * overheadBytes.directory +
+  etcdIndexUsage(state);
 
 /** Like `treeUsage`, but includes the etcd history. */
 export const stateUsage = (state: TreeState): number =>
@@ -142,7 +166,7 @@ function etcdBranchGrowth(etcd: EtcdState, operations: readonly EtcdOperation[])
 function keyGrowth(etcd: EtcdState, { key, value, lease }: EtcdImportedKey | EtcdPut): number {
   const old = etcd.keys.get(key);
   if (old === undefined) {
-    return newFileBytes(etcdKeyToPath(key)) + overheadBytes.etcdKey + key.length + value.length;
+    return newFileBytes(etcdKeyToPath(key)) + separateKeyBytes + key.length + value.length;
   }
   const isTied = lease !== 0n && old.etcdLease === 0n;
   return Math.max(0, value.length - old.length) + (isTied ? overheadBytes.leasedFile : 0);

@@ -1,12 +1,6 @@
+import { must } from '../../../base/index.ts';
 // Decides what an etcd user may do. `apply` uses it for writes, and every protocol for reads.
-import {
-  etcdDirectory,
-  etcdPathPrefix,
-  etcdPathToKey,
-  isInEtcd,
-  type Path,
-  rootPath,
-} from '../../paths/index.ts';
+import { etcdDirectory, etcdPathToKey, isInEtcd, type Path } from '../../paths/index.ts';
 import { operatorName } from '../authors.ts';
 import { RangeSet } from '../etcd/range-set.ts';
 import { importedLeaseOwner } from '../etcd/txn.ts';
@@ -69,14 +63,13 @@ export class UserAccess {
 
   /** Skips the keys that share a permitted prefix, so that filling a lease does not take quadratic time. */
   mayAccessLease(kind: AccessKind, lease: Lease): boolean {
-    for (let path = lease.files.nextAfter(rootPath); path !== null; ) {
-      const key = etcdPathToKey(path);
-      if (key === null || !this.#ranges[kind].has(key)) return false;
-      // The path of the prefix `/` would also start those of other keys.
-      const length = Math.max(2, this.#ranges[kind].measureCoveredPrefix(key));
-      path = lease.files.nextAfter(
-        length > key.length ? path : (`${etcdPathPrefix(key.slice(0, length))}\x7f` as Path),
-      );
+    const { native, etcdKeys } = lease.files;
+    if (native.size > 0) return false;
+    for (let rank = 0; rank < etcdKeys.size; ) {
+      const { key } = must(etcdKeys.slice(rank, rank + 1)[0], 'a rank below the size must exist');
+      if (!this.#ranges[kind].has(key)) return false;
+      const length = this.#ranges[kind].measureCoveredPrefix(key);
+      rank = length > key.length ? rank + 1 : etcdKeys.rank(`${key.slice(0, length)}\u0100`);
     }
     return this.maySeeLease(lease);
   }

@@ -1,11 +1,10 @@
 // Grants and revokes etcd leases, which are leases of the tree with a second id.
 import { type LogIndex, leaseId, limits } from '../../../base/index.ts';
 import type { Draft } from '../draft.ts';
-import { estimateLeasedFileBytes } from '../lease.ts';
+import { noLeasedFiles } from '../lease.ts';
 import { hasLeaseCapacity, type LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
-import { PathMap } from '../storage/path-map.ts';
 import { largeEtcdRequestsVersion } from '../types.ts';
 import { type EtcdState, findEtcdLease, withLease } from './state.ts';
 import { findUsableLease } from './txn.ts';
@@ -44,7 +43,7 @@ export function grantLease(
     return 'tooManyLeases';
   const ttlSeconds = Math.max(request.ttlSeconds, limits.etcdLeaseSecondsMin);
   const lease = leaseId(index);
-  const files = PathMap.empty(estimateLeasedFileBytes);
+  const files = noLeasedFiles;
   const lengthMs = ttlSeconds * 1000;
   const { owner, address } = holder;
   draft.grantLease({ id: lease, lengthMs, deadline: null, owner, address, files, session: null });

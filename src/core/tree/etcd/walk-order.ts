@@ -9,8 +9,10 @@ import {
   etcdPathPrefix,
   type Path,
 } from '../../paths/index.ts';
-import type { EtcdKeys } from './history.ts';
-import type { EtcdFile, EtcdVersion } from './version.ts';
+import type { KeyTree } from './key-tree.ts';
+
+/** An etcd key, and what a map of files has at its path. */
+export type KeyedFile<F> = { readonly key: string; readonly file: F | null };
 
 /** Up to this many keys are sorted instead of grouped. */
 const sortedKeysMax = 64;
@@ -20,24 +22,24 @@ type Group = {
   readonly start: Path;
   readonly from: number;
   readonly to: number;
-  /** Only for a single key. */
-  readonly file: EtcdFile | null;
+  /** `null` unless it is a single key. */
+  readonly file: unknown;
 };
 
 type Split = { readonly from: number; readonly to: number; readonly groups: readonly Group[] };
 
 /** The last split at each depth, for the last tree only. The next search is usually close by. */
-let lastSplits = new WeakMap<EtcdKeys, Split[]>();
+let lastSplits = new WeakMap<object, Split[]>();
 
 /**
  * Calls `visit` with each file from `position` on, until it returns false. A `step` of -1 goes
  * backwards.
  */
-export function visitInWalkOrder(
-  keys: EtcdKeys,
+export function visitInWalkOrder<F>(
+  keys: KeyTree<KeyedFile<F>>,
   position: Path,
   step: 1 | -1,
-  visit: (path: Path, file: EtcdFile) => boolean,
+  visit: (path: Path, file: F) => boolean,
 ): void {
   const splits = lastSplits.get(keys) ?? [];
   if (splits.length === 0) lastSplits = new WeakMap([[keys, splits]]);
@@ -60,7 +62,7 @@ export function visitInWalkOrder(
       continue;
     } else {
       const isPassed = isSeeking && step * comparePaths(group.start, position) < 0;
-      if (!isPassed && !visit(group.start, group.file)) return;
+      if (!isPassed && !visit(group.start, group.file as F)) return;
       isSeeking = false;
     }
     if (indexes.length > 0) indexes.push((indexes.pop() as number) + step);
@@ -78,14 +80,14 @@ function findGroup(groups: readonly Group[], position: Path): number {
   return low;
 }
 
-const toGroup = ({ key, file }: EtcdVersion, from: number): Group => ({
+const toGroup = ({ key, file }: KeyedFile<unknown>, from: number): Group => ({
   start: etcdKeyToPath(key),
   from,
   to: from + 1,
   file,
 });
 
-function split(keys: EtcdKeys, from: number, to: number): Group[] {
+function split(keys: KeyTree<KeyedFile<unknown>>, from: number, to: number): Group[] {
   const groups =
     to - from <= sortedKeysMax
       ? keys.slice(from, to).map((kv, i) => toGroup(kv, from + i))
@@ -93,8 +95,8 @@ function split(keys: EtcdKeys, from: number, to: number): Group[] {
   return groups.sort((a, b) => comparePaths(a.start, b.start));
 }
 
-function groupByNextByte(keys: EtcdKeys, from: number, to: number): Group[] {
-  const at = (rank: number) => keys.slice(rank, rank + 1)[0] as EtcdVersion;
+function groupByNextByte(keys: KeyTree<KeyedFile<unknown>>, from: number, to: number): Group[] {
+  const at = (rank: number) => keys.slice(rank, rank + 1)[0] as KeyedFile<unknown>;
   const length = commonPrefixLength(at(from).key, at(to - 1).key);
   const groups: Group[] = [];
   for (let rank = from; rank < to; rank = (groups.at(-1) as Group).to) {

@@ -48,7 +48,7 @@ import {
   sessionsVersion,
   type TreeLimits,
 } from '../types.ts';
-import { etcdIndexUsage, overheadBytes } from '../usage.ts';
+import { etcdKeyUsage, overheadBytes } from '../usage.ts';
 import { ByteReader, ByteWriter } from './bytes.ts';
 import { ChunkWindow } from './chunk-window.ts';
 import { DigestSum, mixEncodedFile, zeroDigest } from './digest.ts';
@@ -175,7 +175,7 @@ class TreeSnapshotDecoder {
   /** `null` until the first record of the etcd index. */
   #etcdReader: EtcdIndexReader | null = null;
   readonly #etcdFiles = new KeySorter<EtcdFile>();
-  #etcdKeyBytes = 0;
+  #etcdKeyUsage = 0;
   #fileCount = 0;
 
   constructor({ values = null, copies = false }: DecoderOptions) {
@@ -195,7 +195,8 @@ class TreeSnapshotDecoder {
   usageBytes(): number {
     const etcd = this.#etcdReader?.partialState;
     const etcdBytes =
-      this.#etcdKeyBytes + (etcd === undefined ? 0 : etcdIndexUsage(etcd) + etcd.history.bytes);
+      this.#etcdKeyUsage +
+      (etcd === undefined ? 0 : etcd.leases.size * overheadBytes.etcdLease + etcd.history.bytes);
     const diskBytes =
       this.#diskValues === null ? 0 : this.#largeValueBytes + (etcd?.history.largeValueBytes ?? 0);
     return this.#fileBytes + this.#leases.usageBytes + etcdBytes - diskBytes;
@@ -321,9 +322,6 @@ class TreeSnapshotDecoder {
     if (created < 1 || created > changed || changed > header.state.revision) {
       reader.fail('file revisions out of order');
     }
-    if (lease !== noLease && !this.#leases.attachFile(decodePathBytes(path), lease)) {
-      reader.fail('file refers to a missing lease');
-    }
     if (reference !== null && storedDigest === null) reader.fail('a file reference has no digest');
     const bodyBytes = reference?.length ?? reader.remainingBytes;
     const bodyAt = reader.skip(reference === null ? bodyBytes : 0);
@@ -340,7 +338,13 @@ class TreeSnapshotDecoder {
       header.etcd !== null && isInEtcd(name)
         ? (etcdPathBytesToKey(path) ?? reader.fail('a file under /etcd has no key'))
         : null;
-    if (key !== null) this.#etcdKeyBytes += overheadBytes.etcdKey + key.length;
+    if (
+      lease !== noLease &&
+      !this.#leases.attachFile(needsName ? name : decodePathBytes(path), key, lease)
+    )
+      reader.fail('file refers to a missing lease');
+    if (key !== null)
+      this.#etcdKeyUsage += etcdKeyUsage(header.state.behaviourVersion, 1, key.length);
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
     const isSmall = key === null ? bodyBytes <= packedBytesMax : isShortValue(bodyBytes);
     if (isSmall && reference === null && !isAdopted) {

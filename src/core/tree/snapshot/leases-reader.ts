@@ -2,24 +2,25 @@ import { clusterTime, type LeaseId, leaseId } from '../../../base/index.ts';
 import { comparePaths, type Path } from '../../paths/index.ts';
 import {
   createSavedReply,
-  estimateLeasedFileBytes,
   estimateLeaseRetainedBytes,
   type Lease,
   leaseDigest,
   leaseKey,
+  noLeasedFiles,
   type Session,
+  withLeasedFile,
 } from '../lease.ts';
 import { LeaseCounts } from '../lease-counts.ts';
 import { SavedReplies, type SavedReply } from '../saved-replies.ts';
 import type { TreeState } from '../state.ts';
-import { PathMap, PathMapBuilder } from '../storage/path-map.ts';
+import { PathMapBuilder } from '../storage/path-map.ts';
 import { authorsVersion, deadlinesVersion, leaseReserveVersion } from '../types.ts';
 import { leaseUsage, overheadBytes } from '../usage.ts';
 import type { ByteReader } from './bytes.ts';
 import { DigestSum, zeroDigest } from './digest.ts';
 import { readReply } from './replies.ts';
 
-type DecodedLease = { readonly lease: Lease; files: PathMapBuilder<true> | null };
+type DecodedLease = { readonly lease: Lease; files: Lease['files'] };
 
 /** Decodes the leases of a snapshot, then attaches the files that refer to them. */
 export class LeasesReader {
@@ -52,24 +53,20 @@ export class LeasesReader {
     const address = behaviourVersion >= leaseReserveVersion ? reader.text() : '';
     const window = reader.varint();
     const session = window === 0 ? null : readSession(reader, id, window);
-    const files = PathMap.empty(estimateLeasedFileBytes);
+    const files = noLeasedFiles;
     const lease: Lease = { id, lengthMs, deadline, owner, address, files, session };
     this.#digestSum.addDigest(leaseDigest(lease));
     for (const { digest } of session?.replies ?? []) this.#digestSum.addDigest(digest);
-    this.#decoded.set(id, { lease, files: null });
+    this.#decoded.set(id, { lease, files });
     this.#usageBytes += leaseUsage(lease);
     this.#counts = this.#counts.with(lease);
   }
 
-  /**
-   * Attaches a file to its lease. Paths must arrive in walk order. Returns false if the lease does
-   * not exist.
-   */
-  attachFile(path: Path, id: LeaseId): boolean {
+  /** Attaches a file to its lease. Returns false if the lease does not exist. */
+  attachFile(path: Path, key: string | null, id: LeaseId): boolean {
     const read = this.#decoded.get(id);
     if (read === undefined) return false;
-    read.files ??= new PathMapBuilder<true>();
-    read.files.add(path, true);
+    read.files = withLeasedFile(read.files, path, key);
     this.#usageBytes += overheadBytes.leasedFile;
     return true;
   }
@@ -77,10 +74,7 @@ export class LeasesReader {
   finish(): Pick<TreeState, 'leases' | 'leasesDigest' | 'leaseBytes' | 'leaseCounts'> {
     const leases = new PathMapBuilder<Lease>();
     for (const { lease, files } of this.#decoded.values()) {
-      leases.add(
-        leaseKey(lease.id),
-        files === null ? lease : { ...lease, files: files.finish(estimateLeasedFileBytes) },
-      );
+      leases.add(leaseKey(lease.id), { ...lease, files });
     }
     return {
       leases: leases.finish(estimateLeaseRetainedBytes),

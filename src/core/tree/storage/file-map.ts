@@ -7,28 +7,26 @@ import {
   type Path,
   rootPath,
 } from '../../paths/index.ts';
-import type { EtcdKeys } from '../etcd/history.ts';
 import { KeyTree } from '../etcd/key-tree.ts';
-import { visitInWalkOrder } from '../etcd/walk-order.ts';
+import { type KeyedFile, visitInWalkOrder } from '../etcd/walk-order.ts';
 import type { File } from '../types.ts';
-import { type EntryBatch, PathMap } from './path-map.ts';
-import { bodyLength } from './stored.ts';
+import type { EntryBatch, PathMap } from './path-map.ts';
 
-export const noEtcdKeys: EtcdKeys = new KeyTree();
+const noKeys = new KeyTree<never>();
 const etcdEnd = endOfSubtree(etcdDirectory);
 const batchMax = 64;
 
 const precedesEtcd = (path: Path): boolean => comparePaths(path, etcdDirectory) < 0;
 
 /**
- * An immutable map of all files. Once the etcd API is enabled, those under /etcd are only in its
- * index. The methods are those of `PathMap`.
+ * An immutable map from the paths of files. Once the etcd API is enabled, the files under /etcd are
+ * stored only by their keys. The methods are those of `PathMap`.
  */
-export class FileMap {
-  readonly native: PathMap<File>;
-  readonly etcdKeys: EtcdKeys;
+export class FileMap<V = File> {
+  readonly native: PathMap<V>;
+  readonly etcdKeys: KeyTree<KeyedFile<V>>;
 
-  constructor(native: PathMap<File> = PathMap.empty<File>(bodyLength), etcdKeys = noEtcdKeys) {
+  constructor(native: PathMap<V>, etcdKeys: KeyTree<KeyedFile<V>> = noKeys) {
     this.native = native;
     this.etcdKeys = etcdKeys;
   }
@@ -37,7 +35,7 @@ export class FileMap {
     return this.native.size + this.etcdKeys.size;
   }
 
-  get(path: Path): File | undefined {
+  get(path: Path): V | undefined {
     if (this.etcdKeys.size === 0 || !isInEtcd(path)) return this.native.get(path);
     return this.etcdKeys.get(etcdPathToKey(path) ?? '')?.file ?? undefined;
   }
@@ -62,7 +60,7 @@ export class FileMap {
     return this.#readKeys(position, true, 1, -1).paths[0] ?? last;
   }
 
-  entries(from: Path = rootPath): Generator<[Path, File], void> {
+  entries(from: Path = rootPath): Generator<[Path, V], void> {
     return this.#hasKeysFrom(from) ? this.#allEntries(from) : this.native.entries(from);
   }
 
@@ -72,7 +70,7 @@ export class FileMap {
       : this.native.scan(position, isAfter);
   }
 
-  scanEntries(position: Path, isAfter: boolean): Generator<EntryBatch<File> | null, void> {
+  scanEntries(position: Path, isAfter: boolean): Generator<EntryBatch<V> | null, void> {
     return this.#hasKeysFrom(position)
       ? this.#scanAllEntries(position, isAfter)
       : this.native.scanEntries(position, isAfter);
@@ -82,13 +80,13 @@ export class FileMap {
     return this.etcdKeys.size > 0 && comparePaths(position, etcdEnd) < 0;
   }
 
-  *#allEntries(from: Path): Generator<[Path, File], void> {
+  *#allEntries(from: Path): Generator<[Path, V], void> {
     for (const entry of precedesEtcd(from) ? this.native.entries(from) : []) {
       if (!precedesEtcd(entry[0])) break;
       yield entry;
     }
     for (const { paths, values } of this.#scanKeys(from, false))
-      for (let i = 0; i < paths.length; i++) yield [paths[i] as Path, values[i] as File];
+      for (let i = 0; i < paths.length; i++) yield [paths[i] as Path, values[i] as V];
     yield* this.native.entries(etcdEnd);
   }
 
@@ -101,7 +99,7 @@ export class FileMap {
     yield* this.native.scan(etcdEnd, true);
   }
 
-  *#scanAllEntries(position: Path, isAfter: boolean): Generator<EntryBatch<File> | null, void> {
+  *#scanAllEntries(position: Path, isAfter: boolean): Generator<EntryBatch<V> | null, void> {
     for (const batch of precedesEtcd(position) ? this.native.scanEntries(position, isAfter) : []) {
       const end = batch?.paths.findIndex((path) => !precedesEtcd(path)) ?? -1;
       if (batch === null || end < 0) {
@@ -116,7 +114,7 @@ export class FileMap {
   }
 
   /** The first batch is small, because most callers read only a few files. */
-  *#scanKeys(position: Path, isAfter: boolean): Generator<EntryBatch<File>, void> {
+  *#scanKeys(position: Path, isAfter: boolean): Generator<EntryBatch<V>, void> {
     for (let batch = this.#readKeys(position, isAfter, 1, 1); batch.paths.length > 0; ) {
       yield batch;
       const count = Math.min(8 * batch.paths.length, batchMax);
@@ -124,8 +122,8 @@ export class FileMap {
     }
   }
 
-  #readKeys(position: Path, excludes: boolean, count: number, step: 1 | -1): EntryBatch<File> {
-    const batch: EntryBatch<File> = { paths: [], values: [] };
+  #readKeys(position: Path, excludes: boolean, count: number, step: 1 | -1): EntryBatch<V> {
+    const batch: EntryBatch<V> = { paths: [], values: [] };
     visitInWalkOrder(this.etcdKeys, position, step, (path, file) => {
       if (excludes && batch.paths.length === 0 && path === position) return true;
       batch.values.push(file);

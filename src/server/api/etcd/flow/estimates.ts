@@ -15,8 +15,8 @@ export const etcdEstimates = {
   watch: 1536,
   /** A keep-alive that has no response yet. */
   renewal: 192,
-  /** A lease in a list. */
-  listedLease: 24,
+  /** A lease in a list, or a key of a lease. */
+  listedItem: 24,
   /** A key of a result, without its value, and one that is being sorted by value. */
   copiedKey: 112,
   sortedKey: 336,

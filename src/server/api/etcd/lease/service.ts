@@ -1,5 +1,4 @@
 import { assert, type ClusterError, limits } from '../../../../base/index.ts';
-import { etcdPathToKey } from '../../../../core/paths/index.ts';
 import {
   isFromEarlierEpoch,
   type Lease,
@@ -90,7 +89,7 @@ export const leaseService: ServiceFactory = (context) => {
         );
       };
       call.afterReadBarrier(() =>
-        call.reserveResult(context.etcdState().leases.size * etcdEstimates.listedLease, list),
+        call.reserveResult(context.etcdState().leases.size * etcdEstimates.listedItem, list),
       );
     }),
   ];
@@ -104,28 +103,15 @@ function readKeys(call: EtcdCall<never>, lease: Lease, done: (keys: string[]) =>
     call.runScanInSlices(scanKeys(call, lease), (keys) =>
       keys === null ? call.fail(call.permissionError) : done(keys),
     );
-  // Measuring needs a reservation too, or thousands of calls would all measure before one responds.
-  call.reserveResult(2 * lease.files.size * etcdEstimates.copiedKey, () =>
-    call.runScanInSlices(scanKeysMemory(lease), (bytes) => call.reserveResult(bytes, read)),
-  );
-}
-
-function* scanKeysMemory({ files }: Lease): Scan<number> {
-  let bytes = 0;
-  for (const [path] of files.entries()) {
-    bytes += etcdEstimates.copiedKey + path.length;
-    yield 1;
-  }
-  return bytes;
+  call.reserveResult(lease.files.size * etcdEstimates.listedItem, read);
 }
 
 /** Returns the keys of a lease, or `null` if the client may not read one of them. */
 function* scanKeys(call: EtcdCall<never>, { files }: Lease): Scan<string[] | null> {
   const keys: string[] = [];
-  for (const [path] of files.entries()) {
-    const key = etcdPathToKey(path);
-    if (key !== null && !call.mayRead(key, '')) return null;
-    if (key !== null) keys.push(key);
+  for (const { key } of files.etcdKeys) {
+    if (!call.mayRead(key, '')) return null;
+    keys.push(key);
     yield 1;
   }
   return keys;

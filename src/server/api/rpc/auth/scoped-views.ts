@@ -40,7 +40,8 @@ export class ScopedViews {
       scan: (from: Path, isAfter: boolean) => view.leases.scan(from, isAfter),
     };
     const etcd = view.etcd && { leasesByTreeId: view.etcd.leasesByTreeId };
-    return { revision: view.revision, files, directories, leases, etcd };
+    const { revision, behaviourVersion } = view;
+    return { revision, behaviourVersion, files, directories, leases, etcd };
   }
 
   /** Returns the lease with only its readable files, or `undefined` if it is not visible. */
