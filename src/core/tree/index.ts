@@ -41,7 +41,7 @@ export { describeEvent, describeReply } from './describe.ts';
 export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
 export { scanEtcdHash } from './etcd/hash.ts';
 export type { EtcdChange } from './etcd/history.ts';
-export { chunkSearchSteps } from './etcd/history.ts';
+export { searchStepCost } from './etcd/history.ts';
 export { importedRevisionMax } from './etcd/import.ts';
 export { EtcdKeyValue } from './etcd/key-value.ts';
 export {

@@ -39,7 +39,7 @@ export class PastEvents {
   /** The changes that `#deleteRevisionByPath` omits, each with its last revision. */
   readonly #bulkDeletes = new Ring<BulkDelete>(0);
   #lastBulkDeleteRevision = 0;
-  /** By first revision, and only for blocks whose events are all retained. */
+  /** By the first revision of the block. */
   readonly #searchByBlock = new Map<number, KeySearch>();
   readonly #pathAt = (revision: number): string => this.#compactEvents.at(revision)?.path ?? '';
 
@@ -102,17 +102,15 @@ export class PastEvents {
 
   /** See `History.skipEventsOutside`. */
   skipOutside(from: number, path: string, endPath: string): number {
-    const { firstIndex, endIndex } = this.#compactEvents;
+    const { endIndex } = this.#compactEvents;
     let at = from;
-    for (let count = 0; count < skippedBlocksMax; count++) {
+    for (let count = 0; count < skippedBlocksMax && at < endIndex; count++) {
       const start = at - (at % blockRevisions);
-      const end = start + blockRevisions;
-      if (start < firstIndex || end > endIndex)
-        return new KeySearch(this.#pathAt, at, Math.min(end, endIndex)).findNext(at, path, endPath);
-      const search = this.#searchByBlock.get(start) ?? new KeySearch(this.#pathAt, start, end);
-      const wasSorted = search.isSorted;
+      const end = Math.min(start + blockRevisions, endIndex);
+      const search = this.#searchByBlock.get(start) ?? new KeySearch(this.#pathAt, start);
+      const wasSorted = search.sortedEnd === end;
       if (!wasSorted) this.#searchByBlock.set(start, search);
-      at = search.findNext(at, path, endPath);
+      at = search.findNext(at, end, path, endPath);
       if (at < end || !wasSorted) break;
     }
     return at;
@@ -133,7 +131,8 @@ export class PastEvents {
       this.#deleteRevisionByPath.delete(left);
     if (this.#bulkDeletes.at(this.#bulkDeletes.firstIndex)?.revision === oldestRevision)
       this.#bulkDeletes.shift();
-    if (oldestRevision % blockRevisions === 0) this.#searchByBlock.delete(oldestRevision);
+    // Deletes the search of a block whose last event this is.
+    this.#searchByBlock.delete(oldestRevision + 1 - blockRevisions);
     this.#compactEvents.shift();
     this.#previousFiles.shift();
     this.#sizes.shift();

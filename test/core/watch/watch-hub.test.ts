@@ -152,7 +152,7 @@ describe('searching past events', () => {
     for (let i = 1; i < 4096; i++) publish(driver.set(`/busy/${i % 50}`));
     const search = (from: number) => hub.findPastEvent(glob('/quiet/*'), from, 1).nextRevision;
     expect(search(1024)).toBe(2048);
-    for (let i = 0; i < 5; i++) for (const from of [1024, 2048, 3072]) search(from);
+    for (let i = 0; i < 6; i++) for (const from of [1024, 2048, 3072]) search(from);
     expect(search(1024)).toBe(4096);
   });
 

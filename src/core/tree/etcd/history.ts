@@ -8,8 +8,8 @@ import type { EtcdVersion } from './version.ts';
 const chunkChangesMax = 1024;
 const chunkBytesMax = 4 * 1024 * 1024;
 
-/** The cost of searching one chunk, in scan steps. */
-export const chunkSearchSteps = 4;
+/** The cost of one step of a search, which scans or sorts at most one chunk. */
+export const searchStepCost = 8;
 const undoStepChanges = 128;
 
 /**
@@ -43,11 +43,18 @@ type ChunkList = {
   lastKeysLookup: { readonly position: number; readonly keys: EtcdKeys } | null;
 };
 
-/** Only for chunks that have a successor, because these no longer change. */
+const sortedChunksPerStep = 32;
 const searchByChunk = new WeakMap<ChangeChunk, KeySearch>();
 
-const createSearch = ({ firstPosition, versions }: ChangeChunk, end: number): KeySearch =>
-  new KeySearch((at) => (versions[at - firstPosition] as EtcdVersion).key, firstPosition, end);
+function getSearch(chunk: ChangeChunk): KeySearch {
+  const { firstPosition: first, versions } = chunk;
+  let search = searchByChunk.get(chunk);
+  if (search === undefined) {
+    search = new KeySearch((at) => (versions[at - first] as EtcdVersion).key, first);
+    searchByChunk.set(chunk, search);
+  }
+  return search;
+}
 
 const changeBytes = (kv: EtcdVersion, previous: EtcdVersion | null): number =>
   changeOverheadBytes + 2 * kv.key.length + (previous?.length ?? 0);
@@ -183,24 +190,21 @@ export class EtcdHistory {
     return changes;
   }
 
-  /** Like `slice`, but only for the keys in [key, endKey). Yields `null` after each chunk. */
+  /** Like `slice`, but only for the keys in [key, endKey). Yields `null` between steps. */
   *search(from: number, to: number, key: string, endKey: string): Generator<EtcdChange | null> {
-    const { chunks } = this.#list;
     let nth = this.#findChunk(({ firstPosition }) => firstPosition <= from);
-    for (let at = from; at < to; at = this.#chunkEnd(nth++)) {
-      const chunk = chunks[nth] as ChangeChunk;
-      const search = searchByChunk.get(chunk) ?? createSearch(chunk, this.#chunkEnd(nth));
-      if (nth < chunks.length - 1 && !search.isSorted) searchByChunk.set(chunk, search);
+    for (let at = from; at < to; nth++) {
+      const chunk = this.#list.chunks[nth] as ChangeChunk;
+      const { firstPosition: first, versions, previousVersions } = chunk;
+      const search = getSearch(chunk);
       const stop = Math.min(to, this.#chunkEnd(nth));
-      at = search.findNext(at, key, endKey);
-      for (; at < stop; at = search.findNext(at + 1, key, endKey)) {
-        const i = at - chunk.firstPosition;
-        yield {
-          kv: chunk.versions[i] as EtcdVersion,
-          previous: chunk.previousVersions[i] ?? null,
-        };
+      const isCheap = search.sortedEnd >= stop && nth % sortedChunksPerStep > 0;
+      at = search.findNext(at, stop, key, endKey);
+      for (; at < stop; at = search.findNext(at + 1, stop, key, endKey)) {
+        const kv = versions[at - first] as EtcdVersion;
+        yield { kv, previous: previousVersions[at - first] ?? null };
       }
-      yield null;
+      if (!isCheap) yield null;
     }
   }
 
@@ -241,7 +245,7 @@ export class EtcdHistory {
     if (live !== undefined && live.modRevision < this.revisionAt(position)) return live;
     for (const change of this.search(position, this.endPosition, key, `${key}\0`)) {
       if (change !== null) return change.previous ?? undefined;
-      yield chunkSearchSteps;
+      yield searchStepCost;
     }
     return live;
   }

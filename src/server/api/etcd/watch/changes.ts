@@ -1,11 +1,11 @@
 // Reads changes from the history in batches, and turns them into the events that a watch asked for.
 import { limits } from '../../../../base/index.ts';
 import {
-  chunkSearchSteps,
   type EtcdChange,
   EtcdKeyValue,
   type EtcdState,
   type Scan,
+  searchStepCost,
 } from '../../../../core/tree/index.ts';
 import { eventBytes, type WatchEvent } from '../../../../protocol/etcd/index.ts';
 
@@ -75,7 +75,7 @@ export function* scanRangeBatch(
   const [start, end] = [history.findPosition(from), history.findPosition(to + 1)];
   for (const change of history.search(start, end, key, endKey)) {
     if (change === null) {
-      yield chunkSearchSteps;
+      yield searchStepCost;
       continue;
     }
     bytes += changeBytes(change);
