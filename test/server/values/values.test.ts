@@ -18,7 +18,8 @@ test.each([1, 2, 3, 4].slice(0, scale(4)))(
         isDone = true;
       });
       for (let i = 0; i < 25; i++) {
-        bench.set(below(10) === 0 ? `/etcd/${below(3)}=` : `/f/${below(50)}`, text(below(1e9)));
+        if (below(10) > 0) bench.set(`/f/${below(50)}`, text(below(1e9)));
+        else bench.set(`/etcd/${below(3)}=`, text(below(1e9)).padEnd(256));
         if (below(3) === 0) await bench.pass(below(3));
         if (below(60) > 0) continue;
         bench.powerCut();
@@ -175,10 +176,11 @@ test('V3: a file that is still being written must not be deleted', async () => {
 test('the stored sample of format 4 is written and read', async () => {
   const bench = await StoreBench.create();
   bench.set('/a', 'native');
-  bench.set('/etcd/k=', 'replaced');
-  bench.set('/etcd/k=', 'live');
+  const [replaced, live] = ['replaced', 'live'].map((text) => text.padEnd(256));
+  bench.set('/etcd/k=', replaced);
+  bench.set('/etcd/k=', live);
   await bench.done(bench.checkpoint());
-  expect(bench.text('values/00000001.val')).toBe('nativereplacedlive');
+  expect(bench.text('values/00000001.val')).toBe(`native${replaced}${live}`);
   expect(
     Buffer.from(bench.stored.bytes)
       .toString('hex')
@@ -188,14 +190,14 @@ test('the stored sample of format 4 is written and read', async () => {
       "045700000005060100040110434343434343434343434343434343430100056c6f63616ce8076480",
       "01808040a08d068008e80780b8992980088080800400000000000000000000000001052f6d61726b",
       "0000000303008080400000020100000000270000c0010000000000000006000000b71d88c0c78869",
-      "9ab9e6a86e4d7b3b9d9802a5c0022f61010100002d0000c0010000000e00000004000000af2c0f53",
-      "0ef00aaaaa72a9bb452ec8d6600b0d70082f657463642f6b3d020300000a000000052f6d61726b04",
-      "040000010000000019000080010000000600000008000000f762679e022f6b020202010000070000",
-      "00022f6b0301020210000000b8d31ef3bd702f23aa34f2efa6e080e7",
+      "9ab9e6a86e4d7b3b9d9802a5c0022f61010100002d0000c0010000000601000000010000f2c617f5",
+      "846af45b83447bc46f3902d81e271cbc082f657463642f6b3d020300000a000000052f6d61726b04",
+      "0400000100000000190000800100000006000000000100007f3ea258022f6b020202010000070000",
+      "00022f6b030102021000000024f774f1c64201f4ab6efe19f2ef9ca5",
     ]
   `);
   bench.powerCut();
   await bench.restart();
-  expect(await bench.done(bench.read(bench.file('/etcd/k=')))).toBe('live');
+  expect(await bench.done(bench.read(bench.file('/etcd/k=')))).toBe(live);
   expect(await bench.isIntact()).toBe(true);
 });
