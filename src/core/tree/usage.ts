@@ -1,21 +1,14 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
 import { fileLeaseWindow, limits, type MemoryBudget, noLease } from '../../base/index.ts';
-import {
-  etcdKeyToPath,
-  isSlot,
-  keySpaceFile,
-  type Path,
-  rootPath,
-  slotsDirectory,
-} from '../paths/index.ts';
+import { isSlot, keySpaceFile, type Path, rootPath, slotsDirectory } from '../paths/index.ts';
 import { addsAuthData } from './auth/types.ts';
 import type { EtcdState } from './etcd/state.ts';
 import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
-import { isDeep, listNewDirectories } from './storage/directories.ts';
+import { isDeep, listNewDirectories, shallowDepthMax } from './storage/directories.ts';
 import { bodyLength } from './storage/stored.ts';
 import {
   type Command,
@@ -165,9 +158,7 @@ function etcdBranchGrowth(etcd: EtcdState, operations: readonly EtcdOperation[])
 
 function keyGrowth(etcd: EtcdState, { key, value, lease }: EtcdImportedKey | EtcdPut): number {
   const old = etcd.keys.get(key);
-  if (old === undefined) {
-    return newFileBytes(etcdKeyToPath(key)) + separateKeyBytes + key.length + value.length;
-  }
+  if (old === undefined) return newKeyBytes(key) + value.length;
   const isTied = lease !== 0n && old.etcdLease === 0n;
   return Math.max(0, value.length - old.length) + (isTied ? overheadBytes.leasedFile : 0);
 }
@@ -210,5 +201,16 @@ function newFileBytes(path: string): number {
     listNewDirectories(rootPath, path as Path).length + (isDeep(path as Path) ? 1 : 0);
   return (
     overheadBytes.file + overheadBytes.leasedFile + path.length + entries * overheadBytes.directory
+  );
+}
+
+/** Like `newFileBytes`, without building the path. That has at most three characters for each byte. */
+function newKeyBytes(key: string): number {
+  let entries = 1;
+  for (let at = key.indexOf('/'); at >= 0 && entries < shallowDepthMax + 2; entries++)
+    at = key.indexOf('/', at + 1);
+  const { file, leasedFile, directory } = overheadBytes;
+  return (
+    file + leasedFile + separateKeyBytes + 4 * key.length + 2 * pathExtraBytes + entries * directory
   );
 }
