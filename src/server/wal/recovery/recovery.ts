@@ -12,6 +12,7 @@ import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts'
 import type { Disk, ReadableFile } from '../../../io/interfaces/index.ts';
 import { decodeEntry } from '../../../protocol/index.ts';
 import { openExisting, withFile } from '../files.ts';
+import { toDataView } from '../format/fields.ts';
 import { dataDirNames, recordsOffset } from '../format/layout.ts';
 import { findMostUpToDate, isAtLeastAsUpToDate } from '../format/position.ts';
 import { readSyncRing } from '../format/segment-header.ts';
@@ -311,12 +312,18 @@ async function findNonZeroEnd(file: ReadableFile, from: number): Promise<number>
   const size = await file.size();
   let end = from;
   for (let at = from; at < size; at += chunkBytes) {
-    const bytes = await file.read(at, Math.min(chunkBytes, size - at));
-    let used = bytes.length;
-    while (used > 0 && bytes[used - 1] === 0) used--;
+    const used = countBytesBeforeZeros(await file.read(at, Math.min(chunkBytes, size - at)));
     if (used > 0) end = at + used;
   }
   return end;
+}
+
+function countBytesBeforeZeros(bytes: Uint8Array): number {
+  const view = toDataView(bytes);
+  let count = bytes.length;
+  while (count >= 8 && (view.getInt32(count - 8) | view.getInt32(count - 4)) === 0) count -= 8;
+  while (count > 0 && bytes[count - 1] === 0) count--;
+  return count;
 }
 
 /**
