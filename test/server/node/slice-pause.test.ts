@@ -43,6 +43,13 @@ test('pauses for fifteen time slices on a busy node, however short its event loo
   expect(at.ms, 'three slice lengths if the work is awaited').toBe(others + 36 + 6);
 });
 
+test('yields only once if that takes longer than the pause', async () => {
+  const { at, pause } = loop();
+  at.roundMs = 12;
+  await pause.waitForNextSlice(true);
+  expect(at.ms).toBe(12);
+});
+
 test('a brief lull on a busy node does not count as idle, but a longer one does', async () => {
   const { at, pause } = loop();
   at.roundMs = 0.5;

@@ -90,13 +90,15 @@ export class SlicePause {
   async waitForNextSlice(isAwaited: boolean): Promise<void> {
     const clock = this.#clock;
     const startMs = clock.now();
-    for (let i = 0; i < probeIterations; i++) {
+    const endMs =
+      startMs + (isAwaited ? pauseSlicesIfAwaited : pauseSlices) * limits.snapshotSliceMs;
+    // Under a heavy load, one iteration may already exceed the pause.
+    for (let i = 0; i < probeIterations && clock.now() < endMs; i++) {
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
     const nowMs = clock.now();
     if (nowMs - startMs > idleMs) this.#busyUntilMs = nowMs + busyMs;
-    const share = isAwaited ? pauseSlicesIfAwaited : pauseSlices;
-    const leftMs = startMs + share * limits.snapshotSliceMs - nowMs;
+    const leftMs = endMs - nowMs;
     if (leftMs <= 0 || nowMs >= this.#busyUntilMs) return;
     await new Promise<void>((resolve) => void clock.after(leftMs, resolve));
   }
