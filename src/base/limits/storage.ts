@@ -36,8 +36,12 @@ export const storageLimits = {
   leftoverCheckMs: 5000,
   /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */
   logKeptBytes: 8 * mib,
+  /** A restarted node reads its log in chunks of this size, or `logKeptBytes` if that is less. */
+  replayChunkBytes: 4 * mib,
   /** A node writes a snapshot after this many log bytes. */
   snapshotEveryBytes: 64 * mib,
+  /** When a burst of writes ends, a log of this size is replaced by a snapshot, to speed up a restart. */
+  burstLogBytesMin: 16 * mib,
   /**
    * An alarm is raised if syncs of the log repeatedly take this long. A leader sends no heartbeat
    * during a sync, so two such syncs plus the heartbeat interval add up to the shortest election

@@ -6,6 +6,7 @@
 // paper, and "thesis" cites Ongaro's dissertation.
 export { checkLog, checkRaft, checkStep } from './invariants.ts';
 export { comparePositions, entryBytes } from './log.ts';
+export { detachCommand } from './packed-entries.ts';
 export { hasQuorum } from './quorum.ts';
 export { Raft } from './raft.ts';
 export type {

@@ -216,6 +216,7 @@ function collectPersist(raft: RaftState): PersistRequest | null {
     entries: hasEntries ? log.slice(outbox.firstUnsavedIndex, upto) : [],
     lastPosition,
     isSoleVoter: isSoleVoter(raft) || isSoleVoterAfterCrash(raft),
+    commitIndex: raft.commitIndex,
   };
   outbox.snapshot = null;
   outbox.hardStateChanged = false;

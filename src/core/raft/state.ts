@@ -120,6 +120,7 @@ export type RaftState = {
    * other nodes can commit an entry before it is durable on this node.
    */
   commitIndex: LogIndex;
+  /** Includes the entries that the driver replays by itself (`RaftOptions.replayThrough`). */
   appliedIndex: LogIndex;
   /** The last committed index passed to the driver. */
   lastEmittedCommitIndex: LogIndex;
@@ -179,11 +180,12 @@ export type RaftState = {
 
 export function createRaftState(options: RaftOptions): RaftState {
   const { snapshot, hardState, entries, suspect } = options;
-  const base = { index: snapshot.index, term: snapshot.term, time: snapshot.time };
+  const start = options.replayThrough ?? snapshot;
+  const base = { index: start.index, term: start.term, time: start.time };
   const log = new RaftLog(base, entries, options.packedEntries);
   assert(hardState.term >= log.last.term, 'R2: terms in the log must not exceed the current term');
   const memberships: MembershipRecord[] = [
-    { at: snapshot.membershipAt, membership: snapshot.membership },
+    { at: start.membershipAt, membership: start.membership },
   ];
   for (const entry of entries) {
     if (entry.kind === 'membership') {
@@ -199,9 +201,9 @@ export function createRaftState(options: RaftOptions): RaftState {
     votedFor: hardState.votedFor,
     log,
     snapshot,
-    commitIndex: options.isLogCommitted === true ? log.lastIndex : snapshot.index,
-    appliedIndex: snapshot.index,
-    lastEmittedCommitIndex: snapshot.index,
+    commitIndex: options.isLogCommitted === true ? log.lastIndex : base.index,
+    appliedIndex: base.index,
+    lastEmittedCommitIndex: base.index,
     durableIndex: log.lastIndex,
     memberships,
     role: { kind: 'follower', leader: null },
@@ -271,7 +273,7 @@ export const effectiveMembership = (raft: RaftState): MembershipRecord =>
 /** Returns the last membership known to be committed. */
 export function committedMembership(raft: RaftState): MembershipRecord {
   const known = membershipAtIndex(raft, raft.commitIndex);
-  // The commit index is lost on restart. But only the last membership can be uncommitted, because a
+  // A restart lowers the commit index. But only the last membership can be uncommitted, because a
   // leader appends one only after the previous one commits (R10).
   const before = raft.memberships.at(-2);
   return before !== undefined && before.at.index > known.at.index ? before : known;

@@ -275,6 +275,8 @@ export type PersistRequest = {
    * a torn write. Default: false.
    */
   readonly isSoleVoter?: boolean;
+  /** The store may record this, so that a restart can leave the committed entries on disk. */
+  readonly commitIndex?: LogIndex;
 };
 
 /** The immediate result of a proposal, membership change or transfer. */
@@ -470,7 +472,12 @@ export type RaftOptions = {
   readonly hardState: HardState;
   /** The log base. A node without a snapshot passes index 0 and an empty membership. */
   readonly snapshot: SnapshotMeta;
-  /** Consecutive entries starting at `snapshot.index + 1`. */
+  /**
+   * A committed entry after the snapshot. The log in memory then starts after it, and the driver
+   * applies the entries up to it from the disk.
+   */
+  readonly replayThrough?: SnapshotMeta | undefined;
+  /** Consecutive entries that follow `replayThrough`, or else `snapshot`. */
   readonly entries: readonly Entry[];
   /** All of `entries` are known to be committed, as in a replica's log. Default: only the snapshot is. */
   readonly isLogCommitted?: boolean;

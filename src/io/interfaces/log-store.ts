@@ -16,7 +16,12 @@ export type RecoveredState = {
   readonly bootNumber: BootNumber;
   /** The latest intact snapshot. If there is none, this has index 0 and an empty membership. */
   readonly snapshot: SnapshotMeta;
-  /** Consecutive entries, starting at `snapshot.index + 1`. */
+  /**
+   * Set if the entries after the snapshot, up to this one, were left on disk. They are committed, and
+   * `LogStore.read` returns them. `entries` is then not empty.
+   */
+  readonly replayThrough?: SnapshotMeta | undefined;
+  /** Consecutive entries that follow `replayThrough`, or else `snapshot`. */
   readonly entries: readonly Entry[];
   /**
    * A position that the node may have acknowledged but can no longer read from its log, or `null`.
@@ -70,11 +75,14 @@ export type LogStore = {
    * `through` must be both committed and locally durable (Raft's `durableIndex`), because committed
    * entries may still have to replace a stale tail of this log. Reads may run concurrently at any
    * time and never put the log into a failed state. Absent on a node without a disk.
+   *
+   * @param isReplay  reads in larger steps, and returns whole syncs even if they exceed `bytesMax`.
    */
   readonly read?: (
     after: LogReadStart,
     through: LogIndex,
     bytesMax: number,
+    isReplay?: boolean,
   ) => Promise<LogReadResult>;
   /** Estimates the size of the entries between two indexes. Returns `null` if `read` would not find them. */
   readonly estimateBytes?: (after: LogIndex, through: LogIndex) => number | null;

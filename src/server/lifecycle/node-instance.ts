@@ -562,7 +562,7 @@ export class NodeInstance {
     const node = this.#node;
     if (!node.isLogContinuedByPeers()) return false;
     const { appliedIndex: index, appliedTerm: term } = node.view();
-    // The commit index is not stored, so any recovered entry may be committed.
+    // The stored commit index lags behind, so any recovered entry may be committed.
     const last =
       index >= this.#lastRecoveredIndex ? { index, term } : node.status().raft.lastPosition;
     return !(await mayClusterLackEntry(this.#deps, node.id, lineage, last, addresses));

@@ -55,10 +55,7 @@ export class Applier {
   #membership: Membership;
   #membershipAt: Position;
   #applied: Position;
-  /**
-   * Committed entries that are not applied yet, by index. After a restart this may be the whole
-   * log.
-   */
+  /** Committed entries that are not applied yet, by index. */
   #queue: Ring<Entry>;
   #isFrozenByDivergence = false;
   #lastNonHeartbeatRevision: Revision;

@@ -31,6 +31,7 @@ import { createMemoryStartsStore, RollbackDetector } from './integrity/rollback-
 import { KeepAliveForwarder } from './leases/keep-alives.ts';
 import { LeaderClock } from './leases/leader-clock.ts';
 import { LeaderLeases } from './leases/leases.ts';
+import { LogReplay } from './log-replay.ts';
 import {
   defaultTiming,
   type LocalCopier,
@@ -97,6 +98,7 @@ export class Components implements CommonDeps {
   readonly membershipChanges = new MembershipChanges(limits.changesMax);
   readonly writes: Writes;
   readonly applier: Applier;
+  readonly logReplay: LogReplay;
   readonly revisionWaiters: RevisionWaiters;
   readonly leases: LeaderLeases = new LeaderLeases(this);
   readonly keepAlives: KeepAliveForwarder = new KeepAliveForwarder(this);
@@ -163,6 +165,7 @@ export class Components implements CommonDeps {
     );
     this.writes = new Writes(this, hardState.term);
     this.applier = new Applier(this, deps.recoveredState, snapshot, deps.savedHistory);
+    this.logReplay = new LogReplay(this, (recovered.replayThrough ?? snapshot).index);
     this.revisionWaiters = new RevisionWaiters((revision) => this.applier.viewAt(revision));
     this.diskSpace = new DiskSpaceMonitor(this);
     this.quota = new Quota(this);

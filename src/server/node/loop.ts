@@ -59,7 +59,7 @@ export class Loop {
   constructor(components: Components, notifications: Notifications) {
     this.#components = components;
     this.#notifications = notifications;
-    this.#deferredAppends = new DeferredAppends(components.applier);
+    this.#deferredAppends = new DeferredAppends(components.applier, components.raft);
     this.#reportedAppliedIndex = components.applier.applied.index;
   }
 
@@ -210,6 +210,7 @@ export class Loop {
       this.#afterPersist(out);
     }
     const isDone = this.#flushAndApplySlice();
+    this.#components.logReplay.readAhead();
     return !isDone || this.#isWakePending;
   }
 
@@ -265,6 +266,7 @@ export class Loop {
     if (!this.#repliesToClientsBeforePeers && !isWrittenFirst) outbox.flush();
     // Entries committed after a snapshot must wait until the snapshot is installed.
     if ((persist?.snapshot ?? null) === null) this.#queueCommittedAndReleaseReads(out);
+    else this.#components.logReplay.cancel();
   }
 
   /**
@@ -313,11 +315,10 @@ export class Loop {
 
   /** Queues the committed entries and releases the reads whose barrier has completed. */
   #queueCommittedAndReleaseReads({ committed, reads: results }: Output): void {
-    const { raft, applier, reads, snapshotWriter, stateAge, clock, feed } = this.#components;
+    const { raft, applier, reads, logReplay, stateAge, clock, feed } = this.#components;
     if (committed.length > 0 && raft.role === 'leader')
       stateAge.commitTracker.onCommitted(committed, clock.now());
-    applier.enqueue(committed);
-    snapshotWriter.onCommitted(committed);
+    logReplay.enqueue(committed);
     feed.recordCommitted(committed);
     if (results.length === 0) return;
     for (const { requestId, index } of results) {

@@ -543,6 +543,7 @@ export class Node {
     if (nowMs >= this.#nextHistorySweepAtMs) {
       this.#nextHistorySweepAtMs = nowMs + sweepEveryMs;
       applier.evictExpiredHistory();
+      this.#components.snapshotWriter.tick();
       this.#components.valueMaintenance.tick(nowMs);
       this.#components.valueRepair.tick(nowMs);
     }
@@ -615,6 +616,7 @@ export class Node {
     } = this.#components;
     const { snapshotSender, snapshotWriter, snapshotReceiver } = this.#components;
     await this.#loop.stop();
+    await this.#components.logReplay.stop();
     await diskSpace.stop();
     this.#components.logSender.stop();
     await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);

@@ -10,6 +10,8 @@ import { type ReadRange, SparseIndex } from './sparse-index.ts';
 
 /** The number of bytes that are parsed without yielding to the event loop. */
 const windowBytes = 256 * 1024;
+/** A replay competes with its own applying, which delays every read by an event loop iteration. */
+const replayWindowBytes = 1024 * 1024;
 
 const compacted: LogReadResult = { kind: 'compacted' };
 const diverged: LogReadResult = { kind: 'diverged' };
@@ -32,7 +34,12 @@ export class EntryReader {
     this.#deps = deps;
   }
 
-  async read(after: LogReadStart, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
+  async read(
+    after: LogReadStart,
+    through: LogIndex,
+    bytesMax: number,
+    isReplay = false,
+  ): Promise<LogReadResult> {
     const { extent } = this.#deps;
     const upTo = through < extent.lastPosition.index ? through : extent.lastPosition.index;
     if (after.index > upTo) return noEntries;
@@ -40,7 +47,7 @@ export class EntryReader {
     if (term !== null && term !== (after.term ?? term)) return diverged;
     if (term !== null && after.index === upTo) return noEntries;
     if (this.#isStopped) return compacted;
-    const reading = this.#read(after, upTo, bytesMax);
+    const reading = this.#read(after, upTo, bytesMax, isReplay);
     this.#pendingReads.add(reading);
     return reading.finally(() => this.#pendingReads.delete(reading));
   }
@@ -51,7 +58,12 @@ export class EntryReader {
     await Promise.allSettled(this.#pendingReads);
   }
 
-  async #read(after: LogReadStart, upTo: LogIndex, bytesMax: number): Promise<LogReadResult> {
+  async #read(
+    after: LogReadStart,
+    upTo: LogIndex,
+    bytesMax: number,
+    isReplay: boolean,
+  ): Promise<LogReadResult> {
     const { sparseIndex } = this.#deps;
     let range = sparseIndex.findRangeAfter(after.index, bytesMax);
     if (range?.isScanned === false) {
@@ -61,17 +73,19 @@ export class EntryReader {
     if (range === null || !range.isScanned) return compacted;
     const { segment, previousPosition, lastIndex } = range;
     const replay = new RecordReplay(previousPosition, previousPosition, after.index);
-    const isIntact = await this.#scan(range, (records) => {
-      for (const record of records) replay.apply(record, segment.path);
-    });
+    const isIntact = await this.#scan(
+      range,
+      (records) => {
+        for (const record of records) replay.apply(record, segment.path);
+      },
+      isReplay ? replayWindowBytes : windowBytes,
+    );
     const term = replay.extent.termAt(after.index);
     if (!isIntact || term === null) return compacted;
     if (term !== (after.term ?? term)) return diverged;
     const count = Math.min(lastIndex, upTo) - after.index;
-    return {
-      kind: 'entries',
-      entries: takeUpToBytes(replay.encodedEntries.slice(0, count), bytesMax),
-    };
+    const entries = replay.encodedEntries.slice(0, count);
+    return { kind: 'entries', entries: isReplay ? entries : takeUpToBytes(entries, bytesMax) };
   }
 
   /**
@@ -101,11 +115,12 @@ export class EntryReader {
   async #scan(
     { segment, startMark, endMark, endOffset }: ReadRange,
     take: (records: readonly ScannedRecord[], mark: SyncMark) => void,
+    readBytes = windowBytes,
   ): Promise<boolean> {
     try {
       const file = await this.#deps.disk.open(segment.path, 'read');
       if (file === null) return false;
-      const scanner = new SegmentScanner(file, endOffset, segment.checksumSeed, windowBytes);
+      const scanner = new SegmentScanner(file, endOffset, segment.checksumSeed, readBytes);
       const { lastSyncMark } = await withFile(file, () =>
         scanner.followChecksumChain(startMark, take),
       );

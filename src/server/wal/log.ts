@@ -20,7 +20,14 @@ import { dataDirNames, nextMarkerOffset, recordsOffset, ringSlotOffset } from '.
 import { isAtLeastAsUpToDate } from './format/position.ts';
 import { restartKind, truncateKind } from './format/record.ts';
 import { RecordBatch } from './format/record-batch.ts';
-import { encodeNextMarker, encodeRingEntry, ringEntryBytes } from './format/segment-header.ts';
+import {
+  encodeNextMarker,
+  encodeRingCommit,
+  encodeRingEntry,
+  ringEntryBytes,
+  ringEntryWithCommitBytes,
+  type SyncRingEntry,
+} from './format/segment-header.ts';
 import type { HardStateFile } from './hard-state.ts';
 import type { HistoryFile } from './history-file.ts';
 import { pruneLeftovers } from './leftovers.ts';
@@ -66,7 +73,7 @@ export class DiskLog implements LogStore {
   readonly #segmentRepair: SegmentRepair;
   #requestSnapshot: (through: LogIndex) => void = () => {};
   readonly #batch: RecordBatch;
-  readonly #syncRingEntryBuffer = new Uint8Array(ringEntryBytes);
+  readonly #syncRingEntryBuffer = new Uint8Array(ringEntryWithCommitBytes);
   readonly #extent: LogExtent;
   readonly #sparseIndex: SparseIndex;
   readonly #reader: EntryReader;
@@ -80,6 +87,7 @@ export class DiskLog implements LogStore {
   #activeSegmentCapacityBytes: number;
   #lastSyncMark: SyncMark;
   #isSoleVoter = false;
+  #commitIndex: LogIndex = logIndex(0);
   #lastRestartPosition: Position;
   /** The last position, including the records in the batch. */
   #lastPositionIncludingBatch: Position;
@@ -214,8 +222,13 @@ export class DiskLog implements LogStore {
     return this.#sparseIndex.estimateBytes(after, through);
   }
 
-  read(after: LogReadStart, through: LogIndex, bytesMax: number): Promise<LogReadResult> {
-    return this.#reader.read(after, through, bytesMax);
+  read(
+    after: LogReadStart,
+    through: LogIndex,
+    bytesMax: number,
+    isReplay?: boolean,
+  ): Promise<LogReadResult> {
+    return this.#reader.read(after, through, bytesMax, isReplay);
   }
 
   async stop(): Promise<void> {
@@ -258,6 +271,8 @@ export class DiskLog implements LogStore {
     }
     if (batch.hardState !== null) await this.#saveHardState(batch.hardState);
     if (batch.truncateFrom !== null) await this.#truncate(batch.truncateFrom);
+    // Only now, because the entries that were just discarded may have the indexes of committed ones.
+    this.#commitIndex = batch.commitIndex ?? this.#commitIndex;
     for (const entry of batch.entries) {
       const length = encodedEntryLength(entry);
       if (!this.#fitsInSegment(length)) await this.#flushOrRollToFit(length);
@@ -332,23 +347,37 @@ export class DiskLog implements LogStore {
     const syncNumber = this.#lastSyncMark.syncNumber + 1;
     const endOffset = this.#lastSyncMark.offset + bytes;
     await this.#activeFile.write(this.#lastSyncMark.offset, buffers);
-    encodeRingEntry(
-      this.#syncRingEntryBuffer,
-      { syncNumber, lastPosition, endOffset, checksum: chainChecksum },
-      this.#activeSegment.checksumSeed,
-    );
+    const ringEntry = this.#encodeRingEntry({
+      syncNumber,
+      lastPosition,
+      endOffset,
+      checksum: chainChecksum,
+    });
     const slot = ringSlotOffset(syncNumber);
-    if (!this.#isSoleVoter) await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);
+    if (!this.#isSoleVoter) await this.#activeFile.write(slot, [ringEntry]);
     await this.#activeFile.sync();
     // A power failure may persist the ring slot but not its records, which looks like lost entries
     // at the next start. A sole voter has no peer to restore them and could never start again. It
     // therefore writes the slot after the sync, and the slot becomes durable one sync later.
-    if (this.#isSoleVoter) await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);
+    if (this.#isSoleVoter) await this.#activeFile.write(slot, [ringEntry]);
     this.#lastSyncMark = { offset: endOffset, syncNumber, chainChecksum };
     this.#activeSegmentCapacityBytes = Math.max(this.#activeSegmentCapacityBytes, endOffset);
     this.#applyBatchToExtent();
     this.#sparseIndex.recordSyncEnd(this.#lastSyncMark, lastPosition);
     this.#beginBatch();
+  }
+
+  /** The committed position is one from earlier syncs, so that it stays in the log if this one is torn. */
+  #encodeRingEntry(entry: SyncRingEntry): Uint8Array {
+    const buffer = this.#syncRingEntryBuffer;
+    const { checksumSeed } = this.#activeSegment;
+    encodeRingEntry(buffer, entry, checksumSeed);
+    const endIndex = this.#pendingTruncationIndex ?? this.#extent.lastPosition.index + 1;
+    const index = logIndex(Math.min(this.#commitIndex, endIndex - 1));
+    const term = this.#extent.termAt(index);
+    if (index === 0 || term === null) return buffer.subarray(0, ringEntryBytes);
+    encodeRingCommit(buffer, { index, term }, checksumSeed);
+    return buffer;
   }
 
   #applyBatchToExtent(): void {

@@ -225,8 +225,13 @@ export class Wal {
   /**
    * Reads the log and snapshots, repairs the effects of a crash, and durably increments the boot
    * number. `approve` may throw to reject the directory before anything is removed from it.
+   *
+   * @param loadedBytesMax  leaves committed entries beyond about this size on disk. Default: none.
    */
-  async recover(approve?: (found: ExaminedDataDir) => void): Promise<RecoveredState> {
+  async recover(
+    approve?: (found: ExaminedDataDir) => void,
+    loadedBytesMax?: number,
+  ): Promise<RecoveredState> {
     assert(this.#openStores === null, 'an open log must not be recovered again');
     const identity = this.#requireIdentity();
     const disk = this.#disk;
@@ -238,7 +243,7 @@ export class Wal {
     await finishTailRewrite(disk);
     for (const tempPath of [partialSegmentPath, snapshotPartPath]) await disk.remove(tempPath);
     const hardState = await openHardState(disk, identity.nodeId);
-    const found = await examineDataDir(disk, identity, hardState.state)
+    const found = await examineDataDir(disk, identity, hardState.state, { loadedBytesMax })
       .then((examined) => {
         approve?.(examined);
         return examined;
@@ -247,7 +252,7 @@ export class Wal {
         await hardState.close();
         throw error;
       });
-    const { scannedLog, snapshot, entries, suspect } = found;
+    const { scannedLog, snapshot, replayThrough, entries, suspect } = found;
     const { nodeId } = identity;
     const { extent } = scannedLog.replay;
     const values = new Values(await ValueFiles.open(disk, this.#options));
@@ -270,10 +275,23 @@ export class Wal {
     await this.#openLog(scannedLog, hardState, snapshots, snapshot);
     const end = entries.at(-1) ?? snapshot;
     this.#logger.info(
-      { boot, term, snapshotIndex: snapshot.index, lastIndex: end.index, entries: entries.length },
+      {
+        boot,
+        term,
+        snapshotIndex: snapshot.index,
+        lastIndex: end.index,
+        entries: end.index - snapshot.index,
+      },
       'log recovered',
     );
-    return { hardState: { term, votedFor }, bootNumber: boot, snapshot, entries, suspect };
+    return {
+      hardState: { term, votedFor },
+      bootNumber: boot,
+      snapshot,
+      ...(replayThrough && { replayThrough }),
+      entries,
+      suspect,
+    };
   }
 
   /**

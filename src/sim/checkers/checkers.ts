@@ -149,6 +149,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     this.stalenessChecker.onStarted(instanceId.node);
     node.isAlive = true;
     if (isRestart) this.counts.restarts++;
+    if (status.raft.firstIndex > view.appliedIndex + 1) this.counts.replaysFromDisk++;
     if (status.raft.suspect !== null) this.counts.suspects++;
     node.checkAndAdoptRecoveredState(
       status.raft,

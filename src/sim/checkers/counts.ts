@@ -11,6 +11,7 @@ export const countNames = [
   'shrinks',
   'installs',
   'entriesFromDisk',
+  'replaysFromDisk',
   'truncations',
   'suspects',
   'restarts',

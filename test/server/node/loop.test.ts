@@ -70,9 +70,6 @@ class LoopHarness {
           return harness.applied;
         },
         applicableEntryCount: 1,
-        enqueue: (entries: readonly Entry[]) => {
-          if (entries.length > 0) note(`push ${entries.length}`);
-        },
         applyQueued: () => {
           note('apply');
           this.applies?.();
@@ -84,13 +81,20 @@ class LoopHarness {
           note('install');
         },
       },
+      logReplay: {
+        enqueue: (entries: readonly Entry[]) => {
+          if (entries.length > 0) note(`push ${entries.length}`);
+        },
+        readAhead: () => {},
+        cancel: () => note('cancel replay'),
+      },
       writes: { submit: () => note('submit'), onSnapshotInstalled: () => note('jumped') },
       snapshotReceiver: {
         discardIfPassedToCore: () => note('begin'),
         takeRaftInput: () => null,
         claimForInstall: () => ({ state: emptyTree(), meta: metaAt(10, 1) }),
       },
-      snapshotWriter: { isDue: false, onApplied: () => {}, onCommitted: () => {} },
+      snapshotWriter: { isDue: false, onApplied: () => {} },
       revisionWaiters: { onRevisionReached: () => {} },
       feed: { recordCommitted: () => {}, notifyWaiters: () => {} },
       owner: { onFatalError: (error: unknown) => this.failures.push(error) },
@@ -272,7 +276,14 @@ test('applies entries that follow a snapshot only after the snapshot is installe
   const batch = persist(11, { snapshot: metaAt(10, 1) });
   harness.outputs.push(outputWith({ persist: batch, committed: entriesOf(1), reads }));
   harness.loop.wake();
-  expect(await harness.seen()).toEqual(['begin', 'submit', 'send', 'save 11', 'apply']);
+  expect(await harness.seen()).toEqual([
+    'begin',
+    'submit',
+    'send',
+    'cancel replay',
+    'save 11',
+    'apply',
+  ]);
   harness.saves[0]?.resolve();
   const after = ['promise', 'jumped', 'install', 'push 1', 'read', 'apply'];
   expect(await harness.seen()).toEqual(['step persisted 11', ...after]);

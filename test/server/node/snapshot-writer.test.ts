@@ -24,6 +24,7 @@ function createWriter({
   reserve = 0,
   stalls = false,
   state = emptyTree(),
+  logReplay = { isRunning: false },
 } = {}) {
   const clock = new FakeClock();
   const store = new FakeNodeStore(clock);
@@ -62,6 +63,7 @@ function createWriter({
         logRetentionForFollowers: () => pin && { index: pin, bytes: fedEntries * bytesEach },
       },
       snapshotReceiver,
+      logReplay,
       options: { snapshotEveryBytes: 26 * bytesEach, logKeptBytes: entriesKept * bytesEach },
       owner: { queueRaftInput: ({ compactThrough }) => compacted.push(compactThrough) },
     }),
@@ -92,6 +94,26 @@ test('no snapshot is due while one from the leader is arriving or waiting to be 
   const { writer, snapshotReceiver } = createWriter();
   snapshotReceiver.isReceivingOrAwaitingInstall = true;
   expect(writer.isDue).toBe(false);
+});
+
+test('no snapshot is due while the log is replayed', () => {
+  expect(createWriter({ logReplay: { isRunning: true } }).writer.isDue).toBe(false);
+});
+
+test('writes a snapshot when a large burst ends, even if a trickle of writes continues', () => {
+  const bytes = new Uint8Array(limits.burstLogBytesMin / 16);
+  const isStartedAfter = (entriesBySecond: number[]) => {
+    const { writer } = createWriter();
+    for (const length of entriesBySecond) {
+      writer.onCommitted(Array.from({ length }, () => ({ ...entry(100, 1), bytes })));
+      writer.tick();
+    }
+    return writer.isBusy;
+  };
+  expect(isStartedAfter([16, 1, 1])).toBe(true);
+  expect(isStartedAfter([16, 0, 16, 0]), 'short gaps').toBe(false);
+  expect(isStartedAfter([8, 8, 8, 8]), 'a steady load').toBe(false);
+  expect(isStartedAfter([8, 0, 0, 0]), 'a small burst').toBe(false);
 });
 
 test('compacts the log that a snapshot covers, except for the part retained for lagging followers', async () => {

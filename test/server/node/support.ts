@@ -26,6 +26,7 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
     logger: silentLogger,
     counters: new Counters(),
     values: new Values(),
+    logReplay: { isRunning: false },
     historySaver: { request: () => {} },
     valueMaintenance: { onSnapshotWritten: () => {} },
     entryValues: new EntryValues({ values: new Values() } as never),

@@ -167,6 +167,9 @@ test('a log that starts a later behaviour version is unusable, although its iden
   const raise = { kind: 'raiseVersion', behaviourVersion: newestVersion + 1 };
   const entries = [{ ...entry(1, 1, ''), bytes: encodeEnvelope(envelopeOf(raise, 1)) }];
   await wal.log.save(persist({ hardState: makeHardState(1), entries }));
+  // The check does not retain entries that are known to be committed.
+  for (const index of [2, 3, 4])
+    await wal.log.save(persist({ entries: [entry(index, 1, '')], commitIndex: index - 1 }));
   await wal.stop();
   const found = `entry 1 starts behaviour version ${newestVersion + 1}`;
   expect(await checkDataDir(disk)).toMatchObject({

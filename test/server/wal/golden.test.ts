@@ -136,6 +136,16 @@ describe('version 1 on disk', () => {
     expect(hex(bytes.subarray(4096))).toBe(hex(bytes.subarray(0, 4096)));
   });
 
+  test('a slot of the ring with a committed position', async () => {
+    const { disk, wal } = await writeSampleLog();
+    await wal.log.save(persist({ entries: [entry(8, 4, 'd')], commitIndex: logIndex(8) }));
+    const slot = disk.peek('log/00000001.seg').subarray(4096 + 4 * 512, 4096 + 5 * 512);
+    expect(toHexLines(slot)).toMatchInlineSnapshot(`
+      "0400000000000000080000000000000004000000000000003032000000000000
+      73bb88b49e3a742a0700000000000000040000000000000051551ade00000000"
+    `);
+  });
+
   test('a segment with two copies of the header, the ring of recent syncs, and records', async () => {
     const { disk } = await writeSampleLog();
     const bytes = disk.peek('log/00000001.seg');

@@ -496,8 +496,8 @@ export const raft = [
     source: 'openraft#1246',
     file: 'src/core/raft/state.js',
     edits: [
-      ['options.isLogCommitted === true ? log.lastIndex : snapshot.index', 'log.lastIndex'],
-      ['lastEmittedCommitIndex: snapshot.index,', 'handedIndex: log.lastIndex,'],
+      ['options.isLogCommitted === true ? log.lastIndex : base.index', 'log.lastIndex'],
+      ['lastEmittedCommitIndex: base.index,', 'lastEmittedCommitIndex: log.lastIndex,'],
     ],
   },
   {

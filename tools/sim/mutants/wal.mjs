@@ -5,12 +5,7 @@ export const wal = [
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1',
     file: 'src/server/wal/log.js',
-    edits: [
-      [
-        '[this.#syncRingEntryBuffer]);\n        await this.#activeFile.sync();',
-        '[this.#syncRingEntryBuffer]);',
-      ],
-    ],
+    edits: [['[ringEntry]);\n        await this.#activeFile.sync();', '[ringEntry]);']],
   },
   {
     id: 'no-ring',
@@ -18,10 +13,7 @@ export const wal = [
     source: 'etcd#11488; Alagappan et al., FAST 2018',
     file: 'src/server/wal/log.js',
     edits: [
-      [
-        'if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [this.#syncRingEntryBuffer]);',
-        '',
-      ],
+      ['if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [ringEntry]);', ''],
     ],
   },
   {
@@ -121,8 +113,8 @@ export const wal = [
     file: 'src/server/wal/log.js',
     edits: [
       [
-        '[this.#syncRingEntryBuffer]);\n        await this.#activeFile.sync();',
-        '[this.#syncRingEntryBuffer]);\n        await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
+        '[ringEntry]);\n        await this.#activeFile.sync();',
+        '[ringEntry]);\n        await this.#activeFile.sync().catch(() => this.#activeFile.sync());',
       ],
     ],
   },

@@ -5,7 +5,6 @@ import { isLargeBatch } from '../refusals.ts';
 
 type ApplyProgress = {
   readonly applied: Position;
-  readonly lastQueuedIndex: LogIndex;
   readonly isFrozen: boolean;
 };
 
@@ -20,10 +19,12 @@ const deferredMax = 32;
  */
 export class DeferredAppends {
   readonly #applier: ApplyProgress;
+  readonly #raft: { readonly commitIndex: LogIndex };
   readonly #inputs: Input[] = [];
   #backlogEntriesMax = 0;
 
-  constructor(applier: ApplyProgress) {
+  constructor(applier: ApplyProgress, raft: { readonly commitIndex: LogIndex }) {
+    this.#raft = raft;
     this.#applier = applier;
   }
 
@@ -50,7 +51,7 @@ export class DeferredAppends {
   }
 
   get #isApplyBacklogTooLarge(): boolean {
-    const { applied, isFrozen, lastQueuedIndex } = this.#applier;
-    return !isFrozen && lastQueuedIndex - applied.index > this.#backlogEntriesMax;
+    const { applied, isFrozen } = this.#applier;
+    return !isFrozen && this.#raft.commitIndex - applied.index > this.#backlogEntriesMax;
   }
 }

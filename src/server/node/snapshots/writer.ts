@@ -23,6 +23,7 @@ export type SnapshotWriterDeps = CommonDeps & {
   readonly snapshotSender: SnapshotSender;
   readonly snapshotReceiver: SnapshotReceiver;
   readonly historySaver: { readonly request: (state: TreeState) => void };
+  readonly logReplay: { readonly isRunning: boolean };
   readonly values: Values;
   readonly valueMaintenance: {
     readonly onSnapshotWritten: (state: TreeState, census: ValueCensus) => void;
@@ -61,6 +62,10 @@ const attemptsMax = 3;
  */
 export const entryCostBytes = 1000;
 
+/** A burst has ended after this many seconds in which the log grew at a small share of its peak rate. */
+const calmSecondsMin = 2;
+const calmRateShare = 1 / 8;
+
 /** A new member waits at most this long for a snapshot, well within the timeout of its request. */
 const newMemberWaitMs = 2000;
 
@@ -74,6 +79,10 @@ export class SnapshotWriter {
   #logBytesEvictedFromMemory = 0;
   /** The log's last index, sampled at regular byte intervals. */
   #logMarks: LogMark[] = [];
+  #logBytesAtLastTick = 0;
+  /** The fastest growth of the log since the latest snapshot was started. */
+  #peakBytesPerSecond = 0;
+  #calmSeconds = 0;
   #runningWrite: Promise<void> | null = null;
   #startedAtMs = 0;
   /** The index of the latest snapshot that was started. */
@@ -142,8 +151,8 @@ export class SnapshotWriter {
   }
 
   /**
-   * True if the log has grown too large while a snapshot is being written. A restart needs memory
-   * for all of it, so large writes must wait.
+   * True if the log has grown too large while a snapshot is being written. A restart must replay
+   * all of it, and a small state's log stays in memory, so large writes must wait.
    */
   get isLogFull(): boolean {
     return this.isBusy && this.logTailBytes >= this.#deps.memory.logGrowthBytesMax;
@@ -173,7 +182,7 @@ export class SnapshotWriter {
 
   /**
    * The log bytes between two snapshots. It grows with their size, so that they cost half as much as the
-   * writes do, as far as the memory for replaying the log allows.
+   * writes do, within the bound on the log's growth.
    */
   get #intervalBytes(): number {
     const { memory, options, values } = this.#deps;
@@ -181,10 +190,25 @@ export class SnapshotWriter {
     return Math.max(options.snapshotEveryBytes, proportional);
   }
 
-  /** A snapshot is due when the log has grown enough. */
+  /** A snapshot is due when the log has grown enough. One during a replay would only delay the start. */
   get isDue(): boolean {
+    if (this.#deps.logReplay.isRunning) return false;
     const hasGrown = this.appliedLogTailBytes >= this.#intervalBytes;
     return hasGrown && this.#mayWrite && !this.#isBackingOff;
+  }
+
+  /** Starts a snapshot when a burst has ended, so that a restart need not replay it. Call once a second. */
+  tick(): void {
+    const { logReplay, values } = this.#deps;
+    const bytes = this.#committedLogBytes - this.#logBytesAtLastTick;
+    this.#logBytesAtLastTick = this.#committedLogBytes;
+    this.#peakBytesPerSecond = Math.max(this.#peakBytesPerSecond, bytes);
+    const isCalm = bytes <= calmRateShare * this.#peakBytesPerSecond && !logReplay.isRunning;
+    this.#calmSeconds = isCalm ? this.#calmSeconds + 1 : 0;
+    if (this.#calmSeconds < calmSecondsMin || !this.#mayWrite || this.#isBackingOff) return;
+    // Frequent short bursts must not rewrite a large state each time.
+    const bytesMin = Math.max(limits.burstLogBytesMin, values.snapshotBytes / 2);
+    if (this.appliedLogTailBytes >= bytesMin) this.startWrite();
   }
 
   /** Without a snapshot, a restart, a new member and a replica would need memory for the deleted data. */
@@ -246,6 +270,7 @@ export class SnapshotWriter {
     this.#startedAtMs = this.#deps.clock.now();
     this.#startedAfterShrinking = this.#hasTreeShrunkByHalf;
     this.#peakTreeBytes = stateUsage(applier.state);
+    this.#peakBytesPerSecond = 0;
     this.#deps.historySaver.request(applier.state);
     this.#runningWrite = this.#writeAndCompactLog(applier.state, meta, this.#repairSnapshotIndexMin)
       .catch(owner.onFatalError)

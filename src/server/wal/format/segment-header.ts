@@ -166,6 +166,8 @@ export type SyncRingEntry = {
   /** The offset at which the sync's records end. */
   readonly endOffset: number;
   readonly checksum: number;
+  /** An entry of an earlier sync that was known to be committed. */
+  readonly committed?: Position;
 };
 
 export const ringEntryBytes = 40;
@@ -180,6 +182,29 @@ export function encodeRingEntry(into: Uint8Array, entry: SyncRingEntry, seed: nu
   view.setUint32(36, crc32(into.subarray(0, 36), seed), true);
 }
 
+/** A slot with its optional second part, which older releases neither write nor read. */
+export const ringEntryWithCommitBytes = 60;
+
+/** Adds a committed position to the encoded slot in `into`. */
+export function encodeRingCommit(into: Uint8Array, committed: Position, seed: number): void {
+  const view = toDataView(into);
+  writeU64(view, 40, committed.index);
+  writeU64(view, 48, committed.term);
+  view.setUint32(56, computeCommitChecksum(into, seed), true);
+}
+
+/** Continues the first part's checksum, so that it does not match after only that part was replaced. */
+const computeCommitChecksum = (slot: Uint8Array, seed: number): number =>
+  crc32(slot.subarray(40, 56), crc32(slot.subarray(0, 36), seed));
+
+function decodeRingCommit(slot: Uint8Array, seed: number): Position | null {
+  if (slot.length < ringEntryWithCommitBytes) return null;
+  const view = toDataView(slot.subarray(ringEntryBytes));
+  if (view.getUint32(16, true) !== computeCommitChecksum(slot, seed) || !areSafe(view, 2))
+    return null;
+  return { index: logIndex(readU64(view, 0)), term: term(readU64(view, 8)) };
+}
+
 /** Returns the intact slots of the segment's ring of recent syncs, ignoring corrupt ones. */
 export async function readSyncRing(
   file: ReadableFile,
@@ -188,11 +213,13 @@ export async function readSyncRing(
   const bytes = await file.read(headerBytes, ringSlots * ringSlotBytes);
   const entries: SyncRingEntry[] = [];
   for (let at = 0; at + ringEntryBytes <= bytes.length; at += ringSlotBytes) {
-    const slot = bytes.subarray(at, at + ringEntryBytes);
+    const slot = bytes.subarray(at, at + ringEntryWithCommitBytes);
     const view = toDataView(slot);
     if (view.getUint32(36, true) !== crc32(slot.subarray(0, 36), seed)) continue;
     if (!areSafe(view, 4)) continue;
+    const committed = decodeRingCommit(slot, seed);
     entries.push({
+      ...(committed !== null && { committed }),
       syncNumber: readU64(view, 0),
       lastPosition: { index: logIndex(readU64(view, 8)), term: term(readU64(view, 16)) },
       endOffset: readU64(view, 24),

@@ -8,16 +8,16 @@ import { previewLog, withSnapshot } from './preview.ts';
 
 type Consequence = { readonly verdict: 'damaged' | 'unusable'; readonly means: string };
 
-/** @param entries  the log after the snapshot. */
+/** @param loadEntries  loads the log after the snapshot, which is needed only if a value is damaged. */
 export function checkValues(
   disk: Disk,
   snapshotPath: string,
-  entries: readonly Entry[],
+  loadEntries: () => Promise<readonly Entry[]>,
 ): Promise<(Damage & Consequence)[]> {
   return withSnapshot(disk, snapshotPath, async (source, files) => {
     const damaged = await findDamagedValues(source, files);
     if (damaged.size === 0) return [];
-    const consequence = predictStart(await previewLog(source, files, entries));
+    const consequence = predictStart(await previewLog(source, files, await loadEntries()));
     return [...damaged].map(([{ path }, { count, firstOffset }]) => ({
       file: path,
       offset: firstOffset,

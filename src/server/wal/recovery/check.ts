@@ -111,7 +111,9 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
   const asAtStart =
     again === null || typeof again === 'string' ? disk : withTailRewritten(disk, again);
   const examined =
-    identity && state && (await attempt(() => examineDataDir(asAtStart, identity, state)));
+    identity &&
+    state &&
+    (await attempt(() => examineDataDir(asAtStart, identity, state, { loadedBytesMax: 0 })));
   if (identity !== null && examined !== null) {
     await attempt(async () =>
       problems.push(...(await listRefusals(disk, identity, examined, rejoin))),
@@ -129,8 +131,9 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
   const latest = snapshots?.intact.findLast(
     ({ meta }) => meta.index === (examined?.snapshot ?? meta).index,
   );
-  if (latest !== undefined)
-    problems.push(...(await checkValues(disk, latest.path, examined?.entries ?? [])));
+  const loadEntries = async () =>
+    examined && identity && state ? (await examineDataDir(asAtStart, identity, state)).entries : [];
+  if (latest !== undefined) problems.push(...(await checkValues(disk, latest.path, loadEntries)));
   return {
     folder: disk.name,
     verdict: worstVerdict(problems),

@@ -16,6 +16,7 @@ import {
   chooseSnapshot,
   entriesAfter,
   noSnapshot,
+  readCommitted,
   readLog,
   type ScannedLog,
 } from './recovery.ts';
@@ -28,7 +29,9 @@ export type ExaminedDataDir = {
   readonly snapshot: SnapshotMeta;
   /** Snapshots that do not belong to this log. */
   readonly unrelatedSnapshots: readonly StoredSnapshot[];
-  /** Consecutive entries after the snapshot. */
+  /** See `RecoveredState.replayThrough`. */
+  readonly replayThrough: SnapshotMeta | undefined;
+  /** Consecutive entries that follow `replayThrough`, or else `snapshot`. */
   readonly entries: readonly Entry[];
   /** A position that the node may have acknowledged but can no longer read. */
   readonly suspect: Position | null;
@@ -42,12 +45,18 @@ export const unknownState: SavedState = {
   suspect: null,
 };
 
+type ExamineOptions = {
+  readonly segmentFiles?: readonly (Segment | SegmentGap)[];
+  /** Beyond about this many bytes, committed entries are left on disk. Default: all are loaded. */
+  readonly loadedBytesMax?: number | undefined;
+};
+
 /** @throws CorruptError if the directory cannot be used under this node's id or by this release. */
 export async function examineDataDir(
   disk: Disk,
   identity: Identity,
   state: SavedState,
-  chosenSegments?: readonly (Segment | SegmentGap)[],
+  { segmentFiles: chosenSegments, loadedBytesMax = Infinity }: ExamineOptions = {},
 ): Promise<ExaminedDataDir> {
   const segmentFiles = chosenSegments ?? (await listSegments(disk));
   checkOwner(segmentFiles, identity);
@@ -59,11 +68,25 @@ export async function examineDataDir(
     (candidate) => !candidate.isConfirmedByLog && candidate.meta.index > latestConfirmed.index,
   );
   const cover = { latestConfirmed, unconfirmedSnapshots: waiting.map(({ meta }) => meta) };
-  const scannedLog = await readLog(disk, segmentFiles, cover);
+  const committed = loadedBytesMax === Infinity ? null : await readCommitted(disk, segmentFiles);
+  const retention = committed && { committed, bytesMax: loadedBytesMax };
+  const scannedLog = await readLog(disk, segmentFiles, cover, retention);
   const { chosen, unrelatedSnapshots } = chooseSnapshot(intact, scannedLog.replay);
   const snapshot = chosen?.meta ?? noSnapshot;
   const readable = entriesAfter(snapshot, scannedLog, damaged.at(-1)?.error.damage ?? null);
   const entries = readable.filter(({ index }) => index <= (scannedLog.truncatedTo?.index ?? index));
+  const { extent, firstEntryIndex, notableEntries } = scannedLog.replay;
+  const dropped = notableEntries.filter(({ index }) => index > snapshot.index);
+  let replayThrough: SnapshotMeta | undefined;
+  if (committed !== null && extent.contains(snapshot) && firstEntryIndex > snapshot.index + 1) {
+    const [first, second] = entries;
+    // Damage has taken the entry that showed the dropped ones to be committed.
+    if (first === undefined || second === undefined || !extent.contains(committed))
+      return examineDataDir(disk, identity, state, { segmentFiles });
+    checkVersions([...dropped, first]);
+    replayThrough = describeLogAt(first, [...dropped, first], snapshot);
+    entries.shift();
+  }
   if (chosen === null) await checkValuesAreLogged(disk, scannedLog);
   checkTerm(scannedLog, state);
   checkVersions(entries);
@@ -74,7 +97,28 @@ export async function examineDataDir(
     findSnapshotConflict(snapshot, scannedLog),
   ]);
   const suspect = evidence === null || isAtLeastAsUpToDate(end, evidence) ? null : evidence;
-  return { segmentFiles, snapshots, scannedLog, snapshot, unrelatedSnapshots, entries, suspect };
+  return {
+    segmentFiles,
+    snapshots,
+    scannedLog,
+    snapshot,
+    unrelatedSnapshots,
+    replayThrough,
+    entries,
+    suspect,
+  };
+}
+
+/** Returns what a snapshot at `entry` would record. `entries` has the memberships since `snapshot`. */
+function describeLogAt(
+  { index, term, time }: Entry,
+  entries: readonly Entry[],
+  snapshot: SnapshotMeta,
+): SnapshotMeta {
+  const latest = entries.findLast((entry) => entry.kind === 'membership');
+  if (latest === undefined) return { ...snapshot, index, term, time };
+  const membershipAt = { index: latest.index, term: latest.term };
+  return { index, term, time, membership: latest.membership, membershipAt };
 }
 
 /**
@@ -140,9 +184,14 @@ export async function readLatestMembership(
   identity: Identity,
 ): Promise<{ readonly membership: Membership }> {
   try {
-    const { entries, snapshot } = await examineDataDir(disk, identity, unknownState);
+    const { entries, replayThrough, snapshot } = await examineDataDir(
+      disk,
+      identity,
+      unknownState,
+      { loadedBytesMax: 0 },
+    );
     const newest = entries.findLast(({ kind }) => kind === 'membership');
-    return newest?.kind === 'membership' ? newest : snapshot;
+    return newest?.kind === 'membership' ? newest : (replayThrough ?? snapshot);
   } catch (error) {
     if (!(error instanceof CorruptError)) throw error;
     const { intact } = await listSnapshots(disk, identity.nodeId);

@@ -96,7 +96,10 @@ async function findUsableLog(
 ): Promise<Pick<Remains, 'usableCount' | 'end'> | null> {
   const usableCount = segmentFiles.findLastIndex((file) => !isGap(file)) + 1;
   const examined = await unlessDamaged(
-    examineDataDir(disk, identity, unknownState, segmentFiles.slice(0, usableCount)),
+    examineDataDir(disk, identity, unknownState, {
+      segmentFiles: segmentFiles.slice(0, usableCount),
+      loadedBytesMax: 0,
+    }),
   );
   if (examined !== null) return { usableCount, end: examined.entries.at(-1) ?? examined.snapshot };
   const end = (await listSnapshots(disk, identity.nodeId)).intact.at(-1)?.meta;

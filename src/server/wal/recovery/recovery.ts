@@ -10,7 +10,6 @@ import {
 } from '../../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Disk, ReadableFile } from '../../../io/interfaces/index.ts';
-import { decodeEntry } from '../../../protocol/index.ts';
 import { openExisting, withFile } from '../files.ts';
 import { toDataView } from '../format/fields.ts';
 import { dataDirNames, recordsOffset } from '../format/layout.ts';
@@ -20,15 +19,8 @@ import type { Identity } from '../identity.ts';
 import { isGap, type Segment, type SegmentGap } from '../segments.ts';
 import type { StoredSnapshot } from '../snapshot-list.ts';
 import { SparseIndex } from '../sparse-index.ts';
-import {
-  type CorruptError,
-  corruptError,
-  type Damage,
-  dataLostError,
-  decodeVerified,
-  unknownContentsError,
-} from './corrupt.ts';
-import { RecordReplay } from './replay.ts';
+import { type CorruptError, corruptError, type Damage, dataLostError } from './corrupt.ts';
+import { RecordReplay, type Retention } from './replay.ts';
 import { type SnapshotCoverage, salvage } from './salvage.ts';
 import { type ChecksumChainEnd, SegmentScanner, type SyncMark } from './segment-scanner.ts';
 import { ErrorMaskingFile, unreadable } from './unreadable.ts';
@@ -103,6 +95,7 @@ export async function readLog(
   disk: Disk,
   segmentFiles: readonly (Segment | SegmentGap)[],
   snapshotCoverage: SnapshotCoverage,
+  retention: Retention | null,
 ): Promise<ScannedLog> {
   const { latestConfirmed } = snapshotCoverage;
   const end = segmentFiles.at(-1);
@@ -135,7 +128,12 @@ export async function readLog(
     sparseIndex.addClosedSegment(segment, (old[i + 1] ?? first).header.previousPosition);
   }
   const { previousPosition, restartPosition, previousSyncNumber, previousChecksum } = first.header;
-  let replay = new RecordReplay(previousPosition, restartPosition, latestConfirmed.index);
+  let replay = new RecordReplay(
+    previousPosition,
+    restartPosition,
+    latestConfirmed.index,
+    retention,
+  );
   let lastSyncMark: SyncMark = {
     offset: recordsOffset,
     syncNumber: previousSyncNumber,
@@ -179,6 +177,25 @@ export async function readLog(
       chainBreak: ended.chainBreak,
     });
   }
+}
+
+/** Returns the latest committed position that a sync has recorded, if any. */
+export async function readCommitted(
+  disk: Disk,
+  segmentFiles: readonly (Segment | SegmentGap)[],
+): Promise<Position | null> {
+  // The last segment may have no sync yet.
+  for (const segment of segmentFiles.slice(-2).reverse()) {
+    if (isGap(segment)) continue;
+    const ring = await withFile(await openExisting(disk, segment.path, 'read'), (file) =>
+      readSyncRing(new ErrorMaskingFile(file), segment.checksumSeed),
+    );
+    const latest = ring
+      .toSorted((a, b) => b.syncNumber - a.syncNumber)
+      .find(({ committed }) => committed !== undefined);
+    if (latest?.committed !== undefined) return latest.committed;
+  }
+  return null;
 }
 
 /**
@@ -392,7 +409,7 @@ export function chooseSnapshot(
 }
 
 /**
- * Returns the entries after the snapshot. `damaged` describes a newer, corrupt snapshot, if there
+ * Returns the retained entries after the snapshot. `damaged` describes a newer, corrupt snapshot, if there
  * is one.
  *
  * @throws CorruptError if entries are missing between the snapshot and the start of the log.
@@ -416,18 +433,7 @@ export function entriesAfter(
   // The log ends before the snapshot or diverges from it, so none of its entries follow the
   // snapshot.
   if (!replay.extent.contains(snapshot)) return [];
-  const skip = snapshot.index + 1 - replay.firstEntryIndex;
-  assert(
-    skip >= 0 || replay.encodedEntries.length === 0,
-    'the entries after a snapshot must be consecutive',
-  );
-  return replay.encodedEntries.slice(Math.max(0, skip)).map((body, i) => {
-    const entry = decodeVerified(dataDirNames.log, () => decodeEntry(body));
-    const index = logIndex(snapshot.index + 1 + i);
-    if (entry.index === index && entry.term === replay.extent.termAt(index)) return entry;
-    const reason = `record ${index} contains entry ${entry.index} of term ${entry.term}`;
-    throw unknownContentsError(dataDirNames.log, reason);
-  });
+  return replay.decodeEntries(Math.max(snapshot.index + 1, replay.firstEntryIndex));
 }
 
 /** @throws ERR_DISK_CORRUPT when a segment belongs to another node. */

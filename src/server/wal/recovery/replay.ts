@@ -1,9 +1,14 @@
 import { type LogIndex, logIndex, noTerm, type Term, term } from '../../../base/index.ts';
-import type { Position } from '../../../core/raft/index.ts';
+import type { Entry, Position } from '../../../core/raft/index.ts';
+import { decodeEntry, findUnsupportedVersion } from '../../../protocol/index.ts';
 import { LogExtent } from '../extent.ts';
+import { dataDirNames } from '../format/layout.ts';
 import { entryKind, restartKind, truncateKind } from '../format/record.ts';
-import { corruptError } from './corrupt.ts';
+import { corruptError, decodeVerified, unknownContentsError } from './corrupt.ts';
 import type { ScannedRecord } from './segment-scanner.ts';
+
+/** Lets a replay drop the entries before `committed`, once it retains more than `bytesMax`. */
+export type Retention = { readonly committed: Position; readonly bytesMax: number };
 
 /** Applies log records from a starting position and collects the entries that remain at the end. */
 export class RecordReplay {
@@ -12,20 +17,45 @@ export class RecordReplay {
   readonly extent: LogExtent;
   /** The latest snapshot that the log was restarted from. Has index 0 if there was no restart. */
   restartPosition: Position;
-  /** The encoded entries after `#snapshotIndex`, consecutive from index `firstEntryIndex`. */
+  /** The retained entries after `#snapshotIndex`, consecutive from index `firstEntryIndex`. */
   encodedEntries: Uint8Array[] = [];
   firstEntryIndex: LogIndex;
+  /** The dropped entries that recovery must still see: memberships and unknown behaviour versions. */
+  notableEntries: Entry[] = [];
+  readonly #retention: Retention | null;
+  /** Counts truncated entries too, which only makes the next drop earlier. */
+  #bytesSinceDrop = 0;
 
-  constructor(start: Position, restartPosition: Position, snapshotIndex: LogIndex) {
+  constructor(
+    start: Position,
+    restartPosition: Position,
+    snapshotIndex: LogIndex,
+    retention: Retention | null = null,
+  ) {
+    this.#retention = retention;
     this.extent = new LogExtent(start);
     this.restartPosition = restartPosition;
     this.#snapshotIndex = snapshotIndex;
     this.firstEntryIndex = logIndex(Math.max(start.index, snapshotIndex) + 1);
   }
 
-  /** The highest term among the retained entries. */
+  /** The highest term among the entries after the snapshot. */
   get lastTerm(): Term {
-    return this.encodedEntries.length === 0 ? noTerm : this.extent.lastPosition.term;
+    const { earliestPosition, lastPosition } = this.extent;
+    const isEmpty = lastPosition.index <= Math.max(earliestPosition.index, this.#snapshotIndex);
+    return isEmpty ? noTerm : lastPosition.term;
+  }
+
+  /** Decodes the retained entries in [from, upto). @throws CorruptError */
+  decodeEntries(from: number, upto = Infinity): Entry[] {
+    const first = this.firstEntryIndex;
+    return this.encodedEntries.slice(from - first, upto - first).map((body, i) => {
+      const entry = decodeVerified(dataDirNames.log, () => decodeEntry(body));
+      const index = logIndex(from + i);
+      if (entry.index === index && entry.term === this.extent.termAt(index)) return entry;
+      const reason = `record ${index} contains entry ${entry.index} of term ${entry.term}`;
+      throw unknownContentsError(dataDirNames.log, reason);
+    });
   }
 
   apply(record: ScannedRecord, file: string): void {
@@ -52,7 +82,22 @@ export class RecordReplay {
       });
     }
     this.extent.append(index, entryTerm);
-    if (index > this.#snapshotIndex) this.encodedEntries.push(body);
+    if (index <= this.#snapshotIndex) return;
+    this.encodedEntries.push(body);
+    this.#bytesSinceDrop += body.length;
+    if (this.#retention !== null && this.#bytesSinceDrop > this.#retention.bytesMax)
+      this.#dropBefore(Math.min(this.#retention.committed.index, index - 1));
+  }
+
+  #dropBefore(index: number): void {
+    if (index <= this.firstEntryIndex) return;
+    for (const entry of this.decodeEntries(this.firstEntryIndex, index)) {
+      if (entry.kind === 'membership' || findUnsupportedVersion(entry) !== null)
+        this.notableEntries.push(entry);
+    }
+    this.encodedEntries.splice(0, index - this.firstEntryIndex);
+    this.firstEntryIndex = logIndex(index);
+    this.#bytesSinceDrop = 0;
   }
 
   #truncate(index: LogIndex, termBefore: Term): void {
@@ -62,6 +107,9 @@ export class RecordReplay {
         this.encodedEntries.length,
         Math.max(0, index - this.firstEntryIndex),
       );
+      if (index >= this.firstEntryIndex) return;
+      this.firstEntryIndex = logIndex(Math.max(index, this.#snapshotIndex + 1));
+      this.notableEntries = this.notableEntries.filter((entry) => entry.index < index);
       return;
     }
     // The truncation reaches back before the point where replay started. That part of the log is
@@ -78,6 +126,7 @@ export class RecordReplay {
   #beginAfter(position: Position): void {
     this.extent.restartAfter(position);
     this.encodedEntries = [];
+    this.notableEntries = [];
     this.firstEntryIndex = logIndex(Math.max(position.index, this.#snapshotIndex) + 1);
   }
 }

@@ -26,14 +26,14 @@ export function rejectRebuilt({ suspect }: ExaminedDataDir): void {
 /** Describes the acknowledged entries that a sole voter lacks, which no other node could restore. */
 export function describeSoleVoterLoss(
   id: NodeId,
-  { suspect, snapshot, entries }: ExaminedDataDir,
+  { suspect, snapshot, replayThrough, entries }: ExaminedDataDir,
 ): string | null {
   // `anyIndex` means that the node resumed from an outdated copy of its data directory. Other nodes
   // detected that, so this node is not alone.
   if (suspect === null || suspect.index === anyIndex) return null;
   const newest = entries.findLast(({ kind }) => kind === 'membership');
   const { voters, outgoing } =
-    newest?.kind === 'membership' ? newest.membership : snapshot.membership;
+    newest?.kind === 'membership' ? newest.membership : (replayThrough ?? snapshot).membership;
   if (outgoing !== null || voters.length !== 1 || voters[0] !== id) return null;
   const last = entries.at(-1) ?? snapshot;
   return `this node is the only voter, and it acknowledged entries up to index ${suspect.index} of term ${suspect.term} but its log ends at index ${last.index} of term ${last.term}`;
