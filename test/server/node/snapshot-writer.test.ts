@@ -24,6 +24,7 @@ function createWriter({
   reserve = 0,
   stalls = false,
   state = emptyTree(),
+  lastIndex = 200,
   logReplay = { isRunning: false },
 } = {}) {
   const clock = new FakeClock();
@@ -47,7 +48,7 @@ function createWriter({
     componentsWith({
       clock,
       logger: lineLogger(lines),
-      raft: { followerProgress: [] },
+      raft: { followerProgress: [], commitIndex: 200, lastPosition: { index: lastIndex } },
       log: {
         compact: async () => {},
         diskMaintenance: { releaseReservedSpace: async () => reserve-- > 0 },
@@ -102,8 +103,8 @@ test('no snapshot is due while the log is replayed', () => {
 
 test('writes a snapshot when a large burst ends, even if a trickle of writes continues', () => {
   const bytes = new Uint8Array(limits.burstLogBytesMin / 16);
-  const isStartedAfter = (entriesBySecond: number[]) => {
-    const { writer } = createWriter();
+  const isStartedAfter = (entriesBySecond: number[], lastIndex = 200) => {
+    const { writer } = createWriter({ lastIndex });
     for (const length of entriesBySecond) {
       writer.onCommitted(Array.from({ length }, () => ({ ...entry(100, 1), bytes })));
       writer.tick();
@@ -112,6 +113,7 @@ test('writes a snapshot when a large burst ends, even if a trickle of writes con
   };
   expect(isStartedAfter([16, 1, 1])).toBe(true);
   expect(isStartedAfter([16, 0, 16, 0]), 'short gaps').toBe(false);
+  expect(isStartedAfter([16, 0, 0, 0], 201), 'a stall').toBe(false);
   expect(isStartedAfter([8, 8, 8, 8]), 'a steady load').toBe(false);
   expect(isStartedAfter([8, 0, 0, 0]), 'a small burst').toBe(false);
 });

@@ -199,8 +199,10 @@ export class SnapshotWriter {
 
   /** Starts a snapshot when a burst has ended, so that a restart need not replay it. Call once a second. */
   tick(): void {
-    const { logReplay, values } = this.#deps;
+    const { logReplay, raft, values } = this.#deps;
     const bytes = this.#committedLogBytes - this.#logBytesAtLastTick;
+    // A stalled disk or quorum is not the end of a burst.
+    if (bytes === 0 && raft.lastPosition.index > raft.commitIndex) return;
     this.#logBytesAtLastTick = this.#committedLogBytes;
     this.#peakBytesPerSecond = Math.max(this.#peakBytesPerSecond, bytes);
     const isCalm = bytes <= calmRateShare * this.#peakBytesPerSecond && !logReplay.isRunning;
