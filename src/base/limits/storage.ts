@@ -15,6 +15,10 @@ export const storageLimits = {
    */
   valueFileBytesMin: 32 * mib,
   valueFileBytesMax: 1024 * mib,
+  /** Values that are close together are read with one call of at most this size. */
+  mergedReadBytesMax: 512 * kib,
+  /** Such a call includes gaps of up to this size, which cost about as much as another call. */
+  mergedReadGapBytesMax: 16 * kib,
   /** A deleted value file stays open this long, for requests that still read an older state. */
   valueFileGraceMs: 30_000,
   /** Replaces `valueFileGraceMs` while disk space is short, and then applies to slow readers too. */

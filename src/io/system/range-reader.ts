@@ -1,7 +1,7 @@
 // Reads many ranges of files in a worker thread. The thread pool would cost a round trip through the
 // event loop for each range, and would make the log's syncs wait behind the reads.
 import { Worker } from 'node:worker_threads';
-import { assert } from '../../base/index.ts';
+import { assert, limits } from '../../base/index.ts';
 import type { FileRange } from '../interfaces/index.ts';
 import { SystemFile } from './file.ts';
 
@@ -11,22 +11,43 @@ const idleMsMax = 30_000;
 
 /**
  * The thread receives a descriptor, position and length for each range, and returns their bytes in
- * one buffer with the indexes of those that failed. It is a string so that bundlers need no extra file.
+ * one buffer with the indexes of those that failed. It reads in file order, and ranges that are close
+ * together with one call. It is a string so that bundlers need no extra file.
  */
 const program = `
 const { parentPort } = require('node:worker_threads');
 const { readSync } = require('node:fs');
+const span = Buffer.allocUnsafeSlow(${limits.mergedReadBytesMax});
+function read(descriptor, into, at, length, position) {
+  let have = 0;
+  try {
+    for (let got = 1; have < length && got > 0; have += got)
+      got = readSync(descriptor, into, at + have, length - have, position + have);
+  } catch {}
+  return have;
+}
 parentPort.on('message', ({ ranges, totalBytes }) => {
   const bytes = Buffer.allocUnsafeSlow(totalBytes);
   const failed = [];
-  for (let i = 0, at = 0; i < ranges.length; at += ranges[i + 2], i += 3) {
-    const length = ranges[i + 2];
-    let have = 0;
-    try {
-      for (let got = 1; have < length && got > 0; have += got)
-        got = readSync(ranges[i], bytes, at + have, length - have, ranges[i + 1] + have);
-    } catch {}
-    if (have < length) failed.push(i / 3);
+  const all = [];
+  for (let i = 0, at = 0; i < ranges.length; at += ranges[i + 2], i += 3)
+    all.push({ index: i / 3, file: ranges[i], from: ranges[i + 1], to: ranges[i + 1] + ranges[i + 2], at });
+  all.sort((a, b) => a.file - b.file || a.from - b.from);
+  for (let first = 0, next; first < all.length; first = next) {
+    const { file, from: start } = all[first];
+    let end = all[first].to;
+    for (next = first + 1; next < all.length && all[next].file === file; next++) {
+      const { from, to } = all[next];
+      if (from - end > ${limits.mergedReadGapBytesMax} || Math.max(end, to) - start > span.length) break;
+      end = Math.max(end, to);
+    }
+    const spanEnd = next - first > 1 ? start + read(file, span, 0, end - start, start) : -1;
+    for (let i = first; i < next; i++) {
+      const { index, from, to, at } = all[i];
+      // A bad sector fails the merged read, but must not fail the ranges that do not touch it.
+      if (to <= spanEnd) span.copy(bytes, at, from - start, to - start);
+      else if (read(file, bytes, at, to - from, from) < to - from) failed.push(index);
+    }
   }
   parentPort.postMessage({ buffer: bytes.buffer, failed }, [bytes.buffer]);
 });
