@@ -49,6 +49,12 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
   // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
   // process alive.
   const alive = setInterval(() => {}, 60_000);
+  // A restore passes as many values through the process as a busy node does.
+  if (argv[0] === 'restore') {
+    const { tuneGarbageCollection } = await import('../../server/daemon/index.ts');
+    onStarted();
+    tuneGarbageCollection();
+  }
   const status = await doozerd(
     argv,
     terminal,

@@ -12,8 +12,15 @@
  * objects.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac, hkdfSync } from 'node:crypto';
-import { gunzipSync, gzipSync } from 'node:zlib';
-import { ClusterError, concatBytes, limits, sameBytes, utf8 } from '../../base/index.ts';
+import { constants, gunzipSync, gzipSync } from 'node:zlib';
+import {
+  ClusterError,
+  concatBytes,
+  limits,
+  readUint32LE,
+  sameBytes,
+  utf8,
+} from '../../base/index.ts';
 import type { BackupKey } from './key.ts';
 
 const magic = utf8('dzr-copy');
@@ -103,7 +110,10 @@ export const isEncrypted = (bytes: Uint8Array): boolean =>
 
 function decompress(name: string, compressed: Uint8Array, bodyBytesMax: number): Uint8Array {
   try {
-    return gunzipSync(compressed, { maxOutputLength: bodyBytesMax });
+    // gzip ends with the size of its contents. With a spare byte, zlib fills one buffer and copies nothing.
+    const statedBytes = Math.min(readUint32LE(compressed, compressed.length - 4), bodyBytesMax);
+    const chunkSize = Math.max(statedBytes + 1, constants.Z_DEFAULT_CHUNK);
+    return gunzipSync(compressed, { maxOutputLength: bodyBytesMax, chunkSize });
   } catch (error) {
     throw corruptObjectError(name, `it cannot be decompressed (${String(error)})`);
   }

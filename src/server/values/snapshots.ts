@@ -116,8 +116,7 @@ export class IncomingSnapshot {
   constructor(values: Values, sizeBytes: number, sink: SnapshotSink | null = null) {
     this.#values = values;
     this.#sink = sink;
-    const isLarge = sizeBytes > (values.files?.options.valueCacheBytes ?? Infinity);
-    const appender = isLarge ? values.createAppender() : null;
+    const appender = values.shouldStoreSnapshot(sizeBytes) ? values.createBulkAppender() : null;
     this.#appender = appender;
     if (appender !== null) appender.createdFiles = this.#createdFiles;
     this.decoder = createSnapshotDecoder({
@@ -189,7 +188,7 @@ export async function loadSnapshot(
   let state: TreeState | null = null;
   if (source !== null) {
     const { sizeBytes } = source;
-    const isLarge = sizeBytes > (values.files?.options.valueCacheBytes ?? Infinity);
+    const isLarge = values.shouldStoreSnapshot(sizeBytes);
     const adopt = isLarge ? (file: StoredFile) => values.adopt(file) : null;
     const decoder = createSnapshotDecoder({
       values: values.files && createDecoderValues(values, adopt, referenced),

@@ -80,6 +80,11 @@ export class Values {
     return this.hasValueFiles || bytes > this.files.options.valueCacheBytes;
   }
 
+  /** Returns true if the large values of a snapshot of this size go to the disk as it is read. */
+  shouldStoreSnapshot(sizeBytes: number): boolean {
+    return sizeBytes > (this.files?.options.valueCacheBytes ?? Infinity);
+  }
+
   isLarge(path: string, length: number): boolean {
     return length >= (this.files?.options.diskValueBytesMin ?? Infinity) && !isResidentPath(path);
   }
@@ -97,7 +102,7 @@ export class Values {
   /** Gives a loaded file a copy on disk, unless it has one or the disk is full. */
   adopt(file: StoredFile): void {
     if (file.source !== null || this.#isAdoptionPaused) return;
-    this.#newValues ??= this.createAppender();
+    this.#newValues ??= this.#createAppender((written) => this.#cache.add(written));
     this.#newValues.append(file, file.body);
   }
 
@@ -108,18 +113,20 @@ export class Values {
 
   /** Replaces a file's copy on disk with a new one. */
   move(file: StoredFile, body: Uint8Array): void {
-    this.#movedValues ??= this.createAppender(false);
+    this.#movedValues ??= this.#createAppender(() => {});
     this.#movedValues.append(file, body);
   }
 
-  /** @param caches  true if the appended files are loaded, and are evicted after they are written. */
-  createAppender(caches = true): ValueAppender {
+  /** Returns an appender for the values of a snapshot, which would only displace each other in the cache. */
+  createBulkAppender(): ValueAppender {
+    return this.#createAppender((file) => file.evictBody());
+  }
+
+  #createAppender(onWritten: (file: StoredFile) => void): ValueAppender {
     const appender: ValueAppender = new ValueAppender(
       must(this.files, 'values need a data directory'),
       {
-        onWritten: (file) => {
-          if (caches) this.#cache.add(file);
-        },
+        onWritten,
         onDiskFull: (error) => {
           this.#lastDiskFullError = error;
           this.#appenders.delete(appender);

@@ -1,6 +1,8 @@
 import { spawnSync } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { HeapAllowance, selectTuning } from '../../../src/io/system/garbage-collection.ts';
+import { memoryLimits } from '../../../src/io/system/memory.ts';
 
 const mib = 1024 * 1024;
 const gib = 1024 * mib;
@@ -55,4 +57,16 @@ test('this version of Node accepts the flags, and the process still exits', () =
   const words = ['--expose-gc', '--input-type=module', '-e', program];
   const result = spawnSync(process.execPath, words, { encoding: 'utf8' });
   expect(result).toMatchObject({ status: 0, stdout: 'done\n', stderr: '' });
+});
+
+const isTuned = selectTuning(Number.parseInt(process.versions.node, 10), memoryLimits()) !== null;
+
+test.runIf(isTuned)('a restore tunes the collector', () => {
+  // The tag is derived from V8's flags.
+  const probe = `import { cachedDataVersionTag as tag } from 'node:v8';
+    const before = tag();
+    process.on('exit', () => console.error('tuned:', tag() !== before));`;
+  const program = fileURLToPath(new URL('../../../bin/doozerd.js', import.meta.url));
+  const words = ['--import', `data:text/javascript,${probe}`, program, 'restore', '--help'];
+  expect(spawnSync(process.execPath, words, { encoding: 'utf8' }).stderr).toBe('tuned: true\n');
 });

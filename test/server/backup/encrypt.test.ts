@@ -12,6 +12,14 @@ it('rejects an unencrypted object when a key is given', () => {
   expect(() => unseal('a', seal('a', body, null), key)).toThrow(/"a" .* it is not encrypted/);
 });
 
+it('decompresses into one buffer, and no more than the limit', () => {
+  const sealed = seal('a', new Uint8Array(100_000), null);
+  const { buffer, length } = unseal('a', sealed, null);
+  // A concatenation of chunks would have no spare byte.
+  expect([length, buffer.byteLength]).toEqual([100_000, 100_001]);
+  expect(() => unseal('a', sealed, null, 99_999)).toThrow('cannot be decompressed');
+});
+
 it('encrypts only intact unencrypted objects', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'doozer-encrypt-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -34,17 +34,19 @@ export class StoreBench extends DiskBench {
   values: Values;
   /** The published snapshot, and the model's state at that point. */
   stored = null;
+  options = options;
 
-  static async create(seed = 1): Promise<StoreBench> {
+  static async create(seed = 1, { treeLimits = {}, ...overrides } = {}): Promise<StoreBench> {
     const bench = new StoreBench(seed, { slowMs: 1 });
-    for (const driver of [bench.tree, bench.model]) driver.found({}, {}, diskValuesVersion);
+    bench.options = { ...options, ...overrides };
+    for (const driver of [bench.tree, bench.model]) driver.found({}, treeLimits, diskValuesVersion);
     await bench.restart();
     bench.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 20 } });
     return bench;
   }
 
   async restart(): Promise<void> {
-    this.values = new Values(await this.done(ValueFiles.open(this.disk, options)));
+    this.values = new Values(await this.done(ValueFiles.open(this.disk, this.options)));
     if (this.stored !== null) {
       this.tree.state = await this.done(loadSnapshot(this.values, toSource(this.stored.bytes)));
       this.model.state = this.stored.modelState;
@@ -83,6 +85,13 @@ export class StoreBench extends DiskBench {
   async checkpoint(): Promise<void> {
     // A node's history keeps the previous value of the last event alive, and this bench has none.
     this.set('/mark', '');
+    const { census } = await this.writeSnapshot();
+    const cleaner = new ValueCleaner(this.values, async () => true);
+    await cleaner.deleteDeadFiles(census, 0);
+    await cleaner.moveLiveValues(census, false);
+  }
+
+  async writeSnapshot(): Promise<LocalSnapshot> {
     const [snapshot, modelState] = [
       new LocalSnapshot(this.values, this.tree.state),
       this.model.state,
@@ -94,9 +103,7 @@ export class StoreBench extends DiskBench {
         this.stored = { bytes: concatBytes(chunks), modelState };
       },
     });
-    const cleaner = new ValueCleaner(this.values, async () => true);
-    await cleaner.deleteDeadFiles(snapshot.census, 0);
-    await cleaner.moveLiveValues(snapshot.census, false);
+    return snapshot;
   }
 
   /** Returns true if the stored snapshot with its values equals the model's snapshot. */

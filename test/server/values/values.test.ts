@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
-import { toPortableSnapshot } from '../../../src/server/values/index.ts';
+import { encodeSnapshot } from '../../../src/core/tree/index.ts';
+import { IncomingSnapshot, toPortableSnapshot } from '../../../src/server/values/index.ts';
 import { scale } from '../../support/scale.ts';
 import { StoreBench, toSource } from './support.ts';
 
@@ -143,6 +144,17 @@ test('the reader of a snapshot holds only its files, and can retry if space was 
   await bench.done(files.closeDeleted(limits.shortSpaceGraceMs, true));
   await expect(bench.done(late.read(0, 10))).rejects.toMatchObject({ code: 'ERR_OVERLOADED' });
   expect(files.list().filter(({ handle }) => handle === null)).toEqual([]);
+});
+
+test('the values of an incoming snapshot bypass the cache', async () => {
+  const bench = await StoreBench.create(1, { valueCacheBytes: 10_000 });
+  for (let i = 0; i < 5; i++) bench.set(`/f/${i}`, text(i));
+  const incoming = new IncomingSnapshot(bench.values, Infinity);
+  for (const chunk of encodeSnapshot(bench.model.state)) await bench.done(incoming.push(chunk));
+  bench.tree.state = incoming.decoder.finish();
+  await bench.done(incoming.finish());
+  expect([bench.values.counts().cachedBytes, bench.file('/f/1').isLoaded]).toEqual([0, false]);
+  expect(await bench.done(bench.read(bench.file('/f/1')))).toBe(text(1));
 });
 
 test('loads that start together read a value once', async () => {
