@@ -3,6 +3,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, renameSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { crc32 } from 'node:zlib';
 import { formatShellCommand } from '../../base/index.ts';
 import {
   EtcdSnapshotReader,
@@ -22,6 +23,7 @@ import { createMarker, syncDirectory } from './sync.ts';
 const firstLogName = '0000000000000000-0000000000000000.wal';
 /** Far more than the records that a restore writes. */
 const logHeadBytes = 256 * 1024;
+const keysPerHashUpdate = 256;
 
 /** `starts` shows that a node has run here even if its identity file is lost. */
 const hasNodeFiles = (path: string): boolean =>
@@ -74,18 +76,19 @@ export class EtcdDataDirectory {
       const file = new SnapshotFile(path);
       this.#database = file;
       const snapshot = new EtcdSnapshotReader(file).readSummary();
-      checkLimits(snapshot, () => {});
+      const digest = checkAndComputeDigest(snapshot);
       const { keyCount, leases, revision } = snapshot;
       const leaseIds = new Set(leases.map(({ id }) => id));
       // etcd keeps a key for ever if its lease is missing from the database.
       function* readKeys(): Generator<KeyValue> {
-        for (const kv of snapshot.keys()) yield leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
+        for (const kv of snapshot.keys())
+          yield kv.lease === 0n || leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
       }
       const description = `revision ${revision}, ${keyCount} keys`;
       return {
         path,
         description,
-        digest: computeDigest(snapshot),
+        digest,
         revision,
         leases,
         auth: toImportedAuth(snapshot.auth),
@@ -169,12 +172,20 @@ export class EtcdDataDirectory {
   }
 }
 
-/** The file itself differs between members, because the restore writes to it. */
-function computeDigest(snapshot: SnapshotSummary): string {
-  const hash = createHash('sha256').update(JSON.stringify(snapshot.auth));
-  for (const { key, value } of snapshot.keys())
-    hash.update(`${key.length} ${value.length} ${key}`).update(value);
-  return hash.digest('hex').slice(0, 16);
+/**
+ * Checks the limits and returns a digest of the contents, in one pass. The file itself differs
+ * between members, because the restore writes to it.
+ */
+function checkAndComputeDigest(snapshot: SnapshotSummary): string {
+  const hash = createHash('sha256');
+  let text = JSON.stringify(snapshot.auth);
+  checkLimits(snapshot, (count, { key, value }) => {
+    text += `${key.length} ${value.length} ${crc32(value)} ${key}`;
+    if (count % keysPerHashUpdate !== 0) return;
+    hash.update(text);
+    text = '';
+  });
+  return hash.update(text).digest('hex').slice(0, 16);
 }
 
 function readHead(path: string): Uint8Array {

@@ -234,7 +234,7 @@ const describeKey = (key: string): string =>
  */
 export function checkLimits(
   snapshot: SnapshotSummary,
-  onProgress: (keys: number) => void,
+  onKey: (count: number, kv: KeyValue) => void,
 ): ImportSize {
   const problems: string[] = [];
   let problemCount = 0;
@@ -246,7 +246,8 @@ export function checkLimits(
   let largeValueBytes = 0;
   let totalBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
-  for (const { key, value, version, lease } of snapshot.keys()) {
+  for (const kv of snapshot.scanKeys()) {
+    const { key, value, version, lease } = kv;
     const path = etcdKeyToPath(key);
     const bytes = key.length + value.length;
     check(path.length, limits.pathBytesMax, () => `the path length of ${describeKey(key)}`);
@@ -259,7 +260,7 @@ export function checkLimits(
       if (directories.has(path.slice(0, end))) break;
       directories.add(path.slice(0, end));
     }
-    onProgress(++count);
+    onKey(++count, kv);
   }
   check(snapshot.revision, importedRevisionMax, () => 'the revision');
   for (const { id, ttl } of snapshot.leases) {

@@ -30,7 +30,7 @@ export class SnapshotFile implements RandomAccessFile {
   }
 
   read(offset: number, length: number): Uint8Array {
-    const bytes = new Uint8Array(length);
+    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
     for (let at = 0; at < length; ) {
       const count = attempt(() => readSync(this.#descriptor, bytes, at, length - at, offset + at));
       if (count === 0) throw changed();

@@ -5,12 +5,19 @@ import { MessageError, malformed } from './errors.ts';
 import { clamp, DecodeBudget, type Fields, setField, toEnumName } from './fields.ts';
 import type { Field, MessageType } from './schema.ts';
 
+/** Returns the value of a `bytes` field, given its range in the message. */
+export type TakeBytes = (bytes: Uint8Array, from: number, to: number) => Uint8Array;
+
 /** Decodes a message. Unknown fields are skipped. @throws MessageError */
-export function decodeProtobuf<T>(type: MessageType<T>, bytes: Uint8Array): T {
+export function decodeProtobuf<T>(
+  type: MessageType<T>,
+  bytes: Uint8Array,
+  takeBytes: TakeBytes = copyLongLived,
+): T {
   // A plain view, because `slice` on a Buffer does not copy.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   try {
-    return new ProtobufDecoder(plain, new DecodeBudget(type)).readMessage(
+    return new ProtobufDecoder(plain, new DecodeBudget(type), takeBytes).readMessage(
       type,
       type.empty,
       plain.length,
@@ -29,8 +36,10 @@ class ProtobufDecoder {
   readonly #bytes: Uint8Array;
   readonly #reader: BinaryReader;
   readonly #budget: DecodeBudget;
+  readonly #takeBytes: TakeBytes;
 
-  constructor(bytes: Uint8Array, budget: DecodeBudget) {
+  constructor(bytes: Uint8Array, budget: DecodeBudget, takeBytes: TakeBytes) {
+    this.#takeBytes = takeBytes;
     this.#bytes = bytes;
     this.#reader = new BinaryReader(bytes);
     this.#budget = budget;
@@ -97,7 +106,7 @@ class ProtobufDecoder {
         reader.pos = end;
         if (field.kind === 'key') return decodeAsciiRange(this.#bytes, from, end - from);
         if (field.kind === 'string') return decodeUtf8Range(this.#bytes, from, end - from);
-        return from === end ? noBytes : copyLongLived(this.#bytes, from, end);
+        return from === end ? noBytes : this.#takeBytes(this.#bytes, from, end);
       }
     }
   }

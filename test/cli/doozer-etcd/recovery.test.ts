@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { EtcdDataDirectory } from '../../../src/cli/doozer-etcd/data-directory.ts';
+import { createKeys, writeDatabase } from '../../protocol/etcd/support.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { etcdVersion } from '../../support/etcd-process.ts';
 import { eventually } from '../../support/until.ts';
@@ -172,7 +173,7 @@ test('refuses a restore by copying files, which would serve old data or none', a
   await expectVoters(await start('a'), 1);
 });
 
-test('snapshots of one revision differ if their roles do', async ({ skip }) => {
+test('snapshots of one revision differ if their roles or values do', async ({ skip }) => {
   skip(lacks('etcdctl'), 'needs etcdctl');
   const { etcdAddress } = await start('a');
   const restore = async (name: string) => {
@@ -191,4 +192,10 @@ test('snapshots of one revision differ if their roles do', async ({ skip }) => {
   const after = await restore('after');
   expect(after.description).toBe(before.description);
   expect(after.digest).not.toBe(before.digest);
+  const digests = ['one', 'two'].map((value) => {
+    const keys = [{ ...createKeys(1)[0], value: Buffer.from(value) }];
+    writeFileSync(after.path, writeDatabase({ revision: 2, keys }));
+    return new EtcdDataDirectory(nodes.data('after')).readRestoredData().digest;
+  });
+  expect(digests[0]).not.toBe(digests[1]);
 });

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { EtcdSnapshotReader } from '../../../src/protocol/etcd/index.ts';
 import { createKeys, readDatabase, writeDatabase } from './support.ts';
 
 const pageBytes = 4096;
@@ -19,6 +20,21 @@ test.each([
   const found = readDatabase(writeDatabase({ revision: 2 ** 40, keys, leases }));
   expect(found).toMatchObject({ revision: 2 ** 40, keyCount: count, leases, auth: { users: [] } });
   expect(comparable(found.keys)).toEqual(comparable(keys));
+});
+
+test('reads consecutive pages together, and copies values only for a caller that retains them', () => {
+  const bytes = writeDatabase({ revision: 999, keys: createKeys(150, 5000) });
+  let readCount = 0;
+  const read = (at, length) => {
+    readCount++;
+    return bytes.subarray(at, at + length);
+  };
+  const summary = new EtcdSnapshotReader({ size: bytes.length, read }).readSummary();
+  expect(readCount).toBeLessThan(20);
+  const [scanned, copied] = [[...summary.scanKeys()], [...summary.keys()]];
+  expect(comparable(scanned)).toEqual(comparable(copied));
+  const isView = ({ value }) => value.buffer === bytes.buffer;
+  expect([scanned.every(isView), copied.some(isView)]).toEqual([true, false]);
 });
 
 const intact = writeDatabase({ revision: 3, keys: createKeys(3, 17_000) });

@@ -1,4 +1,4 @@
-import { decodeAsciiRange } from '../../../base/index.ts';
+import { decodeAsciiRange, noBytes, readUint32LE } from '../../../base/index.ts';
 import {
   type BoltEntry,
   bucketFlag,
@@ -32,14 +32,17 @@ export const damagedFileError = (cause: string): SnapshotFileError =>
 const depthMax = 40;
 /** bbolt splits a page that has more than four values, and etcd recommends at most 10 MiB each. */
 const pageBytesMax = 512 * 1024 * 1024;
+const readAheadBytesMax = 256 * 1024;
 
 type Entry = BoltEntry & { readonly isBucket: boolean };
 type BoltMeta = { pageSize: number; rootPageId: number; pageCount: number; transactionId: bigint };
 
-/** Reads the top-level buckets of a bbolt file, one page at a time. Throws `SnapshotFileError`. */
+/** Reads the top-level buckets of a bbolt file. Throws `SnapshotFileError`. */
 export class BoltReader {
   readonly #file: RandomAccessFile;
   readonly #meta: BoltMeta;
+  #window: Uint8Array = noBytes;
+  #windowOffset = 0;
 
   constructor(file: RandomAccessFile) {
     this.#file = file;
@@ -55,45 +58,61 @@ export class BoltReader {
 
   /** Returns the entries of a bucket in key order, or `null` if there is no such bucket. */
   bucket(name: string): Iterable<BoltEntry> | null {
-    for (const { key, value, isBucket } of this.#walk(this.#meta.rootPageId, new Set(), 0)) {
+    for (const { key, value, isBucket } of this.#walk(this.#meta.rootPageId)) {
       if (!isBucket || decodeAsciiRange(key, 0, key.length) !== name) continue;
       if (value.length < bucketHeaderBytes)
         throw damagedFileError(`the bucket "${name}" is incomplete`);
       const root = Number(toDataView(value).getBigUint64(0, true));
-      if (root !== 0) return this.#walk(root, new Set(), 0);
-      return readLeaf(value.subarray(bucketHeaderBytes), `the bucket "${name}"`);
+      if (root !== 0) return this.#walk(root);
+      return readLeaf(value.subarray(bucketHeaderBytes), name);
     }
     return null;
   }
 
-  *#walk(id: number, visited: Set<number>, depth: number): Generator<Entry> {
-    if (depth > depthMax) throw damagedFileError(`page ${id} is nested too deeply`);
-    const page = this.#readPage(id, visited);
-    const view = toDataView(page);
-    if (view.getUint16(8, true) !== pageTypes.branch) {
-      yield* readLeaf(page, `page ${id}`);
-      return;
+  *#walk(rootId: number): Generator<Entry> {
+    const isVisited = new Uint8Array(this.#meta.pageCount);
+    /** The pages that are still to be read at each depth, in reverse order. */
+    const pending = [[rootId]];
+    for (let ids = pending.at(-1); ids !== undefined; ids = pending.at(-1)) {
+      const id = ids.pop();
+      if (id === undefined) {
+        pending.pop();
+        continue;
+      }
+      if (pending.length > depthMax + 1) throw damagedFileError(`page ${id} is nested too deeply`);
+      const page = this.#readPage(id, isVisited);
+      if (readUint16(page, 8) === pageTypes.branch) pending.push(readChildren(page, id).reverse());
+      else yield* readLeaf(page, id);
     }
-    for (const at of elementOffsets(page, `page ${id}`))
-      yield* this.#walk(Number(view.getBigUint64(at + 8, true)), visited, depth + 1);
   }
 
-  #readPage(id: number, visited: Set<number>): Uint8Array {
+  #readPage(id: number, isVisited: Uint8Array): Uint8Array {
     const { pageSize, pageCount } = this.#meta;
     if (id < 2 || id >= pageCount)
       throw damagedFileError(`it refers to page ${id} of ${pageCount}`);
-    const first = this.#file.read(id * pageSize, pageSize);
-    const view = toDataView(first);
-    if (view.getBigUint64(0, true) !== BigInt(id))
-      throw damagedFileError(`page ${id} has another number`);
-    const count = 1 + view.getUint32(12, true);
+    const first = this.#read(id * pageSize, pageSize);
+    if (readPageId(first, 0) !== id) throw damagedFileError(`page ${id} has another number`);
+    const count = 1 + readUint32LE(first, 12);
     if (id + count > pageCount || count * pageSize > pageBytesMax)
       throw damagedFileError(`page ${id} is too long`);
     for (let i = id; i < id + count; i++) {
-      if (visited.has(i)) throw damagedFileError(`page ${i} is used twice`);
-      visited.add(i);
+      if (isVisited[i] === 1) throw damagedFileError(`page ${i} is used twice`);
+      isVisited[i] = 1;
     }
-    return count === 1 ? first : this.#file.read(id * pageSize, count * pageSize);
+    return count === 1 ? first : this.#read(id * pageSize, count * pageSize);
+  }
+
+  /** Reads the further ahead, the longer the pages have been consecutive. */
+  #read(offset: number, length: number): Uint8Array {
+    const at = offset - this.#windowOffset;
+    const window = this.#window;
+    if (at >= 0 && at + length <= window.length) return window.subarray(at, at + length);
+    const isSequential = at >= 0 && at <= 2 * window.length;
+    const aheadBytes = isSequential ? Math.min(2 * window.length, readAheadBytesMax) : 0;
+    const bytes = clampLength(this.#file, offset, Math.max(length, aheadBytes));
+    this.#window = this.#file.read(offset, bytes);
+    this.#windowOffset = offset;
+    return this.#window.subarray(0, length);
   }
 }
 
@@ -141,28 +160,46 @@ function describeForeignFile(start: Uint8Array): string {
   return 'it is not an etcd snapshot; create one with "etcdctl snapshot save"';
 }
 
-function elementOffsets(page: Uint8Array, what: string): number[] {
-  const length = toDataView(page).getUint16(10, true);
-  if (headerBytes + length * elementBytes > page.length)
-    throw damagedFileError(`${what} is incomplete`);
-  return Array.from({ length }, (_, i) => headerBytes + i * elementBytes);
+const readUint16 = (page: Uint8Array, at: number): number => readUint32LE(page, at) & 0xffff;
+
+const readPageId = (page: Uint8Array, at: number): number =>
+  readUint32LE(page, at) + 2 ** 32 * readUint32LE(page, at + 4);
+
+/** A page's number, or the name of the bucket that contains it inline. */
+type PageName = number | string;
+
+const describePage = (name: PageName): string =>
+  typeof name === 'number' ? `page ${name}` : `the bucket "${name}"`;
+
+function findElementsEnd(page: Uint8Array, name: PageName): number {
+  const end = headerBytes + readUint16(page, 10) * elementBytes;
+  if (end > page.length) throw damagedFileError(`${describePage(name)} is incomplete`);
+  return end;
 }
 
-function* readLeaf(page: Uint8Array, what: string): Generator<Entry> {
-  const view = toDataView(page);
-  if (page.length < headerBytes || view.getUint16(8, true) !== pageTypes.leaf)
-    throw damagedFileError(`${what} has an unexpected type`);
-  let end = 0;
-  for (const at of elementOffsets(page, what)) {
-    const keyStart = at + view.getUint32(at + 4, true);
-    if (keyStart < end) throw damagedFileError(`entries of ${what} overlap`);
-    const valueStart = keyStart + view.getUint32(at + 8, true);
-    end = valueStart + view.getUint32(at + 12, true);
-    if (end > page.length) throw damagedFileError(`an entry extends beyond ${what}`);
-    yield {
+function readChildren(page: Uint8Array, id: number): number[] {
+  const children: number[] = [];
+  for (let at = headerBytes, end = findElementsEnd(page, id); at < end; at += elementBytes)
+    children.push(readPageId(page, at + 8));
+  return children;
+}
+
+function readLeaf(page: Uint8Array, name: PageName): Entry[] {
+  if (page.length < headerBytes || readUint16(page, 8) !== pageTypes.leaf)
+    throw damagedFileError(`${describePage(name)} has an unexpected type`);
+  const entries: Entry[] = [];
+  const elementsEnd = findElementsEnd(page, name);
+  for (let at = headerBytes, end = 0; at < elementsEnd; at += elementBytes) {
+    const keyStart = at + readUint32LE(page, at + 4);
+    if (keyStart < end) throw damagedFileError(`entries of ${describePage(name)} overlap`);
+    const valueStart = keyStart + readUint32LE(page, at + 8);
+    end = valueStart + readUint32LE(page, at + 12);
+    if (end > page.length) throw damagedFileError(`an entry extends beyond ${describePage(name)}`);
+    entries.push({
       key: page.subarray(keyStart, valueStart),
       value: page.subarray(valueStart, end),
-      isBucket: (view.getUint32(at, true) & bucketFlag) !== 0,
-    };
+      isBucket: (readUint32LE(page, at) & bucketFlag) !== 0,
+    });
   }
+  return entries;
 }

@@ -14,7 +14,7 @@
  */
 
 import { MessageError } from '../errors.ts';
-import { decodeProtobuf } from '../protobuf-decoder.ts';
+import { decodeProtobuf, type TakeBytes } from '../protobuf-decoder.ts';
 import { type MessageType, message } from '../schema.ts';
 import type { LeaseGrantRequest } from '../types.ts';
 import { toDataView } from './bolt-format.ts';
@@ -47,9 +47,9 @@ export function encodeLeaseKey(id: bigint): Uint8Array {
   return key;
 }
 
-export function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array): T {
+export function decodeRecord<T>(type: MessageType<T>, bytes: Uint8Array, takeBytes?: TakeBytes): T {
   try {
-    return decodeProtobuf(type, bytes);
+    return decodeProtobuf(type, bytes, takeBytes);
   } catch (error) {
     throw error instanceof MessageError ? damagedFileError(error.message) : error;
   }

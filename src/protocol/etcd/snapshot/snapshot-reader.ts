@@ -1,5 +1,6 @@
-import { decodeUtf8 } from '../../../base/index.ts';
+import { decodeUtf8, noBytes } from '../../../base/index.ts';
 import { keyValue } from '../messages.ts';
+import type { TakeBytes } from '../protobuf-decoder.ts';
 import type { KeyValue } from '../types.ts';
 import { readAuthBuckets, type SnapshotAuth } from './auth-buckets.ts';
 import { toDataView } from './bolt-format.ts';
@@ -27,7 +28,12 @@ export interface SnapshotSummary {
   readonly auth: SnapshotAuth;
   /** Reads the live keys from the file, in ascending order of `modRevision`. */
   keys(): Iterable<KeyValue>;
+  /** Like `keys`, for a caller that retains no value: each is a view of a much larger buffer. */
+  scanKeys(): Iterable<KeyValue>;
 }
+
+const takeView: TakeBytes = (bytes, from, to) => bytes.subarray(from, to);
+const takeNothing: TakeBytes = () => noBytes;
 
 /** Reads an etcd database. It keeps the keys in memory, but not the values. */
 export class EtcdSnapshotReader {
@@ -46,7 +52,7 @@ export class EtcdSnapshotReader {
     let index = 0;
     for (const change of this.#changes()) {
       revision = Math.max(revision, change.revision);
-      const { key } = decodeRecord(keyValue, change.value);
+      const { key } = decodeRecord(keyValue, change.value, takeNothing);
       if (change.isDeletion) lastChanges.delete(key);
       // `etcdutl snapshot restore --bump-revision` adds a record without a key.
       else if (key !== '') lastChanges.set(key, index);
@@ -66,14 +72,15 @@ export class EtcdSnapshotReader {
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
       auth: readAuthBuckets(this.#bolt),
       keys: () => this.#liveKeys(isLive),
+      scanKeys: () => this.#liveKeys(isLive, takeView),
     };
   }
 
-  *#liveKeys(isLive: Uint8Array): Generator<KeyValue> {
+  *#liveKeys(isLive: Uint8Array, takeBytes?: TakeBytes): Generator<KeyValue> {
     let index = 0;
     for (const { revision, value } of this.#changes()) {
       if (isLive[index++] !== 1) continue;
-      const kv = decodeRecord(keyValue, value);
+      const kv = decodeRecord(keyValue, value, takeBytes);
       const { createRevision, modRevision, version } = kv;
       if (
         modRevision !== revision ||
@@ -103,8 +110,8 @@ export class EtcdSnapshotReader {
 function decodeRevision(key: Uint8Array): number {
   if (key.length < revisionKeyBytes || key[8] !== revisionSeparator)
     throw damagedFileError('a revision is malformed');
-  const revision = toDataView(key).getBigUint64(0);
-  if (revision > Number.MAX_SAFE_INTEGER)
-    throw new SnapshotFileError(`its revision ${revision} exceeds 2^53 - 1`);
-  return Number(revision);
+  let revision = 0;
+  for (let i = 0; i < 8; i++) revision = 256 * revision + (key[i] as number);
+  if (revision <= Number.MAX_SAFE_INTEGER) return revision;
+  throw new SnapshotFileError(`its revision ${toDataView(key).getBigUint64(0)} exceeds 2^53 - 1`);
 }
