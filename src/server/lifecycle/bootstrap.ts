@@ -146,6 +146,8 @@ export async function saveFirstEntry(membership: Membership, store: NodeStore): 
 
 async function saveRestored(state: TreeState, store: NodeStore): Promise<NodeStore> {
   const saved = await saveState(store, state);
+  // The node loads this snapshot next, and would take a file that can still grow for a replaced one.
+  await store.values.sealFiles();
   return { ...store, recovered: { ...store.recovered, ...saved, entries: [] } };
 }
 

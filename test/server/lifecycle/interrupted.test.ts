@@ -82,6 +82,7 @@ async function start(site, { hasBackup = false, ...more } = {}) {
     const filled = isLogEmpty(store.recovered) ? await bootstrapAlone(deps, store) : store;
     const { etcd, lineage } = await loadState(filled);
     if (lineage === null) return 'empty';
+    expect(store.values.files.list().filter(({ isIncomplete }) => isIncomplete)).toEqual([]);
     const { file } = etcd.keys.get('k');
     const text = await new Promise((resolve, reject) =>
       store.values.load([file], (error) =>
