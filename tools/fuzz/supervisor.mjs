@@ -16,6 +16,7 @@ export const targetNames = [
   'xml',
   'log',
   'snapshot',
+  'snapshot-blocks',
   'saved-history',
   'backup',
   'options',

@@ -87,6 +87,11 @@ export const clusterLimits = {
    * then it probably hangs, or crashes during every start.
    */
   memberLoadingMsMax: 1_800_000,
+  /**
+   * The blocks of a snapshot that is sent in file order, which is enough for 200 GiB. A larger one is
+   * sent in key order.
+   */
+  snapshotBlocksMax: 2 ** 20,
   /** The size of one snapshot chunk on the wire. */
   snapshotChunkBytesMax: 256 * kib,
   /**

@@ -29,7 +29,7 @@ import { proofBytes } from './proof.ts';
  * - 4: the same messages as 3; implies support for behaviour version 3.
  * - 5: adds the `backup` message; implies support for behaviour version 4.
  * - 6: the same messages as 5; implies support for behaviour version 5.
- * - 7: the same messages as 5; implies support for behaviour version 6.
+ * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
  */
 export const peerProtocol = { newest: 7, oldest: 2 } as const;
 

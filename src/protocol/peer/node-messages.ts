@@ -185,6 +185,8 @@ const nodeMessages = {
   valuesWanted: kind(11, { term, n: whole, identities: list(valueIdentity) }),
   /** The values of request `n`, in order. One that the sender lacks is empty. */
   valuesFound: kind(12, { term, n: whole, bodies: list(longBytes) }),
+  /** Declines a snapshot in the block form, and requests the portable one. Since version 7. */
+  portableWanted: kind(13, { term }),
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;

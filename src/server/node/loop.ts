@@ -351,6 +351,8 @@ export class Loop {
         return snapshotReceiver.onChunk(from, message);
       case 'snapshotAck':
         return snapshotSender.onAck(from, message);
+      case 'portableWanted':
+        return snapshotSender.onPortableWanted(from);
       case 'digest':
         return digestExchange.onMessage(message);
       case 'snapshotWanted':

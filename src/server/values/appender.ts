@@ -1,6 +1,7 @@
 import { assert, ClusterError, errorMessage, isDiskFull, must } from '../../base/index.ts';
 import type { StoredFile } from '../../core/tree/index.ts';
 import type { DiskFile } from '../../io/interfaces/index.ts';
+import { sumLengths } from './batches.ts';
 import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } from './files.ts';
 
 /** Values are written once this many bytes, or a quarter of the cache, have collected. */
@@ -39,7 +40,7 @@ export class ValueAppender {
   readonly #queue: Batch[] = [];
   /** Disk operations run in the order of their calls, so new values cannot hold up a flush. */
   #lastOperation: Promise<void> = Promise.resolve();
-  /** A file that has been written since its last sync. A file is synced when it ends. */
+  /** A file that has been written since its last sync. It is synced when it ends, or before another is written. */
   #unsynced: ValueFile | null = null;
   #unsyncedBytes = 0;
   #failure: { readonly error: unknown } | null = null;
@@ -83,6 +84,15 @@ export class ValueAppender {
       this.#submit();
   }
 
+  /** Queues values for a file that the caller has allocated, and in which it has located them. */
+  appendBlock(file: ValueFile, parts: Uint8Array[], isLastOfFile: boolean): void {
+    if (this.#failure !== null) return;
+    const bytes = sumLengths(parts);
+    this.#enqueue({ file, offset: file.bytes, owners: [], bodies: parts, bytes, isLastOfFile });
+    this.#files.addBytes(file, bytes);
+    file.unwrittenBytes += bytes;
+  }
+
   /** Makes the next value start a new file. */
   endFile(): void {
     if (this.#current === null) return;
@@ -117,8 +127,12 @@ export class ValueAppender {
 
   #submit(): void {
     if (this.#openBatch === null) return;
-    this.#queue.push(this.#openBatch);
+    this.#enqueue(this.#openBatch);
     this.#openBatch = null;
+  }
+
+  #enqueue(batch: Batch): void {
+    this.#queue.push(batch);
     this.#exclusively(() => this.#writeNext()).catch((error: unknown) => {
       if (!isDiskFull(error) && !this.#isStopped) this.#events.onDiskError(error);
     });
@@ -154,6 +168,7 @@ export class ValueAppender {
     bytes,
     isLastOfFile: isLast,
   }: Batch): Promise<void> {
+    if (this.#unsynced !== null && this.#unsynced !== file) await this.#sync();
     const handle = file.handle ?? (await this.#create(file));
     if (bytes > 0) await handle.write(offset, bodies);
     this.#unsynced = file;

@@ -193,6 +193,17 @@ export class ValueFiles {
   /** Reads and verifies values. The result has `null` for each one that is damaged or gone. */
   async read(reads: readonly ValueRead[]): Promise<(Uint8Array | null)[]> {
     this.readCount += reads.length;
+    const found = await this.readUnverified(reads);
+    return reads.map((read, i) => {
+      const bytes = found[i] ?? null;
+      return bytes !== null && matchesLocation(bytes, read) ? bytes : null;
+    });
+  }
+
+  /** The result has `null` for each range that is unreadable or gone. */
+  async readUnverified(
+    reads: readonly Omit<ValueRead, 'checksum'>[],
+  ): Promise<(Uint8Array | null)[]> {
     const ranges: FileRange[] = [];
     const isOpen = reads.map(({ file, offset, length }) => {
       file.readsInProgress++;
@@ -204,10 +215,7 @@ export class ValueFiles {
     try {
       const found = await reading;
       let next = 0;
-      return reads.map((read, i) => {
-        const bytes = isOpen[i] ? (found[next++] ?? null) : null;
-        return bytes !== null && matchesLocation(bytes, read) ? bytes : null;
-      });
+      return isOpen.map((wasOpen) => (wasOpen ? (found[next++] ?? null) : null));
     } finally {
       this.#reads.delete(reading);
       for (const { file } of reads) file.readsInProgress--;

@@ -1,5 +1,5 @@
 // Presents a local snapshot in the portable format, by putting each value back into its record.
-import { ClusterError, concatBytes, must, noBytes, readUint32LE } from '../../base/index.ts';
+import { ClusterError, must, noBytes, readUint32LE } from '../../base/index.ts';
 import {
   localSnapshotFormat,
   readReference,
@@ -10,10 +10,10 @@ import {
   type ValueReference,
 } from '../../core/tree/index.ts';
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
-import type { ValueRead } from './files.ts';
+import { SectionedSource } from './sectioned-source.ts';
 import type { Values } from './values.ts';
 
-const prefixBytes = 4;
+export const prefixBytes = 4;
 /** The header starts with the behaviour version, which takes one byte. */
 const behaviourVersionAt = 1 + prefixBytes;
 /** A section ends once its portable form has this size. */
@@ -91,7 +91,12 @@ export async function toPortableSnapshot(
     if (files === null || !(await isLocalSnapshot(source))) return source;
     const fileNumbers = new Set<number>();
     const sections = await listSections(source, ({ fileNumber }) => fileNumbers.add(fileNumber));
-    return new PortableSnapshot(source, values, sections, files.holds.add(fileNumbers));
+    const expanded = sections.map((section) => ({
+      sizeBytes: section.portableTo - section.portableFrom,
+      build: () => expand(source, values, section),
+    }));
+    const format = { sizeBytes: 1, build: () => readFormat(source) };
+    return new SectionedSource(source, [format, ...expanded], files.holds.add(fileNumbers));
   } catch (error) {
     await source.close();
     throw error;
@@ -100,94 +105,52 @@ export async function toPortableSnapshot(
   }
 }
 
-class PortableSnapshot implements SnapshotSource {
-  readonly meta: SnapshotSource['meta'];
-  readonly sizeBytes: number;
-  readonly #source: SnapshotSource;
-  readonly #values: Values;
-  readonly #sections: readonly Section[];
-  readonly #releaseValueHold: () => void;
-  /** The section that was read last and the one after it, because callers read sequentially. */
-  #currentAndNextSections = new Map<number, Promise<Uint8Array>>();
+async function readFormat(source: SnapshotSource): Promise<Uint8Array> {
+  const [behaviourVersion = 0] = await source.read(behaviourVersionAt, 1);
+  return Uint8Array.of(snapshotFormatFor(behaviourVersion));
+}
 
-  constructor(source: SnapshotSource, values: Values, sections: Section[], release: () => void) {
-    this.meta = source.meta;
-    this.sizeBytes = sections.at(-1)?.portableTo ?? 1;
-    this.#source = source;
-    this.#values = values;
-    this.#sections = sections;
-    this.#releaseValueHold = release;
+async function expand(
+  source: SnapshotSource,
+  values: Values,
+  section: Section,
+): Promise<Uint8Array> {
+  const { records, references } = await readSection(source, section);
+  const found = await readValues(values, references);
+  const expanded = new Uint8Array(section.portableTo - section.portableFrom);
+  const view = new DataView(expanded.buffer);
+  let [to, next] = [0, 0];
+  for (let at = 0; at < records.length; ) {
+    const prefix = readUint32LE(records, at);
+    const skipped = referenceLength(prefix);
+    const end = at + prefixBytes + recordLength(prefix);
+    const fields = records.subarray(at + prefixBytes + skipped, end);
+    const value = skipped === 0 ? noBytes : (found[next++] as Uint8Array);
+    view.setUint32(to, fields.length + value.length, true);
+    expanded.set(fields, to + prefixBytes);
+    expanded.set(value, to + prefixBytes + fields.length);
+    to += prefixBytes + fields.length + value.length;
+    at = end;
   }
+  return expanded;
+}
 
-  readonly read = async (position: number, length: number): Promise<Uint8Array> => {
-    const end = Math.min(position + length, this.sizeBytes);
-    const parts: Uint8Array[] = [];
-    if (position === 0 && end > 0) {
-      const [behaviourVersion = 0] = await this.#source.read(behaviourVersionAt, 1);
-      parts.push(Uint8Array.of(snapshotFormatFor(behaviourVersion)));
-    }
-    for (let at = Math.max(position, 1); at < end; ) {
-      const nth = this.#sections.findIndex(({ portableTo: to }) => to > at);
-      const { portableFrom: from } = must(
-        this.#sections[nth],
-        'the sections must cover the snapshot',
-      );
-      const part = (await this.#getSection(nth)).subarray(at - from, end - from);
-      parts.push(part);
-      at += part.length;
-    }
-    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
-  };
-
-  readonly close = async (): Promise<void> => {
-    await Promise.allSettled(this.#currentAndNextSections.values());
-    this.#releaseValueHold();
-    await this.#source.close();
-  };
-
-  async #getSection(nth: number): Promise<Uint8Array> {
-    if (!this.#currentAndNextSections.has(nth))
-      await Promise.allSettled(this.#currentAndNextSections.values());
-    const current = this.#currentAndNextSections.get(nth) ?? this.#expand(nth);
-    let next = this.#currentAndNextSections.get(nth + 1);
-    if (next === undefined && nth + 1 < this.#sections.length) {
-      next = current.then(() => this.#expand(nth + 1));
-      next.catch(() => {});
-    }
-    this.#currentAndNextSections = new Map([[nth, current]]);
-    if (next !== undefined) this.#currentAndNextSections.set(nth + 1, next);
-    return current;
-  }
-
-  async #expand(nth: number): Promise<Uint8Array> {
-    const section = must(this.#sections[nth], 'the section must exist');
-    const files = must(this.#values.files, 'a local snapshot needs value files');
-    const { records, references } = await readSection(this.#source, section);
-    if (!references.every(({ fileNumber }) => files.isRegistered(fileNumber)))
-      throw createSnapshotExpiredError();
-    const reads = references.map((reference) => files.resolve(reference));
-    const found = await files.read(reads);
-    const expanded = new Uint8Array(section.portableTo - section.portableFrom);
-    const view = new DataView(expanded.buffer);
-    let [to, next] = [0, 0];
-    for (let at = 0; at < records.length; ) {
-      const prefix = readUint32LE(records, at);
-      const skipped = referenceLength(prefix);
-      const end = at + prefixBytes + recordLength(prefix);
-      const fields = records.subarray(at + prefixBytes + skipped, end);
-      const value = skipped === 0 ? noBytes : (found[next++] ?? this.#fail(reads[next - 1]));
-      view.setUint32(to, fields.length + value.length, true);
-      expanded.set(fields, to + prefixBytes);
-      expanded.set(value, to + prefixBytes + fields.length);
-      to += prefixBytes + fields.length + value.length;
-      at = end;
-    }
-    return expanded;
-  }
-
-  #fail(read: ValueRead | undefined): never {
-    const damaged = must(read, 'every reference must have been read');
-    void this.#values.events?.onDamage(damaged.file);
-    throw damaged.file.createError(damaged);
-  }
+/**
+ * Reads values of a stored snapshot.
+ *
+ * @throws ERR_DISK_CORRUPT, after starting a repair; ERR_OVERLOADED if a file has been closed.
+ */
+export async function readValues(
+  values: Values,
+  references: readonly ValueReference[],
+): Promise<Uint8Array[]> {
+  const files = must(values.files, 'a local snapshot needs value files');
+  if (!references.every(({ fileNumber }) => files.isRegistered(fileNumber)))
+    throw createSnapshotExpiredError();
+  const reads = references.map((reference) => files.resolve(reference));
+  const found = await files.read(reads);
+  const damaged = reads[found.indexOf(null)];
+  if (damaged === undefined) return found as Uint8Array[];
+  void values.events?.onDamage(damaged.file);
+  throw damaged.file.createError(damaged);
 }

@@ -1,14 +1,22 @@
 // Tests a snapshot sender and its receivers over links that lose and duplicate messages.
 import { expect, test } from 'vitest';
 import { bootNumber, limits, logIndex, term } from '../../../src/base/index.ts';
-import { encodeSnapshot, type TreeState } from '../../../src/core/tree/index.ts';
+import { diskValuesVersion, encodeSnapshot, type TreeState } from '../../../src/core/tree/index.ts';
 import type { NodeMessage, PeerFrame } from '../../../src/protocol/index.ts';
 import { SnapshotReceiver } from '../../../src/server/node/snapshots/receiver.ts';
 import { SnapshotSender } from '../../../src/server/node/snapshots/sender.ts';
-import { Values, valueDefaults } from '../../../src/server/values/index.ts';
+import {
+  LocalSnapshot,
+  toPortableSnapshot,
+  ValueFiles,
+  Values,
+  valueDefaults,
+} from '../../../src/server/values/index.ts';
 import { idOf, letterOf } from '../../support/cluster.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { FakeNodeStore, joined } from '../../support/fake-node-store.ts';
+import { memoryDisk } from '../../support/memory-disk.ts';
+import { toSource } from '../values/support.ts';
 import { componentsWith, metaOf, treeOf } from './support.ts';
 
 const leader = idOf('A');
@@ -27,6 +35,8 @@ class TransferHarness {
   readonly lostValues = new Map();
   /** Receivers that may install a snapshot in their next loop iteration. */
   readonly arrived: string[] = [];
+  readonly values = { lost: this.lostValues };
+  peerVersion = 7;
   commitIndex = 0;
   isWriting = false;
   freeBytes = Infinity;
@@ -41,12 +51,13 @@ class TransferHarness {
       clock: this.clock,
       links: {
         send: (to, frame) => this.carry(letterOf(to), frame),
+        getProtocolVersion: () => this.peerVersion,
         unsentBytes: () => (this.#freeAtMs > this.clock.now() ? 1 : 0),
       },
       applier: { isFrozen: false },
       snapshotStore: this.source.snapshots,
       snapshotWriter: { rewriteUnreadable: () => {} },
-      values: { lost: this.lostValues },
+      values: this.values,
       owner: {
         queueRaftInput: ({ to, isDelivered }) =>
           this.ended.push(`${letterOf(to)} ${isDelivered ? 'delivered' : 'given up'}`),
@@ -66,11 +77,12 @@ class TransferHarness {
     return harness;
   }
 
-  join(letter: string): SnapshotReceiver {
+  join(letter: string, values?: Values): SnapshotReceiver {
     const store = new FakeNodeStore(this.clock);
     const harness = this;
     const acked = (_: unknown, ack: Ack) =>
       this.clock.soon(() => {
+        if (ack.kind !== 'snapshotAck') return this.sender.onPortableWanted(idOf(letter));
         for (let i = this.copies(ack); i > 0; i--) this.sender.onAck(idOf(letter), ack);
       });
     const receiver = new SnapshotReceiver(
@@ -89,10 +101,12 @@ class TransferHarness {
             return harness.isWriting;
           },
         },
-        values: new Values({
-          options: valueDefaults,
-          disk: { getFreeBytes: async () => this.freeBytes },
-        }),
+        values:
+          values ??
+          new Values({
+            options: valueDefaults,
+            disk: { getFreeBytes: async () => this.freeBytes },
+          }),
         valueMaintenance: { onSnapshotReceived: () => {} },
         outbox: { add: acked, flush: () => {} },
         owner: { wakeLoop: () => this.arrived.push(letter) },
@@ -167,6 +181,31 @@ test('a snapshot arrives complete and durable despite lost and duplicated chunks
   expect(receiver.isReceivingOrAwaitingInstall).toBe(true);
   expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
   expect(receiver.isReceivingOrAwaitingInstall).toBe(false);
+});
+
+test.each([
+  ['blocks to a peer with value files', 7, true, [0x80]],
+  ['the portable form to a peer of release 0.4.0', 6, true, [3]],
+  ['the portable form once a peer without a disk has declined blocks', 7, false, [0x80, 3]],
+])('sends %s', async (_, peerVersion, hasDisk, firstBytes) => {
+  const openValues = async () =>
+    new Values(await ValueFiles.open(memoryDisk(), { ...valueDefaults, valueCacheBytes: 0 }));
+  const state = { ...big(3), behaviourVersion: diskValuesVersion };
+  const [harness, values, chunks] = [new TransferHarness(), await openValues(), []];
+  const sink = { write: async (chunk) => void chunks.push(chunk), finish: async () => {} };
+  await new LocalSnapshot(values, state).writeAll(sink);
+  const openStored = async () => ({ ...toSource(joined(chunks)), meta: metaOf(state) });
+  const openLatest = async () => toPortableSnapshot(await openStored(), values);
+  Object.assign(harness.source.snapshots, { openStored, openLatest });
+  Object.assign(harness.values, { files: values.files, hasValueFiles: true, hold: () => () => {} });
+  harness.peerVersion = peerVersion;
+  const receiver = harness.join('B', hasDisk ? await openValues() : new Values());
+  harness.send('B', state);
+  await harness.clock.advance(500);
+  expect(harness.ended).toEqual(['B delivered']);
+  const firstChunks = harness.pieces.filter(({ position }) => position === 0);
+  expect(firstChunks.map(({ bytes }) => bytes[0])).toEqual(firstBytes);
+  expect(installed(receiver)?.filesDigest).toEqual(state.filesDigest);
 });
 
 test('sends at most one window of unacknowledged bytes', async () => {

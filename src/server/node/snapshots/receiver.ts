@@ -12,7 +12,7 @@ import type { Input, Message, Position, SnapshotMeta } from '../../../core/raft/
 import { memoryUsage, type TreeState } from '../../../core/tree/index.ts';
 import type { SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
-import { IncomingSnapshot, type Values } from '../../values/index.ts';
+import { IncomingBlocks, IncomingSnapshot, isBlockForm, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 import type { Timing } from '../options.ts';
 import { stallMsMax } from './sender.ts';
@@ -40,7 +40,7 @@ type IncomingTransfer = {
   readonly from: NodeId;
   readonly meta: SnapshotMeta;
   readonly size: number;
-  readonly snapshot: IncomingSnapshot;
+  readonly snapshot: IncomingSnapshot | IncomingBlocks;
   receivedBytes: number;
   loggedAtMs: number;
 };
@@ -316,16 +316,23 @@ export class SnapshotReceiver {
    */
   async #start(
     from: NodeId,
-    { position, meta, size }: SnapshotChunk,
+    { position, meta, size, bytes }: SnapshotChunk,
   ): Promise<IncomingTransfer | null> {
     if (position !== 0 || meta === null || meta.index === this.#tooLargeIndex) return null;
+    const { outbox, values } = this.#deps;
+    const Incoming = isBlockForm(bytes) ? IncomingBlocks : IncomingSnapshot;
+    if (isBlockForm(bytes) && !values.shouldStoreSnapshot(size)) {
+      outbox.add(from, { kind: 'portableWanted', term: meta.term });
+      outbox.flush();
+      return null;
+    }
     await this.#abort();
     if (!(await this.#hasDiskSpaceFor(meta.index, size))) return null;
     if (this.#deps.snapshotWriter.isBusy || this.#isReservedForCore) return null;
     this.#received = null;
     this.#isSinkOpen = true;
     const sink = await this.#deps.snapshotStore.begin(meta);
-    const snapshot = new IncomingSnapshot(this.#deps.values, size, sink);
+    const snapshot = new Incoming(values, size, sink);
     this.#transfer = {
       from,
       meta,

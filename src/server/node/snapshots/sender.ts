@@ -10,7 +10,7 @@ import {
 import type { Message, ProgressView, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Clock, SnapshotSource, SnapshotStore } from '../../../io/interfaces/index.ts';
 import type { NodeMessage } from '../../../protocol/index.ts';
-import type { Values } from '../../values/index.ts';
+import { toBlockSnapshot, type Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { getTimeoutScale, type Timing } from '../options.ts';
 
@@ -21,12 +21,14 @@ export type SnapshotSenderDeps = CommonDeps & {
   readonly timing: Timing;
   readonly applier: { readonly isFrozen: boolean };
   readonly snapshotStore: SnapshotStore;
-  readonly values: Pick<Values, 'lost'>;
+  readonly values: Values;
   readonly snapshotWriter: {
     readonly writeFresh: () => void;
     readonly rewriteUnreadable: () => void;
   };
 };
+
+const blockFormPeerVersion = 7;
 
 /** The maximum of unacknowledged bytes per stream. */
 const windowBytes = 8 * limits.snapshotChunkBytesMax;
@@ -54,6 +56,8 @@ class OutgoingTransfer {
   /** The snapshot being sent, once it is open. */
   meta: SnapshotMeta | null = null;
   ackedBytes = 0;
+  /** True if the follower keeps its values in memory, and has declined the block form. */
+  wantsPortable = false;
   /**
    * True if the follower has reported that a slow message is still arriving, since this flag was
    * last reset.
@@ -70,6 +74,11 @@ class OutgoingTransfer {
   ack(position: number): void {
     if (position <= this.ackedBytes) return;
     this.ackedBytes = position;
+    this.#wake?.();
+  }
+
+  declineBlockForm(): void {
+    this.wantsPortable = true;
     this.#wake?.();
   }
 
@@ -182,6 +191,10 @@ export class SnapshotSender {
     if (meta !== null && meta.index === index && meta.term === term) stream?.ack(position);
   }
 
+  onPortableWanted(from: NodeId): void {
+    this.#streams.get(from)?.declineBlockForm();
+  }
+
   /**
    * Records that `to` is receiving a slow message: a chunk, or something that the chunks are queued
    * behind.
@@ -206,9 +219,10 @@ export class SnapshotSender {
   }
 
   async #run(to: NodeId, stream: OutgoingTransfer, atLeast: LogIndex): Promise<boolean> {
-    const { clock, logger, snapshotStore, snapshotWriter, values } = this.#deps;
+    const { clock, logger, snapshotWriter, values } = this.#deps;
     try {
-      const source = await snapshotStore.openLatest();
+      const { wantsPortable } = stream;
+      const source = await this.#open(to, stream);
       if (source === null) {
         if (stream.finalRaftMessage === null) snapshotWriter.writeFresh();
         return false;
@@ -218,10 +232,14 @@ export class SnapshotSender {
           snapshotWriter.writeFresh();
           return false;
         }
-        return await this.#sendChunks(to, stream, source);
+        const isDelivered = await this.#sendChunks(to, stream, source, wantsPortable);
+        if (isDelivered || stream.wantsPortable === wantsPortable) return isDelivered;
       } finally {
         await source.close();
       }
+      stream.meta = null;
+      stream.ackedBytes = 0;
+      return await this.#run(to, stream, atLeast);
     } catch (error) {
       // Not fatal: the follower can use the next snapshot, or another leader's.
       const text = errorMessage(error);
@@ -236,10 +254,21 @@ export class SnapshotSender {
     }
   }
 
+  async #open(to: NodeId, { wantsPortable }: OutgoingTransfer): Promise<SnapshotSource | null> {
+    const { links, snapshotStore, values } = this.#deps;
+    if (wantsPortable || !values.hasValueFiles) return snapshotStore.openLatest();
+    if ((links.getProtocolVersion(to) ?? 0) < blockFormPeerVersion)
+      return snapshotStore.openLatest();
+    const stored = (await snapshotStore.openStored?.()) ?? null;
+    return stored && toBlockSnapshot(stored, values);
+  }
+
+  /** Ends early if the follower declines the form of `source`. */
   async #sendChunks(
     to: NodeId,
     stream: OutgoingTransfer,
     source: SnapshotSource,
+    wantedPortable: boolean,
   ): Promise<boolean> {
     const { clock, links } = this.#deps;
     const { meta, sizeBytes: size } = source;
@@ -250,6 +279,7 @@ export class SnapshotSender {
     let position = 0;
     let idleIntervals = 0;
     while (stream.ackedBytes < size && !stream.isEnded) {
+      if (stream.wantsPortable !== wantedPortable) return false;
       if (position < size && position - stream.ackedBytes < windowBytes) {
         const sent = await this.#sendChunk(to, stream, source, position);
         if (sent === 0) return false;
