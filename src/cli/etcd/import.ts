@@ -2,7 +2,13 @@
 import { ClusterError, formatByteSize, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { etcdDirectory, etcdKeyToPath } from '../../core/paths/index.ts';
-import { importedRevisionMax, largePartBytes, overheadBytes } from '../../core/tree/index.ts';
+import {
+  compactKeysVersion,
+  etcdKeyUsage,
+  importedRevisionMax,
+  largePartBytes,
+  overheadBytes,
+} from '../../core/tree/index.ts';
 import {
   EtcdSnapshotReader,
   type KeyValue,
@@ -39,7 +45,13 @@ const consequences = {
   },
 } as const;
 
-type ImportSize = { readonly totalBytes: number; readonly largeValueBytes: number };
+type ImportSize = {
+  /** Without `etcdKeyUsage`, which depends on the cluster. */
+  readonly fileBytes: number;
+  readonly largeValueBytes: number;
+  readonly keyCount: number;
+  readonly keyBytes: number;
+};
 
 export async function importSnapshot(context: CommandContext, path: string): Promise<void> {
   let file: SnapshotFile | undefined;
@@ -90,11 +102,14 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
 
 async function checkCluster(
   client: Client,
-  { totalBytes, largeValueBytes }: ImportSize,
+  { fileBytes, largeValueBytes, keyCount, keyBytes }: ImportSize,
   ignoresUsage: boolean,
 ): Promise<void> {
   const { disk, memory, replica } = await client.admin.health();
   if (replica) throw new ImportRejected('the node is a replica; connect to a member with -a');
+  // Change ids came with the same behaviour version.
+  const version = client.admin.getChangeId() === null ? 0 : compactKeysVersion;
+  const totalBytes = fileBytes + etcdKeyUsage(version, keyCount, keyBytes);
   const needs = [
     ['disk', disk, totalBytes, '--disk-quota'],
     ['memory', memory, disk ? totalBytes - largeValueBytes : totalBytes, '--quota'],
@@ -244,7 +259,8 @@ export function checkLimits(
   };
   const directories = new Set<string>();
   let largeValueBytes = 0;
-  let totalBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
+  let keyBytes = 0;
+  let fileBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
   for (const kv of snapshot.scanKeys()) {
     const { key, value, version, lease } = kv;
@@ -253,8 +269,9 @@ export function checkLimits(
     check(path.length, limits.pathBytesMax, () => `the path length of ${describeKey(key)}`);
     check(bytes, limits.etcdRequestBytesCeiling, () => `the size of ${describeKey(key)}`);
     check(version, importedRevisionMax, () => `the version of ${describeKey(key)}`);
-    if (lease !== 0n) totalBytes += overheadBytes.leasedFile;
-    totalBytes += overheadBytes.file + overheadBytes.etcdKey + path.length + bytes;
+    if (lease !== 0n) fileBytes += overheadBytes.leasedFile;
+    fileBytes += overheadBytes.file + path.length + value.length;
+    keyBytes += key.length;
     largeValueBytes += largePartBytes(value.length);
     for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (directories.has(path.slice(0, end))) break;
@@ -272,5 +289,6 @@ export function checkLimits(
     const advice = 'it exceeds limits; change the following in etcd and take another snapshot';
     throw new SnapshotFileError([advice, ...problems].join('\n  '));
   }
-  return { totalBytes: totalBytes + directories.size * overheadBytes.directory, largeValueBytes };
+  fileBytes += directories.size * overheadBytes.directory;
+  return { fileBytes, largeValueBytes, keyCount: count, keyBytes };
 }

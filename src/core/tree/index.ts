@@ -171,6 +171,7 @@ export type {
 export {
   authorsVersion,
   changeTagsVersion,
+  compactKeysVersion,
   deadlinesVersion,
   deleteTreeVersion,
   diskValuesVersion,
@@ -186,6 +187,7 @@ export {
 } from './types.ts';
 export {
   commandGrowth,
+  etcdKeyUsage,
   memoryUsage,
   overheadBytes,
   replyGrowth,

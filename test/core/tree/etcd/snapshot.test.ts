@@ -164,3 +164,25 @@ test('a delete frees quota although the history retains the value', () => {
   expect(treeUsage(driver.state)).toBe(empty);
   expect(stateUsage(driver.state)).toBeGreaterThan(empty + 50_000);
 });
+
+test.each([
+  [5, 400 + '/etcd/k='.length + 160 + 2 + 64],
+  [6, 200 + 2 + 64],
+])('at behaviour version %i, a key counts %i bytes', (version, bytes) => {
+  const driver = new EtcdDriver({ version });
+  driver.act(txn(put('/j')));
+  const before = treeUsage(driver.state);
+  driver.act(txn(put('/k', 'x'.repeat(64))));
+  expect(treeUsage(driver.state) - before).toBe(bytes);
+  const decoder = createSnapshotDecoder();
+  decoder.push(encode(driver.state));
+  const directoryBytes = 160 * driver.state.directories.size;
+  expect(decoder.usageBytes() + directoryBytes).toBe(stateUsage(driver.state));
+});
+
+test('a file under /etcd that encodes no key is rejected although the digest matches', () => {
+  const driver = new EtcdDriver({ enabled: false });
+  driver.set('/etcd/no-key');
+  const { etcd } = new EtcdDriver();
+  expect(() => decode(encode({ ...driver.state, etcd }))).toThrow('a file under /etcd has no key');
+});
