@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { cpus, loadavg } from 'node:os';
 import { join } from 'node:path';
 import { copyBuild } from './bench/build-copy.mjs';
-import { cases } from './bench/cases/cases.mjs';
+import { cases, groups } from './bench/cases/cases.mjs';
 import { parseOptions, usage } from './bench/options.mjs';
 import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './bench/processes.mjs';
 import { runCases } from './bench/run.mjs';
@@ -28,9 +28,10 @@ try {
 
 async function main() {
   const names = cases.map(({ name }) => name);
-  const options = parseOptions(process.argv.slice(2), names);
+  const options = parseOptions(process.argv.slice(2), names, groups);
   if (options.help) return void console.log(usage);
-  if (options.list) return void console.log(names.join('\n'));
+  const groupLines = Object.entries(groups).map(([name, members]) => `${name}: ${members}`);
+  if (options.list) return void console.log([...names, ...groupLines].join('\n'));
   const began = { at: new Date().toISOString(), load: loadavg() };
   if (options.builds.some(({ folder }) => folder === null)) await ensureBuilt();
   const scratch = createScratchDirectory();

@@ -25,6 +25,11 @@ describe('benchmark options', () => {
     expect(builds[0]?.nodeArgs).toEqual(['--cpu-prof', '-i']);
   });
 
+  it('replaces a group by its cases', () => {
+    const { cases } = parseOptions(['--cases', 'reads,put-1'], names, { reads: ['get-1'] });
+    expect(cases).toEqual(['get-1', 'put-1']);
+  });
+
   it('names paired builds A and B', () => {
     expect(parseOptions(['--paired', 'old/dist', 'new/dist'], names).builds).toEqual([
       { name: 'A', folder: 'old/dist', nodeArgs: [], env: {} },

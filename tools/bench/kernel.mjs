@@ -75,6 +75,18 @@ export function readMemory(pid, isAlone = false) {
   return { rssMb: mbOf('VmRSS'), hwmMb: mbOf('VmHWM') };
 }
 
+/** Returns the read system calls that the processes have made so far, on files and on sockets. */
+export const readReadCalls = (pids) =>
+  sum(pids.map((pid) => Number(/^syscr: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))[1])));
+
+/** Returns the memory that a new Node process has reserved but not touched. `ulimit -d` counts it too. */
+export function readReservedKib() {
+  const script = "fs.promises.readFile('/proc/self/status', 'utf8').then(console.log)";
+  const status = spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' }).stdout;
+  const kibOf = (name) => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)[1]);
+  return kibOf('VmData') - kibOf('RssAnon');
+}
+
 export const sum = (numbers) => numbers.reduce((total, n) => total + n, 0);
 
 const thousandths = (n) => Math.round(n * 1000) / 1000;

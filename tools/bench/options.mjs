@@ -5,7 +5,7 @@ export const usage = `npm run bench -- [options]
 
 Runs each case for several rounds on three loopback nodes, with data on disk and fsync on, and prints the medians.
 
-  --cases A,B         run only these cases (see --list)
+  --cases A,B         run only these cases or groups of cases (see --list)
   --rounds N          rounds per case (default 5)
   --secs S            measured seconds per round (default 5)
   --peers             also run etcd and ZooKeeper; installs Debian's packages if they are missing
@@ -56,9 +56,10 @@ const bounds = {
 
 /**
  * @param names The names of all cases.
+ * @param groups Lists of cases by name.
  * @throws Error with a message that names the invalid argument and its allowed values.
  */
-export function parseOptions(words, names) {
+export function parseOptions(words, names, groups = {}) {
   const { values, positionals } = parse(words);
   const numbers = Object.keys(bounds).map((name) => [name, parseNumber(name, values[name])]);
   const { rounds, secs, failovers, every, 'files-part': filesPart } = Object.fromEntries(numbers);
@@ -67,7 +68,7 @@ export function parseOptions(words, names) {
   }
   return {
     ...{ rounds, secs, failovers, every, filesPart },
-    cases: parseCases(values.micro ? 'micro' : values.cases, names),
+    cases: parseCases(values.micro ? 'micro' : values.cases, names, groups),
     builds: parseBuilds(values, positionals),
     peers: values.peers,
     etcd: values.etcd ?? (values.peers ? 'etcd' : null),
@@ -96,9 +97,12 @@ function parseNumber(name, text) {
   return n;
 }
 
-function parseCases(text, names) {
+function parseCases(text, names, groups) {
   if (text === undefined) return names;
-  const selected = text.split(',').map((name) => name.trim());
+  const selected = text
+    .split(',')
+    .map((name) => name.trim())
+    .flatMap((name) => (Object.hasOwn(groups, name) ? groups[name] : name));
   const unknown = selected.find((name) => !names.includes(name));
   if (unknown !== undefined) {
     throw new Error(`Unknown case "${unknown}": choose from ${names.join(', ')}`);

@@ -17,6 +17,7 @@ import { newMemberCase } from './new-member.mjs';
 import { putCostCases } from './put-costs.mjs';
 import { replicaCases } from './replicas.mjs';
 import { servicesCase } from './services.mjs';
+import { smallKeyCases } from './small-keys.mjs';
 import { snapshotCase } from './snapshot.mjs';
 import { stalledCases } from './stalled.mjs';
 import { stallsCase } from './stalls.mjs';
@@ -43,6 +44,7 @@ export const cases = [
   deleteTreeCase,
   newMemberCase,
   ...etcdApiCases,
+  ...smallKeyCases,
   ...kubernetesCases,
   ...stalledCases,
   stallsCase,
@@ -63,3 +65,11 @@ export const cases = [
   idleCase,
   microCase,
 ];
+
+/** Names that `--cases` accepts for several cases. */
+export const groups = {
+  'etcd-at-scale': [
+    ...['etcd-tls-put-64', 'etcd-tls-get-64', 'etcd-history', 'etcd-pod-256', 'etcd-pod-512'],
+    ...['kube-node', 'kube-cluster', 'kube-first-start'],
+  ],
+};

@@ -2,7 +2,7 @@
 import { readMemory, sum } from '../kernel.mjs';
 import { fill, runLoad } from '../load.mjs';
 import { pause } from '../nodes.mjs';
-import { startCluster } from '../systems/start.mjs';
+import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 import { keys, valueBytes, warmSeconds } from './traffic.mjs';
 
 const shared = { systems: ['doozer', 'etcd'], tool: 'etcd' };
@@ -26,6 +26,8 @@ export const etcdApiCases = [
     op: 'get',
     clients: 64,
   }),
+  tlsCase('put'),
+  tlsCase('get'),
   loadCase(
     'etcd-list',
     'etcd API: list 10,000 values of 2 KiB in pages of 500, one client per node',
@@ -43,6 +45,16 @@ export const etcdApiCases = [
   },
 ];
 
+function tlsCase(op) {
+  return loadCase(
+    `etcd-tls-${op}-64`,
+    `etcd API: ${op}, 64 clients, with mutual TLS for clients and peers`,
+    [rate(), p99, cost('nodeUs', 'us', 1)],
+    { op, clients: 64 },
+    (stage) => startWithEtcdFlags(stage, { tls: true }),
+  );
+}
+
 function watchCase(clients) {
   return loadCase(
     `etcd-watch-${clients}`,
@@ -52,14 +64,21 @@ function watchCase(clients) {
   );
 }
 
-function loadCase(name, about, metrics, spec) {
+function loadCase(
+  name,
+  about,
+  metrics,
+  spec,
+  start = (stage) => startCluster(stage, { etcd: true }),
+) {
   // The load generator counts the puts that every watch has received, not the events.
   const scale = spec.op === 'watch' ? watches : 1;
   return {
     ...{ ...shared, name, about, metrics },
     open: async (stage) => {
-      const cluster = await startCluster(stage, { etcd: true });
-      const words = { addrs: cluster.etcdAddresses, keys, size: valueBytes, depth: 1, ...spec };
+      const cluster = await start(stage);
+      const { etcdAddresses: addrs, certs = '' } = cluster;
+      const words = { addrs, certs, keys, size: valueBytes, depth: 1, ...spec };
       await fill(stage.tools.etcd, { ...words, secs: fillSecondsMax });
       let warm = spec.op === 'watch' ? watchWarmSeconds : warmSeconds.first;
       return {

@@ -81,7 +81,10 @@ async function takeAll(system, { addresses, pids }) {
  * measured.
  */
 async function takeFromEtcd({ scratch }) {
-  const etcd = await startEtcd({ folder: join(scratch, `keys-etcd-${++etcdStarts}`) });
+  const etcd = await startEtcd({
+    folder: join(scratch, `keys-etcd-${++etcdStarts}`),
+    command: ['etcd'],
+  });
   try {
     return await takeAll('etcd', etcd);
   } finally {

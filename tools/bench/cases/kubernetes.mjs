@@ -1,8 +1,11 @@
 // The data and requests of a large Kubernetes cluster: 150,000 pods of 4 to 8 KiB and 500,000 small
 // objects, compare-and-swap writes, and three clients that watch everything.
-import { createScratchDirectory, remove, runForOutput } from '../processes.mjs';
-import { startCluster } from '../systems/start.mjs';
-import { buildGo } from '../toolchain.mjs';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { readReadCalls } from '../kernel.mjs';
+import { withCluster } from '../kubeload.mjs';
+import { findRestoreTool } from '../systems/etcd.mjs';
+import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 
 const [pods, smallObjects] = [150_000, 500_000];
 const writesPerSecond = 1000;
@@ -22,7 +25,7 @@ export const kubernetesCases = [
     name: 'kube-node',
     about: 'one node with 1.1 GiB of Kubernetes objects, at 1,000 writes per second',
     metrics: [
-      cost('anonymousMb', 'MB', 1.3),
+      cost('anonymousMb', 'MB', 0.8),
       cost('diskBytesPerByte', 'x'),
       cost('loadCpu', 's', 0.7),
       cost('p99Ms', 'ms'),
@@ -34,11 +37,24 @@ export const kubernetesCases = [
   createCase({
     name: 'kube-cluster',
     about: 'three nodes with half of that data, at 500 writes per second',
-    metrics: [cost('p99Ms', 'ms'), cost('returningMember', 's'), cost('newMember', 's')],
+    metrics: [
+      cost('p99Ms', 'ms'),
+      cost('returningMember', 's'),
+      cost('newMember', 's', 1.2),
+      cost('senderReads', 'calls'),
+    ],
     voters: 3,
     scale: 0.5,
     measure: measureCluster,
   }),
+  {
+    name: 'kube-first-start',
+    about: "one node's first start on an etcd snapshot of that data",
+    systems: ['doozer', 'etcd'],
+    tool: 'etcd',
+    metrics: [cost('firstStart', 's', 3)],
+    open: openFirstStart,
+  },
   createCase({
     name: 'kube-capacity',
     about: 'the data at which default settings refuse more, when only the pods grow',
@@ -68,9 +84,9 @@ export const kubernetesCases = [
 
 const unpaced = (writes) => ({ writes, rate: 20_000, secs: 3600, compact: 0, list: 0, n: 1 });
 
-const paced = (rate, { secs }) => ({
+const paced = (rate, { secs }, part = 1) => ({
   rate,
-  secs: Math.max(loadSecondsMin, secs),
+  secs: Math.ceil(Math.max(loadSecondsMin * Math.min(1, part), secs)),
   compact: compactionSeconds,
 });
 
@@ -89,61 +105,68 @@ async function measureNode({ cluster, kubeload, options }) {
 }
 
 async function measureCluster({ cluster, kubeload, options }) {
-  const load = await kubeload('churn', paced(writesPerSecond / 2, options));
+  const load = await kubeload('churn', paced(writesPerSecond / 2, options, options.filesPart));
   const leader = await cluster.leader();
   const follower = (leader + 1) % cluster.members.length;
   await cluster.members[follower].kill();
   await kubeload('churn', unpaced(missedWrites), [leader]);
   await cluster.restart(follower);
   const returningMember = await timeUntilServing(kubeload, follower);
+  const senders = cluster.pids();
   await cluster.addMember();
+  const readsBefore = readReadCalls(senders);
   const newMember = await timeUntilServing(kubeload, cluster.members.length - 1);
-  return { p99Ms: load.write_p99, returningMember, newMember };
+  const senderReads = readReadCalls(senders) - readsBefore;
+  return { p99Ms: load.write_p99, returningMember, newMember, senderReads };
 }
 
 /** Returns the seconds from the start of a member's process to its first linearizable read. */
 const timeUntilServing = async (kubeload, index) =>
   (await kubeload('ready', { secs: 300 }, [index])).secs;
 
-/** Each round fills a cluster of its own, so that only one contender's data is in memory. */
-function createCase({ voters = 1, scale = 1, measure, ...description }) {
-  const open = async (stage) => {
-    const { options } = stage;
-    const program = await buildGo(stage.scratch, 'kubeload', true);
-    const part = scale * options.filesPart;
-    const size = { pods: Math.ceil(pods * part), small: Math.ceil(smallObjects * part) };
-    const round = async () => {
-      const scratch = createScratchDirectory();
-      const cluster = await startCluster({ ...stage, scratch }, { etcd: true, etcdArgs, voters });
-      const kubeload = (command, flags, indexes = [...cluster.members.keys()]) =>
-        runKubeload(program, command, {
-          e: indexes.map((index) => cluster.etcdAddresses[index]),
-          pids: indexes.map((index) => cluster.members[index].pid),
-          ...size,
-          ...flags,
-        });
-      try {
-        const filled = await kubeload('fill', {});
-        if (filled.refused > 0) throw new Error(`data was refused after ${filled.stored_mb} MiB`);
-        return await measure({ cluster, kubeload, options, size, filled });
-      } finally {
-        await cluster.end();
-        remove(scratch);
-      }
-    };
-    return { round, close: () => {} };
-  };
+function toSize(part) {
+  return { pods: Math.ceil(pods * part), small: Math.ceil(smallObjects * part) };
+}
+
+/** Calls `use` with a new cluster that holds the data. */
+function withFilledCluster(stage, { voters = 1, scale = 1 }, use) {
+  const { options } = stage;
+  const size = toSize(scale * options.filesPart);
+  const start = (own) => startCluster(own, { etcd: true, etcdArgs, voters });
+  return withCluster(stage, start, async ({ cluster, kubeload: run }) => {
+    const kubeload = (command, flags, indexes) => run(command, { ...size, ...flags }, indexes);
+    const filled = await kubeload('fill', {});
+    if (filled.refused > 0) throw new Error(`data was refused after ${filled.stored_mb} MiB`);
+    return await use({ cluster, kubeload, options, size, filled });
+  });
+}
+
+function createCase({ voters, scale, measure, ...description }) {
+  const open = async (stage) => ({
+    round: () => withFilledCluster(stage, { voters, scale }, measure),
+    close: () => {},
+  });
   return { systems: ['doozer', 'etcd'], tool: 'etcd', ...description, open };
 }
 
-/** @throws if a request failed or a watch missed an event. */
-async function runKubeload(program, command, flags) {
-  const args = Object.entries(flags).map(([name, value]) => `-${name}=${value}`);
-  const line = await runForOutput(program, [command, ...args]);
-  if (/(_errors|_missing|_broken)=[1-9]/.test(line)) throw new Error(`${command} failed: ${line}`);
-  const pairs = line
-    .trim()
-    .split(' ')
-    .map((pair) => pair.split('='));
-  return Object.fromEntries(pairs.map(([name, value]) => [name, Number(value)]));
+/** All contenders start on the same snapshot, which etcd has saved. */
+async function openFirstStart(stage) {
+  const { options, scratch } = stage;
+  if (options.etcd === null) throw new Error('this case needs --etcd');
+  const restore = { tool: findRestoreTool(options.etcd), file: join(scratch, 'kubernetes.db') };
+  const etcd = { ...stage, contender: { name: 'etcd', system: 'etcd' } };
+  if (!existsSync(restore.file)) {
+    await withFilledCluster(etcd, {}, ({ cluster }) =>
+      cluster.etcdctl('snapshot', 'save', restore.file),
+    );
+  }
+  const start = (own) => startWithEtcdFlags(own, { voters: 1, args: etcdArgs, restore });
+  const measure = async ({ kubeload }) => {
+    const firstStart = await timeUntilServing(kubeload, 0);
+    const { items } = await kubeload('lists', { n: 1, page: 10_000 });
+    const expected = toSize(options.filesPart).pods;
+    if (items !== expected) throw new Error(`the node has ${items} of ${expected} pods`);
+    return { firstStart };
+  };
+  return { round: () => withCluster(stage, start, measure), close: () => {} };
 }

@@ -1,7 +1,8 @@
 // Starts an etcd cluster on loopback with default settings. Like doozer, etcd syncs
 // every write.
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { createCertificates } from '../certificates.mjs';
 import { freeAddress, until } from '../nodes.mjs';
 import { runForOutput, start } from '../processes.mjs';
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
@@ -15,35 +16,60 @@ export async function readEtcdVersion(program) {
   return version;
 }
 
-export async function startEtcd({ folder, program, args: more = [], voters = memberCount }) {
+/** Returns the program that restores snapshots: the `etcdutl` beside `etcd`, or else `etcdctl`. */
+export function findRestoreTool(etcd) {
+  const etcdutl = join(dirname(etcd), 'etcdutl');
+  return existsSync(etcdutl) ? etcdutl : 'etcdctl';
+}
+
+const toTlsFlags = (certs, prefix) => [
+  ...[`--${prefix}cert-file`, join(certs, 'cert.pem')],
+  ...[`--${prefix}key-file`, join(certs, 'key.pem')],
+  ...[`--${prefix}trusted-ca-file`, join(certs, 'ca.pem'), `--${prefix}client-cert-auth`],
+];
+
+/**
+ * @param plan { folder, command, env?, args?, voters?, tls?, restore? }. `command` is etcd, or any
+ * program that takes its flags, as a list of words. With `tls`, clients and peers use mutual TLS,
+ * with the files in the cluster's `certs`. With `restore`, which is { tool, file }, the members start
+ * on that snapshot, and the caller must wait until they serve.
+ */
+export async function startEtcd(plan) {
+  const { folder, command, args: more = [], voters = memberCount, restore } = plan;
   mkdirSync(folder, { recursive: true });
+  const certs = plan.tls ? join(folder, 'certs') : '';
+  if (plan.tls) await createCertificates(certs);
+  const toUrl = (address) => `${plan.tls ? 'https' : 'http'}://${address}`;
   const addresses = [];
   const peers = [];
   while (addresses.length < voters) {
     addresses.push(await freeAddress());
     peers.push(await freeAddress());
   }
+  const toIdentityFlags = (index) => [
+    ...['--name', `m${index}`, '--data-dir', join(folder, `m${index}`)],
+    ...['--initial-advertise-peer-urls', toUrl(peers[index])],
+    ...['--initial-cluster', peers.map((peer, i) => `m${i}=${toUrl(peer)}`).join(',')],
+  ];
   const startMember = (index) => {
-    const initialCluster = peers.map((peer, i) => `m${i}=http://${peer}`).join(',');
-    const args = [
-      ...['--name', `m${index}`, '--data-dir', join(folder, `m${index}`)],
-      ...['--listen-client-urls', `http://${addresses[index]}`],
-      ...['--advertise-client-urls', `http://${addresses[index]}`],
-      ...['--listen-peer-urls', `http://${peers[index]}`],
-      ...['--initial-advertise-peer-urls', `http://${peers[index]}`],
-      ...[
-        '--initial-cluster',
-        initialCluster,
-        '--initial-cluster-state',
-        index < voters ? 'new' : 'existing',
-      ],
+    const [program, ...args] = [
+      ...command,
+      ...toIdentityFlags(index),
+      ...['--listen-client-urls', toUrl(addresses[index])],
+      ...['--advertise-client-urls', toUrl(addresses[index])],
+      ...['--listen-peer-urls', toUrl(peers[index])],
+      ...['--initial-cluster-state', index < voters ? 'new' : 'existing'],
+      ...(plan.tls ? [...toTlsFlags(certs, ''), ...toTlsFlags(certs, 'peer-')] : []),
       ...['--logger', 'zap', '--log-level', 'error'],
       ...more,
     ];
-    return start(program, args, { log: join(folder, `m${index}.log`) });
+    return start(program, args, { log: join(folder, `m${index}.log`), env: plan.env });
   };
+  const clientFlags = plan.tls
+    ? [`--cacert=${certs}/ca.pem`, `--cert=${certs}/cert.pem`, `--key=${certs}/key.pem`]
+    : [];
   const etcdctl = (...args) =>
-    runForOutput('etcdctl', [`--endpoints=${addresses}`, ...args], { env });
+    runForOutput('etcdctl', [`--endpoints=${addresses}`, ...clientFlags, ...args], { env });
   const healthy = () =>
     until('etcd did not become healthy', async () => {
       try {
@@ -63,16 +89,20 @@ export async function startEtcd({ folder, program, args: more = [], voters = mem
     const [index, peer] = [members.length, await freeAddress()];
     // etcd rejects a new member until the others have been connected for five seconds.
     await until('etcd does not accept a new member', () =>
-      etcdctl('member', 'add', `m${index}`, `--peer-urls=http://${peer}`).catch(() => false),
+      etcdctl('member', 'add', `m${index}`, `--peer-urls=${toUrl(peer)}`).catch(() => false),
     );
     peers.push(peer);
     addresses.push(await freeAddress());
     members.push(startMember(index));
   };
+  for (let index = 0; restore !== undefined && index < voters; index++) {
+    const args = ['snapshot', 'restore', restore.file, ...toIdentityFlags(index)];
+    await runForOutput(restore.tool, args, { env });
+  }
   return await killOnFailure(members, async () => {
     for (let index = 0; index < voters; index++) members.push(startMember(index));
-    await healthy();
+    if (restore === undefined) await healthy();
     const parts = { addresses, etcdAddresses: addresses, members, leader, healthy, startMember };
-    return createCluster({ system: 'etcd', etcdctl, addMember, ...parts });
+    return createCluster({ system: 'etcd', etcdctl, addMember, certs, ...parts });
   });
 }

@@ -1,5 +1,6 @@
 // Starts a cluster for a contender: a doozer build, etcd or ZooKeeper.
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
+import { nodeEnv } from '../nodes.mjs';
 import { startDoozer } from './doozer.mjs';
 import { startEtcd } from './etcd.mjs';
 import { startZooKeeper } from './zookeeper.mjs';
@@ -13,7 +14,7 @@ let started = 0;
 export function startCluster({ contender, scratch, options }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
   if (contender.system === 'etcd') {
-    return startEtcd({ folder, program: options.etcd, args: more.etcdArgs, voters: more.voters });
+    return startEtcd({ folder, command: [options.etcd], args: more.etcdArgs, voters: more.voters });
   }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
@@ -22,6 +23,21 @@ export function startCluster({ contender, scratch, options }, more = {}) {
     nodeArgs: [...nodeArgs, ...(more.nodeArgs ?? [])],
     env: { ...env, ...more.env },
   });
+}
+
+/**
+ * Starts etcd, or `doozer-etcd` with the same flags.
+ *
+ * @param plan Options for `startEtcd`, and `via`, a command prefix, and `nodeArgs`.
+ */
+export function startWithEtcdFlags({ contender, scratch, options }, plan) {
+  const { via = [], nodeArgs = [] } = plan;
+  const folder = join(scratch, `${contender.name}-${++started}`);
+  if (contender.system === 'etcd')
+    return startEtcd({ ...plan, folder, command: [...via, options.etcd] });
+  const program = join(dirname(contender.stand.doozerd), 'doozer-etcd.js');
+  const command = [...via, process.execPath, ...nodeArgs, ...contender.nodeArgs, program];
+  return startEtcd({ ...plan, folder, command, env: { ...nodeEnv, ...contender.env } });
 }
 
 /** Returns the `startNode` options that select a contender's build. */

@@ -1,7 +1,7 @@
 // kubeload stores a data set like that of a large Kubernetes cluster through etcd's API, and
 // sends the requests that kube-apiserver would. Each command prints one line of NAME=NUMBER pairs.
 //
-//	kubeload fill|churn|ready|lists [flags]
+//	kubeload fill|churn|ready|lists|puts|marks|past-gets|resume [flags]
 //
 // With -pids, the line includes the CPU time, disk writes and memory of those processes.
 package main
@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand"
+	"net"
 	"os"
 	"path/filepath"
 	"sort"
@@ -479,6 +480,19 @@ func readers(what string, f func(*clientv3.Client) (int64, error)) {
 	report("items", total)
 }
 
+// waitForPort polls more often than etcd's client would reconnect.
+func waitForPort(began time.Time) {
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		c, err := net.Dial("tcp", *endpoints)
+		if err == nil {
+			c.Close()
+			return
+		} else if time.Since(began) > time.Duration(*secs)*time.Second {
+			must(err)
+		}
+	}
+}
+
 func main() {
 	if len(os.Args) < 2 {
 		must(fmt.Errorf("no command"))
@@ -496,6 +510,7 @@ func main() {
 		sent = churn(func() { before, began = measure(), time.Now() })
 	case "ready": // Waits for a linearizable read. The figures include the start of the process.
 		began = began.Add(-age(*pidList))
+		waitForPort(began)
 		for before = (usage{}); ; time.Sleep(50 * time.Millisecond) {
 			c := dial(0)
 			ctx, cancel := context.WithTimeout(background, 300*time.Millisecond)
@@ -509,6 +524,14 @@ func main() {
 		}
 	case "lists":
 		readers("list", func(c *clientv3.Client) (int64, error) { return list(c, podPrefix, *page, nil) })
+	case "puts":
+		putKeys(tinyKey)
+	case "marks":
+		putKeys(markKey)
+	case "past-gets":
+		getPast()
+	case "resume":
+		resume()
 	default:
 		must(fmt.Errorf("unknown command"))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/pkg/transport"
 )
 
 func init() { dialers["etcd"] = dialEtcd }
@@ -20,7 +21,15 @@ type etcdConn struct {
 }
 
 func dialEtcd(l *load, addr string) (conn, error) {
-	c, err := clientv3.New(clientv3.Config{Endpoints: []string{addr}, DialTimeout: dialMax})
+	config := clientv3.Config{Endpoints: []string{addr}, DialTimeout: dialMax}
+	if l.certs != "" {
+		files := transport.TLSInfo{TrustedCAFile: l.certs + "/ca.pem", CertFile: l.certs + "/cert.pem", KeyFile: l.certs + "/key.pem"}
+		var err error
+		if config.TLS, err = files.ClientConfig(); err != nil {
+			return nil, err
+		}
+	}
+	c, err := clientv3.New(config)
 	if err != nil {
 		return nil, err
 	}

@@ -32,6 +32,7 @@ type load struct {
 	patience time.Duration // response timeout
 	bins     bool          // report latencies per 100 ms
 	grouped  bool          // keys start at /bench/group-0000/item-0000, with 1,000 per group
+	certs    string        // etcd: the directory with ca.pem, cert.pem and key.pem for mutual TLS
 
 	value     []byte
 	stopped   int32
@@ -91,6 +92,8 @@ func parseLoad(words []string) (*load, error) {
 			l.patience = time.Duration(whole(value, 1, 3600000)) * time.Millisecond
 		case "bins":
 			l.bins = value == "1"
+		case "certs":
+			l.certs = value
 		case "grouped":
 			l.grouped = value == "1"
 		default:
