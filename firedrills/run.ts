@@ -33,6 +33,8 @@ const killMsMax = 10_000;
 const overloadMsMax = 60 * 60_000;
 /** The time allowed for the named scenarios of `runbooks`, if they run one at a time. */
 const runbooksMsMax = 60 * 60_000;
+/** The time allowed for all scenarios of `memory`, each of which fills a cluster. */
+const memoryMsMax = 30 * 60_000;
 /** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
 const skippedStatus = 77;
 
@@ -92,6 +94,7 @@ function drillTimeoutMs(drill: string, argv: readonly string[]): number {
     return value >= 1 ? value : 0;
   };
   if (drill === 'overload') return overloadMsMax * Math.max(1, given('--seconds'));
+  if (drill === 'memory') return memoryMsMax;
   if (drill === 'undo') return drillMsMax + Math.max(1, given('--rounds')) * undoRoundMsMax;
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
   if (drill === 'runbooks') return runbooksMsMax + own;

@@ -4,12 +4,15 @@ import { type Client, connect } from '../../src/client/connect/index.ts';
 import { CannotRun } from '../support/cannot-run.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { limitMemory, statusKib } from '../support/health.ts';
+import { UsageError } from '../support/options.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
+import { type EtcdScenario, runEtcdScenario } from './etcd.ts';
 
 type Scenario = {
   readonly name: string;
+  readonly description: string;
   /** The command that starts a node under the limit. */
   readonly via: readonly string[];
   readonly valueBytes: number;
@@ -19,14 +22,16 @@ type Scenario = {
 
 const scenarios = (): readonly Scenario[] => [
   {
-    name: 'a heap of 64 MiB and values of 100 bytes',
+    name: 'small-heap',
+    description: 'a heap of 64 MiB and values of 100 bytes',
     via: ['env', 'NODE_OPTIONS=--max-old-space-size=64'],
     valueBytes: 100,
     writers: 256,
     alarm: 'memory-full',
   },
   {
-    name: '600 MiB of memory and values of 1 MiB',
+    name: 'large-values',
+    description: '600 MiB of memory and values of 1 MiB',
     via: limitMemory(600),
     valueBytes: 1024 * 1024,
     writers: 4,
@@ -34,18 +39,46 @@ const scenarios = (): readonly Scenario[] => [
   },
 ];
 
+const etcdScenarios: readonly EtcdScenario[] = ([256, 512] as const).flatMap((limitMib) =>
+  [64, 500].map((valueBytes) => ({
+    name: `etcd-${limitMib}m-${valueBytes}b`,
+    limitMib,
+    valueBytes,
+  })),
+);
+
 const voters = [0, 1, 2];
 const replica = 3;
 const waitMaxMs = 60_000;
 const leaseMs = 15_000;
 
 /** Fills clusters with little memory until they reject writes, then restarts and empties them. */
-export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
+export async function drill(
+  scratch: Scratch,
+  reporter: Reporter,
+  argv: readonly string[],
+): Promise<void> {
   if (process.platform !== 'linux') throw new CannotRun('it reads memory limits from /proc');
-  for (const scenario of scenarios()) {
-    reporter.log(`three voters and a replica with ${scenario.name}`);
-    await run(scratch, reporter, scenario);
+  for (const scenario of selectScenarios(argv)) {
+    if ('limitMib' in scenario) {
+      const { limitMib, valueBytes } = scenario;
+      reporter.log(`three members with ${limitMib} MiB and etcd values of ${valueBytes} bytes`);
+      await runEtcdScenario(scratch, reporter, scenario);
+    } else {
+      reporter.log(`three voters and a replica with ${scenario.description}`);
+      await run(scratch, reporter, scenario);
+    }
   }
+}
+
+/** @throws UsageError */
+function selectScenarios(argv: readonly string[]): readonly (Scenario | EtcdScenario)[] {
+  const all = [...scenarios(), ...etcdScenarios];
+  if (argv.length === 0) return all;
+  const selected = all.filter(({ name }) => name === argv[1]);
+  if (argv.length === 2 && argv[0] === '--scenario' && selected.length > 0) return selected;
+  const names = all.map(({ name }) => name).join(', ');
+  throw new UsageError(`the only option is --scenario NAME, with one of ${names}`);
 }
 
 async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Promise<void> {
