@@ -154,7 +154,10 @@ export class History {
       this.#readableRevisionsBytes - bytesBefore,
     );
     const bytesMax = this.#options.bytesMax - this.#pins.bytes;
-    while (this.#readableRevisionsBytes > bytesMax && this.#oldestRevision < newest)
+    while (
+      this.#readableRevisionsBytes + this.#pastViews.bytes > bytesMax &&
+      this.#oldestRevision < newest
+    )
       this.#evictOldestView();
   }
 
@@ -165,7 +168,7 @@ export class History {
 
   /** The estimated size of the retained revisions and events, including their values. */
   get bytes(): number {
-    return this.#readableRevisionsBytes + this.#viewlessEventBytes;
+    return this.#readableRevisionsBytes + (this.#views?.bytes ?? 0) + this.#viewlessEventBytes;
   }
 
   /** The oldest readable revision. Its event is also retained. */

@@ -19,6 +19,14 @@ const derivedRevisionsMax = 64;
 /** A stored view may outlive the revisions that it lists, so it lists no larger values. */
 const listedValueBytesMax = 16 * 1024;
 
+/** The nodes of the etcd index that one write copies, and the size of all nodes for each key. */
+const copiedNodeBytes = 600;
+const nodeBytesPerKey = 16;
+
+/** Estimates the nodes of an etcd index that another one, `writeCount` writes away, does not share. */
+export const estimateCopiedNodes = ({ etcdKeys }: FileMap, writeCount: number): number =>
+  Math.min(writeCount * copiedNodeBytes, etcdKeys.size * nodeBytesPerKey);
+
 type StoredView = {
   /** The first revision that this view serves. The revisions of one change share a view. */
   readonly firstRevision: number;
@@ -26,6 +34,7 @@ type StoredView = {
   readonly view: UnfilteredView;
   /** The following revisions, if each of them put one etcd key. */
   etcdPuts: EtcdPut[] | null;
+  readonly copiedNodeBytes: number;
 };
 
 type EtcdPut = Pick<UnfilteredView, 'directories'> & { readonly file: EtcdFile };
@@ -37,6 +46,7 @@ type EtcdPut = Pick<UnfilteredView, 'directories'> & { readonly file: EtcdFile }
  */
 export class PastViews {
   readonly #storedViews: Ring<StoredView>;
+  #bytes = 0;
   /**
    * Caches requested views, so that a client that pages through a directory gets the same view each
    * time.
@@ -54,14 +64,29 @@ export class PastViews {
       firstRevision: view.revision,
       view: privateCopy(view),
       etcdPuts: null,
+      copiedNodeBytes: 0,
     });
+  }
+
+  /** The estimated size of the nodes of the etcd index that only the stored views retain. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Adds the next view, which serves the revisions from `firstRevision` up to its own. */
   push(firstRevision: number, view: TreeState): void {
     const last = this.#storedViews.at(this.#storedViews.endIndex - 1);
     if (last !== null && firstRevision === view.revision && extend(last, view)) return;
-    this.#storedViews.push({ firstRevision, view: privateCopy(view), etcdPuts: null });
+    const sharesKeys = last?.view.files.etcdKeys === view.files.etcdKeys;
+    const writeCount = sharesKeys ? 0 : view.revision - firstRevision + 1;
+    const bytes = estimateCopiedNodes(view.files, writeCount);
+    this.#bytes += bytes;
+    this.#storedViews.push({
+      firstRevision,
+      view: privateCopy(view),
+      etcdPuts: null,
+      copiedNodeBytes: bytes,
+    });
   }
 
   /** Returns the view at a revision that has been pushed and not evicted. */
@@ -96,6 +121,7 @@ export class PastViews {
     this.#cache.delete(revision);
     while (this.#storedViews.firstIndex + 1 < this.#storedViews.endIndex) {
       if (this.#storedAt(this.#storedViews.firstIndex + 1).firstRevision > revision + 1) return;
+      this.#bytes -= this.#storedAt(this.#storedViews.firstIndex).copiedNodeBytes;
       this.#storedViews.shift();
     }
   }
@@ -106,6 +132,7 @@ export class PastViews {
    */
   clear(): void {
     while (this.#storedViews.firstIndex < this.#storedViews.endIndex) this.#storedViews.shift();
+    this.#bytes = 0;
   }
 
   /** Returns the position of the last stored view that starts at or before `revision`. */

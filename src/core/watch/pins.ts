@@ -1,7 +1,7 @@
 import { limits } from '../../base/index.ts';
 import { isInEtcd } from '../paths/index.ts';
 import { bodyLength, type Event, type File, StoredEvent } from '../tree/index.ts';
-import type { PastView } from './past-views.ts';
+import { estimateCopiedNodes, type PastView } from './past-views.ts';
 
 /**
  * A listing calls `begin` with its first page, `continue` with every later one and `end` with its last.
@@ -17,9 +17,6 @@ const lagMax = 512;
 
 /** Estimated memory of an etcd key's replaced file, without its key and value. */
 const etcdFileBytes = 224;
-/** The nodes of the etcd index that one write copies, and the size of all nodes for each key. */
-const copiedNodeBytes = 600;
-const nodeBytesPerKey = 16;
 
 /**
  * The oldest revision that is readable without a pin, and the size of the history from that
@@ -213,4 +210,4 @@ const lags = (view: PastView): boolean =>
 const getRetainedBytes = (pin: Pin): number =>
   getMaps(pin.view).reduce((sum, { retainedBytes }) => sum + retainedBytes, 0) +
   pin.etcdFileBytes +
-  Math.min(pin.etcdWriteCount * copiedNodeBytes, pin.view.files.etcdKeys.size * nodeBytesPerKey);
+  estimateCopiedNodes(pin.view.files, pin.etcdWriteCount);

@@ -11,6 +11,7 @@ import { History, type HistoryOptions } from '../../../src/core/watch/index.ts';
 import { bulkDeletesMin } from '../../../src/core/watch/past-events.ts';
 import { plainEvent } from '../../support/plain.ts';
 import { Driver } from '../tree/driver.ts';
+import { del, EtcdDriver, txn } from '../tree/etcd/support.ts';
 
 const generousOptions: HistoryOptions = {
   revisionsMax: 1000,
@@ -262,4 +263,22 @@ test('history starts with the last event of a loaded snapshot', () => {
     expect(history.viewAt(2)).toBe('compacted');
     expect(history.eventsFrom(2)).toBe('compacted');
   }
+});
+
+test('the size limit includes the nodes of the etcd index that past views retain', () => {
+  const driver = new EtcdDriver({ checked: false });
+  driver.fill('/k', 1000);
+  const history = new History({ ...generousOptions, bytesMax: 50_000, eventBytesMax: 0 });
+  history.resetTo(driver.state);
+  for (let i = 0; i < 300; i++) {
+    const action = txn(del(`/k${String(i).padStart(6, '0')}`));
+    const { state, events } = driver.command({ kind: 'etcd', action });
+    history.push(state, events);
+  }
+  // Each view takes about 1,200 bytes.
+  const viewCount = driver.state.revision - history.oldestRevision;
+  expect(viewCount).toBeGreaterThan(35);
+  expect(viewCount).toBeLessThan(50);
+  history.evictPastViews();
+  expect(history.bytes).toBeLessThan(1000);
 });
