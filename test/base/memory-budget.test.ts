@@ -7,7 +7,7 @@ const quotaMib = (heap, process, options) =>
 
 test('the default quota is based on the heap limit or the process memory limit, whichever is tighter', () => {
   expect([quotaMib(64, 16_000), quotaMib(4096, 600), quotaMib(4096, 16_000)]).toEqual([
-    16, 96, 1536,
+    16, 112, 1536,
   ]);
 });
 

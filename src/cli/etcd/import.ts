@@ -46,11 +46,10 @@ const consequences = {
 } as const;
 
 type ImportSize = {
-  /** Without `etcdKeyUsage`, which depends on the cluster. */
-  readonly fileBytes: number;
+  readonly totalBytes: number;
+  /** What replaces it before `compactKeysVersion`. */
+  readonly earlierTotalBytes: number;
   readonly largeValueBytes: number;
-  readonly keyCount: number;
-  readonly keyBytes: number;
 };
 
 export async function importSnapshot(context: CommandContext, path: string): Promise<void> {
@@ -102,17 +101,16 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
 
 async function checkCluster(
   client: Client,
-  { fileBytes, largeValueBytes, keyCount, keyBytes }: ImportSize,
+  size: ImportSize,
   ignoresUsage: boolean,
 ): Promise<void> {
   const { disk, memory, replica } = await client.admin.health();
   if (replica) throw new ImportRejected('the node is a replica; connect to a member with -a');
   // Change ids came with the same behaviour version.
-  const version = client.admin.getChangeId() === null ? 0 : compactKeysVersion;
-  const totalBytes = fileBytes + etcdKeyUsage(version, keyCount, keyBytes);
+  const totalBytes = client.admin.getChangeId() === null ? size.earlierTotalBytes : size.totalBytes;
   const needs = [
     ['disk', disk, totalBytes, '--disk-quota'],
-    ['memory', memory, disk ? totalBytes - largeValueBytes : totalBytes, '--quota'],
+    ['memory', memory, disk ? totalBytes - size.largeValueBytes : totalBytes, '--quota'],
   ] as const;
   for (const [resource, quota, bytes, flag] of needs) {
     if (!quota) continue;
@@ -259,7 +257,7 @@ export function checkLimits(
   };
   const directories = new Set<string>();
   let largeValueBytes = 0;
-  let keyBytes = 0;
+  let [keyBytes, earlierKeyBytes] = [0, 0];
   let fileBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
   for (const kv of snapshot.scanKeys()) {
@@ -271,7 +269,8 @@ export function checkLimits(
     check(version, importedRevisionMax, () => `the version of ${describeKey(key)}`);
     if (lease !== 0n) fileBytes += overheadBytes.leasedFile;
     fileBytes += overheadBytes.file + path.length + value.length;
-    keyBytes += key.length;
+    keyBytes += etcdKeyUsage(compactKeysVersion, key);
+    earlierKeyBytes += etcdKeyUsage(compactKeysVersion - 1, key);
     largeValueBytes += largePartBytes(value.length);
     for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (directories.has(path.slice(0, end))) break;
@@ -290,5 +289,9 @@ export function checkLimits(
     throw new SnapshotFileError([advice, ...problems].join('\n  '));
   }
   fileBytes += directories.size * overheadBytes.directory;
-  return { fileBytes, largeValueBytes, keyCount: count, keyBytes };
+  return {
+    totalBytes: fileBytes + keyBytes,
+    earlierTotalBytes: fileBytes + earlierKeyBytes,
+    largeValueBytes,
+  };
 }

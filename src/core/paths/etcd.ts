@@ -1,5 +1,5 @@
 import { decodeAsciiRange, limits } from '../../base/index.ts';
-import { decodePathBytes, type Path, type PathBytes, path } from './path.ts';
+import { commonPrefixLength, decodePathBytes, type Path, type PathBytes, path } from './path.ts';
 
 /*
  * The mapping between etcd keys and paths. A key is a latin1 string with one character per byte.
@@ -88,6 +88,23 @@ export function etcdPathBytesToKey(file: PathBytes): string | null {
   return at === last && bytes[last] === equals
     ? decodeAsciiRange(bytes, from, last - from)
     : etcdPathToKey(decodePathBytes(file));
+}
+
+/** The place of each byte in walk order. The end of a key is `=`, which precedes the escapes. */
+const endRank = equals << 9;
+const byteRanks = isPlainByte.map((isPlain, byte) => (isPlain ? byte << 9 : endRank + 1 + byte));
+
+function rankAt(key: string, at: number): number {
+  if (at === key.length) return endRank;
+  const byte = key.charCodeAt(at);
+  if (byte !== slash) return byteRanks[byte] ?? 0;
+  return at > 0 && key.charCodeAt(at - 1) === slash ? tilde << 9 : 0;
+}
+
+/** Returns true if the path of key `a` precedes that of `b` in walk order. */
+export function isEtcdPathBefore(a: string, b: string): boolean {
+  const at = commonPrefixLength(a, b);
+  return rankAt(a, at) < rankAt(b, at);
 }
 
 /** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */

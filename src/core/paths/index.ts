@@ -7,6 +7,7 @@ export {
   etcdPathBytesToKey,
   etcdPathPrefix,
   etcdPathToKey,
+  isEtcdPathBefore,
   isInEtcd,
   valueBytesMaxAt,
 } from './etcd.ts';

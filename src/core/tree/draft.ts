@@ -1,6 +1,7 @@
 import {
   appended,
   type ClusterTime,
+  compareText,
   type LeaseId,
   must,
   nextRevision,
@@ -9,6 +10,7 @@ import {
 } from '../../base/index.ts';
 import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
+import { scanSort } from './etcd/sort.ts';
 import {
   compactToLimit,
   type EtcdState,
@@ -39,7 +41,7 @@ import type { LeaseCounts } from './lease-counts.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
-import { runAllSteps, type Steps } from './steps.ts';
+import { runAllSteps, type Steps, toSteps } from './steps.ts';
 import type { Directories } from './storage/directories.ts';
 import { FileMap } from './storage/file-map.ts';
 import type { FileRecord } from './storage/file-record.ts';
@@ -67,6 +69,7 @@ export class Draft {
   #retainedEtcdRevision: number | undefined;
   #events: Event[] | null = null;
   #nativeFiles: PathMap<File>;
+  #etcdFiles: FileMap['etcdFiles'];
   /** May be outdated; see `files`. */
   #files: FileMap;
   #directories: Directories;
@@ -98,6 +101,7 @@ export class Draft {
     this.#authorship = authorship;
     this.#files = files;
     this.#nativeFiles = files.native;
+    this.#etcdFiles = files.etcdFiles;
     this.#directories = directories;
     this.#revision = revision;
     this.#filesDigestBefore = filesDigest;
@@ -106,9 +110,8 @@ export class Draft {
   }
 
   get files(): FileMap {
-    const keys = this.etcd?.keys ?? this.#files.etcdKeys;
-    if (this.#files.native !== this.#nativeFiles || this.#files.etcdKeys !== keys)
-      this.#files = new FileMap(this.#nativeFiles, keys);
+    if (this.#files.native !== this.#nativeFiles || this.#files.etcdFiles !== this.#etcdFiles)
+      this.#files = new FileMap(this.#nativeFiles, this.#etcdFiles);
     return this.#files;
   }
 
@@ -196,6 +199,7 @@ export class Draft {
     file.version = imported?.version ?? (old?.version ?? 0) + 1;
     file.etcdLease = etcdLeaseId(etcd, lease);
     this.#recordWrite(path, file, digest, old);
+    this.#etcdFiles = this.#etcdFiles.with(file);
     this.etcd = imported ? withKey(etcd, file, old) : withChange(etcd, file, old);
   }
 
@@ -349,6 +353,7 @@ export class Draft {
     this.#filesDigestSum.subtractFile(path, old);
     if (old.lease !== noLease) this.#detachFromLease(path, old, old.lease);
     if (this.etcd === null || !isEtcdFile(old)) return;
+    this.#etcdFiles = this.#etcdFiles.without(old.key);
     const update = this.etcd.importId === 0 ? withChange : withKey;
     this.etcd = update(this.etcd, createTombstone(old.key, this.#etcdRevision), old);
   }
@@ -359,7 +364,12 @@ export class Draft {
       this.delete(path);
       yield;
     }
-    for (const { key } of files.etcdKeys) {
+    const keys: string[] = [];
+    for (const { key } of files.etcdFiles) {
+      keys.push(key);
+      yield;
+    }
+    for (const key of yield* toSteps(scanSort(keys, compareText))) {
       this.deleteEtcdKey(must(this.etcd?.keys.get(key), 'T4: a leased key must exist'));
       yield;
     }

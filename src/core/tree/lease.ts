@@ -58,23 +58,23 @@ export const noLeasedFiles: FileMap<true> = new FileMap(PathMap.empty<true>());
 
 /** @param key  the file's etcd key, if it has one. */
 export function withLeasedFile(
-  { native, etcdKeys }: FileMap<true>,
+  { native, etcdFiles }: FileMap<true>,
   path: Path,
   key: string | null,
 ): FileMap<true> {
-  if (key !== null) return new FileMap(native, etcdKeys.with({ key, file: true }));
+  if (key !== null) return new FileMap(native, etcdFiles.with({ key, file: true }));
   const own = native === noLeasedFiles.native ? PathMap.empty(estimateLeasedFileBytes) : native;
-  return new FileMap(own.with(path, true), etcdKeys);
+  return new FileMap(own.with(path, true), etcdFiles);
 }
 
 export const withoutLeasedFile = (
-  { native, etcdKeys }: FileMap<true>,
+  { native, etcdFiles }: FileMap<true>,
   path: Path,
   key: string | null,
 ): FileMap<true> =>
   key === null
-    ? new FileMap(native.without(path), etcdKeys)
-    : new FileMap(native, etcdKeys.without(key));
+    ? new FileMap(native.without(path), etcdFiles)
+    : new FileMap(native, etcdFiles.without(key));
 
 /**
  * T8: returns true if `by` may use the lease. To all other clients the lease appears not to exist.

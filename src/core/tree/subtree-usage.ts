@@ -86,7 +86,7 @@ class UsageTally {
     entry.bytes += fileUsage(path, file);
     if (file.lease !== noLease) entry.bytes += overheadBytes.leasedFile;
     const { behaviourVersion = newestVersion } = this.#view;
-    if (isEtcdFile(file)) entry.bytes += etcdKeyUsage(behaviourVersion, 1, file.key.length);
+    if (isEtcdFile(file)) entry.bytes += etcdKeyUsage(behaviourVersion, file.key);
   }
 
   #addDirectory(path: Path): void {

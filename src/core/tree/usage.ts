@@ -3,7 +3,7 @@
 import { fileLeaseWindow, limits, type MemoryBudget, noLease } from '../../base/index.ts';
 import { isSlot, keySpaceFile, type Path, rootPath, slotsDirectory } from '../paths/index.ts';
 import { addsAuthData } from './auth/types.ts';
-import type { EtcdState } from './etcd/state.ts';
+import { type EtcdState, longKeyPart } from './etcd/state.ts';
 import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
 import { resultBytes } from './saved-replies.ts';
@@ -28,7 +28,7 @@ export const overheadBytes = {
   /** A response that a session retains until the client acknowledges it. */
   reply: 320,
   /** A live etcd key, instead of `file`. */
-  etcdKey: 200,
+  etcdKey: 208,
   /** A lease's entries in the etcd index. */
   etcdLease: 240,
 } as const;
@@ -48,19 +48,22 @@ const separateKeyBytes = 160;
 /** A key's path is at least this much longer. */
 const pathExtraBytes = '/etcd='.length;
 
+const sumKeyUsage = (version: number, count: number, bytes: number, longBytes: number): number =>
+  version < compactKeysVersion
+    ? count * separateKeyBytes + bytes
+    : count * (overheadBytes.etcdKey - overheadBytes.file - pathExtraBytes) + longBytes;
+
 /**
- * Returns the difference between the usage of `count` etcd keys and the `fileUsage` of their files.
- * It is negative once no member can run a release that needs more memory.
+ * Returns the difference between the usage of an etcd key and the `fileUsage` of its file. It is
+ * usually negative once no member can run a release that needs more memory.
  */
-export const etcdKeyUsage = (behaviourVersion: number, count: number, keyBytes: number): number =>
-  behaviourVersion < compactKeysVersion
-    ? count * separateKeyBytes + keyBytes
-    : count * (overheadBytes.etcdKey - overheadBytes.file - pathExtraBytes);
+export const etcdKeyUsage = (behaviourVersion: number, key: string): number =>
+  sumKeyUsage(behaviourVersion, 1, key.length, longKeyPart(key));
 
 const etcdIndexUsage = ({ behaviourVersion, etcd }: TreeState): number =>
   etcd === null
     ? 0
-    : etcdKeyUsage(behaviourVersion, etcd.keys.size, etcd.keyBytes) +
+    : sumKeyUsage(behaviourVersion, etcd.keys.size, etcd.keyBytes, etcd.longKeyBytes) +
       etcd.leases.size * overheadBytes.etcdLease;
 
 /**

@@ -24,8 +24,8 @@ const copiedNodeBytes = 600;
 const nodeBytesPerKey = 16;
 
 /** Estimates the nodes of an etcd index that another one, `writeCount` writes away, does not share. */
-export const estimateCopiedNodes = ({ etcdKeys }: FileMap, writeCount: number): number =>
-  Math.min(writeCount * copiedNodeBytes, etcdKeys.size * nodeBytesPerKey);
+export const estimateCopiedNodes = ({ etcdFiles }: FileMap, writeCount: number): number =>
+  Math.min(writeCount * copiedNodeBytes, etcdFiles.size * nodeBytesPerKey);
 
 type StoredView = {
   /** The first revision that this view serves. The revisions of one change share a view. */
@@ -77,7 +77,7 @@ export class PastViews {
   push(firstRevision: number, view: TreeState): void {
     const last = this.#storedViews.at(this.#storedViews.endIndex - 1);
     if (last !== null && firstRevision === view.revision && extend(last, view)) return;
-    const sharesKeys = last?.view.files.etcdKeys === view.files.etcdKeys;
+    const sharesKeys = last?.view.files.etcdFiles === view.files.etcdFiles;
     const writeCount = sharesKeys ? 0 : view.revision - firstRevision + 1;
     const bytes = estimateCopiedNodes(view.files, writeCount);
     this.#bytes += bytes;
@@ -152,8 +152,8 @@ export class PastViews {
   }
 }
 
-const copyFiles = ({ native, etcdKeys }: FileMap, writes: number): FileMap =>
-  new FileMap(native.versionAfterWrites(writes) ?? native, etcdKeys);
+const copyFiles = ({ native, etcdFiles }: FileMap, writes: number): FileMap =>
+  new FileMap(native.versionAfterWrites(writes) ?? native, etcdFiles);
 
 const privateCopy = ({ revision, files, directories }: UnfilteredView): UnfilteredView => ({
   revision,
@@ -163,7 +163,7 @@ const privateCopy = ({ revision, files, directories }: UnfilteredView): Unfilter
 
 function deriveFiles({ view: { files }, etcdPuts }: StoredView, later: number): FileMap {
   if (etcdPuts === null) return copyFiles(files, later);
-  let keys = files.etcdKeys;
+  let keys = files.etcdFiles;
   for (const { file } of etcdPuts.slice(0, later)) keys = keys.with(file);
   return copyFiles(new FileMap(files.native, keys), 0);
 }
@@ -176,7 +176,7 @@ function extend(
   const { view } = stored;
   const later = revision - view.revision;
   if (later > derivedRevisionsMax) return false;
-  if (files.etcdKeys === view.files.etcdKeys)
+  if (files.etcdFiles === view.files.etcdFiles)
     return (
       directories === view.directories && files.native.isDerivableFrom(view.files.native, later)
     );

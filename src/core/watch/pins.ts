@@ -89,7 +89,7 @@ export class Pins {
     const old = event.previousFile;
     for (const pin of this.#pins.values()) {
       const { revision, files } = pin.view;
-      if (event.revision <= revision || files.etcdKeys.size === 0) continue;
+      if (event.revision <= revision || files.etcdFiles.size === 0) continue;
       pin.etcdWriteCount++;
       if (old === null || old.changed > revision) continue;
       pin.etcdFiles.push(old);

@@ -78,7 +78,7 @@ test('a follower that installs a snapshot gets the history and the largest value
   expect(notified).toBe(32);
   const { history, keys } = node.view().etcd;
   expect(history.endPosition - history.startPosition).toBe(31);
-  expect(keys.get('/big').valueLength).toBe(limits.etcdRequestBytesMax - 100);
+  expect(keys.get('/big').length).toBe(limits.etcdRequestBytesMax - 100);
 });
 
 test('a short lease expires with its keys, and the longest keeps its time across a leader change', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { concatBytes, createPrng } from '../../../src/base/index.ts';
+import { concatBytes, createPrng, limits } from '../../../src/base/index.ts';
 import { IncomingBlocks, toBlockSnapshot } from '../../../src/server/values/index.ts';
 import { StoreBench, toSource } from './support.ts';
 
@@ -12,7 +12,8 @@ async function createSender(valueBytes = 100, valueFileBytesMin = 1000): Promise
   });
   for (let i = 0; i < 50; i++) {
     const name = below(5) === 0 ? `/etcd/${below(3)}=` : `/f/${below(60)}`;
-    bench.set(name, String(i).padEnd(valueBytes + below(50), '.'));
+    const bytesMin = Math.max(valueBytes, name.startsWith('/etcd') ? limits.diskValueBytesMin : 0);
+    bench.set(name, String(i).padEnd(bytesMin + below(50), '.'));
   }
   await bench.done(bench.checkpoint());
   return bench;
@@ -86,7 +87,7 @@ test('the sender reads the values singly if their extent is unreadable', async (
   const expected = await encode(sender);
   const { files } = sender.values;
   const read = files.readUnverified.bind(files);
-  files.readUnverified = async (reads) => (reads[0].length > 150 ? [null] : read(reads));
+  files.readUnverified = async (reads) => (reads[0].length > 310 ? [null] : read(reads));
   expect(Buffer.compare(await encode(sender), expected)).toBe(0);
 });
 

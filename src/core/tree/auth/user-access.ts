@@ -1,6 +1,12 @@
 import { must } from '../../../base/index.ts';
 // Decides what an etcd user may do. `apply` uses it for writes, and every protocol for reads.
-import { etcdDirectory, etcdPathToKey, isInEtcd, type Path } from '../../paths/index.ts';
+import {
+  etcdDirectory,
+  etcdPathToKey,
+  isEtcdPathBefore,
+  isInEtcd,
+  type Path,
+} from '../../paths/index.ts';
 import { operatorName } from '../authors.ts';
 import { RangeSet } from '../etcd/range-set.ts';
 import { importedLeaseOwner } from '../etcd/txn.ts';
@@ -63,13 +69,15 @@ export class UserAccess {
 
   /** Skips the keys that share a permitted prefix, so that filling a lease does not take quadratic time. */
   mayAccessLease(kind: AccessKind, lease: Lease): boolean {
-    const { native, etcdKeys } = lease.files;
+    const { native, etcdFiles } = lease.files;
     if (native.size > 0) return false;
-    for (let rank = 0; rank < etcdKeys.size; ) {
-      const { key } = must(etcdKeys.slice(rank, rank + 1)[0], 'a rank below the size must exist');
+    for (let rank = 0; rank < etcdFiles.size; ) {
+      const { key } = must(etcdFiles.slice(rank, rank + 1)[0], 'a rank below the size must exist');
       if (!this.#ranges[kind].has(key)) return false;
       const length = this.#ranges[kind].measureCoveredPrefix(key);
-      rank = length > key.length ? rank + 1 : etcdKeys.rank(`${key.slice(0, length)}\u0100`);
+      const prefix = key.slice(0, length);
+      const isChecked = (each: string) => each.startsWith(prefix) || isEtcdPathBefore(each, key);
+      rank = length > key.length ? rank + 1 : etcdFiles.countWhile(isChecked);
     }
     return this.maySeeLease(lease);
   }

@@ -18,18 +18,21 @@ export function checkEtcd(state: TreeState, etcd: EtcdState): void {
     rebuilt = withLease(rebuilt, id, lease);
   }
   assert(
-    sameDigest(rebuilt.digest, etcd.digest) && rebuilt.keyBytes === etcd.keyBytes,
+    sameDigest(rebuilt.digest, etcd.digest) &&
+      rebuilt.keyBytes === etcd.keyBytes &&
+      rebuilt.longKeyBytes === etcd.longKeyBytes,
     'T2: the etcd digest must equal the sum over all keys and leases',
   );
 }
 
 function checkKeys({ files }: TreeState, etcd: EtcdState): void {
   assert(
-    files.etcdKeys === etcd.keys && !isInEtcd(files.native.nextAfter(etcdDirectory) ?? ''),
+    files.etcdFiles.size === etcd.keys.size &&
+      !isInEtcd(files.native.nextAfter(etcdDirectory) ?? ''),
     'T9: the files under /etcd must be the keys of the index',
   );
   for (const { file, etcdLease, modRevision } of etcd.keys) {
-    assert(file !== null, 'T9: every key must have a file');
+    assert(file !== null && files.get(file.path) === file, 'T9: every key must be a file');
     assert(
       etcdLease === etcdLeaseId(etcd, file.lease) &&
         (etcdLease === 0n) === (file.lease === noLease),

@@ -5,6 +5,9 @@ const builtNodeSize = 16;
 
 type Keyed = { readonly key: string };
 
+/** Tests whether `a` sorts before `b`. `null` selects the order of their bytes, without a call. */
+type Order = ((a: string, b: string) => boolean) | null;
+
 /** No node is empty, except the root of an empty tree. */
 type Node<T> = readonly T[] | Branch<T>;
 
@@ -29,16 +32,18 @@ class Branch<T> {
  */
 export class KeyTree<T extends Keyed> {
   readonly #root: Node<T>;
+  readonly #order: Order;
 
-  constructor(root: Node<T> = []) {
+  constructor(root: Node<T> = [], order: Order = null) {
     this.#root = root;
+    this.#order = order;
   }
 
   /** Builds a tree in linear time. The keys must be strictly ascending. */
-  static fromSorted<T extends Keyed>(items: readonly T[]): KeyTree<T> {
+  static fromSorted<T extends Keyed>(items: readonly T[], order: Order = null): KeyTree<T> {
     let nodes: Node<T>[] = divide(items);
     while (nodes.length > 1) nodes = divide(nodes).map(createBranch);
-    return new KeyTree(nodes[0]);
+    return new KeyTree(nodes[0], order);
   }
 
   get size(): number {
@@ -47,22 +52,29 @@ export class KeyTree<T extends Keyed> {
 
   get(key: string): T | undefined {
     let node = this.#root;
-    while (node instanceof Branch) node = node.children[findChild(node, key)] as Node<T>;
-    const item = node[findItem(node, key)];
+    while (node instanceof Branch)
+      node = node.children[findChild(node, key, this.#order)] as Node<T>;
+    const item = node[findItem(node, key, this.#order)];
     return item?.key === key ? item : undefined;
   }
 
   /** Returns the number of items before `key`. */
   rank(key: string): number {
+    const order = this.#order;
+    return this.countWhile((each) => (order === null ? each < key : order(each, key)));
+  }
+
+  /** Returns the number of keys that pass `test`. These must precede all others. */
+  countWhile(test: (key: string) => boolean): number {
     let node = this.#root;
     let rank = 0;
     while (node instanceof Branch) {
       const { children } = node;
-      const at = findChild(node, key);
+      const at = findChild(node, '', (_, separator) => !test(separator));
       for (let i = 0; i < at; i++) rank += (children[i] as Node<T>).length;
       node = children[at] as Node<T>;
     }
-    return rank + findItem(node, key);
+    return rank + findItem(node, '', test);
   }
 
   /** Returns the items with a rank in [from, to). */
@@ -78,16 +90,16 @@ export class KeyTree<T extends Keyed> {
 
   /** Returns a tree with `item`, which replaces any item with the same key. */
   with(item: T): KeyTree<T> {
-    const root = insert(this.#root, item);
-    if (width(root) <= nodeSizeMax) return new KeyTree(root);
+    const root = insert(this.#root, item, this.#order);
+    if (width(root) <= nodeSizeMax) return new KeyTree(root, this.#order);
     const [left, bound, right] = split(root);
-    return new KeyTree(new Branch([left, right], [bound], root.length));
+    return new KeyTree(new Branch([left, right], [bound], root.length), this.#order);
   }
 
   without(key: string): KeyTree<T> {
-    let root = remove(this.#root, key);
+    let root = remove(this.#root, key, this.#order);
     while (root instanceof Branch && root.children.length <= 1) root = root.children[0] ?? [];
-    return new KeyTree(root);
+    return new KeyTree(root, this.#order);
   }
 }
 
@@ -107,24 +119,30 @@ function createBranch<T extends Keyed>(children: Node<T>[]): Branch<T> {
 const width = <T>(node: Node<T>): number =>
   node instanceof Branch ? node.children.length : node.length;
 
-function findChild({ separatorKeys }: Pick<Branch<never>, 'separatorKeys'>, key: string): number {
+function findChild(
+  { separatorKeys }: Pick<Branch<never>, 'separatorKeys'>,
+  key: string,
+  order: Order = null,
+): number {
   let low = 0;
   let high = separatorKeys.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (key < (separatorKeys[middle] as string)) high = middle;
+    const separator = separatorKeys[middle] as string;
+    if (order === null ? key < separator : order(key, separator)) high = middle;
     else low = middle + 1;
   }
   return low;
 }
 
 /** Returns the index of the first item that is not before `key`. */
-export function findItem(items: readonly Keyed[], key: string): number {
+export function findItem(items: readonly Keyed[], key: string, order: Order = null): number {
   let low = 0;
   let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if ((items[middle] as Keyed).key < key) low = middle + 1;
+    const other = (items[middle] as Keyed).key;
+    if (order === null ? other < key : order(other, key)) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -152,15 +170,15 @@ function replaced<T>(items: readonly T[], at: number, item: T): T[] {
 }
 
 /** The result may be too wide by one, and the caller must then split it. */
-function insert<T extends Keyed>(node: Node<T>, item: T): Node<T> {
+function insert<T extends Keyed>(node: Node<T>, item: T, order: Order): Node<T> {
   if (!(node instanceof Branch)) {
-    const at = findItem(node, item.key);
+    const at = findItem(node, item.key, order);
     return node[at]?.key === item.key ? replaced(node, at, item) : node.toSpliced(at, 0, item);
   }
   const { children, separatorKeys } = node;
-  const at = findChild(node, item.key);
+  const at = findChild(node, item.key, order);
   const old = children[at] as Node<T>;
-  const child = insert(old, item);
+  const child = insert(old, item, order);
   const length = node.length + child.length - old.length;
   if (width(child) <= nodeSizeMax)
     return new Branch(replaced(children, at, child), separatorKeys, length);
@@ -187,15 +205,15 @@ function split<T extends Keyed>(node: Node<T>): [Node<T>, string, Node<T>] {
   ];
 }
 
-function remove<T extends Keyed>(node: Node<T>, key: string): Node<T> {
+function remove<T extends Keyed>(node: Node<T>, key: string, order: Order): Node<T> {
   if (!(node instanceof Branch)) {
-    const at = findItem(node, key);
+    const at = findItem(node, key, order);
     return node[at]?.key === key ? node.toSpliced(at, 1) : node;
   }
   const { children, separatorKeys } = node;
-  const at = findChild(node, key);
+  const at = findChild(node, key, order);
   const old = children[at] as Node<T>;
-  const child = remove(old, key);
+  const child = remove(old, key, order);
   if (child === old) return node;
   const length = node.length - 1;
   if (child.length > 0) return new Branch(replaced(children, at, child), separatorKeys, length);

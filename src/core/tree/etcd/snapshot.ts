@@ -24,7 +24,7 @@ import { EtcdHistory } from './history.ts';
 import { findItem, KeySorter, KeyTree } from './key-tree.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
 import type { EtcdState } from './state.ts';
-import { createEtcdState, etcdLeaseId, mixKey, withLease } from './state.ts';
+import { createEtcdState, etcdLeaseId, longKeyPart, mixKey, withLease } from './state.ts';
 import {
   createShortEtcdFile,
   createTombstone,
@@ -190,6 +190,7 @@ export class EtcdIndexReader {
   #lastChangeRevision = 1;
   readonly #liveKeysDigest = new DigestSum(zeroDigest);
   #liveKeyBytes = 0;
+  #longKeyBytes = 0;
   /** The keys from before the first change that are still to come, or `null` before their count. */
   #keysBeforeHistoryLeft: number | null = null;
   #liveKeyCount = 0;
@@ -269,6 +270,7 @@ export class EtcdIndexReader {
       keys: KeyTree.fromSorted<EtcdVersion>(etcdFiles),
       digest: addDigests(this.#leaseOnlyState.digest, this.#liveKeysDigest),
       keyBytes: this.#liveKeyBytes,
+      longKeyBytes: this.#longKeyBytes,
       revision,
       compactRevision,
       importId,
@@ -314,6 +316,7 @@ export class EtcdIndexReader {
     if (!isLive) return file;
     this.#liveKeyCount++;
     this.#liveKeyBytes += key.length;
+    this.#longKeyBytes += longKeyPart(key);
     this.#liveKeysDigest.addDigest(mixKey(file));
     return file;
   }

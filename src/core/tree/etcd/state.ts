@@ -31,6 +31,8 @@ export type EtcdState = {
   readonly digest: Digest;
   /** The total length of the live keys. */
   readonly keyBytes: number;
+  /** The sum of `longKeyPart` over the live keys. */
+  readonly longKeyBytes: number;
 };
 
 export const createEtcdState = (historyBytesMax: number): EtcdState => ({
@@ -45,7 +47,11 @@ export const createEtcdState = (historyBytesMax: number): EtcdState => ({
   auth: emptyEtcdAuth,
   digest: zeroDigest,
   keyBytes: 0,
+  longKeyBytes: 0,
 });
+
+/** The part of a key that counts twice as memory, because a directory may hold a copy of it. */
+export const longKeyPart = (key: string): number => Math.max(0, key.length - 100);
 
 const scratch = new ByteWriter();
 
@@ -84,6 +90,7 @@ function update(
   const digest = new DigestSum(etcd.digest);
   if (previous !== null) digest.subtractDigest(mixKey(previous));
   if (isLive) digest.addDigest(mixKey(kv));
+  const added = Number(isLive) - Number(previous !== null);
   // Fields are listed explicitly because spreading is slow.
   return {
     revision,
@@ -96,7 +103,8 @@ function update(
     importId: etcd.importId,
     auth: etcd.auth,
     digest,
-    keyBytes: etcd.keyBytes + kv.key.length * (Number(isLive) - Number(previous !== null)),
+    keyBytes: etcd.keyBytes + added * kv.key.length,
+    longKeyBytes: etcd.longKeyBytes + added * longKeyPart(kv.key),
   };
 }
 

@@ -29,7 +29,7 @@ import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapsh
 import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from '../etcd/version.ts';
 import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
-import { FileMap } from '../storage/file-map.ts';
+import { createEtcdFiles, FileMap } from '../storage/file-map.ts';
 import { readFileRecord } from '../storage/file-record.ts';
 import { fileLargePartBytes, largePartBytes } from '../storage/large-values.ts';
 import { NamespaceBuilder } from '../storage/namespace.ts';
@@ -174,7 +174,8 @@ class TreeSnapshotDecoder {
   #tree: DecodedTree | null = null;
   /** `null` until the first record of the etcd index. */
   #etcdReader: EtcdIndexReader | null = null;
-  readonly #etcdFiles = new KeySorter<EtcdFile>();
+  readonly #etcdFiles: EtcdFile[] = [];
+  readonly #keySorter = new KeySorter<EtcdFile>();
   #etcdKeyUsage = 0;
   #fileCount = 0;
 
@@ -281,7 +282,7 @@ class TreeSnapshotDecoder {
     } else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
       this.#etcdReader ??= new EtcdIndexReader(
         header.etcd,
-        { ...this.#finishTree(header), etcdFiles: this.#etcdFiles.takeSorted() },
+        { ...this.#finishTree(header), etcdFiles: this.#keySorter.takeSorted() },
         snapshotFormatFor(header.state.behaviourVersion),
         this.#diskValues,
       );
@@ -343,13 +344,12 @@ class TreeSnapshotDecoder {
       !this.#leases.attachFile(needsName ? name : decodePathBytes(path), key, lease)
     )
       reader.fail('file refers to a missing lease');
-    if (key !== null)
-      this.#etcdKeyUsage += etcdKeyUsage(header.state.behaviourVersion, 1, key.length);
+    if (key !== null) this.#etcdKeyUsage += etcdKeyUsage(header.state.behaviourVersion, key);
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
     const isSmall = key === null ? bodyBytes <= packedBytesMax : isShortValue(bodyBytes);
     if (isSmall && reference === null && !isAdopted) {
       if (key === null) this.#namespace.add(path, record, end, null);
-      else this.#etcdFiles.add(createShortEtcdFile(key, path.bytes, bodyAt, end, record));
+      else this.#addEtcdFile(createShortEtcdFile(key, path.bytes, bodyAt, end, record));
       return null;
     }
     // An adopted value leaves memory soon, so it needs no copy.
@@ -362,9 +362,14 @@ class TreeSnapshotDecoder {
         : new LongEtcdFile(key, body, record, digest);
     if (reference !== null) this.#diskValues?.attach(file, reference);
     else if (isAdopted) this.#diskValues?.adopt(file);
-    if (file instanceof LongEtcdFile) this.#etcdFiles.add(file);
+    if (file instanceof LongEtcdFile) this.#addEtcdFile(file);
     else this.#namespace.add(path, record, end, { path: name, file });
     return file;
+  }
+
+  #addEtcdFile(file: EtcdFile): void {
+    this.#etcdFiles.push(file);
+    this.#keySorter.add(file);
   }
 
   #finishTree(header: SnapshotHeader): DecodedTree {
@@ -377,7 +382,7 @@ class TreeSnapshotDecoder {
     const tree = this.#finishTree(header);
     const etcd = this.#etcdReader?.finish() ?? null;
     if (typeof etcd === 'string') return this.#fail(etcd);
-    const files = new FileMap(tree.files, etcd?.keys);
+    const files = new FileMap(tree.files, createEtcdFiles<File>(this.#etcdFiles));
     return {
       ...header.state,
       ...tree,

@@ -2,17 +2,25 @@ import {
   comparePaths,
   endOfSubtree,
   etcdDirectory,
+  etcdKeyToPath,
   etcdPathToKey,
+  isEtcdPathBefore,
   isInEtcd,
   type Path,
   rootPath,
 } from '../../paths/index.ts';
 import { KeyTree } from '../etcd/key-tree.ts';
-import { type KeyedFile, visitInWalkOrder } from '../etcd/walk-order.ts';
 import type { File } from '../types.ts';
 import type { EntryBatch, PathMap } from './path-map.ts';
 
-const noKeys = new KeyTree<never>();
+/** An etcd key, and the map's value for its path. */
+type KeyedFile<V> = { readonly key: string; readonly file: V };
+
+/** `files` must be in walk order. */
+export const createEtcdFiles = <V>(files: readonly KeyedFile<V>[]): KeyTree<KeyedFile<V>> =>
+  KeyTree.fromSorted(files, isEtcdPathBefore);
+
+const noKeys = createEtcdFiles<never>([]);
 const etcdEnd = endOfSubtree(etcdDirectory);
 const batchMax = 64;
 
@@ -24,20 +32,21 @@ const precedesEtcd = (path: Path): boolean => comparePaths(path, etcdDirectory) 
  */
 export class FileMap<V = File> {
   readonly native: PathMap<V>;
-  readonly etcdKeys: KeyTree<KeyedFile<V>>;
+  /** In walk order. */
+  readonly etcdFiles: KeyTree<KeyedFile<V>>;
 
-  constructor(native: PathMap<V>, etcdKeys: KeyTree<KeyedFile<V>> = noKeys) {
+  constructor(native: PathMap<V>, etcdFiles: KeyTree<KeyedFile<V>> = noKeys) {
     this.native = native;
-    this.etcdKeys = etcdKeys;
+    this.etcdFiles = etcdFiles;
   }
 
   get size(): number {
-    return this.native.size + this.etcdKeys.size;
+    return this.native.size + this.etcdFiles.size;
   }
 
   get(path: Path): V | undefined {
-    if (this.etcdKeys.size === 0 || !isInEtcd(path)) return this.native.get(path);
-    return this.etcdKeys.get(etcdPathToKey(path) ?? '')?.file ?? undefined;
+    if (this.etcdFiles.size === 0 || !isInEtcd(path)) return this.native.get(path);
+    return this.etcdFiles.get(etcdPathToKey(path) ?? '')?.file;
   }
 
   has(path: Path): boolean {
@@ -51,13 +60,13 @@ export class FileMap<V = File> {
   nextAfter(position: Path): Path | null {
     const next = this.native.nextAfter(position);
     if (!this.#hasKeysFrom(position) || (next !== null && precedesEtcd(next))) return next;
-    return this.#readKeys(position, true, 1, 1).paths[0] ?? next;
+    return this.#pathAt(this.#rank(position, true)) ?? next;
   }
 
   lastBefore(position: Path): Path | null {
     const last = this.native.lastBefore(position);
     if (precedesEtcd(position) || (last !== null && !precedesEtcd(last))) return last;
-    return this.#readKeys(position, true, 1, -1).paths[0] ?? last;
+    return this.#pathAt(this.#rank(position, false) - 1) ?? last;
   }
 
   entries(from: Path = rootPath): Generator<[Path, V], void> {
@@ -77,7 +86,7 @@ export class FileMap<V = File> {
   }
 
   #hasKeysFrom(position: Path): boolean {
-    return this.etcdKeys.size > 0 && comparePaths(position, etcdEnd) < 0;
+    return this.etcdFiles.size > 0 && comparePaths(position, etcdEnd) < 0;
   }
 
   *#allEntries(from: Path): Generator<[Path, V], void> {
@@ -115,20 +124,28 @@ export class FileMap<V = File> {
 
   /** The first batch is small, because most callers read only a few files. */
   *#scanKeys(position: Path, isAfter: boolean): Generator<EntryBatch<V>, void> {
-    for (let batch = this.#readKeys(position, isAfter, 1, 1); batch.paths.length > 0; ) {
-      yield batch;
-      const count = Math.min(8 * batch.paths.length, batchMax);
-      batch = this.#readKeys(batch.paths.at(-1) as Path, true, count, 1);
+    let at = this.#rank(position, isAfter);
+    for (let count = 1; at < this.etcdFiles.size; count = Math.min(8 * count, batchMax)) {
+      const files = this.etcdFiles.slice(at, at + count);
+      at += count;
+      yield {
+        paths: files.map(({ key }) => etcdKeyToPath(key)),
+        values: files.map(({ file }) => file),
+      };
     }
   }
 
-  #readKeys(position: Path, excludes: boolean, count: number, step: 1 | -1): EntryBatch<V> {
-    const batch: EntryBatch<V> = { paths: [], values: [] };
-    visitInWalkOrder(this.etcdKeys, position, step, (path, file) => {
-      if (excludes && batch.paths.length === 0 && path === position) return true;
-      batch.values.push(file);
-      return batch.paths.push(path) < count;
-    });
-    return batch;
+  /** Counts the etcd files before `position` and, if `isAfter`, at it. */
+  #rank(position: Path, isAfter: boolean): number {
+    if (precedesEtcd(position)) return 0;
+    const orderMax = isAfter ? 0 : -1;
+    return this.etcdFiles.countWhile(
+      (key) => comparePaths(etcdKeyToPath(key), position) <= orderMax,
+    );
+  }
+
+  #pathAt(rank: number): Path | null {
+    const [file] = this.etcdFiles.slice(rank, rank + 1);
+    return file === undefined ? null : etcdKeyToPath(file.key);
   }
 }

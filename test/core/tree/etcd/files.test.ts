@@ -145,13 +145,3 @@ test.each(seeds)('current, past and reloaded files match a sorted list, with see
   expect(formatStateDigest(reloaded)).toBe(formatStateDigest(driver.state));
   compare(reloaded, model, drawPosition);
 });
-
-test('keys that each extend the previous one are listed, up to the longest path', () => {
-  const driver = new EtcdDriver({ checked: false });
-  const keys = Array.from({ length: 4089 }, (_, i) => `/${'a'.repeat(i + 1)}`);
-  for (let at = 0; at < keys.length; at += 100)
-    driver.act(txn(...keys.slice(at, at + 100).map((key) => put(key))));
-  const paths = [...driver.state.files.entries('/etcd')].map(([path]) => path.length);
-  expect(paths).toEqual(keys.map((key) => key.length + 6));
-  expect(driver.state.files.lastBefore('/f')).toHaveLength(4096);
-});

@@ -166,13 +166,14 @@ test('a delete frees quota although the history retains the value', () => {
 });
 
 test.each([
-  [5, 400 + '/etcd/k='.length + 160 + 2 + 64],
-  [6, 200 + 2 + 64],
-])('at behaviour version %i, a key counts %i bytes', (version, bytes) => {
+  [5, 2, 400 + '/etcd/k='.length + 160 + 2 + 64],
+  [6, 2, 208 + 2 + 64],
+  [6, 1000, 208 + 1000 + 900 + 64],
+])('at behaviour version %i, a key of %i bytes counts %i', (version, length, bytes) => {
   const driver = new EtcdDriver({ version });
   driver.act(txn(put('/j')));
   const before = treeUsage(driver.state);
-  driver.act(txn(put('/k', 'x'.repeat(64))));
+  driver.act(txn(put('/'.padEnd(length, 'k'), 'x'.repeat(64))));
   expect(treeUsage(driver.state) - before).toBe(bytes);
   const decoder = createSnapshotDecoder();
   decoder.push(encode(driver.state));

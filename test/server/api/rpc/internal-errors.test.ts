@@ -150,7 +150,7 @@ describe('the apply loop of a real node', () => {
     await node.settle(client.rev());
     const { files } = cluster.node('A').view();
     // Only apply changes the map.
-    const spy = vi.spyOn(Object.getPrototypeOf(files), 'with').mockImplementation(boom);
+    const spy = vi.spyOn(Object.getPrototypeOf(files.native), 'with').mockImplementation(boom);
     onTestFinished(() => spy.mockRestore());
     await expect(node.settle(client.set('/a', 'x', -1))).rejects.toThrow('boom');
     expect(cluster.fatals).toHaveLength(1);

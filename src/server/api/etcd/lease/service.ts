@@ -109,7 +109,7 @@ function readKeys(call: EtcdCall<never>, lease: Lease, done: (keys: string[]) =>
 /** Returns the keys of a lease, or `null` if the client may not read one of them. */
 function* scanKeys(call: EtcdCall<never>, { files }: Lease): Scan<string[] | null> {
   const keys: string[] = [];
-  for (const { key } of files.etcdKeys) {
+  for (const { key } of files.etcdFiles) {
     if (!call.mayRead(key, '')) return null;
     keys.push(key);
     yield 1;
