@@ -1,5 +1,4 @@
 import { KeySearch } from '../../../base/index.ts';
-import type { Scan } from '../scans.ts';
 import { largePartBytes } from '../storage/large-values.ts';
 import type { KeyTree } from './key-tree.ts';
 import type { EtcdVersion } from './version.ts';
@@ -18,6 +17,9 @@ const undoStepChanges = 128;
  * must not change within a behaviour version.
  */
 const changeOverheadBytes = 700;
+
+/** As in `scans.ts`, which depends on this file. */
+type Scan<T> = Generator<number, T, undefined>;
 
 export type EtcdKeys = KeyTree<EtcdVersion>;
 
