@@ -48,6 +48,7 @@ export class RollbackChecker implements NodeObserver {
   /** Nodes that have ever run on an outdated copy. */
   readonly #rolledBackNodes = new Set<NodeId>();
   readonly #runningInstances = new Set<InstanceId>();
+  readonly #commitIndexAtStart = new WeakMap<InstanceId, number>();
   /** When each node last reported that its log may have lost entries. */
   readonly #suspectedLossAtMs = new Map<NodeId, number>();
   /**
@@ -259,6 +260,7 @@ export class RollbackChecker implements NodeObserver {
       }
     }
     if (status.raft.suspect !== null) this.#instancesSuspectingLoss.add(instanceId);
+    this.#commitIndexAtStart.set(instanceId, status.raft.commitIndex);
     this.#startHistory.onStarted(instanceId);
     const duplicate = this.#getClone(machineName, node);
     if (duplicate !== undefined)
@@ -303,7 +305,13 @@ export class RollbackChecker implements NodeObserver {
     const { outgoing, voters } = view.membership;
     // A sole voter needs no peer: its writes are visible to clients at once.
     const isAlone = outgoing === null && voters.length === 1 && voters[0] === instanceId.node;
-    this.#checkParticipation(instanceId, isAlone);
+    // A copy is checked from the state that it has when it first participates.
+    const { machineName, node } = instanceId;
+    const duplicate = this.#getClone(machineName, node);
+    if (duplicate?.view) this.#clonesByMachine.set(machineName, { ...duplicate, view });
+    // Replaying its own committed entries affects no other node.
+    const isReplay = view.appliedIndex <= (this.#commitIndexAtStart.get(instanceId) ?? 0);
+    if (isAlone || !isReplay) this.#checkParticipation(instanceId, isAlone);
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onApplied(instanceId, view);
   };
 
