@@ -47,7 +47,7 @@ const consequences = {
 
 type ImportSize = {
   readonly totalBytes: number;
-  /** What replaces it before `compactKeysVersion`. */
+  /** The total on a cluster before `compactKeysVersion`, where each key counts more. */
   readonly earlierTotalBytes: number;
   readonly largeValueBytes: number;
 };
