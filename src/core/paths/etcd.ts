@@ -101,10 +101,21 @@ function rankAt(key: string, at: number): number {
   return at > 0 && key.charCodeAt(at - 1) === slash ? tilde << 9 : 0;
 }
 
-/** Returns true if the path of key `a` precedes that of `b` in walk order. */
-export function isEtcdPathBefore(a: string, b: string): boolean {
-  const at = commonPrefixLength(a, b);
-  return rankAt(a, at) < rankAt(b, at);
+/**
+ * Returns a function that is negative if the path of another key precedes that of `key` in walk order.
+ * It serves one binary search: each key must lie between the nearest ones that were compared before,
+ * so that the prefix which those share needs no comparison.
+ */
+export function createEtcdPathComparer(key: string): (other: string) => number {
+  let sharedBefore = 0;
+  let sharedAfter = 0;
+  return (other) => {
+    const at = commonPrefixLength(other, key, Math.min(sharedBefore, sharedAfter));
+    const order = rankAt(other, at) - rankAt(key, at);
+    if (order < 0) sharedBefore = at;
+    else if (order > 0) sharedAfter = at;
+    return order;
+  };
 }
 
 /** Returns the size limit of a file. It is higher under /etcd, so that any key can be written back. */

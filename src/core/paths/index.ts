@@ -2,12 +2,12 @@
 // `parsePath` and `compileGlob`. A `Path` is validated once on input and trusted afterwards. Globs
 // come from clients, so matching never backtracks and `Glob.matchCost` bounds its work.
 export {
+  createEtcdPathComparer,
   etcdDirectory,
   etcdKeyToPath,
   etcdPathBytesToKey,
   etcdPathPrefix,
   etcdPathToKey,
-  isEtcdPathBefore,
   isInEtcd,
   valueBytesMaxAt,
 } from './etcd.ts';

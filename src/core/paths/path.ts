@@ -108,10 +108,10 @@ export function comparePaths(a: Path, b: Path): number {
 /** From this length on, comparing two slices natively is faster than a loop over their characters. */
 const nativeCompareMin = 64;
 
-/** Returns the number of leading characters that `a` and `b` share. */
-export function commonPrefixLength(a: string, b: string): number {
+/** Returns the number of leading characters that `a` and `b` share, which is at least `known`. */
+export function commonPrefixLength(a: string, b: string, known = 0): number {
   let end = Math.min(a.length, b.length);
-  let at = 0;
+  let at = known;
   while (end - at >= 2 * nativeCompareMin) {
     const middle = (at + end) >>> 1;
     if (a.slice(at, middle) === b.slice(at, middle)) at = middle;

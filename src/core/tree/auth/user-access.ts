@@ -1,9 +1,9 @@
-import { must } from '../../../base/index.ts';
 // Decides what an etcd user may do. `apply` uses it for writes, and every protocol for reads.
+import { must } from '../../../base/index.ts';
 import {
+  createEtcdPathComparer,
   etcdDirectory,
   etcdPathToKey,
-  isEtcdPathBefore,
   isInEtcd,
   type Path,
 } from '../../paths/index.ts';
@@ -76,7 +76,8 @@ export class UserAccess {
       if (!this.#ranges[kind].has(key)) return false;
       const length = this.#ranges[kind].measureCoveredPrefix(key);
       const prefix = key.slice(0, length);
-      const isChecked = (each: string) => each.startsWith(prefix) || isEtcdPathBefore(each, key);
+      const isChecked = (each: string) =>
+        each.startsWith(prefix) || createEtcdPathComparer(key)(each) < 0;
       rank = length > key.length ? rank + 1 : etcdFiles.countWhile(isChecked);
     }
     return this.maySeeLease(lease);

@@ -5,8 +5,9 @@ const builtNodeSize = 16;
 
 type Keyed = { readonly key: string };
 
-/** Tests whether `a` sorts before `b`. `null` selects the order of their bytes, without a call. */
-type Order = ((a: string, b: string) => boolean) | null;
+/** Negative if `other` precedes the key of one search. `null` compares their bytes, without a call. */
+type Comparer = ((other: string) => number) | null;
+type Order = ((key: string) => Comparer) | null;
 
 /** No node is empty, except the root of an empty tree. */
 type Node<T> = readonly T[] | Branch<T>;
@@ -51,30 +52,33 @@ export class KeyTree<T extends Keyed> {
   }
 
   get(key: string): T | undefined {
+    const compare = this.#order?.(key) ?? null;
     let node = this.#root;
-    while (node instanceof Branch)
-      node = node.children[findChild(node, key, this.#order)] as Node<T>;
-    const item = node[findItem(node, key, this.#order)];
+    while (node instanceof Branch) node = node.children[findChild(node, key, compare)] as Node<T>;
+    const item = node[findItem(node, key, compare)];
     return item?.key === key ? item : undefined;
   }
 
   /** Returns the number of items before `key`. */
   rank(key: string): number {
-    const order = this.#order;
-    return this.countWhile((each) => (order === null ? each < key : order(each, key)));
+    return this.#countBefore(key, this.#order?.(key) ?? null);
   }
 
   /** Returns the number of keys that pass `test`. These must precede all others. */
   countWhile(test: (key: string) => boolean): number {
+    return this.#countBefore('', (key) => (test(key) ? -1 : 1));
+  }
+
+  #countBefore(key: string, compare: Comparer): number {
     let node = this.#root;
     let rank = 0;
     while (node instanceof Branch) {
       const { children } = node;
-      const at = findChild(node, '', (_, separator) => !test(separator));
+      const at = findChild(node, key, compare);
       for (let i = 0; i < at; i++) rank += (children[i] as Node<T>).length;
       node = children[at] as Node<T>;
     }
-    return rank + findItem(node, '', test);
+    return rank + findItem(node, key, compare);
   }
 
   /** Returns the items with a rank in [from, to). */
@@ -90,14 +94,14 @@ export class KeyTree<T extends Keyed> {
 
   /** Returns a tree with `item`, which replaces any item with the same key. */
   with(item: T): KeyTree<T> {
-    const root = insert(this.#root, item, this.#order);
+    const root = insert(this.#root, item, this.#order?.(item.key) ?? null);
     if (width(root) <= nodeSizeMax) return new KeyTree(root, this.#order);
     const [left, bound, right] = split(root);
     return new KeyTree(new Branch([left, right], [bound], root.length), this.#order);
   }
 
   without(key: string): KeyTree<T> {
-    let root = remove(this.#root, key, this.#order);
+    let root = remove(this.#root, key, this.#order?.(key) ?? null);
     while (root instanceof Branch && root.children.length <= 1) root = root.children[0] ?? [];
     return new KeyTree(root, this.#order);
   }
@@ -122,27 +126,27 @@ const width = <T>(node: Node<T>): number =>
 function findChild(
   { separatorKeys }: Pick<Branch<never>, 'separatorKeys'>,
   key: string,
-  order: Order = null,
+  compare: Comparer = null,
 ): number {
   let low = 0;
   let high = separatorKeys.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const separator = separatorKeys[middle] as string;
-    if (order === null ? key < separator : order(key, separator)) high = middle;
+    if (compare === null ? key < separator : compare(separator) > 0) high = middle;
     else low = middle + 1;
   }
   return low;
 }
 
 /** Returns the index of the first item that is not before `key`. */
-export function findItem(items: readonly Keyed[], key: string, order: Order = null): number {
+export function findItem(items: readonly Keyed[], key: string, compare: Comparer = null): number {
   let low = 0;
   let high = items.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     const other = (items[middle] as Keyed).key;
-    if (order === null ? other < key : order(other, key)) low = middle + 1;
+    if (compare === null ? other < key : compare(other) < 0) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -170,15 +174,15 @@ function replaced<T>(items: readonly T[], at: number, item: T): T[] {
 }
 
 /** The result may be too wide by one, and the caller must then split it. */
-function insert<T extends Keyed>(node: Node<T>, item: T, order: Order): Node<T> {
+function insert<T extends Keyed>(node: Node<T>, item: T, compare: Comparer): Node<T> {
   if (!(node instanceof Branch)) {
-    const at = findItem(node, item.key, order);
+    const at = findItem(node, item.key, compare);
     return node[at]?.key === item.key ? replaced(node, at, item) : node.toSpliced(at, 0, item);
   }
   const { children, separatorKeys } = node;
-  const at = findChild(node, item.key, order);
+  const at = findChild(node, item.key, compare);
   const old = children[at] as Node<T>;
-  const child = insert(old, item, order);
+  const child = insert(old, item, compare);
   const length = node.length + child.length - old.length;
   if (width(child) <= nodeSizeMax)
     return new Branch(replaced(children, at, child), separatorKeys, length);
@@ -205,15 +209,15 @@ function split<T extends Keyed>(node: Node<T>): [Node<T>, string, Node<T>] {
   ];
 }
 
-function remove<T extends Keyed>(node: Node<T>, key: string, order: Order): Node<T> {
+function remove<T extends Keyed>(node: Node<T>, key: string, compare: Comparer): Node<T> {
   if (!(node instanceof Branch)) {
-    const at = findItem(node, key, order);
+    const at = findItem(node, key, compare);
     return node[at]?.key === key ? node.toSpliced(at, 1) : node;
   }
   const { children, separatorKeys } = node;
-  const at = findChild(node, key, order);
+  const at = findChild(node, key, compare);
   const old = children[at] as Node<T>;
-  const child = remove(old, key, order);
+  const child = remove(old, key, compare);
   if (child === old) return node;
   const length = node.length - 1;
   if (child.length > 0) return new Branch(replaced(children, at, child), separatorKeys, length);

@@ -1,10 +1,10 @@
 import {
   comparePaths,
+  createEtcdPathComparer,
   endOfSubtree,
   etcdDirectory,
   etcdKeyToPath,
   etcdPathToKey,
-  isEtcdPathBefore,
   isInEtcd,
   type Path,
   rootPath,
@@ -18,7 +18,7 @@ type KeyedFile<V> = { readonly key: string; readonly file: V };
 
 /** `files` must be in walk order. */
 export const createEtcdFiles = <V>(files: readonly KeyedFile<V>[]): KeyTree<KeyedFile<V>> =>
-  KeyTree.fromSorted(files, isEtcdPathBefore);
+  KeyTree.fromSorted(files, createEtcdPathComparer);
 
 const noKeys = createEtcdFiles<never>([]);
 const etcdEnd = endOfSubtree(etcdDirectory);
