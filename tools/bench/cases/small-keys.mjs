@@ -11,6 +11,8 @@ const watches = 2000;
 const gets = 20_000;
 /** A node has finished its background work once it uses less than `idleCpuMs` in `idleMs`. */
 const [idleMs, idleCpuMs] = [300, 10];
+/** doozer starts a snapshot within this time after a burst of writes. */
+const burstEndMs = 3500;
 
 const shared = { systems: ['doozer', 'etcd'], tool: 'etcd' };
 const cost = (key, unit, most) => ({ key, unit, target: { than: 'etcd', most } });
@@ -46,6 +48,7 @@ async function measureHistory({ cluster, kubeload }) {
     const before = readCpu();
     const { revision, keys: written } = await kubeload(command, flags);
     if (written !== flags.keys) throw new Error(`${written} of ${flags.keys} keys were written`);
+    await pause(burstEndMs);
     await until('the node does not become idle', isIdle, { everyMs: 0 });
     return { revision, us: ((readCpu() - before) * 1000) / written };
   };
