@@ -40,7 +40,7 @@ import {
 import type { LeaseCounts } from './lease-counts.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
-import type { TreeState } from './state.ts';
+import { emptyTree, type TreeState } from './state.ts';
 import { runAllSteps, type Steps, toSteps } from './steps.ts';
 import type { Directories } from './storage/directories.ts';
 import { FileMap } from './storage/file-map.ts';
@@ -59,6 +59,12 @@ const keyOf = (file: File): string | null => (isEtcdFile(file) ? file.key : null
  * under /etcd share one etcd revision.
  */
 export class Draft {
+  /**
+   * V8 fixes the layout of a class from the objects that exist when it creates the seventh. After a
+   * pause there might be none, and every later draft would be a slow dictionary.
+   */
+  static readonly layoutKeeper: Draft = new Draft(emptyTree());
+
   fileBytes: number;
   largeValueBytes: number;
   leaseBytes: number;
