@@ -9,7 +9,7 @@ import {
   put,
   validateInstance,
 } from '../../client/index.ts';
-import { formatInstance, instanceFile } from '../../core/services/index.ts';
+import { formatInstance, instanceFile, singletonId } from '../../core/services/index.ts';
 import { resolveAddress } from './address.ts';
 import { stayConnected } from './stay-connected.ts';
 
@@ -67,7 +67,6 @@ type SingletonTenure = {
   readonly killSignal: AbortSignal;
 };
 
-const singletonId = 'one';
 /**
  * The fractions of the lease that remain when the program is asked to stop, and when it is killed.
  */

@@ -1,7 +1,8 @@
 // `doozer backup status`: reports the backup as the nodes see it, so the caller needs no access to
 // the store.
-import { limits } from '../../base/index.ts';
+
 import type { Health } from '../../client/index.ts';
+import { evaluateBackup } from '../../core/health/index.ts';
 import { type ClusterSurvey, collectHealth, surveyCluster } from '../operators/survey.ts';
 import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
@@ -65,8 +66,7 @@ export function summariseBackup({
   const known = working ?? newestFirst[0];
   const proofs = copiers.toSorted((a, b) => (b.provedMs ?? 0) - (a.provedMs ?? 0));
   const newestMs = known?.newestMs ?? null;
-  // Nodes of 0.2.0 do not report an overdue upload as a problem.
-  const isBehind = (working?.behindMs ?? 0) >= limits.backupTakeoverMs;
+  const isBehind = working !== undefined && evaluateBackup(working) === 'behind';
   const problems = findProblems(healths, copiers);
   const verdict =
     working === undefined ? 'unhealthy' : problems.length > 0 || isBehind ? 'degraded' : 'healthy';

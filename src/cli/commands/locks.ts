@@ -1,26 +1,26 @@
 import { decodeUtf8, sanitiseProgramName } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
-import { writtenByField } from '../../protocol/native/index.ts';
+import { formatClient, writtenByField } from '../../protocol/native/index.ts';
+import { findLocks } from '../operators/find-locks.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
 import { bytesField } from '../output/output.ts';
 import { resolveHoldDirectory } from '../process/hold.ts';
 import type { Subcommand } from '../subcommand.ts';
 
-/** Matches the files that `client.lock` creates for holders and waiters. */
-const lockFilePattern = /^(.*)\/[0-9]{16}$/;
-
 export const locks: Subcommand = {
   name: 'locks',
   argumentNames: ['[name]'],
   summary: 'list lock holders and waiters',
-  help: `Prints one line for each holder and waiter, in queue order, for all locks below /lock or only for the lock <name>.
-<name> is a path or a bare name, as in "doozer lock".
+  help: `Prints one line for each holder and waiter, in queue order, for all locks below /lock or only for those at or below
+<name>. <name> is a path, a glob or a bare name, as in "doozer lock". Read-write locks and semaphores can have several
+holders. Elections are below /election, and the locks and elections of etcd clients below /etcd; "doozer locks /" reads
+the whole tree.
 
   FOR      how long ago the lock was requested
   PROCESS  the contents of the lock file; "doozer lock" writes the host name and process id
 
-To take a lock from its holder, delete its file: doozer del PATH -1
+To take a lock from a holder, delete its file: doozer del PATH -1
 
 Exit status 1 if no lock is held.
 
@@ -28,22 +28,15 @@ With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a valu
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, printNotice, print }, [name]) => {
     const directory = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');
-    const client = await connect();
+    const entries = await findLocks(await connect(), directory);
     const rows: string[][] = [];
-    let last = '';
-    let count = 0;
-    for await (const file of client.walk(`${directory}/**`)) {
-      const lock = lockFilePattern.exec(file.path)?.[1];
-      if (lock === undefined) continue;
-      const isHeld = lock !== last;
-      last = lock;
-      count++;
+    for (const { file, isHeld } of entries) {
       if (isJson) {
         const value = bytesField('value', file.body);
         await print('', { path: file.path, held: isHeld, ...value, ...writtenByField(file.by) });
       } else rows.push(toRow(file, isHeld));
     }
-    if (count === 0) {
+    if (entries.length === 0) {
       printNotice(`doozer: no locks are held below ${directory}`);
       return status.not;
     }
@@ -59,6 +52,6 @@ function toRow({ body, by, path }: WalkedFile, isHeld: boolean): string[] {
     isHeld ? 'held' : 'waits',
     formatElapsed(by ? Date.now() - by.time : null),
     sanitiseProgramName(decodeUtf8(body)) || '-',
-    !by ? '-' : [by.name, by.address].filter((part) => part !== '').join(' at '),
+    !by ? '-' : formatClient(by),
   ];
 }

@@ -13,6 +13,7 @@ import {
   checkServiceName,
   createRoute,
   enabledRouteOptions,
+  formatRouteHost,
   formatRoutes,
   type HostRoutes,
   normaliseRouteHost,
@@ -218,7 +219,7 @@ async function print(context: CommandContext): Promise<number> {
   for await (const { body, path } of client.walk(`${routesDirectory}/*`)) {
     const known = parsePath(path);
     const name = known === null ? path : baseName(known);
-    const host = name.startsWith(`${wildcardLabel}.`) ? `*${name.slice(1)}` : name;
+    const host = formatRouteHost(name);
     const routes = parseRouteFile(name, body);
     if (typeof routes === 'string') {
       context.printNotice(`doozer: ${path} is not a valid route file: ${routes}`);

@@ -3,6 +3,8 @@ import { applyServiceChange, type Client } from '../../client/index.ts';
 import {
   checkServiceName,
   defaultWeight,
+  excludesAddress,
+  explainInstance,
   type ListedInstance,
   listedFromJson,
   listedState,
@@ -65,7 +67,7 @@ Exit status 1 if the service or instance does not exist.`,
     if (weight !== null) return setWeight(context, weight, service, instance);
     const all = await loadServices(context, service);
     if (service === undefined) return printAll(context, all);
-    return printOne(context, service, selectInstances(all, service, instance));
+    return printOne(context, service, selectInstances(all, service, instance), all);
   },
 };
 
@@ -190,11 +192,14 @@ async function printOne(
   context: CommandContext,
   service: string,
   instances: readonly ListedInstance[],
+  all: Services,
 ): Promise<number> {
   if (context.isJson) await printJson(context, service, instances);
   else {
     const titles = ['INSTANCE', 'ADDRESS', 'STATE', 'FOR', 'WEIGHT', 'TAGS', 'WHY'];
-    await context.terminal.write(formatTable([titles, ...instances.map(instanceRow)]));
+    const excluded = findExcludedAddresses(all.get(service) ?? []);
+    const rows = instances.map((each) => instanceRow(each, excluded));
+    await context.terminal.write(formatTable([titles, ...rows]));
   }
   return status.done;
 }
@@ -227,7 +232,7 @@ function serviceRow(name: string, instances: readonly ListedInstance[]): string[
   const problem =
     first === undefined
       ? ''
-      : `${first.id} ${listedState(first)}${sanitise(describeProblem(first), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
+      : `${first.id} ${listedState(first)}${sanitise(explainInstance(first, findExcludedAddresses(instances)), ': ')}${more.length > 0 ? `, and ${more.length} more` : ''}`;
   return [
     name,
     `${passing.length} of ${instances.length}`,
@@ -236,7 +241,7 @@ function serviceRow(name: string, instances: readonly ListedInstance[]): string[
   ];
 }
 
-function instanceRow(each: ListedInstance): string[] {
+function instanceRow(each: ListedInstance, excluded: ReadonlySet<string>): string[] {
   const { id, instance, sinceMs, weight } = each;
   return [
     id,
@@ -245,12 +250,16 @@ function instanceRow(each: ListedInstance): string[] {
     formatElapsed(sinceMs === null ? null : Date.now() - sinceMs),
     String(weight),
     sanitise(instance?.tags.join(',') ?? '') || '-',
-    sanitise(describeProblem(each)),
+    sanitise(explainInstance(each, excluded)),
   ];
 }
 
-const describeProblem = ({ instance, trouble, weightError }: ListedInstance): string =>
-  trouble ?? [instance?.reason, weightError].filter(Boolean).join('; ');
+const findExcludedAddresses = (instances: readonly ListedInstance[]): Set<string> =>
+  new Set(
+    instances
+      .filter((each) => excludesAddress(listedState(each)))
+      .map(({ instance }) => instance?.address ?? ''),
+  );
 
 /**
  * Removes control characters from text that an instance supplied, so that it cannot control the

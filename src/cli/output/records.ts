@@ -1,5 +1,5 @@
 import type { Event } from '../../client/index.ts';
-import { writtenByField } from '../../protocol/native/index.ts';
+import { formatClient, writtenByField } from '../../protocol/native/index.ts';
 import { bytesField, type Json } from './output.ts';
 
 const words = { set: 'set', delete: 'del', nop: '' } as const satisfies Record<
@@ -25,7 +25,7 @@ export function recordJson({ body, by, kind, path, revision }: Event): Json {
 }
 
 export const formatAuthor = (by: Event['by']): string =>
-  by ? [by.name, by.address].filter((part) => part !== '').join(' at ') : 'the cluster itself';
+  by ? formatClient(by) : 'the cluster itself';
 
 /** Help text for the commands that print a file's writer. */
 export const byHelp = `"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the writer is known.`;

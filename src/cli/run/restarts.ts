@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client, Lease } from '../../client/index.ts';
+import { singletonId } from '../../core/services/index.ts';
 import { durationText } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { describeThisProcess } from '../process/hold.ts';
@@ -54,9 +55,6 @@ async function reportFailure(client: Client, file: string, failure: string): Pro
   if (request === null || request.lease === 0) return;
   await client.set(file, failed + failure, request.revision, { lease: request.lease });
 }
-
-/** The instance id of a `--one` run, whether or not it is registered as a service. */
-const singletonId = 'one';
 
 /** Creates a restart request. @throws CliError if another client has one pending. */
 async function requestRestart(

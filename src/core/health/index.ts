@@ -4,6 +4,7 @@
 // view always agree.
 export type { Alarm, AlarmListener } from './alarms.ts';
 export { Alarms } from './alarms.ts';
+export { type BackupCondition, evaluateBackup } from './backup.ts';
 export type {
   ClusterAlarm,
   ClusterEvaluation,

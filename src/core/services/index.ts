@@ -16,7 +16,13 @@ export {
 } from './instance.ts';
 export { formatIp, parseIp } from './ip.ts';
 export type { ListedState } from './listed.ts';
-export { listedFromJson, listedState, listedToJson } from './listed.ts';
+export {
+  excludesAddress,
+  explainInstance,
+  listedFromJson,
+  listedState,
+  listedToJson,
+} from './listed.ts';
 export type { ServicePath } from './names.ts';
 export {
   checkServiceName,
@@ -27,6 +33,7 @@ export {
   parseServicePath,
   serviceDirectory,
   servicesDirectory,
+  singletonId,
   toServiceName,
   weightFile,
 } from './names.ts';
@@ -35,6 +42,7 @@ export {
   anyHost,
   createRoute,
   enabledRouteOptions,
+  formatRouteHost,
   formatRoutes,
   inferServiceFromHost,
   matchRoute,

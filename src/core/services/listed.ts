@@ -51,3 +51,20 @@ export function listedState({ instance, isGone, trouble, weight }: ListedInstanc
   if (instance === null || trouble !== null) return 'ignored';
   return weight === 0 ? 'out' : instance.state;
 }
+
+/** Returns true if an instance in this state keeps requests from all instances at its address. */
+export const excludesAddress = (state: ListedState): boolean =>
+  state === 'out' || state === 'draining';
+
+/** Returns an instance's problems, or an empty string. `excludesAddress` selects `excludedAddresses`. */
+export function explainInstance(
+  listed: ListedInstance,
+  excludedAddresses: ReadonlySet<string>,
+): string {
+  const { instance, trouble, weightError } = listed;
+  const isShadowed =
+    ['passing', 'failing'].includes(listedState(listed)) &&
+    excludedAddresses.has(instance?.address ?? '');
+  const shadow = isShadowed && 'gets no requests: another instance drains this address';
+  return trouble ?? [shadow, instance?.reason, weightError].filter(Boolean).join('; ');
+}

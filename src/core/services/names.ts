@@ -6,6 +6,8 @@ import { baseName, type Glob, joinPath, type Path, parentPath, path } from '../p
  */
 export const servicesDirectory: Path = path('/service');
 const weightSuffix = '.weight';
+/** The instance id that `doozer run --one` uses on every machine. */
+export const singletonId = 'one';
 
 /**
  * Validates a service or instance name, which must be a DNS label. Returns a human-readable reason,

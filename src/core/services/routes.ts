@@ -55,6 +55,9 @@ export const routesDirectory: Path = path('/route');
 export const anyHost = '-';
 /** The file of the host `*.example.com` is named `+.example.com`, because paths cannot contain `*`. */
 export const wildcardLabel = '+';
+/** Returns the host that a route file with this name serves. */
+export const formatRouteHost = (name: string): string =>
+  name.startsWith(`${wildcardLabel}.`) ? `*${name.slice(1)}` : name;
 /** `host` must already be validated. */
 export const routeFile = (host: string): Path => joinPath(routesDirectory, host);
 

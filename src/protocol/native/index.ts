@@ -54,4 +54,4 @@ export type {
   WrittenBy,
 } from './types.ts';
 export { relations } from './types.ts';
-export { formatTimestamp, formatWrittenBy, writtenByField } from './written-by.ts';
+export { formatClient, formatTimestamp, formatWrittenBy, writtenByField } from './written-by.ts';

@@ -7,8 +7,11 @@ export const formatTimestamp = (ms: number): string =>
 
 /** Formats an author for display: `deploy at 10.0.0.7, 2026-12-23T14:05:07Z`. */
 export const formatWrittenBy = ({ name, address, time }: WrittenBy): string =>
-  `${[name, address].filter((part) => part !== '').join(' at ')}, ${formatTimestamp(time)}`;
+  `${formatClient({ name, address })}, ${formatTimestamp(time)}`;
 
 /** Returns the JSON field `by`, or an empty object if the author is unknown. */
 export const writtenByField = (by: WrittenBy | null | undefined) =>
   by ? { by: { name: by.name, address: by.address, time: formatTimestamp(by.time) } } : {};
+
+export const formatClient = ({ name, address }: Pick<WrittenBy, 'name' | 'address'>): string =>
+  [name, address].filter((part) => part !== '').join(' at ');

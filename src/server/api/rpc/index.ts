@@ -32,6 +32,7 @@ export { Reservation } from './memory/reservation.ts';
 export { SendBufferMeter } from './memory/send-buffer.ts';
 export type { NodeInfo } from './native/answers.ts';
 export { closeCodes, NativeConnection } from './native/connection.ts';
+export { classifyLease } from './native/inventory.ts';
 export type { NativeSession, NativeSink } from './native/session.ts';
 export type { HandshakeResult, ServerDeps } from './server.ts';
 export { Server } from './server.ts';

@@ -8,13 +8,7 @@ import {
 } from '../../../base/index.ts';
 import { compileGlob, type Path } from '../../../core/paths/index.ts';
 import type { Scan, View } from '../../../core/tree/index.ts';
-import {
-  bodyLength,
-  fileAt,
-  isLoaded,
-  isSingleFileLease,
-  leaseKey,
-} from '../../../core/tree/index.ts';
+import { bodyLength, fileAt, isLoaded, leaseKey } from '../../../core/tree/index.ts';
 import { formatWrittenBy } from '../../../protocol/native/index.ts';
 import {
   type Cancel,
@@ -23,6 +17,7 @@ import {
   type Lane,
   runScan,
 } from '../../node/index.ts';
+import { classifyLease } from '../rpc/index.ts';
 import type { EtcdFacts, FileCard } from './messages.ts';
 import { type ListTotals, type LiveList, OpenLists } from './open-lists.ts';
 import type { OpenReports } from './reports/open-reports.ts';
@@ -262,7 +257,7 @@ function createFileCard(view: View, path: Path, etcd: EtcdFacts | null): FileCar
               id: lease.id,
               lengthMs: lease.lengthMs,
               files: lease.files.size,
-              isSession: lease.session !== null && !isSingleFileLease(lease),
+              isSession: classifyLease(view, lease).kind === 'session',
             },
     },
   };

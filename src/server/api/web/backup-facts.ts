@@ -1,20 +1,10 @@
-import { limits } from '../../../base/index.ts';
-import type { BackupHealth, NodeHealth } from '../../../protocol/native/index.ts';
+import { type BackupCondition, evaluateBackup } from '../../../core/health/index.ts';
+import type { NodeHealth } from '../../../protocol/native/index.ts';
 
 /** The state of the backup, as far as this node has verified it. */
 export type BackupFacts = {
   /** `elsewhere` means that only other members have a backup store. Only `current` is healthy. */
-  readonly status:
-    | 'none'
-    | 'elsewhere'
-    | 'replica'
-    | 'starting'
-    | 'standby'
-    | 'current'
-    | 'behind'
-    | 'unrestorable'
-    | 'failing'
-    | 'stopped';
+  readonly status: BackupCondition | 'none' | 'elsewhere' | 'replica';
   readonly problem: string | null;
   /** `null` if this node has no backup store. */
   readonly details: {
@@ -38,7 +28,7 @@ export function toBackupFacts(
   const toAge = (atMs: number | null): number | null =>
     atMs === null || clockMs === null ? null : Math.max(0, clockMs - atMs);
   return {
-    status: toStatus(backup),
+    status: evaluateBackup(backup),
     problem: backup.trouble ?? backup.proofTrouble,
     details: {
       store: backup.store,
@@ -48,13 +38,4 @@ export function toBackupFacts(
       behindMs: backup.behindMs,
     },
   };
-}
-
-function toStatus(backup: BackupHealth): BackupFacts['status'] {
-  const { state, behindMs, newestMs, proofTrouble, trouble } = backup;
-  if (state === 'stopped' || state === 'failing') return state;
-  if (proofTrouble !== null) return 'unrestorable';
-  if (trouble !== null || behindMs >= limits.backupTakeoverMs) return 'behind';
-  if (state !== 'copying') return state;
-  return newestMs === null ? 'starting' : 'current';
 }

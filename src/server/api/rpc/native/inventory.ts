@@ -65,11 +65,19 @@ export function* scanLeasePage(
   return { kind: 'leaseList', tag, leases, next: null };
 }
 
-function toLeaseEntry({ etcd }: View, lease: VisibleLease): LeaseEntry {
-  const { id, owner, address, lengthMs, files, session } = lease;
+function toLeaseEntry(view: View, lease: VisibleLease): LeaseEntry {
+  const { id, owner, address, lengthMs, files } = lease;
   const [[firstPath = null] = []] = files.entries();
+  const { kind, etcdId } = classifyLease(view, lease);
+  return { id, kind, owner, address, lengthMs, files: files.size, firstPath, etcdId };
+}
+
+/** Returns what a lease was granted for. A session is a lease that counts towards the limit on sessions. */
+export function classifyLease(
+  { etcd }: Pick<View, 'etcd'>,
+  { id, session }: Pick<VisibleLease, 'id' | 'session'>,
+): Pick<LeaseEntry, 'kind' | 'etcdId'> {
   const etcdId = etcd?.leasesByTreeId.get(String(id))?.id.toString(16) ?? null;
   const isSession = leasePoolFor(session?.window ?? 0) === 'sessions';
-  const kind = etcdId !== null ? 'etcd' : isSession ? 'session' : 'lease';
-  return { id, kind, owner, address, lengthMs, files: files.size, firstPath, etcdId };
+  return { kind: etcdId !== null ? 'etcd' : isSession ? 'session' : 'lease', etcdId };
 }

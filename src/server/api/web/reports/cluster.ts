@@ -1,19 +1,16 @@
-import { path } from '../../../../core/paths/index.ts';
 import {
   instanceFile,
   parseInstance,
   parseWeight,
+  singletonId,
   weightFile,
 } from '../../../../core/services/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { listAccess } from './access.ts';
 import { type ReportContext, truncateText } from './context.ts';
-import { type LockQueue, scanLocksBelow, toLockRow } from './lock-queues.ts';
+import { type StoredQueue, scanProgramLocks, toLockRow } from './lock-queues.ts';
 import { Pager, toSortKey } from './pager.ts';
 import type { ClientRow, ProgramRow, Report, ReportQuery, RowPage } from './types.ts';
-
-/** The instance id that `doozer run --one` uses on every machine. */
-const singletonId = 'one';
 
 export function* reportCluster(context: ReportContext, query: ReportQuery): Scan<Report> {
   const programs = yield* listPrograms(context);
@@ -25,10 +22,9 @@ export function* reportCluster(context: ReportContext, query: ReportQuery): Scan
 
 function* listPrograms(context: ReportContext): Scan<RowPage<ProgramRow>> {
   const pager = new Pager<ProgramRow>();
-  for (const queue of (yield* scanLocksBelow(context, path('/run'))).values()) {
+  for (const queue of (yield* scanProgramLocks(context)).values()) {
     yield 1;
-    if (queue.lowestTokenEntry.kind !== 'program') continue;
-    const [, , name = ''] = queue.lowestTokenEntry.lock.split('/');
+    const [, , name = ''] = queue.first.lock.split('/');
     const instance = readInstance(context, name, queue);
     pager.add(name, { name, instance, lock: yield* toLockRow(context, queue) });
   }
@@ -38,11 +34,11 @@ function* listPrograms(context: ReportContext): Scan<RowPage<ProgramRow>> {
 function readInstance(
   { view }: ReportContext,
   name: string,
-  { lowestTokenEntry: first }: LockQueue,
+  { first }: StoredQueue,
 ): ProgramRow['instance'] {
   const file = view.files.get(instanceFile(name, singletonId));
   // A file on another lease says nothing about the current holder.
-  const instance = file?.lease === first.lease.id ? parseInstance(file.body) : '';
+  const instance = file?.lease === first.file.lease ? parseInstance(file.body) : '';
   if (typeof instance === 'string') return null;
   const weight = view.files.get(weightFile(name, singletonId));
   const isOut = weight !== undefined && parseWeight(weight.body) === 0;

@@ -1,6 +1,7 @@
 import { type LeaseId, limits } from '../../../../base/index.ts';
 import { rootPath } from '../../../../core/paths/index.ts';
-import { isSingleFileLease, type Lease, leaseKey, type Scan } from '../../../../core/tree/index.ts';
+import { type Lease, leaseKey, type Scan } from '../../../../core/tree/index.ts';
+import { classifyLease } from '../../rpc/index.ts';
 import type { ReportContext } from './context.ts';
 import { containsWords, Pager, toSortKey } from './pager.ts';
 import type { LeaseRow, Report, ReportQuery } from './types.ts';
@@ -25,7 +26,7 @@ function* toLeaseRow(
 ): Scan<LeaseRow | null> {
   if (scope?.maySeeLease(lease) === false) return null;
   const { id, owner, lengthMs } = lease;
-  const etcdId = state.etcd?.leasesByTreeId.get(String(id))?.id.toString(16) ?? null;
+  const { kind, etcdId } = classifyLease(state, lease);
   const texts = [String(id), owner, etcdId ?? ''];
   const paths: string[] = [];
   let isMatch = containsWords(words, texts);
@@ -36,11 +37,7 @@ function* toLeaseRow(
     else if (isMatch) break;
     isMatch ||= containsWords(words, [...texts, path]);
   }
-  if (!isMatch) return null;
-  const row = { id, owner, lengthMs, files: lease.files.size, paths };
-  if (etcdId !== null) return { ...row, kind: 'etcd', etcdId };
-  const isSession = lease.session !== null && !isSingleFileLease(lease);
-  return { ...row, kind: isSession ? 'session' : 'lease', etcdId };
+  return isMatch ? { id, owner, lengthMs, files: lease.files.size, paths, kind, etcdId } : null;
 }
 
 export function* reportLeases(context: ReportContext, query: ReportQuery): Scan<Report> {

@@ -1,9 +1,9 @@
 import type { Scan } from '../../../../core/tree/index.ts';
+import { formatClient } from '../../../../protocol/native/index.ts';
 import type { ReportContext } from './context.ts';
 import {
-  formatAuthor,
-  type LockQueue,
-  type QueueEntry,
+  type StoredEntry,
+  type StoredQueue,
   scanLocks,
   toLockEntry,
   toLockRow,
@@ -11,17 +11,17 @@ import {
 import { Pager, toSortKey } from './pager.ts';
 import type { LockEntry, LockRow, Report, ReportQuery } from './types.ts';
 
-const toSearchTexts = (context: ReportContext, { path, file, token }: QueueEntry): string[] => [
+const toSearchTexts = (context: ReportContext, { path, file, token }: StoredEntry): string[] => [
   path,
   context.previewValue(file),
-  formatAuthor(file),
+  file.by ? formatClient(file.by) : '',
   String(token),
 ];
 
 function* hasMatch(
   context: ReportContext,
   pager: Pager<LockRow>,
-  { entries }: LockQueue,
+  { entries }: StoredQueue,
 ): Scan<boolean> {
   for (const entry of entries) {
     if (pager.matchesSearch(() => toSearchTexts(context, entry))) return true;

@@ -1,10 +1,10 @@
 import { baseName, type Path, parentPath } from '../../../../core/paths/index.ts';
 import {
   enabledRouteOptions,
+  formatRouteHost,
   parseRouteFile,
   type Route,
   routesDirectory,
-  wildcardLabel,
 } from '../../../../core/services/index.ts';
 import type { Scan } from '../../../../core/tree/index.ts';
 import { truncateText } from './context.ts';
@@ -37,7 +37,7 @@ function* addHost(
   const file = context.view.files.get(path);
   if (file === undefined) return;
   const name = baseName(path);
-  const host = name.startsWith(`${wildcardLabel}.`) ? `*${name.slice(1)}` : name;
+  const host = formatRouteHost(name);
   const routes = parseRouteFile(name, file.body);
   if (typeof routes === 'string') {
     const row = { path, host, prefix: '', service: '', tag: null, options: [], reason: routes };

@@ -1,5 +1,7 @@
 import { limits } from '../../../../base/index.ts';
 import {
+  excludesAddress,
+  explainInstance,
   instanceFile,
   type ListedInstance,
   type ListedState,
@@ -52,7 +54,7 @@ export function* summariseService(
     const { address = '', tags: own = [] } = listed.instance ?? {};
     yield 1 + own.length;
     const state = listedState(listed);
-    if (state === 'out' || state === 'draining') excludedAddresses.add(address);
+    if (excludesAddress(state)) excludedAddresses.add(address);
     if (tag !== null && !own.includes(tag)) continue;
     states[state] = (states[state] ?? 0) + 1;
     if (state !== 'ignored' && listed.weight > 0) candidates.push({ address, state });
@@ -107,19 +109,15 @@ function toInstanceRow(
   listed: ListedInstance,
   summary: ServiceSummary | null,
 ): InstanceRow {
-  const { id, instance, sinceMs, trouble, weight, weightError } = listed;
-  const { address = '', reason = '', tags = [], version = '' } = instance ?? {};
-  const status = listedState(listed);
-  const isShadowed =
-    ['passing', 'failing'].includes(status) && summary?.excludedAddresses.has(address);
-  const shadow = isShadowed && 'gets no requests: another instance drains this address';
+  const { id, instance, sinceMs, weight } = listed;
+  const { address = '', tags = [], version = '' } = instance ?? {};
   return {
     id,
-    status,
+    status: listedState(listed),
     address,
     version: truncateText(version),
     tags: tags.slice(0, limits.webReportItems).map(truncateText),
-    reason: truncateText(trouble ?? [shadow, reason, weightError].filter(Boolean).join('; ')),
+    reason: truncateText(explainInstance(listed, summary?.excludedAddresses ?? new Set())),
     weight,
     weightRevision: view.files.get(weightFile(service, id))?.changed ?? 0,
     sinceMs,

@@ -1,4 +1,5 @@
 // The queries of the Services, Locks and Cluster pages, and the reports that answer them.
+import type { LockKind as EntryKind } from '../../../../core/locks/index.ts';
 import type { ListedState } from '../../../../core/services/index.ts';
 
 export const reportNames = [
@@ -96,14 +97,7 @@ export type LockEntry = {
   readonly lease: number | null;
 };
 
-export type LockKind =
-  | 'lock'
-  | 'semaphore'
-  | 'election'
-  | 'program'
-  | 'read-write'
-  | 'http'
-  | 'etcd';
+export type LockKind = EntryKind | 'semaphore';
 
 export type LockRow = {
   /** The `subject` of the lock's own page. */

@@ -1,10 +1,9 @@
 import { afterEach, expect, test } from 'vitest';
-import { WebSocket } from 'ws';
-import type { Report } from '../../../../../src/server/api/web/reports/types.ts';
 import type { DaemonOptions } from '../../../../../src/server/daemon/index.ts';
 import { eventually } from '../../../../support/until.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
+import { fetchReport } from '../support/fetch-report.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -28,21 +27,7 @@ async function startNode(options: Partial<DaemonOptions>) {
     return { status: response.status, ...((await response.json()) as object) };
   };
   const read = (query: object, secret = usual) =>
-    new Promise<Report>((resolve, reject) => {
-      const socket = new WebSocket(`ws://${node.webAddress}/$live`, { headers: toHeaders(secret) });
-      socket.on('error', reject).on('open', () => {
-        for (const request of [{ kind: 'hello' }, { kind: 'report', query }])
-          socket.send(JSON.stringify(request));
-      });
-      socket.on('message', (data) => {
-        const found = JSON.parse(String(data)).find(
-          ({ kind }: { kind: string }) => kind === 'report',
-        );
-        if (found === undefined) return;
-        resolve(found.report);
-        socket.close();
-      });
-    });
+    fetchReport(node.webAddress, query, toHeaders(secret));
   return { node, connect, call, read, client: await connect(usual) };
 }
 
