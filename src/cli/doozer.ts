@@ -3,6 +3,7 @@ import { uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
 import { getBootUri, getUri, withDefaultAddressHint } from './arguments/cluster-address.ts';
 import { ignoredFlags, parseCommandLine, usedFlags } from './arguments/command-line.ts';
+import { getDurationFlag } from './arguments/durations.ts';
 import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/flags.ts';
 import { getNumberFlag } from './arguments/numbers.ts';
 import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
@@ -160,11 +161,11 @@ async function withClient(
     flags,
     // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
-    timeoutMs: Math.max(0, getNumberFlag(flags, 't') ?? 0),
+    timeoutMs: Math.max(0, getDurationFlag(flags, 't') ?? 0),
     uri: getUri(flags, terminal),
     bootUri: getBootUri(flags, terminal),
-    leaseLengthMs: getNumberFlag(flags, 'length'),
-    graceMs: getNumberFlag(flags, 'grace'),
+    leaseLengthMs: getDurationFlag(flags, 'length'),
+    graceMs: getDurationFlag(flags, 'grace'),
     subcommands: allSubcommands,
     formatHelp: (name) => subcommandHelp(commandGroups, name),
   };

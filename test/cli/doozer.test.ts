@@ -464,7 +464,7 @@ describe('the doozer command line', () => {
   });
 
   it('names the expected format of a numeric option', async () => {
-    const line = 'invalid value "5" for --timeout: expected a duration, such as 300ms or 1m30s';
-    expect(await run(['wait', '-t', '5', '/a'])).toMatchObject(result(2, '', `doozer: ${line}\n`));
+    const line = 'invalid value "5x" for --timeout: expected a duration, such as 30s';
+    expect(await run(['wait', '-t', '5x', '/a'])).toMatchObject(result(2, '', `doozer: ${line}\n`));
   });
 });

@@ -48,7 +48,7 @@ it('runs once for a burst, and again for a change during that run', async () => 
 it.each([
   ['watch /a --initial', '--initial needs a program'],
   ['watch /a --debounce 1s', '--debounce needs a program'],
-  ['watch /a --debounce 5 -- reload', 'invalid --debounce "5"'],
+  ['watch /a --debounce 1d -- reload', '"1d" for --debounce: expected a duration from 1 ms to 1 h'],
 ])('rejects "%s"', async (line, message) => {
   expect((await run(line)).errors).toContain(message);
 });

@@ -3,15 +3,9 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { CheckSchedule, HealthCheck, ScheduledCheck } from '../../agent/registration/index.ts';
-import {
-  decodeTextFile,
-  errorMessage,
-  limits,
-  parseDuration,
-  truncateForMessage,
-} from '../../base/index.ts';
+import { decodeTextFile, errorMessage, limits, truncateForMessage } from '../../base/index.ts';
 import { maskSecrets } from '../process/process-name.ts';
-import { durationText } from './durations.ts';
+import { type DurationRule, getDurationFlag } from './durations.ts';
 import type { Flag } from './flags.ts';
 import { allGiven, lastGiven, type ParsedFlags } from './flags.ts';
 
@@ -36,6 +30,12 @@ export const aliveFlags: readonly Flag[] = [
   { name: 'alive-timeout', valuePlaceholder: 'duration', description: 'how long a liveness check may take (default 2s)' },
   { name: 'alive-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the program is restarted (default 3)' },
 ];
+
+const timeRule: DurationRule = {
+  minMs: limits.checkTimeMsMin,
+  maxMs: limits.checkTimeMsMax,
+  toError: (problem) => new TypeError(problem),
+};
 
 type ParsedCheck = ScheduledCheck & { readonly needsPort: boolean };
 
@@ -69,7 +69,8 @@ export async function parseChecks(
       throw new TypeError(`--${stray} needs a check, such as --${option} http:/health`);
     }
     const schedule = parseSchedule(flags, option);
-    const timeoutMs = parseTime(flags, `${option}-timeout`) ?? limits.checkTimeoutMs;
+    const timeoutMs =
+      getDurationFlag(flags, `${option}-timeout`, timeRule) ?? limits.checkTimeoutMs;
     const probe: ScheduledCheck['probe'] = async (address, hostHeader, signal) => {
       if (parsed.kind === 'cmd') {
         const { runCheckCommand } = await import('../../agent/supervisor/index.ts');
@@ -87,23 +88,13 @@ export async function parseChecks(
 }
 
 function parseSchedule(flags: Flags, option: CheckName): CheckSchedule {
-  const intervalMs = parseTime(flags, `${option}-interval`);
+  const intervalMs = getDurationFlag(flags, `${option}-interval`, timeRule);
   return {
     intervalMs: intervalMs ?? limits.checkEveryMs,
     retryMs: intervalMs ?? limits.checkRetryMs,
     failureThreshold: parseCount(flags, `${option}-failures`) ?? limits.checksFailedMax,
     successThreshold: parseCount(flags, `${option}-successes`) ?? 1,
   };
-}
-
-function parseTime(flags: Flags, name: string): number | null {
-  const text = lastGiven(flags, name);
-  if (text === null) return null;
-  const ms = parseDuration(text);
-  const { checkTimeMsMax: max, checkTimeMsMin: min } = limits;
-  if (ms !== null && ms >= min && ms <= max) return ms;
-  const expected = `expected a duration from ${durationText(min)} to ${durationText(max)}, such as 5s`;
-  throw new TypeError(`invalid --${name} ${truncateForMessage(text)}: ${expected}`);
 }
 
 function parseCount(flags: Flags, name: string): number | null {

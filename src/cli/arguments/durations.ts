@@ -1,5 +1,6 @@
-import { limits, parseDuration } from '../../base/index.ts';
+import { limits, parseDuration, truncateForMessage } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
+import { lastGiven, type ParsedFlags } from './flags.ts';
 
 const hourMs = 3_600_000;
 /** Formats a duration, for example as `24 h`, `5 s`, `1.5 s` or `250 ms`. */
@@ -27,12 +28,58 @@ export function parseLongDuration(text: string): number | null {
   return Number.isFinite(spanMs) ? spanMs : null;
 }
 
-/** Parses the length of a lease. A bare number is seconds, as in etcdctl. @throws CliError */
+/** Parses any form of duration: with units from `ns` to `w`, or a number of seconds. Returns `null` if it is invalid. */
+export function parseAnyDuration(text: string): number | null {
+  const isNumber = /^[+-]?([0-9]+(\.[0-9]*)?|\.[0-9]+)(e[+-]?[0-9]+)?$/i.test(text);
+  const ms = isNumber ? Number(text) * 1000 : (parseDuration(text) ?? parseLongDuration(text));
+  return Number.isFinite(ms) ? ms : null;
+}
+
+export type DurationRule = {
+  readonly minMs?: number;
+  readonly maxMs?: number;
+  /** Creates the error, for a command with its own prefix or exit status. */
+  readonly toError?: (problem: string) => Error;
+};
+
+/** The `minMs` of a duration that must be more than 0. */
+export const positiveMs = Number.MIN_VALUE;
+
+/** Parses the value of the option or argument `name`, in ms. @throws CliError, or that of `toError`. */
+export function parseDurationOption(text: string, name: string, rule: DurationRule = {}): number {
+  const { minMs = -Infinity, maxMs = Infinity, toError } = rule;
+  const ms = parseAnyDuration(text);
+  if (ms !== null && ms >= minMs && ms <= maxMs) return ms;
+  const problem = `invalid value "${truncateForMessage(text)}" for ${name}: expected ${describeRange(minMs, maxMs)}, such as 30s`;
+  throw toError?.(problem) ?? new CliError(`doozer: ${problem}`);
+}
+
+function describeRange(minMs: number, maxMs: number): string {
+  if (maxMs < Infinity) return `a duration from ${durationText(minMs)} to ${durationText(maxMs)}`;
+  if (minMs < 0) return 'a duration';
+  return minMs === 0 ? 'a duration of 0 or more' : 'a positive duration';
+}
+
+/** Returns the value of a duration flag in ms, or `null` if it was not given. @throws Like `parseDurationOption`. */
+export function getDurationFlag(
+  flags: Pick<ParsedFlags, 'given'>,
+  name: string,
+  rule?: DurationRule,
+): number | null {
+  const text = lastGiven(flags, name);
+  return text === null
+    ? null
+    : parseDurationOption(text, `--${name === 't' ? 'timeout' : name}`, rule);
+}
+
+/** Returns the `validate` function of a duration flag. */
+export const durationValidator =
+  (name: string) =>
+  (flags: Pick<ParsedFlags, 'given'>): void =>
+    void getDurationFlag(flags, name);
+
+/** Parses the length of a lease. @throws CliError */
 export function parseLeaseLength(text: string, name: string): number {
-  const ms = parseLongDuration(/^[0-9]+$/.test(text) ? `${text}s` : text);
-  const { leaseLengthMsMax: max, leaseLengthMsMin: min } = limits;
-  if (ms !== null && ms >= min && ms <= max) return Math.ceil(ms);
-  throw new CliError(
-    `Error: invalid ${name} "${text}": expected a duration from ${durationText(min)} to ${durationText(max)}, such as 30s`,
-  );
+  const { leaseLengthMsMax: maxMs, leaseLengthMsMin: minMs } = limits;
+  return Math.ceil(parseDurationOption(text, name, { minMs, maxMs }));
 }

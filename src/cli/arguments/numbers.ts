@@ -1,5 +1,3 @@
-// Parses numeric arguments and flag values.
-import { parseDuration } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { lastGiven, type ParsedFlags, spellFlag } from './flags.ts';
 
@@ -25,16 +23,11 @@ export function parseRevisionArgument(text: string): number {
   );
 }
 
-const duration = { parse: parseDuration, wanted: 'expected a duration, such as 300ms or 1m30s' };
 const whole = { parse: parseWhole, wanted: 'expected a whole number, such as 1000' };
 
 /** The parser and error hint of each numeric flag. */
 const numericFlags = {
   r: { parse: parseRevision, wanted: 'expected an integer' },
-  t: duration,
-  length: duration,
-  grace: duration,
-  'min-hold': duration,
   lease: { parse: parseLeaseId, wanted: 'expected a positive integer' },
   n: whole,
   start: whole,
@@ -45,17 +38,14 @@ const numericFlags = {
   'if-revision': whole,
 } as const;
 
-const longNames: Readonly<Record<string, string>> = { r: 'revision', t: 'timeout', n: 'count' };
+const longNames: Readonly<Record<string, string>> = { r: 'revision', n: 'count' };
 
 /** Returns the `validate` function of a numeric flag. */
 export function numberValidator(name: keyof typeof numericFlags) {
   return (flags: Pick<ParsedFlags, 'given'>): void => void getNumberFlag(flags, name);
 }
 
-/**
- * Returns the value of a numeric flag, with durations in ms, or `null` if it was not given. @throws
- * CliError
- */
+/** Returns the value of a numeric flag, or `null` if it was not given. @throws CliError */
 export function getNumberFlag(
   flags: Pick<ParsedFlags, 'given'>,
   name: keyof typeof numericFlags,

@@ -1,4 +1,5 @@
 // Flags of `doozer` that more than one command uses. A flag of a single command is declared in that command's file.
+import { durationValidator } from './durations.ts';
 import type { Flag } from './flags.ts';
 import { numberValidator } from './numbers.ts';
 
@@ -48,7 +49,7 @@ export const timeoutFlag: Flag = {
   valuePlaceholder: 'duration',
   description:
     'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
-  validate: numberValidator('t'),
+  validate: durationValidator('t'),
 };
 
 export const lengthFlag: Flag = {
@@ -56,7 +57,7 @@ export const lengthFlag: Flag = {
   valuePlaceholder: 'duration',
   description:
     'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without --one)',
-  validate: numberValidator('length'),
+  validate: durationValidator('length'),
 };
 
 export const graceFlag: Flag = {
@@ -64,7 +65,7 @@ export const graceFlag: Flag = {
   valuePlaceholder: 'duration',
   description:
     'how long the program has to exit before it is killed (default a third of --length; run: 10s)',
-  validate: numberValidator('grace'),
+  validate: durationValidator('grace'),
 };
 
 export const leaseFlag: Flag = {

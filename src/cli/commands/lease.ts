@@ -24,7 +24,7 @@ type LeaseAction = Subcommand['run'];
 
 const actions: Readonly<Record<string, LeaseAction>> = {
   grant: async ({ connect, print }, [, word = '']) => {
-    const lengthMs = parseLeaseLength(word, 'length');
+    const lengthMs = parseLeaseLength(word, 'the length');
     const client = await connect();
     const { id } = await client.grant(lengthMs, { keep: false });
     await print(`${id}\n`, { lease: id, lengthMs });

@@ -1,7 +1,6 @@
+import { durationValidator, getDurationFlag } from '../arguments/durations.ts';
 import { isFlagOn } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../arguments/shared-flags.ts';
-import { CliError } from '../output/cli-error.ts';
 import {
   describeThisProcess,
   holdHelp,
@@ -29,7 +28,7 @@ export const lock: Subcommand = {
       name: 'min-hold',
       valuePlaceholder: 'duration',
       description: 'hold the lock for at least this long, even if the program exits sooner',
-      validate: numberValidator('min-hold'),
+      validate: durationValidator('min-hold'),
     },
     timeoutFlag,
     lengthFlag,
@@ -62,8 +61,7 @@ ${holdHelp}`,
   run: (context, [name = '', ...words]) => {
     const directory = resolveHoldDirectory(name, '/lock');
     const isTry = isFlagOn(context.flags, 'try');
-    const minHoldMs = getNumberFlag(context.flags, 'min-hold') ?? 0;
-    if (minHoldMs < 0) throw new CliError('Error: --min-hold must not be negative');
+    const minHoldMs = getDurationFlag(context.flags, 'min-hold', { minMs: 0 }) ?? 0;
     // A cron job must not start hours late, when an outage ends.
     const timeoutMs = context.timeoutMs || (isTry ? tryTimeoutMs : 0);
     return runWithHold({ ...context, timeoutMs }, words, {

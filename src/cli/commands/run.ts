@@ -8,12 +8,11 @@ import {
   errorMessage,
   formatShellCommand,
   limits,
-  parseDuration,
   truncateForMessage,
 } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
 import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
-import { durationText } from '../arguments/durations.ts';
+import { durationText, getDurationFlag } from '../arguments/durations.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
 import {
   advertiseFlag,
@@ -49,7 +48,7 @@ import { restartAll } from '../run/restarts.ts';
 import { formatRunState, formatRunStatus } from '../run/screen.ts';
 import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
 import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
-import { runUsageError } from '../run/usage-error.ts';
+import { runDurationRule, runUsageError } from '../run/usage-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
 const defaultGraceMs = 10_000;
@@ -477,13 +476,7 @@ function getWorkingDirectory(env: CommandContext['terminal']['env']): string {
 
 /** Returns `--grace` and `--stop-time`, or their defaults. */
 function parseStopTimes({ flags, graceMs: grace }: CommandContext) {
-  const text = lastGiven(flags, 'stop-time');
-  const stopMs = text === null ? defaultStopMs : parseDuration(text);
-  if (stopMs === null || stopMs <= 0) {
-    throw runUsageError(
-      `invalid --stop-time ${truncateForMessage(text ?? '')}: expected a duration, such as 90s`,
-    );
-  }
+  const stopMs = getDurationFlag(flags, 'stop-time', runDurationRule) ?? defaultStopMs;
   const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
   throw runUsageError(

@@ -1,6 +1,7 @@
-import { ClusterError, limits, parseDuration, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision } from '../../client/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
+import { type DurationRule, getDurationFlag } from '../arguments/durations.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import {
   parsePrefixArgument,
@@ -17,7 +18,11 @@ import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { burstDelaysMax, lastOfEachBurst } from '../watch-bursts.ts';
 
-const debounceMsMax = 3_600_000;
+const debounceRule: DurationRule = {
+  minMs: 1,
+  maxMs: 3_600_000,
+  toError: (problem) => new CliError(`doozer: ${problem}`, status.usage),
+};
 
 export const watch: Subcommand = {
   name: 'watch',
@@ -130,11 +135,7 @@ function parseProgramFlags(
     const line = `doozer: --${isInitial ? 'initial' : 'debounce'} needs a program: doozer watch GLOB -- PROGRAM`;
     throw new CliError(line, status.usage);
   }
-  if (text === null) return { debounceMs: null, isInitial };
-  const debounceMs = parseDuration(text) ?? 0;
-  if (debounceMs >= 1 && debounceMs <= debounceMsMax) return { debounceMs, isInitial };
-  const line = `doozer: invalid --debounce "${truncateForMessage(text)}": expected a duration from 1ms to 1h, such as 500ms`;
-  throw new CliError(line, status.usage);
+  return { debounceMs: getDurationFlag(flags, 'debounce', debounceRule), isInitial };
 }
 
 /**

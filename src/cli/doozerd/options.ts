@@ -11,7 +11,7 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { parseLongDuration } from '../arguments/durations.ts';
+import { parseAnyDuration, parseLongDuration } from '../arguments/durations.ts';
 import { parseGoBoolean } from '../arguments/flags.ts';
 import { formatFlagNumber, variableName } from './names.ts';
 import {
@@ -193,11 +193,8 @@ function parseRetention(setting: Setting): number[] {
   throw badValue(setting, 'one or two durations, such as 7d,30d');
 }
 
-/** A number without a unit is in seconds. */
 function parseIntervalMs(setting: Setting): number {
-  const text = lastValue(setting);
-  const isNumber = /^[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?$/i.test(text);
-  const ms = isNumber ? Number(text) * 1000 : parseLongDuration(text);
+  const ms = parseAnyDuration(lastValue(setting));
   if (ms !== null) return ms;
   throw badValue(setting, 'a number of seconds, or a duration such as 5m');
 }

@@ -1,8 +1,9 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
-import { errorMessage, parseDuration, truncateForMessage } from '../../base/index.ts';
+import { errorMessage, truncateForMessage } from '../../base/index.ts';
 import { parseChecks } from '../arguments/check-options.ts';
-import { allGiven, isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
-import { runUsageError } from './usage-error.ts';
+import { getDurationFlag } from '../arguments/durations.ts';
+import { allGiven, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
+import { runDurationRule, runUsageError } from './usage-error.ts';
 
 const defaultStartMs = 300_000;
 
@@ -13,7 +14,7 @@ export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
 
 /** Returns `--start`, or `null` if it was not given. @throws CliError */
 export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =>
-  getDurationFlag(flags, 'start');
+  getDurationFlag(flags, 'start', runDurationRule);
 
 /**
  * Builds the health checks from `--port`, `--check`, `--alive`, `--watchdog` and `--start`. `address` is
@@ -27,7 +28,7 @@ export async function createChecks(
   cwd: string,
 ): Promise<Pick<RunPlan, 'watchHealth' | 'hangOptions' | 'port'>> {
   const port = mainPort(flags);
-  const watchdogMs = getDurationFlag(flags, 'watchdog');
+  const watchdogMs = getDurationFlag(flags, 'watchdog', runDurationRule);
   const startupTimeoutMs = givenStartMs(flags) ?? defaultStartMs;
   if (port !== null && (!/^[0-9]{1,5}$/.test(port) || Number(port) < 1 || Number(port) > 65_535)) {
     throw runUsageError(
@@ -71,13 +72,4 @@ export async function createChecks(
       schedule: alive?.schedule,
     },
   };
-}
-
-function getDurationFlag(flags: Pick<ParsedFlags, 'given'>, name: string): number | null {
-  const text = lastGiven(flags, name);
-  const ms = text === null ? null : parseDuration(text);
-  if (text === null || (ms !== null && ms > 0)) return ms;
-  throw runUsageError(
-    `invalid --${name} ${truncateForMessage(text)}: expected a duration, such as 30s`,
-  );
 }

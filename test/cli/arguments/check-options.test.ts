@@ -147,7 +147,10 @@ it.each([
   [{ check: 'tcp', 'check-header': 'A: hush' }, '--check-header needs an HTTP check'],
   [{ check: 'none', 'check-interval': '1s' }, '--check-interval needs a check'],
   [{ 'alive-timeout': '1s' }, '--alive-timeout needs a check, such as --alive'],
-  [{ 'check-interval': '0s' }, 'invalid --check-interval 0s: expected a duration from 50 ms'],
+  [
+    { 'check-interval': '0s' },
+    'invalid value "0s" for --check-interval: expected a duration from 50 ms',
+  ],
   [{ 'check-failures': '1.5' }, 'invalid --check-failures 1.5: expected a number from 1'],
 ])('rejects invalid options without repeating a header value (%#)', async (options, message) => {
   const error = await parse({ check: 'http:/', ...options }).catch(String);

@@ -360,8 +360,12 @@ describe('doozer lease', () => {
   });
 
   it.each([
-    [['lease', 'grant', 'ten'], 2, 'invalid length "ten": expected a duration from 1 s to 24 h'],
-    [['lease', 'grant', '1ms'], 2, 'invalid length "1ms"'],
+    [
+      ['lease', 'grant', 'ten'],
+      2,
+      'invalid value "ten" for the length: expected a duration from 1 s to 24 h',
+    ],
+    [['lease', 'grant', '1ms'], 2, 'invalid value "1ms" for the length'],
     [['lease', 'show', '0'], 2, 'invalid lease "0": expected a positive integer'],
     [
       ['lease', 'extend', '1'],

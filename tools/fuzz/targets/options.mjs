@@ -5,7 +5,7 @@ import { load } from '../load.mjs';
 import { mutateBytes, textGenerator } from '../mutate.mjs';
 
 const { parseDuration } = await load('base/index');
-const { parseLongDuration } = await load('cli/arguments/durations');
+const { parseAnyDuration, parseLongDuration } = await load('cli/arguments/durations');
 const { parseTime } = await load('cli/times/parse-time');
 const { TimeError } = await load('cli/times/time-error');
 const { parseConfigFile } = await load('cli/doozerd/config-file');
@@ -121,7 +121,10 @@ export const parsers = [
       );
       if (span !== null && !/[wd]/.test(text))
         ensureEqual(span, duration, 'the time span and duration parsers must agree');
-      return span !== null || duration !== null;
+      const any = parseAnyDuration(text);
+      if ((duration ?? span) !== null)
+        ensureEqual(any, duration ?? span, 'an option must accept both forms');
+      return any !== null;
     },
   },
   {
