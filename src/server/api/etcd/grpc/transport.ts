@@ -16,10 +16,10 @@ import {
   MessageTimeout,
 } from '../../rpc/index.ts';
 import type { CallDispatcher } from '../index.ts';
+import { ChunkQueue } from './chunk-queue.ts';
 import { ConnectionMemory } from './connection-memory.ts';
 import type { Http2StreamDeps } from './http2-message-stream.ts';
 import { GrpcMessageStream } from './message-stream.ts';
-import { RequestQueue } from './request-queue.ts';
 import { type GrpcWire, GrpcWriter } from './writer.ts';
 
 export type { GrpcWire };
@@ -45,7 +45,7 @@ export class GrpcTransport implements Connection {
   readonly #refusal: EtcdError | null;
   readonly #http2: GrpcConnection;
   readonly #writer: GrpcWriter;
-  readonly #receivedChunks: RequestQueue<Uint8Array>;
+  readonly #receivedChunks: ChunkQueue;
   readonly #messageTimeout: MessageTimeout;
   readonly #memory: ConnectionMemory;
   readonly #streamDeps: Http2StreamDeps;
@@ -88,13 +88,7 @@ export class GrpcTransport implements Connection {
     // block the WINDOW_UPDATE frames that release its responses.
     const { pause: pauseReading, resume: resumeReading } = wire;
     const handle = this.#parseChunk;
-    this.#receivedChunks = new RequestQueue({
-      clock,
-      handle,
-      canHandleRequest: () => true,
-      pauseReading,
-      resumeReading,
-    });
+    this.#receivedChunks = new ChunkQueue({ clock, handle, pauseReading, resumeReading });
     const isPaused = () =>
       http2.bufferedInputBytes === 0 || (http2.hasPausedStream && http2.getSendProgress() === null);
     this.#messageTimeout = new MessageTimeout({
@@ -134,7 +128,7 @@ export class GrpcTransport implements Connection {
   }
 
   onData(bytes: Uint8Array): void {
-    this.#receivedChunks.enqueue([bytes]);
+    this.#receivedChunks.push(bytes);
   }
 
   onDrained(): void {
