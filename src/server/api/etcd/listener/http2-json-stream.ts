@@ -3,9 +3,7 @@ import type { Scan } from '../../../../core/tree/index.ts';
 import {
   decodeJson,
   type EtcdError,
-  encodeJson,
   encodeJsonError,
-  encodeJsonStreamError,
   etcdErrors,
   JsonObjectScanner,
   MessageError,
@@ -16,7 +14,7 @@ import {
 } from '../../../../protocol/etcd/index.ts';
 import type { HttpStream } from '../../../../protocol/http2/index.ts';
 import { Http2MessageStream, type Http2StreamDeps } from '../grpc/index.ts';
-import { encodeStreamLine } from './json-lines.ts';
+import { encodeErrorLine, JsonFramer } from './json-lines.ts';
 
 const jsonHeaders = { 'content-type': 'application/json', 'cache-control': 'no-store' };
 
@@ -25,7 +23,7 @@ export class Http2JsonStream extends Http2MessageStream<HttpStream> {
   readonly #messageBytesMax: number;
   /** `null` once the response has started. */
   #unsentHeaders: Readonly<Record<string, string>> | null;
-  #isInsideMessage = false;
+  readonly #framer: JsonFramer;
 
   constructor(
     method: Method,
@@ -34,6 +32,7 @@ export class Http2JsonStream extends Http2MessageStream<HttpStream> {
     headers: Readonly<Record<string, string>>,
   ) {
     super(method, stream, deps);
+    this.#framer = new JsonFramer(method);
     this.#unsentHeaders = headers;
     this.#messageBytesMax = method.streamsRequests
       ? limits.etcdJsonBytesMax
@@ -55,9 +54,7 @@ export class Http2JsonStream extends Http2MessageStream<HttpStream> {
 
   send(message: unknown): void {
     try {
-      const { method } = this;
-      if (method.streamsResponses) this.#write(encodeStreamLine(method, message));
-      else this.#write(encodeJson(method.response, message as never));
+      this.#write(this.#framer.frameMessage(message));
     } catch (error) {
       this.deps.onException(error);
     }
@@ -68,18 +65,13 @@ export class Http2JsonStream extends Http2MessageStream<HttpStream> {
   }
 
   sendPart(bytes: Uint8Array, isLast: boolean): void {
-    const { streamsResponses } = this.method;
-    if (streamsResponses && !this.#isInsideMessage) this.#write('{"result":');
-    this.#write(bytes);
-    if (streamsResponses && isLast) this.#write('}\n');
-    this.#isInsideMessage = !isLast;
+    for (const part of this.#framer.framePart(bytes, isLast)) this.#write(part);
   }
 
   end(error: EtcdError | null): void {
-    if (this.#isInsideMessage) return this.stream.abort();
+    if (this.#framer.isInsideMessage) return this.stream.abort();
     if (error === null) this.#write('');
-    else if (this.method.streamsResponses)
-      this.#write(`${encodeJsonStreamError(error)}\n`, toHttpStatus(error));
+    else if (this.method.streamsResponses) this.#write(encodeErrorLine(error), toHttpStatus(error));
     else if (this.#unsentHeaders !== null) this.#write(encodeJsonError(error), toHttpStatus(error));
     this.stream.end(0);
   }

@@ -1,5 +1,7 @@
 import {
+  type EtcdError,
   encodeJson,
+  encodeJsonStreamError,
   type Method,
   methods,
   type WatchEvent,
@@ -9,8 +11,34 @@ import {
 /** The latest events that were encoded. Watches of the same keys send the same objects in a row. */
 let latest: { readonly events: readonly WatchEvent[]; readonly lineEnd: Buffer } | null = null;
 
-/** Encodes one message of a stream. */
-export function encodeStreamLine(method: Method, message: unknown): string | Buffer {
+/** Encodes the responses of one call, for both HTTP versions. Each message of a stream is one line. */
+export class JsonFramer {
+  /** True between the parts of a message. A response that ends there must be aborted. */
+  isInsideMessage = false;
+  readonly #method: Method;
+
+  constructor(method: Method) {
+    this.#method = method;
+  }
+
+  frameMessage(message: unknown): string | Buffer {
+    const method = this.#method;
+    if (method.streamsResponses) return encodeStreamLine(method, message);
+    return encodeJson(method.response, message as never);
+  }
+
+  framePart(bytes: Uint8Array, isLast: boolean): (string | Uint8Array)[] {
+    const isFirst = !this.isInsideMessage;
+    this.isInsideMessage = !isLast;
+    if (!this.#method.streamsResponses) return [bytes];
+    return [...(isFirst ? ['{"result":'] : []), bytes, ...(isLast ? ['}\n'] : [])];
+  }
+}
+
+/** Returns the last line of a stream that has failed. */
+export const encodeErrorLine = (error: EtcdError): string => `${encodeJsonStreamError(error)}\n`;
+
+function encodeStreamLine(method: Method, message: unknown): string | Buffer {
   const { events = [], ...others } = message as Partial<WatchResponse>;
   if (events.length === 0) return `{"result":${encodeJson(method.response, message as never)}}\n`;
   const type = methods.watch.response;

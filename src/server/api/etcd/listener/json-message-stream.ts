@@ -3,8 +3,6 @@ import type { Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import {
   type EtcdError,
-  encodeJson,
-  encodeJsonStreamError,
   etcdErrors,
   type Method,
   type ResponsePart,
@@ -15,7 +13,7 @@ import { discardBody } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
 import type { CallDispatcher, CallInput, MessageStream } from '../index.ts';
 import { readCallMetadata, sendJsonError } from './json-http.ts';
-import { encodeStreamLine } from './json-lines.ts';
+import { encodeErrorLine, JsonFramer } from './json-lines.ts';
 import { JsonRequestReader } from './json-request-reader.ts';
 
 export type JsonMessageStreamDeps = {
@@ -42,7 +40,7 @@ export class JsonMessageStream implements MessageStream {
   readonly #response: ServerResponse;
   #reader: JsonRequestReader | null = null;
   #call: CallInput | null = null;
-  #isInsideMessage = false;
+  readonly #framer: JsonFramer;
   #isEnded = false;
 
   constructor(deps: JsonMessageStreamDeps, method: Method, response: ServerResponse) {
@@ -52,6 +50,7 @@ export class JsonMessageStream implements MessageStream {
     this.requiresLeader = requiresLeader;
     this.timeoutMs = timeoutMs;
     this.#deps = deps;
+    this.#framer = new JsonFramer(method);
     this.#response = response;
   }
 
@@ -88,16 +87,12 @@ export class JsonMessageStream implements MessageStream {
   send(message: unknown): void {
     if (this.#isEnded) return;
     this.#runWriteTaskGuarded(() => {
+      const body = this.#framer.frameMessage(message);
       if (!this.method.streamsResponses)
-        return sendText(
-          this.#response,
-          200,
-          encodeJson(this.method.response, message as never),
-          json,
-        );
+        return sendText(this.#response, 200, body.toString(), json);
       this.#writeHeadOnce(200);
       // Clients parse each chunk as one message.
-      this.#response.write(encodeStreamLine(this.method, message));
+      this.#response.write(body);
     });
   }
 
@@ -106,14 +101,9 @@ export class JsonMessageStream implements MessageStream {
   }
 
   sendPart(bytes: Uint8Array, isLast: boolean): void {
-    const response = this.#response;
-    const { streamsResponses } = this.method;
     this.#runWriteTaskGuarded(() => {
       this.#writeHeadOnce(200);
-      if (streamsResponses && !this.#isInsideMessage) response.write('{"result":');
-      response.write(bytes);
-      if (streamsResponses && isLast) response.write('}\n');
-      this.#isInsideMessage = !isLast;
+      for (const part of this.#framer.framePart(bytes, isLast)) this.#response.write(part);
     });
   }
 
@@ -124,12 +114,12 @@ export class JsonMessageStream implements MessageStream {
   end(error: EtcdError | null): void {
     const response = this.#response;
     if (!this.#markEnded() || response.writableEnded) return;
-    if (this.#isInsideMessage) return void response.destroy();
+    if (this.#framer.isInsideMessage) return void response.destroy();
     this.#runWriteTaskGuarded(() => {
       if (error !== null && !this.method.streamsResponses) return sendError(response, error);
       discardBody(response.req);
       this.#writeHeadOnce(error === null ? 200 : toHttpStatus(error));
-      response.end(error === null ? '' : `${encodeJsonStreamError(error)}\n`);
+      response.end(error === null ? '' : encodeErrorLine(error));
     });
   }
 
