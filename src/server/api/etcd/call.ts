@@ -21,7 +21,14 @@ import {
   grpcCodes,
   type Method,
 } from '../../../protocol/etcd/index.ts';
-import { type ClientConnection, submit } from '../rpc/index.ts';
+import type { Lane } from '../../node/index.ts';
+import {
+  type ClientConnection,
+  type MemoryShare,
+  type ScanEnvironment,
+  ScanRunner,
+  submit,
+} from '../rpc/index.ts';
 import { cancelledError, toEtcdError } from './errors.ts';
 import { CallMemory } from './flow/call-memory.ts';
 import { etcdEstimates } from './flow/estimates.ts';
@@ -31,7 +38,6 @@ import {
   measureResponse,
   ResponseBacklog,
 } from './flow/response-backlog.ts';
-import { type ScanEnvironment, ScanRunner } from './flow/scan-runner.ts';
 import type { CallInput, MessageStream } from './message-stream.ts';
 import { describeLimit, errorsByReason, type LimitLog } from './rejections.ts';
 import type { EtcdStats, MethodStats } from './stats.ts';
@@ -319,6 +325,14 @@ export class EtcdCall<Response> implements CallInput {
           this.runGuarded(() => (onFailed ? onFailed(error) : this.fail(error)));
       },
     });
+  }
+
+  get lane(): Lane {
+    return this.client.lane;
+  }
+
+  get scanMemory(): MemoryShare {
+    return this.client.memory.responses;
   }
 
   /** Runs `scan` in time slices, taking turns with the other reads of the connection. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type ClusterError, limits, must, Ring } from '../../../base/index.ts';
+import { limits, must, Ring } from '../../../base/index.ts';
 import {
   EtcdKeyValue,
   type EtcdVersion,
@@ -22,7 +22,7 @@ import {
   type SnapshotResponse,
   type SnapshotValues,
 } from '../../../protocol/etcd/index.ts';
-import { type Cancel, runScan } from '../../node/index.ts';
+import { type ResponseScan, type ScanOwner, ScanRunner } from '../rpc/index.ts';
 import type { EtcdCall } from './call.ts';
 import type { ServiceContext } from './context.ts';
 import { toEtcdError } from './errors.ts';
@@ -106,19 +106,15 @@ class ValueWindow implements SnapshotValues {
     return must(this.#bodies.shift(), 'the values of a page must be loaded');
   }
 
-  loadMore({ node }: ServiceContext, done: (error: ClusterError | null) => void): void {
+  *loadMore(): ResponseScan<void> {
     const from = this.#bodies.endIndex;
     let [to, bytes] = [from, 0];
     while (to < this.#keys.length && bytes < readAheadBytes) bytes += this.#entryBytesMin(to++);
-    const batch = this.#keys.slice(from, to);
-    const files = batch.flatMap(({ file }) => file ?? []);
-    const onLoaded = (error: ClusterError | null): void => {
-      if (error !== null) return done(error);
-      for (const { body } of files) this.#bodies.push(body);
-      this.#bytes += bytes;
-      done(null);
-    };
-    node.values.load(files, onLoaded, false);
+    const files = this.#keys.slice(from, to).flatMap(({ file }) => file ?? []);
+    yield { files, bytes };
+    for (const { body } of files) this.#bodies.push(body);
+    this.#bytes += bytes;
+    yield to - from;
   }
 
   /** In a page, each value also has an element header and a revision. */
@@ -176,49 +172,43 @@ function stream(
 ): void {
   const header = context.header(revision);
   const hash = createHash('sha256');
-  let remainingBytes = file.size;
-  let timer: Timer | null = null;
-  let cancelScan: Cancel = () => {};
+  let stallTimer: Timer | null = null;
 
-  function* scanPages(): Scan<void> {
-    while (!call.isEnded && call.hasCapacity()) {
-      if (!values.coversNextPage) return values.loadMore(context, onLoaded);
+  function* scanPages(): ResponseScan<Uint8Array> {
+    for (let remainingBytes = file.size; ; ) {
+      while (!values.coversNextPage) yield* values.loadMore();
+      while (!call.hasCapacity()) {
+        stallTimer = context.clock.after(limits.etcdSnapshotStallMs, () => call.fail(stalledError));
+        yield 'pause';
+        stallTimer.cancel();
+      }
       const step = file.chunks.next();
-      if (step.done === true) return call.respond({ header, blob: hash.digest() });
+      if (step.done === true) return hash.digest();
       hash.update(step.value);
       remainingBytes -= step.value.length;
       call.send({ header, remainingBytes, blob: step.value });
       yield pageCost;
     }
-    if (call.isEnded) return;
-    call.onDrain = resume;
-    timer = context.clock.after(limits.etcdSnapshotStallMs, () => call.fail(stalledError));
   }
 
-  /** May be called within a scan, so it starts the next one later. */
-  function onLoaded(error: ClusterError | null): void {
-    if (error === null) context.clock.soon(resume);
-    // On `Unavailable`, etcdctl would start again for ever.
-    else if (error.code === 'ERR_DISK_CORRUPT')
-      call.fail({ ...toEtcdError(error), code: grpcCodes.dataLoss });
-    else call.fail(toEtcdError(error));
-  }
-
-  function resume(): void {
-    if (call.isEnded) return;
-    timer?.cancel();
-    call.onDrain = null;
-    cancelScan = runScan(
-      call.client.lane,
-      scanPages(),
-      () => {},
-      (error) => call.onException(error),
-    );
-  }
-
+  const owner: ScanOwner = {
+    lane: call.lane,
+    scanMemory: call.scanMemory,
+    fail(error) {
+      const etcdError = toEtcdError(error);
+      // On `Unavailable`, etcdctl would start again for ever.
+      const code = error.code === 'ERR_DISK_CORRUPT' ? grpcCodes.dataLoss : etcdError.code;
+      call.fail({ ...etcdError, code });
+    },
+    onException: (error) => call.onException(error),
+  };
+  const runner = new ScanRunner(context, owner, scanPages(), (blob) =>
+    call.respond({ header, blob }),
+  );
+  call.onDrain = () => runner.resume();
   call.onEnd(() => {
-    timer?.cancel();
-    cancelScan();
+    stallTimer?.cancel();
+    runner.stop();
   });
-  resume();
+  runner.start();
 }

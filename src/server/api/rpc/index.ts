@@ -23,6 +23,12 @@ export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { submit } from './common/pending-requests.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
 export { MessageTimeout } from './flow/message-timeout.ts';
+export {
+  type ResponseScan,
+  type ScanEnvironment,
+  type ScanOwner,
+  ScanRunner,
+} from './flow/scan-runner.ts';
 export { LegacyConnection } from './legacy/connection.ts';
 export type { LegacySession, LegacySink } from './legacy/session.ts';
 export type { ClientMemory, MemoryAccount, MemoryOwner } from './memory/account.ts';

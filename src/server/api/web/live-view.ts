@@ -86,7 +86,7 @@ export class LiveView {
     // Pages share their lists and reports, so all of them count as one client.
     const { results, streams } = deps.memory.open(null);
     this.#listTotals = { count: 0, memory: streams };
-    this.loadValues = createValueLoader(deps.node, results, deps.errors);
+    this.loadValues = createValueLoader(deps, results);
     this.#timeline = new Timeline(deps.clock.now());
   }
 

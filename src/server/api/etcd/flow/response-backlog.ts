@@ -1,10 +1,17 @@
 import { limits } from '../../../../base/index.ts';
 import { isLoaded } from '../../../../core/tree/index.ts';
 import { ResponseContents } from '../../../../protocol/etcd/index.ts';
-import { type ClientMemory, Reservation } from '../../rpc/index.ts';
+import {
+  type ClientConnection,
+  type ClientMemory,
+  Reservation,
+  type ResponseScan,
+  type ScanEnvironment,
+  type ScanOwner,
+  ScanRunner,
+} from '../../rpc/index.ts';
 import type { MessageStream } from '../message-stream.ts';
 import { etcdEstimates } from './estimates.ts';
-import { type CallScan, type ScanEnvironment, type ScanOwner, ScanRunner } from './scan-runner.ts';
 
 type QueuedResponse = {
   readonly message: unknown;
@@ -65,7 +72,7 @@ export class ResponseBacklog {
 
   constructor(
     environment: ScanEnvironment,
-    call: ScanOwner,
+    call: ScanOwner & { readonly client: ClientConnection },
     stream: MessageStream,
     onSent: () => void,
   ) {
@@ -102,7 +109,7 @@ export class ResponseBacklog {
     this.#queueMemory.setBytes(this.#queueMemory.bytes + sign * estimateQueued(response));
   }
 
-  *#sendAll(): CallScan<void> {
+  *#sendAll(): ResponseScan<void> {
     for (let [first] = this.#queue; first !== undefined; [first] = this.#queue) {
       let sentCount = 1;
       if (first.fragments !== undefined) yield* this.#sendFragments(first.fragments);
@@ -114,7 +121,7 @@ export class ResponseBacklog {
   }
 
   /** Sends the first responses after one read from disk, and returns their number. */
-  *#sendUnsplitBatch(): CallScan<number> {
+  *#sendUnsplitBatch(): ResponseScan<number> {
     while (!this.#stream.hasCapacity()) yield 'pause';
     const batch: QueuedResponse[] = [];
     let bytes = 0;
@@ -135,7 +142,7 @@ export class ResponseBacklog {
     return batch.length;
   }
 
-  *#sendFragments(fragments: Iterable<unknown>): CallScan<void> {
+  *#sendFragments(fragments: Iterable<unknown>): ResponseScan<void> {
     for (const message of fragments) {
       const { bytes, exceedsMax, files } = measureResponse(this.#stream, message);
       if (exceedsMax) {
@@ -149,7 +156,7 @@ export class ResponseBacklog {
     }
   }
 
-  *#sendInParts(message: unknown): CallScan<void> {
+  *#sendInParts(message: unknown): ResponseScan<void> {
     const parts = (yield* this.#stream.splitResponse(message))[Symbol.iterator]();
     for (let next = parts.next(); next.done !== true; ) {
       const part = next.value;

@@ -1,29 +1,44 @@
 import { type ClusterError, limits } from '../../../../base/index.ts';
 import type { ValueBatch } from '../../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
-import type { Cancel, NodeHandle, Slice } from '../../../node/index.ts';
-import { type ClientConnection, Reservation } from '../../rpc/index.ts';
+import type { Cancel, Lane, NodeHandle, Slice } from '../../../node/index.ts';
+import type { MemoryShare } from '../memory/pool.ts';
+import { Reservation } from '../memory/reservation.ts';
 
-type Batch = ValueBatch & { readonly shouldCache?: boolean };
+type Batch = ValueBatch & {
+  /** Only for the few values of a point read, since a list would displace the values that are in use. */
+  readonly shouldCache?: boolean;
+  /** Keeps the memory reserved until the scan ends, for a scan that uses the bodies in later steps. */
+  readonly isRetained?: boolean;
+};
 type Step = number | Batch | 'pause';
 
-/** A `ValueScan` that may also yield `pause`, to stop until `ScanRunner.resume`. */
-export type CallScan<T> = Generator<Step, T, undefined>;
+/**
+ * A `ValueScan` that may also yield `pause`, to stop until `ScanRunner.resume`. If a batch cannot be
+ * loaded, its `yield` throws the error.
+ */
+export type ResponseScan<T> = Generator<Step, T, undefined>;
 
 export type ScanEnvironment = { readonly clock: Clock; readonly node: Pick<NodeHandle, 'values'> };
 
-/** The call for which a scan runs. Both methods must stop the scan. */
+/** The request for which a scan runs. */
 export type ScanOwner = {
-  readonly client: ClientConnection;
+  readonly lane: Lane;
+  /** The share in which the batches wait for their memory. */
+  readonly scanMemory: MemoryShare;
+  /** Receives the error of a load that the scan did not catch. */
   fail(error: ClusterError): void;
   onException(error: unknown): void;
 };
 
-/** Runs a scan in its connection's time slices. Reserves memory for each batch, and loads its values. */
+/**
+ * Runs a scan in its connection's time slices. It holds the value files, reserves memory for each
+ * batch, loads its values, and releases all of that however the scan ends.
+ */
 export class ScanRunner<T> {
   readonly #environment: ScanEnvironment;
   readonly #owner: ScanOwner;
-  readonly #scan: CallScan<T>;
+  readonly #scan: ResponseScan<T>;
   readonly #onDone: (result: T) => void;
   #batchMemory: Reservation | null = null;
   #unhandledStep: IteratorResult<Step, T> | null = null;
@@ -36,7 +51,7 @@ export class ScanRunner<T> {
   constructor(
     environment: ScanEnvironment,
     owner: ScanOwner,
-    scan: CallScan<T>,
+    scan: ResponseScan<T>,
     onDone: (result: T) => void,
   ) {
     this.#environment = environment;
@@ -46,7 +61,7 @@ export class ScanRunner<T> {
   }
 
   start(mayRunAtOnce = true): void {
-    if (mayRunAtOnce) this.#owner.client.lane.start(this);
+    if (mayRunAtOnce) this.#owner.lane.start(this);
     else this.#enqueue();
     if (!this.#isStopped) this.#releaseValueHold = this.#environment.node.values.hold();
   }
@@ -60,7 +75,7 @@ export class ScanRunner<T> {
 
   stop(): void {
     this.#isStopped = true;
-    this.#owner.client.lane.cancel(this);
+    this.#owner.lane.cancel(this);
     this.#pausedValueReleaseTimer?.cancel();
     this.#releaseValueHold?.();
     if (!this.#isLoading) this.#batchMemory?.release();
@@ -75,6 +90,7 @@ export class ScanRunner<T> {
         if (slice.isExhausted && this.#unhandledStep === null) return true;
       }
     } catch (error) {
+      this.stop();
       this.#owner.onException(error);
     }
     return false;
@@ -99,7 +115,7 @@ export class ScanRunner<T> {
       );
       return false;
     }
-    this.#batchMemory ??= new Reservation(this.#owner.client.memory.responses);
+    this.#batchMemory ??= new Reservation(this.#owner.scanMemory);
     if (this.#batchMemory.tryGrowTo(value.bytes)) return this.#runWithValues(value);
     this.#unhandledStep = step;
     this.#batchMemory.wait(value.bytes, () => this.#enqueue());
@@ -107,17 +123,19 @@ export class ScanRunner<T> {
   }
 
   /** Returns true if the values were in memory, so that the next step has already run. */
-  #runWithValues({ files, shouldCache = false }: Batch): boolean {
+  #runWithValues({ files, shouldCache = false, isRetained = false }: Batch): boolean {
     let hasReturned = false;
     const onLoaded = (error: ClusterError | null): void => {
       this.#isLoading = false;
       try {
-        if (error !== null) this.#owner.fail(error);
-        else if (!this.#isStopped) this.#unhandledStep = this.#scan.next();
+        if (!this.#isStopped)
+          this.#unhandledStep = error === null ? this.#scan.next() : this.#scan.throw(error);
       } catch (thrown) {
-        this.#owner.onException(thrown);
+        this.stop();
+        if (error !== null && thrown === error) this.#owner.fail(error);
+        else this.#owner.onException(thrown);
       }
-      this.#batchMemory?.release();
+      if (!isRetained || this.#isStopped) this.#batchMemory?.release();
       if (hasReturned) this.#enqueue();
     };
     this.#isLoading = true;
@@ -127,6 +145,6 @@ export class ScanRunner<T> {
   }
 
   #enqueue(): void {
-    if (!this.#isStopped) this.#owner.client.lane.enqueue(this);
+    if (!this.#isStopped) this.#owner.lane.enqueue(this);
   }
 }
