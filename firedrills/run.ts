@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { CannotRun } from './support/cannot-run.ts';
+import { expectNoBlockingReads } from './support/health.ts';
 import { UsageError } from './support/options.ts';
 import { Scratch } from './support/processes.ts';
 import { Reporter, type SummaryRow } from './support/reporter.ts';
@@ -125,6 +126,7 @@ async function runDrill(name: string, argv: readonly string[]): Promise<DrillRes
   try {
     const module: { drill: Drill } = await import(new URL(`${name}/drill.js`, directory).href);
     await module.drill(scratch, reporter, argv);
+    await expectNoBlockingReads(scratch.nodes);
     for (const figure of reporter.results) process.stdout.write(`${name}: ${figure}\n`);
     if (!isChild) process.stdout.write(`ok: ${name}\n`);
     return 'ok';

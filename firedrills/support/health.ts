@@ -105,3 +105,17 @@ export function expectHealthy(node: Doozerd): void {
     .find((line) => /^\s+at |"stack"|Assertion|"level":"error"/.test(line));
   expect(trace === undefined, `the log of ${node.address} contains no stack trace: ${trace}`);
 }
+
+/** Checks each running node that serves its metrics on the loopback interface without credentials. */
+export async function expectNoBlockingReads(nodes: readonly Doozerd[]): Promise<void> {
+  const name = 'doozer_value_blocking_reads_total';
+  const check = async ({ address }: Doozerd): Promise<void> => {
+    const metrics = await fetch(`http://${address}/metrics`, { signal: AbortSignal.timeout(2000) })
+      .then((response) => response.text())
+      .catch(() => '');
+    const [, count = '0'] = new RegExp(`^${name} (.*)$`, 'm').exec(metrics) ?? [];
+    expect(count === '0', `${name} of ${address} is 0, not ${count}`);
+  };
+  const isLocal = ({ address, isWrapped }: Doozerd) => !isWrapped && address.startsWith('127.');
+  await Promise.all(nodes.filter((node) => node.isRunning && isLocal(node)).map(check));
+}

@@ -21,6 +21,8 @@ export class Doozerd {
   readonly address: string;
   readonly args: readonly string[];
   readonly logFile: string;
+  /** True if it runs through `via`, and so perhaps in another network namespace. */
+  readonly isWrapped: boolean;
   readonly process: ChildProcess;
   readonly ended: Promise<number | null>;
   #wasStopped = false;
@@ -38,6 +40,7 @@ export class Doozerd {
   ) {
     this.address = address;
     this.args = args;
+    this.isWrapped = via.length > 0;
     this.logFile = join(directory, `${address.replace(':', '-')}.log`);
     const log = openSync(this.logFile, 'a');
     const program = join(release, 'bin', 'doozerd.js');

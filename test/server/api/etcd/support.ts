@@ -27,6 +27,7 @@ import {
 } from '../../../../src/server/daemon/index.ts';
 import type { StartNodeOptions } from '../../../../src/server/embed/index.ts';
 import { resolveNodeConfig } from '../../../../src/server/embed/options.ts';
+import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
 import { until } from '../../../support/until.ts';
 
 export const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -250,6 +251,7 @@ export class EtcdNode {
   async stop(withAll = false): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     await this.daemon.stop(withAll);
+    expectNoBlockingReads();
   }
 }
 

@@ -11,6 +11,7 @@ import {
   startDaemon,
 } from '../../../../src/server/daemon/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
+import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
 import { until } from '../../../support/until.ts';
 
 /**
@@ -89,6 +90,7 @@ export class TestNodes {
     this.#daemons.clear();
     if (this.#directory !== null) rmSync(this.#directory, { recursive: true, force: true });
     this.#directory = null;
+    expectNoBlockingReads();
   }
 }
 
