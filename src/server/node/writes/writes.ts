@@ -51,6 +51,9 @@ import {
   type Write,
 } from './waiting-writes.ts';
 
+/** Every release treats this reason as transient, and submits the batch again. */
+const retryLater = 'transferring';
+
 export type WritesDeps = CommonDeps & {
   readonly prng: Prng;
   readonly applier: { readonly state: TreeState };
@@ -537,10 +540,9 @@ export class Writes {
   ): void {
     const { id, raft, diskSpace, links, quota, clusterTime } = this.#deps;
     const forward = { from, term, batch };
-    // The sender treats this reason as transient, and submits the batch again.
-    if (this.missingSeedVoterCount > 0) return this.#refuse(forward, 'transferring', nowMs);
+    if (this.missingSeedVoterCount > 0) return this.#refuse(forward, retryLater, nowMs);
     if (raft.role === 'leader' && diskSpace.isFull && commands.some(bytesGrow)) {
-      return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : 'transferring', nowMs);
+      return this.#refuse(forward, diskSpace.refusesGrowth ? 'diskFull' : retryLater, nowMs);
     }
     if (from !== id && raft.role === 'leader' && quota.rejectsForwarded(commands)) {
       // Older followers cannot read the reason `quota`; they treat `diskFull` the same way.
