@@ -131,6 +131,7 @@ export {
   editDistance,
   escapeControls,
   formatByteSize,
+  formatCount,
   formatShellCommand,
   parseByteSize,
   quoteForShell,

@@ -131,3 +131,7 @@ export function parseByteSize(text: string): number | null {
   if (number === undefined) return null;
   return Math.round(Number(number) * 1024 ** ' KMGT'.indexOf(unit.toUpperCase() || ' '));
 }
+
+/** Formats a count with a noun whose plural ends in `s`, as in `1 file` and `2 files`. */
+export const formatCount = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -1,5 +1,5 @@
 // `doozer etcd import`: verifies a snapshot, checks the limits, and writes it in chunks.
-import { ClusterError, formatByteSize, limits } from '../../base/index.ts';
+import { ClusterError, formatByteSize, formatCount, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { etcdDirectory, etcdKeyToPath } from '../../core/paths/index.ts';
 import {
@@ -199,12 +199,11 @@ async function report(
   { expiredKeys, revision, hasUsers }: { expiredKeys: number; revision: number; hasUsers: boolean },
 ): Promise<void> {
   const keys = keyCount - expiredKeys;
-  const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
   const lines = [
-    `imported ${count(keys, 'key')} and ${count(leases.length, 'lease')} from revision ${sourceRevision}; the revision is now ${revision}`,
+    `imported ${formatCount(keys, 'key')} and ${formatCount(leases.length, 'lease')} from revision ${sourceRevision}; the revision is now ${revision}`,
   ];
   if (expiredKeys > 0)
-    lines.push(`skipped ${count(expiredKeys, 'key')} whose lease expired during the import`);
+    lines.push(`skipped ${formatCount(expiredKeys, 'key')} whose lease expired during the import`);
   const list = (names: readonly string[]): string =>
     names.map((name) => JSON.stringify(name)).join(', ');
   const [users = [], roles = []] = [auth.users, auth.roles].map((all) =>
@@ -212,7 +211,7 @@ async function report(
   );
   if (hasUsers) {
     lines.push(
-      `imported ${count(users.length, 'user')} and ${count(roles.length, 'role')}${auth.isEnabled ? '; authentication is enabled' : ''}`,
+      `imported ${formatCount(users.length, 'user')} and ${formatCount(roles.length, 'role')}${auth.isEnabled ? '; authentication is enabled' : ''}`,
     );
   } else {
     if (users.length > 0) lines.push(`users not imported: ${list(users)}`);

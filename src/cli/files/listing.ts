@@ -1,5 +1,5 @@
 // Lists the files that a command works on.
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, formatCount, limits } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
@@ -17,7 +17,7 @@ export type ListedFile = {
  */
 const attemptsMax = 5;
 
-export const formatFileCount = (count: number): string => `${count} file${count === 1 ? '' : 's'}`;
+export const formatFileCount = (count: number): string => formatCount(count, 'file');
 
 /** Returns the text with which the paths below `directory` begin. */
 export const directoryPrefix = (directory: string): string =>

@@ -1,10 +1,9 @@
 // Revokes leases without opening a session, because the cluster may have no room for one.
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, formatCount } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { formatCount } from '../output/output.ts';
 import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findLeases, formatFilter, parseFilter } from './filter.ts';

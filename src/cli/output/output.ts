@@ -32,6 +32,3 @@ export function bytesField(name: string, bytes: Uint8Array): { readonly [key: st
   if (text !== null) return { [name]: text };
   return { [`${name}Base64`]: Buffer.from(bytes).toString('base64') };
 }
-
-export const formatCount = (count: number, noun: string): string =>
-  `${count} ${noun}${count === 1 ? '' : 's'}`;

@@ -1,5 +1,10 @@
 import { isIP, SocketAddress } from 'node:net';
-import { formatByteSize, truncateForMessage, unmapIpv4Address } from '../../../base/index.ts';
+import {
+  formatByteSize,
+  formatCount,
+  truncateForMessage,
+  unmapIpv4Address,
+} from '../../../base/index.ts';
 import { isFlagOn } from '../../arguments/flags.ts';
 import {
   type ClientConnection,
@@ -79,8 +84,7 @@ async function close(context: CommandContext, from: ClientSelector | null): Prom
   );
   const exitStatus = isComplete ? status.done : status.failed;
   if (results.length === 0) return reportNoConnections(context, from, exitStatus);
-  const plural = results.length === 1 ? '' : 's';
-  const line = `closed ${results.length} connection${plural} from ${formatSelector(from)}\n`;
+  const line = `closed ${formatCount(results.length, 'connection')} from ${formatSelector(from)}\n`;
   await context.print(line, { ...from, closed: results.length });
   return exitStatus;
 }

@@ -1,4 +1,4 @@
-import { decodeUtf8 } from '../../../base/index.ts';
+import { decodeUtf8, formatCount } from '../../../base/index.ts';
 import { etcdPathToKey } from '../../../core/paths/index.ts';
 import type { LostValue } from '../../../protocol/native/index.ts';
 import { isFlagOn } from '../../arguments/flags.ts';
@@ -6,7 +6,6 @@ import { forceFlag } from '../../arguments/shared-flags.ts';
 import { dropLosses } from '../../lost-keys/drop.ts';
 import { findLosses, type Losses } from '../../lost-keys/search.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import { formatCount } from '../../output/output.ts';
 import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const lostKeys: Subcommand = {

@@ -1,4 +1,5 @@
 // Finds the Kubernetes objects that a plan writes, and the owner references between them.
+import { formatCount } from '../../../base/index.ts';
 import { isInEtcd } from '../../../core/paths/index.ts';
 import type { UndoPlan } from '../plan.ts';
 import { isOpaque, type ObjectMetadata, parseMetadata } from './objects.ts';
@@ -72,5 +73,4 @@ export async function findPlannedObjects({ bodies, changes }: UndoPlan): Promise
 const findRoot = (path: string): string =>
   /^\/etcd\/[^/]+(\/registry(?=\/[^/]+\/))?/.exec(path)?.[0] ?? path;
 
-export const formatObjectCount = (count: number): string =>
-  `${count} Kubernetes object${count === 1 ? '' : 's'}`;
+export const formatObjectCount = (count: number): string => formatCount(count, 'Kubernetes object');
