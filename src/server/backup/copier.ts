@@ -50,6 +50,24 @@ export type CopierDeps = BackupStore & {
 const overdueMessage =
   'the store has not confirmed recent writes in time; check the store and the network';
 
+/** The state that starts afresh with each epoch. */
+class EpochProgress {
+  readonly settledEpochs: SettledEpochs;
+  /** The end of the stored log, or `null` if it must be read from the store. */
+  storedLogEnd: StoredLogEnd | null = null;
+  /** The first index of the latest known increment. Listings start there. */
+  listingStartIndex = 0;
+  /** The store is verified to contain every entry up to this index that a restore needs. */
+  verifiedStoredIndex = 0;
+  /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
+  catchUpIndex = 0;
+  uploadedDigestIndex = 0;
+
+  constructor(epoch: number) {
+    this.settledEpochs = { throughEpoch: epoch };
+  }
+}
+
 /**
  * Each node has a copier. The leader's copier uploads, and another takes over if none is active.
  * Concurrent uploads are harmless because they store the same data.
@@ -71,24 +89,15 @@ export class Copier {
   #interruptPauseController = new AbortController();
   /** The epoch being copied, or `null` before the first round. */
   #lineage: Lineage | null = null;
-  #settledEpochs: SettledEpochs = { throughEpoch: 0 };
-  /** The end of the stored log, or `null` if it must be read from the store. */
-  #storedLogEnd: StoredLogEnd | null = null;
+  #epoch = new EpochProgress(0);
   /** Replaced whenever that end is read, because earlier fences may not be in the store. */
   #fences = new VersionFences();
   #isActiveCopier = false;
-  /** The first index of the latest known increment. Listings start there. */
-  #listingStartIndex = 0;
   #nextPeerCheckAtMs = 0;
   #nextStoreCheckAtMs = 0;
   #storedIndexAtLastListing = -1;
   #isLeader = false;
-  /** The store is verified to contain every entry up to this index that a restore needs. */
-  #verifiedStoredIndex = 0;
-  /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
-  #catchUpIndex = 0;
   #uploadedAtMs = 0;
-  #uploadedDigestIndex = 0;
   #consecutiveFailureCount = 0;
   /** When the current run of failures started. Since then the backlog is unknown. */
   #failingSinceMs: number | null = null;
@@ -161,10 +170,10 @@ export class Copier {
   }
 
   report(): CopyReport {
-    const wallMs = this.#storedLogEnd?.lastEntryWallMs ?? 0;
+    const wallMs = this.#epoch.storedLogEnd?.lastEntryWallMs ?? 0;
     return {
       state: this.#state(),
-      index: this.#storedLogEnd?.lastEntry.index ?? 0,
+      index: this.#epoch.storedLogEnd?.lastEntry.index ?? 0,
       wallMs: wallMs === 0 ? null : wallMs,
       behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingForMs, this.#catchUpAgeMs),
       trouble: this.#error ?? (this.#isOverdue ? overdueMessage : null),
@@ -182,14 +191,14 @@ export class Copier {
 
   #progress(): BackupProgress | null {
     const { address, clock } = this.#deps;
-    const [lineage, lastObject] = [this.#lineage, this.#storedLogEnd?.objectName ?? null];
+    const [lineage, lastObject] = [this.#lineage, this.#epoch.storedLogEnd?.objectName ?? null];
     if (lineage === null) return null;
     const { successfulCheckStartedAtMs: checkedAtMs } = this.#takeoverWatch;
     const isActive = this.#state() === 'copying' && checkedAtMs !== null && lastObject !== null;
     const active = isActive
       ? { leads: this.#isLeader, checkedAgoMs: Math.ceil(clock.now() - checkedAtMs), lastObject }
       : null;
-    return { lineage, address, storedIndex: this.#verifiedStoredIndex, active };
+    return { lineage, address, storedIndex: this.#epoch.verifiedStoredIndex, active };
   }
 
   /** Committed entries have waited much longer than the interval allows. */
@@ -200,8 +209,8 @@ export class Copier {
   }
 
   get #catchUpAgeMs(): number {
-    const storedMs = this.#storedLogEnd?.lastEntryWallMs ?? 0;
-    const isCatchingUp = storedMs > 0 && this.#verifiedStoredIndex < this.#catchUpIndex;
+    const storedMs = this.#epoch.storedLogEnd?.lastEntryWallMs ?? 0;
+    const isCatchingUp = storedMs > 0 && this.#epoch.verifiedStoredIndex < this.#epoch.catchUpIndex;
     return isCatchingUp ? Math.round(this.#deps.wallMs() - storedMs) : 0;
   }
 
@@ -255,7 +264,7 @@ export class Copier {
       if (this.#successorCluster !== null) this.#endFlush();
       // Reread the store: the last upload may or may not have arrived, and the store may have been
       // replaced.
-      this.#storedLogEnd = null;
+      this.#epoch.storedLogEnd = null;
       this.#nextStoreCheckAtMs = 0;
       if (this.#error !== error.message) {
         this.#deps.logger.error({ error: error.message }, 'backup failed, will retry');
@@ -299,9 +308,9 @@ export class Copier {
   async #updateBacklogFromPeersOrStore(lineage: Lineage): Promise<void> {
     await this.#peerCopiers.dropStaleAndProbeSharedStore(this.#deps.store);
     if (this.#adoptPeerProgress() || this.#backlog.isEmpty) return;
-    const latest = await findLatestIncrement(this.#deps, lineage, this.#listingStartIndex);
+    const latest = await findLatestIncrement(this.#deps, lineage, this.#epoch.listingStartIndex);
     if (latest === null) return;
-    this.#listingStartIndex = latest.firstIndex;
+    this.#epoch.listingStartIndex = latest.firstIndex;
     this.#backlog.recordStored(latest.lastIndex);
   }
 
@@ -327,11 +336,11 @@ export class Copier {
     await this.#pause(uploadIntervalMs);
     await this.#peerCopiers.dropStaleAndProbeSharedStore(store);
     const leader = this.#peerCopiers.activePeers.find((peer) => peer.isLeader);
-    if (leader !== undefined) return leader.storedIndex < this.#verifiedStoredIndex;
-    const index = this.#storedLogEnd?.lastEntry.index ?? 0;
+    if (leader !== undefined) return leader.storedIndex < this.#epoch.verifiedStoredIndex;
+    const index = this.#epoch.storedLogEnd?.lastEntry.index ?? 0;
     if (index === this.#storedIndexAtLastListing) return true;
     this.#storedIndexAtLastListing = index;
-    const latest = await findLatestIncrement(this.#deps, lineage, this.#listingStartIndex);
+    const latest = await findLatestIncrement(this.#deps, lineage, this.#epoch.listingStartIndex);
     return latest === null || latest.lastIndex <= index;
   }
 
@@ -340,8 +349,8 @@ export class Copier {
    * may belong to a forked history.
    */
   #setStoredEnd(end: StoredLogEnd, committed: number = end.lastEntry.index): void {
-    this.#storedLogEnd = end;
-    this.#verifiedStoredIndex = Math.min(end.lastEntry.index, committed);
+    this.#epoch.storedLogEnd = end;
+    this.#epoch.verifiedStoredIndex = Math.min(end.lastEntry.index, committed);
     this.#backlog.resetStoredIndex(end.lastEntry.index);
   }
 
@@ -352,7 +361,7 @@ export class Copier {
     if (lineage === null || this.#successorCluster !== null) return false;
     // If another cluster has replaced this one, the next check of the store reports it in
     // `#registerEpochAndCheckStore`.
-    if ((await findSuccessor(this.#deps, lineage, this.#settledEpochs)) !== null)
+    if ((await findSuccessor(this.#deps, lineage, this.#epoch.settledEpochs)) !== null)
       this.#requestStoreCheck();
     return true;
   }
@@ -389,22 +398,20 @@ export class Copier {
       });
       if (!isKnown && this.#lineage !== null) this.#backlog.clear();
       this.#peerCopiers.clear();
-      this.#verifiedStoredIndex = 0;
-      this.#catchUpIndex = 0;
       this.#lineage = lineage;
-      this.#settledEpochs = { throughEpoch: lineage.epoch };
-      this.#storedLogEnd = null;
-      this.#listingStartIndex = 0;
-      this.#uploadedDigestIndex = 0;
+      this.#epoch = new EpochProgress(lineage.epoch);
     }
-    if (this.#storedLogEnd !== null && (await this.#isLastObjectMissing(this.#storedLogEnd)))
-      this.#storedLogEnd = null;
+    if (
+      this.#epoch.storedLogEnd !== null &&
+      (await this.#isLastObjectMissing(this.#epoch.storedLogEnd))
+    )
+      this.#epoch.storedLogEnd = null;
     this.#nextStoreCheckAtMs = nowMs + limits.backupStoreCheckMs;
     this.#successorCluster = await describeSuccessor(
       this.#deps,
       clusterName,
       lineage,
-      this.#settledEpochs,
+      this.#epoch.settledEpochs,
     );
     if (this.#successorCluster === null) return;
     throw new ClusterError('ERR_STORE_REFUSED', this.#successorCluster.why);
@@ -415,7 +422,7 @@ export class Copier {
   async #runCopyRound(): Promise<number> {
     const { clock, uploadIntervalMs } = this.#deps;
     const { signal } = this.#interruptAnyWaitController;
-    const end = this.#storedLogEnd ?? (await this.#loadAndVerifyStoredEnd());
+    const end = this.#epoch.storedLogEnd ?? (await this.#loadAndVerifyStoredEnd());
     if (end === null) return uploadIntervalMs / 2;
     const isFlushing = this.#onFlushed !== null;
     const response = await this.#node.readEntriesAfter(
@@ -424,16 +431,16 @@ export class Copier {
       signal,
     );
     if (response === null) {
-      this.#storedLogEnd = null;
+      this.#epoch.storedLogEnd = null;
       return 0;
     }
     await this.#registerEpochAndCheckStore(response);
     // The store was replaced.
-    if (this.#storedLogEnd === null) return 0;
+    if (this.#epoch.storedLogEnd === null) return 0;
     const fetchedMs = clock.now();
     if (response.outcome === 'diverged') throw forkError(this.#deps, end.lastEntry, response);
     if (response.outcome === 'compacted') {
-      this.#catchUpIndex = response.committed.index;
+      this.#epoch.catchUpIndex = response.committed.index;
       await this.#storeSnapshot(response.lineage);
       return 0;
     }
@@ -443,26 +450,26 @@ export class Copier {
     this.#backlog.recordCommitted(response.committed.index);
     const mayDefer = !isFlushing && fetchedMs - this.#uploadedAtMs < limits.backupCheckpointsMs;
     if (mayDefer && hasOnlyCheckpoints(response)) {
-      this.#verifiedStoredIndex = response.committed.index;
+      this.#epoch.verifiedStoredIndex = response.committed.index;
       this.#backlog.recordStored(response.committed.index);
     } else if (response.entries.length > 0) {
       if (await this.#isLastObjectMissing(end)) {
-        this.#storedLogEnd = null;
+        this.#epoch.storedLogEnd = null;
         this.#nextStoreCheckAtMs = 0;
         return 0;
       }
       await this.#upload(end, await this.#node.readMoreEntries(response, signal));
     } else this.#setStoredEnd(end, response.committed.index);
     if (isFlushing) {
-      if (response.committed.index > (this.#storedLogEnd?.lastEntry.index ?? 0)) return 0;
+      if (response.committed.index > (this.#epoch.storedLogEnd?.lastEntry.index ?? 0)) return 0;
       this.#endFlush();
     }
     if (!(await this.#shouldStayActive(response)) && this.#onFlushed === null) {
       this.#isActiveCopier = false;
-      this.#storedLogEnd = null;
+      this.#epoch.storedLogEnd = null;
     }
     // One increment per interval could not catch up before the node drops its log.
-    if (this.#verifiedStoredIndex < response.committed.index && response.entries.length > 0)
+    if (this.#epoch.verifiedStoredIndex < response.committed.index && response.entries.length > 0)
       return 0;
     return Math.max(0, fetchedMs + uploadIntervalMs / 2 - clock.now());
   }
@@ -511,14 +518,16 @@ export class Copier {
     const clocks = this.#node.trimAndGetClockPairsFrom(
       decodeEntry(response.entries[0] as Uint8Array).time,
     );
-    const agreed = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
+    const agreed = response.digests.filter(
+      (digest) => digest.index > this.#epoch.uploadedDigestIndex,
+    );
     const digests = this.#fences.addTo(agreed, response.entries);
     this.#backlog.recordCommitted(response.committed.index);
     this.#setStoredEnd(await storeIncrement(this.#deps, end, { ...response, digests }, clocks));
     this.#uploadedAtMs = this.#deps.clock.now();
-    this.#listingStartIndex = end.lastEntry.index + 1;
-    this.#uploadedDigestIndex = Math.max(
-      this.#uploadedDigestIndex,
+    this.#epoch.listingStartIndex = end.lastEntry.index + 1;
+    this.#epoch.uploadedDigestIndex = Math.max(
+      this.#epoch.uploadedDigestIndex,
       ...agreed.map((digest) => digest.index),
     );
   }
@@ -527,7 +536,7 @@ export class Copier {
   async #storeBootstrapState({ committed, entries, lineage }: NodeResponse): Promise<boolean> {
     const state = findBootstrapState(entries);
     if (state === null) return false;
-    this.#catchUpIndex = committed.index;
+    this.#epoch.catchUpIndex = committed.index;
     const lastEntry = identifyEntry(entries[state.appliedIndex - 1] as Uint8Array);
     const wallMs = await this.#node.dateState(
       toMeta(state),
@@ -550,12 +559,12 @@ export class Copier {
     const { logger } = this.#deps;
     const { signal } = this.#interruptAnyWaitController;
     const { pieces } = await this.#node.openSnapshot(signal);
-    const earliestMs = this.#storedLogEnd?.lastEntryWallMs ?? 0;
+    const earliestMs = this.#epoch.storedLogEnd?.lastEntryWallMs ?? 0;
     const stored = await storeSnapshot(this.#deps, lineage, pieces, async (meta) =>
       Math.max(earliestMs, await this.#node.dateState(meta, signal)),
     );
     const { index, term } = stored.meta;
-    const after = this.#storedLogEnd?.lastEntry.index ?? 0;
+    const after = this.#epoch.storedLogEnd?.lastEntry.index ?? 0;
     logger.info(
       { after, index },
       'the log after the last upload was compacted; stored a full copy instead',
