@@ -1,12 +1,6 @@
 // Import rules derived from tools/architecture.mjs. Each rule's comment is printed with its violations.
 // docs/internals/architecture.md explains the layers.
-import {
-  entryPoints,
-  modules,
-  modulesOfKind,
-  nestedModules,
-  webUi,
-} from './tools/architecture.mjs';
+import { entryPoints, modules, modulesOfKind, nestedModules } from './tools/architecture.mjs';
 
 /** Matches the files of a module, without those of modules nested in it. */
 function filesOf(name) {
@@ -91,6 +85,12 @@ const commonRules = [
     { path: '^src/protocol/', pathNot: '^src/protocol/native/' },
   ),
   rule(
+    'page-imports-only-types-of-the-server',
+    'The page runs in a browser, so it may import nothing from the server but its page-types.',
+    { path: '^src/web/' },
+    { path: '^src/server/', pathNot: '^src/server/api/web/page-types/' },
+  ),
+  rule(
     'bin-only-starts-cli',
     'bin/ may only import the launcher of the programs.',
     { path: '^bin/' },
@@ -105,7 +105,7 @@ const commonRules = [
   rule(
     'no-dev-deps-in-src',
     'Development dependencies are not installed with doozer: make the package a dependency, or avoid it.',
-    { path: '^src/' },
+    { path: '^src/', pathNot: modulesOfKind('browser').map(filesOf) },
     {
       dependencyTypes: ['npm-dev'],
       dependencyTypesNot: ['type-only'],
@@ -125,13 +125,13 @@ const commonRules = [
     from: { path: '^src/' },
     module: {
       path: '^src/',
-      // The last three patterns match entry points of threads, child processes and bundles.
+      // The last four patterns match entry points of threads, child processes and bundles.
       pathNot: [
         '/index\\.ts$',
         '\\.d\\.ts$',
-        `^${webUi}/`,
         '^src/server/embed/node-(worker|copier)\\.ts$',
         '^src/cli/process/guard-main\\.ts$',
+        '^src/web/main\\.tsx$',
         '^src/cli/launch/(launch|doozerd?-program)\\.ts$',
       ],
       numberOfDependentsLessThan: 1,
@@ -145,10 +145,9 @@ export default {
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
     doNotFollow: { path: ['node_modules', '^dist/'] },
-    exclude: { path: `^${webUi}/` },
     enhancedResolveOptions: {
       exportsFields: ['exports'],
-      extensions: ['.ts', '.js', '.mjs'],
+      extensions: ['.ts', '.tsx', '.js', '.mjs'],
       conditionNames: ['import', 'types', 'node', 'default'],
     },
   },

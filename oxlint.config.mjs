@@ -48,7 +48,17 @@ export default {
     'typescript/no-unnecessary-type-assertion': 'error',
   },
   overrides: [
-    { files: ['src/**/*.ts'], rules: { 'max-lines': ['error', { max: 800, skipComments: true }] } },
+    {
+      files: ['src/**/*.{ts,tsx}'],
+      rules: { 'max-lines': ['error', { max: 800, skipComments: true }] },
+    },
+    // An event handler may be asynchronous, because nothing waits for it.
+    {
+      files: ['src/web/**/*.tsx'],
+      rules: {
+        'typescript/no-misused-promises': ['error', { checksVoidReturn: { attributes: false } }],
+      },
+    },
     { files: ['firedrills/**/*.ts'], rules: { 'no-console': 'off' } },
     {
       files: filesOfKind('pure', 'ported'),

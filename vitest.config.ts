@@ -63,12 +63,16 @@ const alone = createProject('alone', isolatedTests, [], { isolate: true });
 
 export default defineConfig({
   // Tests load the build from dist, because transforming the source again takes seconds per file
-  // and runs slower.
+  // and runs slower. The web view is only built as a bundle, so its modules load from the source.
   resolve: {
     alias: [
       {
-        find: /^(?:\.\.\/)+(src|firedrills)\/(.+)\.ts$/,
+        find: /^(?:\.\.\/)+(src|firedrills)\/(?!web\/)(.+)\.ts$/,
         replacement: `${import.meta.dirname}/dist/$1/$2.js`,
+      },
+      {
+        find: /^(?:\.\.\/)+(base|core\/[\w-]+)\/index\.ts$/,
+        replacement: `${import.meta.dirname}/dist/src/$1/index.js`,
       },
     ],
   },

@@ -1,13 +1,14 @@
 // The modules of src/ and what each may import. A row may only name rows above it.
 //
 // Kinds: `pure` (no I/O and no waiting), `types` (interfaces only), `ported` (asynchronous, but does I/O only through
-// io/interfaces, so that it runs in the simulator), `system` (uses the disk, sockets or the clock directly).
+// io/interfaces, so that it runs in the simulator), `system` (uses the disk, sockets or the clock directly),
+// `browser` (is bundled for the browser, and has its own tsconfig.json).
 //
 // .dependency-cruiser.mjs and oxlint.config.mjs derive their rules from this table.
 
 /**
  * @type {Readonly<Record<string, {
- *   readonly kind: 'pure' | 'types' | 'ported' | 'system',
+ *   readonly kind: 'pure' | 'types' | 'ported' | 'system' | 'browser',
  *   readonly may: readonly string[],
  *   readonly npm: readonly string[],
  * }>>}
@@ -50,7 +51,7 @@ export const modules = {
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/listeners':   { kind: 'system', may: ['base', 'core/health', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http'], npm: ['ws', 'prom-client'] },
-  'server/api/web/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web'], npm: ['ws', 'preact', 'htm', 'diff', 'yaml', '@bufbuild/protobuf'] },
+  'server/api/web/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web'], npm: ['ws'] },
   'server/api/etcd/grpc':   { kind: 'ported', may: ['base', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'server/api/rpc', 'server/api/etcd'], npm: [] },
   'server/api/etcd/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/etcd', 'server/api/etcd/grpc'], npm: [] },
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/values', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
@@ -61,6 +62,7 @@ export const modules = {
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
+  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'server/api/web'], npm: ['preact', 'diff', 'yaml'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values'], npm: [] },
 };
 
@@ -74,6 +76,7 @@ export const areas = {
   server: ['base', 'core', 'protocol', 'io', 'client'],
   agent: ['base', 'core', 'protocol', 'io', 'client'],
   cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
+  web: ['base', 'core', 'server'],
   sim: ['base', 'core', 'protocol', 'io', 'client', 'server'],
 };
 
@@ -81,16 +84,14 @@ const names = Object.keys(modules);
 
 /** The directories with a public index.ts. The extra ones let a program load a part without its whole module. */
 export const entryPoints = [
-  ...names,
+  ...names.filter((name) => modules[name].kind !== 'browser'),
   'protocol/native',
   'protocol/legacy',
   'protocol/etcd',
   'client/connect/routed',
+  'server/api/web/page-types',
   'server/daemon/config',
 ];
-
-/** Browser code, which is served as is and has its own tsconfig. */
-export const webUi = 'src/server/api/web/ui';
 
 export const modulesOfKind = (...kinds) =>
   names.filter((name) => kinds.includes(modules[name].kind));

@@ -1,29 +1,27 @@
-// Compiles the source and drills incrementally into dist/, and removes stale output. Also writes
-// the published bundles to dist/lib, unless they are current or `--no-bundles` is given.
+// Compiles the source and drills incrementally into dist/, bundles the web view, and removes stale
+// output. Also writes the published bundles to dist/lib, unless `--no-bundles` is given.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { compiler, ensureInstalled } from './ensure.mjs';
 import { filesUnder, top } from './files.mjs';
 import { isGlobalInstall, rejectLinkToTemporaryClone } from './global-install.mjs';
 
 const compiled = ['src', 'firedrills'];
 const outputs = ['.js', '.js.map', '.d.ts'];
-const web = 'src/server/api/web/ui';
-const webEndings = ['.html', '.css', '.js', '.json', '.svg', '.ico', '.png'];
+const webSource = 'src/web';
+const webOutput = 'dist/src/server/api/web/ui';
 
 const expectedFiles = new Set();
 for (const folder of compiled) {
   for (const file of filesUnder(folder, '.ts')) {
-    if (file.endsWith('.d.ts')) continue;
+    if (file.endsWith('.d.ts') || file.startsWith(`${webSource}/`)) continue;
     for (const ending of outputs)
       expectedFiles.add(`dist/${file.slice(0, -'.ts'.length)}${ending}`);
   }
 }
-// Data files that the code reads at run time keep their relative paths in dist.
-const dataFiles = ['package.json', ...filesUnder(web, ...webEndings)];
-for (const file of dataFiles) expectedFiles.add(`dist/${file}`);
+expectedFiles.add('dist/package.json');
 
 // The incremental build info does not notice deleted output files.
 if ([...expectedFiles].some((file) => !existsSync(join(top, file)))) {
@@ -50,25 +48,43 @@ if (status !== 0) process.exit(status ?? 1);
 
 // `filesUnder` skips nested directories named dist, but accepts one in its argument.
 for (const file of compiled.flatMap((folder) => filesUnder(`dist/${folder}`, ''))) {
-  if (!expectedFiles.has(file)) rmSync(join(top, file));
+  if (!expectedFiles.has(file) && !file.startsWith(`${webOutput}/`)) rmSync(join(top, file));
 }
 
-for (const file of dataFiles) writeIfChanged(`dist/${file}`, readFileSync(join(top, file)));
+writeIfChanged('dist/package.json', readFileSync(join(top, 'package.json')));
 
-const stamp = join(top, 'dist', '.bundled');
-const isBundled = existsSync(stamp) && readFileSync(stamp, 'utf8') === hashBundleFiles();
-if (!isBundled && !process.argv.includes('--no-bundles')) {
-  await writePackage();
-  writeFileSync(stamp, hashBundleFiles());
+// The bundlers are imported on use, because esbuild may only just have been installed.
+await updateDirectory(webOutput, '.web-bundled', [webSource, 'src/base', 'src/core'], async () =>
+  (await import('./bundle-web.mjs')).bundleWeb(),
+);
+if (!process.argv.includes('--no-bundles'))
+  await updateDirectory('dist/lib', '.bundled', ['dist/src'], bundlePackage);
+
+async function bundlePackage() {
+  const files = await (await import('./bundle.mjs')).bundle();
+  for (const file of filesUnder(webOutput, ''))
+    files.set(`ui/${basename(file)}`, readFileSync(join(top, file)));
+  return files;
 }
 
-/** Covers the sizes and modification times of the bundles and of everything that they are made from. */
-function hashBundleFiles() {
+/** Fills `directory` with the files that `create` returns by name, unless its stamp is current. */
+async function updateDirectory(directory, stampName, inputDirectories, create) {
+  const stamp = join(top, 'dist', stampName);
+  const hash = () => hashFiles([directory, ...inputDirectories]);
+  if (existsSync(stamp) && readFileSync(stamp, 'utf8') === hash()) return;
+  const files = await create();
+  for (const [name, bytes] of files) writeIfChanged(`${directory}/${name}`, bytes);
+  for (const file of filesUnder(directory, ''))
+    if (!files.has(file.slice(directory.length + 1))) rmSync(join(top, file));
+  writeFileSync(stamp, hash());
+}
+
+/** Covers the sizes and modification times of the files in `directories`, and of the build tools. */
+function hashFiles(directories) {
   const hash = createHash('sha256');
   for (const file of [
-    ...filesUnder('dist/src', ''),
-    ...filesUnder('dist/lib', ''),
-    ...filesUnder('tools', '.mjs').filter((name) => /^tools\/(build|bundle)/.test(name)),
+    ...directories.flatMap((directory) => filesUnder(directory, '')),
+    ...filesUnder('tools', '.mjs').filter((name) => /^tools\/(build|bundle|licences)/.test(name)),
     'package.json',
     'node_modules/.package-lock.json',
   ]) {
@@ -76,16 +92,6 @@ function hashBundleFiles() {
     hash.update(`${file} ${size} ${mtimeMs}\n`);
   }
   return hash.digest('hex');
-}
-
-async function writePackage() {
-  // Imported here, because esbuild may only just have been installed.
-  const { bundle } = await import('./bundle.mjs');
-  const files = await bundle();
-  const copy = (file, to) => files.set(`dist/lib/${to}`, readFileSync(join(top, file)));
-  for (const file of filesUnder(web, ...webEndings)) copy(file, `ui${file.slice(web.length)}`);
-  for (const [file, bytes] of files) writeIfChanged(file, bytes);
-  for (const file of filesUnder('dist/lib', '')) if (!files.has(file)) rmSync(join(top, file));
 }
 
 /** Unchanged files are left alone, because programs may be starting from them. */

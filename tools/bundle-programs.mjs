@@ -1,9 +1,10 @@
 // Bundles each program into one CommonJS file, which src/cli/launch loads with a V8 code cache.
-import { readdirSync, readFileSync } from 'node:fs';
+
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
 import { top } from './files.mjs';
+import { listLicences } from './licences.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
 const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];
@@ -32,7 +33,11 @@ export async function bundlePrograms() {
     bundleProgram('doozer', { 'process.env.WS_NO_BUFFER_UTIL': 'true' }),
     bundleProgram('doozerd', {}),
   ]);
-  const licences = { path: join(common.outdir, 'LICENSES.txt'), contents: listLicences(programs) };
+  const metafiles = programs.map(({ metafile }) => metafile);
+  const licences = {
+    path: join(common.outdir, 'LICENSES.txt'),
+    contents: listLicences('The programs include', metafiles),
+  };
   const files = programs.flatMap(({ outputFiles }) => outputFiles);
   return {
     outputFiles: [
@@ -109,15 +114,3 @@ const toAscii = (text) =>
       (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`,
     ),
   );
-
-function listLicences(programs) {
-  const inputs = programs.flatMap(({ metafile }) => Object.keys(metafile.inputs));
-  const packagePattern = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/;
-  const packages = new Map(inputs.map((path) => packagePattern.exec(path)).filter(Boolean));
-  const notices = [...packages].sort().map(([directory, name]) => {
-    const file = readdirSync(join(top, directory)).find((one) => /^licen[cs]e/i.test(one));
-    if (file === undefined) throw new Error(`Cannot bundle ${name}: it has no licence file`);
-    return `The programs include ${name}:\n\n${readFileSync(join(top, directory, file), 'utf8')}`;
-  });
-  return Buffer.from(notices.join('\n\n'));
-}

@@ -18,11 +18,11 @@ const includedPackages = ['ws', 'msgpackr'];
 const compiled = (file) => join(top, 'dist', 'src', file);
 const lib = join(top, 'dist', 'lib');
 /** Uses forward slashes on Windows too, as `filesUnder` does. */
-const projectPath = (path) => relative(top, path).replaceAll(sep, '/');
+const nameInLib = (path) => relative(lib, path).replaceAll(sep, '/');
 const library = { doozer: 'client/connect', node: 'server/embed' };
 const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
 
-/** Returns the contents of the bundles and their types, by path from the repository root. */
+/** Returns the contents of the bundles and their types, by path from dist/lib. */
 export async function bundle() {
   const results = await Promise.all([
     bundleModules(),
@@ -31,8 +31,8 @@ export async function bundle() {
     bundlePrograms(),
   ]);
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
-  const files = new Map(outputs.map(({ path, contents }) => [projectPath(path), contents]));
-  const add = (name, text) => files.set(projectPath(join(lib, name)), Buffer.from(text));
+  const files = new Map(outputs.map(({ path, contents }) => [nameInLib(path), contents]));
+  const add = (name, text) => files.set(nameInLib(join(lib, name)), Buffer.from(text));
   const names = results[0].metafile.outputs['dist/lib/doozer.js'].exports.join(', ');
   add(
     'doozer-bundled.js',

@@ -5,13 +5,12 @@ import { join } from 'node:path';
 import { cruise } from 'dependency-cruiser';
 import extractTSConfig from 'dependency-cruiser/config-utl/extract-ts-config';
 import config from '../.dependency-cruiser.mjs';
-import { areas, entryPoints, moduleOf, modules, modulesOfKind, webUi } from './architecture.mjs';
+import { areas, entryPoints, moduleOf, modules, modulesOfKind } from './architecture.mjs';
 import { filesUnder, top } from './files.mjs';
 
 process.chdir(top);
 const folders = ['src', 'bin', 'firedrills', 'tools'];
-const files = folders.flatMap((folder) => filesUnder(folder, '.ts', '.js', '.mjs'));
-const sources = files.filter((file) => !file.startsWith(`${webUi}/`));
+const sources = folders.flatMap((folder) => filesUnder(folder, '.ts', '.tsx', '.js', '.mjs'));
 
 const { forbidden, options } = config;
 const { output } = await cruise(
@@ -87,7 +86,7 @@ function checkTable() {
       problems.push(`${file} is in no module of tools/architecture.mjs`);
   }
   for (const folder of entryPoints) {
-    if (!files.includes(`src/${folder}/index.ts`)) problems.push(`src/${folder} has no index.ts`);
+    if (!sources.includes(`src/${folder}/index.ts`)) problems.push(`src/${folder} has no index.ts`);
   }
   const { dependencies = {} } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
   const used = Object.values(modules).flatMap(({ npm }) => npm);

@@ -30,7 +30,7 @@ const shorten = (name) => name.split('.').slice(-3).join('.');
 const getType = ({ type, typeName }) =>
   type === Type.MESSAGE ? shorten(typeName) : Type[type].toLowerCase();
 
-/** Returns a `Field` of src/server/api/web/ui/on-demand/protobuf.js. */
+/** Returns a `Field` of src/web/on-demand/protobuf.ts. */
 function describeField(field, message) {
   const entry = message.nestedType.find(({ name }) => field.typeName.endsWith(`.${name}`));
   if (entry !== undefined) return [field.name, getType(entry.field[1]), 'map'];
@@ -57,5 +57,5 @@ for (const name of used)
   for (const [, type] of Object.values(messages.get(name))) if (messages.has(type)) used.add(type);
 
 const lines = [...used].sort().map((name) => `"${name}":${JSON.stringify(messages.get(name))}`);
-const table = join(top, 'src/server/api/web/ui/on-demand/kubernetes-schemas.json');
+const table = join(top, 'src/web/on-demand/kubernetes-schemas.json');
 writeFileSync(table, `{\n${lines.join(',\n')}\n}\n`);

@@ -7,7 +7,7 @@ const directoryFilesMax = 35;
 
 const faults = [];
 const code = ['src', 'test', 'firedrills', 'tools'].flatMap((folder) =>
-  filesUnder(folder, '.ts', '.mjs', '.js'),
+  filesUnder(folder, '.ts', '.tsx', '.mjs', '.js'),
 );
 
 for (const file of code) {

@@ -49,6 +49,21 @@ async function save(page: Page, path: string, label = 'Save'): Promise<void> {
   await page.waitForSelector('#editor', { state: 'detached' });
 }
 
+/** Forwards the page's stream, and lets a test repeat the node's welcome with another cluster id. */
+async function interceptStream(page: Page) {
+  const stream = { announceCluster: (_cluster: string) => {} };
+  await page.routeWebSocket(/\$live/, (socket) => {
+    socket.connectToServer().onMessage((text) => {
+      const welcome = JSON.parse(String(text)).find(({ kind }) => kind === 'welcome');
+      if (welcome)
+        stream.announceCluster = (cluster) =>
+          socket.send(JSON.stringify([{ ...welcome, cluster }]));
+      socket.send(text);
+    });
+  });
+  return stream;
+}
+
 describe.runIf(hasBrowser)('the console', () => {
   chromium.runForTests();
   site.runForTests();
@@ -246,18 +261,23 @@ describe.runIf(hasBrowser)('the console', () => {
 
   test('does not trust a revision from a cluster that was replaced', async () => {
     const revision = await set('/replaced', 'new cluster');
-    const page = await chromium.page();
+    const page = await chromium.page({});
+    const stream = await interceptStream(page);
     await page.goto(`${site.at}/livez`);
     const base = { revision, lease: 0, by: null, bytes: btoa('old cluster') };
     const drafts = JSON.stringify([{ path: '/replaced', text: 'mine', base }]);
     await page.evaluate((text) => sessionStorage.setItem('doozer-drafts', text), drafts);
-    await open('/replaced/');
+    await page.goto(`${site.at}/replaced/`);
+    await page.fill('#secret', secrets.rw);
+    await page.keyboard.press('Enter');
     await page.waitForSelector('#revision');
     await press(page, 'Review changes');
     await confirm(page, 'Save');
     await page.waitForSelector('.conflict:has-text("new cluster")');
     await press(page, 'Review changes');
-    await page.evaluate(`import('/$web/session.js').then((m) => { m.session.cluster = 'other'; })`);
+    await page.waitForSelector('dialog');
+    stream.announceCluster('other');
+    await page.waitForSelector('text=A different cluster');
     await confirm(page, 'Overwrite');
     await page.waitForSelector('dialog :text("The cluster was restored or replaced")');
     expect(await readText('/replaced')).toBe('new cluster');

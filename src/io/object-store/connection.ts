@@ -38,7 +38,7 @@ export async function createFetch(env: Env): Promise<Fetch> {
           new undici.ProxyAgent({ uri, requestTls: tls, proxyTls: tls, proxyTunnel: false }));
     dispatchers.set(uri, dispatcher);
     const options = {
-      ...(init as UndiciInit),
+      ...(init as Omit<UndiciInit, 'dispatcher'>),
       headers: [...new Headers(init.headers)],
       dispatcher,
     };

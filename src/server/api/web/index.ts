@@ -1,4 +1,4 @@
-// The server side of the web view; the browser code is in `ui/`. `LiveView` streams the tree,
+// The server side of the web view; the page is in `src/web`. `LiveView` streams the tree,
 // services and cluster status to pages, and `LegacyEventStream` serves the dashboards of the
 // original doozerd. This module only reads, and each page sees only what its secret may read.
 // Updates are batched and bounded, so that open pages cannot stall the node.

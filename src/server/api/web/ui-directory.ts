@@ -1,2 +1,2 @@
-/** The directory of the browser code. The build copies it next to this module and next to the bundle. */
+/** The bundle of `src/web`. The build writes it next to this module and next to the bundle. */
 export const uiDirectory: URL = new URL('./ui/', import.meta.url);

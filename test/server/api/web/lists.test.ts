@@ -4,15 +4,16 @@ import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../../src/base/index.ts';
 import { compileGlob, path } from '../../../../src/core/paths/index.ts';
 import { children, stat, walk } from '../../../../src/core/tree/index.ts';
+import { Model } from '../../../../src/web/model.ts';
 import { scale } from '../../../support/scale.ts';
 import { type FakePage, LiveViewFixture } from './support/page.ts';
-import { namesShown, newModel, type PageModel } from './support/shown.ts';
+import { namesShown, openList } from './support/shown.ts';
 
 const rows = limits.webRows;
 
 /** Applies the page's new messages to its model. */
-function read(page: FakePage, model: PageModel): void {
-  for (const message of page.told.splice(0)) model.take(message, 0);
+function read(page: FakePage, model: Model): void {
+  for (const message of page.told.splice(0)) model.applyMessage(message, 0);
 }
 
 test('sends an open directory in full, and then only its changes, once per tick', async () => {
@@ -105,8 +106,8 @@ test('a filter lists the matching files in all directories and tracks their chan
   expect(page.last('listing')).toMatchObject({ rows: [], more: 'looking' });
   served.node.set('/a/found', 'y');
   await served.pass(300);
-  const model = await newModel();
-  model.openList('f/**found**');
+  const model = new Model();
+  openList(model, 'f/**found**');
   read(page, model);
   expect(namesShown(model, 'f/**found**')).toEqual(['/a/found', '/z/found/1']);
   expect(model.open.get('f/**found**')?.more).toBe(0);
@@ -121,10 +122,10 @@ test('a page converges to the tree after random changes and read stalls', async 
     const random = createPrng(seed);
     const served = new LiveViewFixture();
     const page = served.page();
-    const model = await newModel();
+    const model = new Model();
     const lists = ['d/', 'd/m', 'f/m/**', 'f/**1**'];
     for (const list of lists) {
-      model.openList(list);
+      openList(model, list);
       page.ask({ kind: 'open', list, pages: 1 });
     }
     for (let step = 0; step < 40; step++) {

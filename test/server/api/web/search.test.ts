@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { createPrng, utf8 } from '../../../../src/base/index.ts';
 import { etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import { PathFilter, previewBody, searchBody } from '../../../../src/server/api/web/index.ts';
+import * as page from '../../../../src/web/etcd-keys.ts';
 import { LiveViewFixture } from './support/page.ts';
 
 const cafe = '/etcd/Caf=C3=A9/a=20b=';
@@ -30,10 +31,7 @@ test('an absolute glob skips the other directories', () => {
   expect([...new PathFilter('/z/*').scanCandidates(node.view(), null)].length).toBeLessThan(5);
 });
 
-test('any etcd key can be found and created as the page displays it', async () => {
-  const page = await import(
-    new URL('../../../../src/server/api/web/ui/etcd-keys.js', import.meta.url).href
-  );
+test('any etcd key can be found and created as the page displays it', () => {
   const random = createPrng(5);
   const parts = [...'//aX~=\\ %\0\xff', 'x41', '\xc3\x89', '\xe2\x80\xae'];
   for (let i = 0; i < 1000; i++) {

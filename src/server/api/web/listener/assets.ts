@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { createRequire } from 'node:module';
-import { dirname, extname, join, sep } from 'node:path';
+import { extname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { errorMessage } from '../../../../base/index.ts';
@@ -20,7 +19,8 @@ export type Asset = {
 const types: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.css': 'text/css; charset=utf-8',
-  '.json': 'application/json',
+  '.map': 'application/json',
+  '.txt': 'text/plain; charset=utf-8',
   '.svg': 'image/svg+xml',
 };
 
@@ -30,71 +30,19 @@ const types: Readonly<Record<string, string>> = {
 export const assetsPath = '/$web/';
 
 const directory = fileURLToPath(uiDirectory);
-const require = createRequire(import.meta.url);
-
-const resolveDiffModule = (name: string): string =>
-  join(dirname(require.resolve('diff')), '..', 'libesm', name);
-
-/** The web view's npm dependencies, keyed by the names under which its modules import them. */
-const packages: Readonly<Record<string, () => string>> = {
-  'vendor/preact.js': () => require.resolve('preact'),
-  'vendor/htm.js': () => join(dirname(require.resolve('htm')), 'htm.module.js'),
-  'vendor/diff/array.js': () => resolveDiffModule('diff/array.js'),
-  'vendor/diff/base.js': () => resolveDiffModule('diff/base.js'),
-  'vendor/util/yield.js': () => resolveDiffModule('util/yield.js'),
-};
-
-/** The page loads the files in this directory only for YAML and Kubernetes objects. */
-const onDemand = 'on-demand/';
-
-const listFiles = (root: string): string[] =>
-  readdirSync(root, { recursive: true, encoding: 'utf8' })
-    .filter((name) => extname(name) in types)
-    .map((name) => name.replaceAll(sep, '/'));
-
-/** Returns the path of each such file, including those of the packages that they import, by name. */
-function locateOnDemandFiles(): Map<string, string> {
-  const roots = {
-    '': join(directory, onDemand),
-    'vendor/yaml/': join(dirname(require.resolve('yaml')), '..', 'browser'),
-    'vendor/protobuf/': join(dirname(require.resolve('@bufbuild/protobuf')), '..', 'esm'),
-  };
-  return new Map(
-    Object.entries(roots).flatMap(([prefix, root]) =>
-      listFiles(root).map((name) => [onDemand + prefix + name, join(root, name)] as const),
-    ),
-  );
-}
 
 /** The static files of the web view. Each is read, compressed and cached on first use. */
 export class Assets {
   readonly #cache = new Map<string, Asset>();
-  #onDemandPathByName: Map<string, string> | null = null;
-  /** The files that every page loads. */
-  readonly names: readonly string[];
-
-  constructor() {
-    const own = listFiles(directory).filter((name) => !name.startsWith(onDemand));
-    this.names = [...own, ...Object.keys(packages)].sort();
-  }
-
-  /** The JavaScript modules, which the page preloads in parallel. */
-  get scripts(): readonly string[] {
-    return this.names.filter((name) => name.endsWith('.js'));
-  }
-
-  /** The style sheets. The base sheet comes first, so that the others can override it. */
-  get styles(): readonly string[] {
-    const others = this.names.filter((name) => name.endsWith('.css') && name !== 'style.css');
-    return ['style.css', ...others];
-  }
+  readonly names: readonly string[] = readdirSync(directory).filter(
+    (name) => extname(name) in types,
+  );
 
   get(name: string): Asset | null {
     const cached = this.#cache.get(name);
     if (cached !== undefined) return cached;
-    const path = this.#locate(name);
-    if (path === null) return null;
-    const body = readFileSync(path);
+    if (!this.names.includes(name)) return null;
+    const body = readFileSync(join(directory, name));
     const asset = {
       contentType: types[extname(name)] ?? 'application/octet-stream',
       body,
@@ -103,12 +51,6 @@ export class Assets {
     };
     this.#cache.set(name, asset);
     return asset;
-  }
-
-  #locate(name: string): string | null {
-    if (this.names.includes(name)) return packages[name]?.() ?? join(directory, name);
-    this.#onDemandPathByName ??= locateOnDemandFiles();
-    return this.#onDemandPathByName.get(name) ?? null;
   }
 
   /** Serves an asset, or responds with 404 if the name is unknown. */

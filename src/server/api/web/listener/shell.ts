@@ -1,4 +1,4 @@
-import { type Assets, assetsPath } from './assets.ts';
+import { assetsPath } from './assets.ts';
 import { escapeHtml } from './plain-page.ts';
 
 /**
@@ -29,13 +29,7 @@ export const shellHeaders = {
  * Renders the HTML that loads the web view's scripts. Without JavaScript it links to the plain
  * page.
  */
-export function renderShell(title: string, { scripts, styles }: Assets): string {
-  const preloads = scripts
-    .map((name) => `<link rel="modulepreload" href="${assetsPath}${escapeHtml(name)}">`)
-    .join('\n');
-  const sheets = styles
-    .map((name) => `<link rel="stylesheet" href="${assetsPath}${escapeHtml(name)}">`)
-    .join('\n');
+export function renderShell(title: string): string {
   return `<!doctype html>
 <html lang="en">
 <head>
@@ -44,8 +38,7 @@ export function renderShell(title: string, { scripts, styles }: Assets): string 
 <meta name="color-scheme" content="light dark">
 <title>${escapeHtml(title)}</title>
 <link rel="icon" href="${assetsPath}icon.svg" type="image/svg+xml">
-${sheets}
-${preloads}
+<link rel="stylesheet" href="${assetsPath}main.css">
 <script type="module" src="${assetsPath}main.js"></script>
 </head>
 <body>

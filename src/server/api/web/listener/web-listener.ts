@@ -269,7 +269,7 @@ export class WebListener {
       request,
       response,
       shellHeaders,
-      renderShell(`${clusterName} ${subject} doozer viewer`.trim(), this.#assets),
+      renderShell(`${clusterName} ${subject} doozer viewer`.trim()),
     );
   }
 

@@ -1,10 +1,12 @@
 // The routes of the web port that the console uses, and their guards.
+
 import { request } from 'node:http';
 import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { limits } from '../../../../../src/base/index.ts';
 import { del } from '../../../../../src/client/connect/index.ts';
 import { compileGlob } from '../../../../../src/core/paths/index.ts';
+import { matchesGlob } from '../../../../../src/web/paths.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { basic } from '../../listeners/support/web.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
@@ -185,9 +187,7 @@ test('serves the longest path, and answers pipelined requests in order', async (
   expect(text.match(/(?<="body":")[^"]+/g).map(atob)).toEqual(['a', 'b']);
 });
 
-test("the page's glob matcher agrees with the node's", async () => {
-  const url = new URL('../../../../../src/server/api/web/ui/paths.js', import.meta.url);
-  const { matchesGlob } = await import(url.href);
+test("the page's glob matcher agrees with the node's", () => {
   const globs = ['/**', '/a', '/a/*', '/a/**', '/*/b', '/**/b', '/a?', '/a*b', '/a/***', '/a.b'];
   for (const text of globs) {
     const glob = compileGlob(text);

@@ -67,19 +67,22 @@ test('loads all resources from this node, and escapes scripts in the path', asyn
   expect((await fetch(`${at}/$web/none.js`)).status).toBe(404);
 });
 
-test('the page is under 150 KB compressed, and its assets are cacheable', async () => {
+test('the page is under 75 KB compressed, and its assets are cacheable', async () => {
   const { at } = await openWeb();
   const assets = new Assets();
   let bytes = (await (await fetch(`${at}/`)).text()).length;
-  for (const name of assets.names) {
+  const startupNames = new Set(['main.js', 'main.css', 'icon.svg']);
+  for (const name of startupNames) {
     const asset = assets.get(name);
     if (asset === null) throw new Error(`missing asset ${name}`);
+    for (const [, imported] of String(asset.body).matchAll(/(?:from|import)"\.\/([^"]+)"/g))
+      startupNames.add(imported);
     expect(gunzipSync(asset.gzippedBody)).toEqual(asset.body);
     bytes += asset.gzippedBody.length + 400;
     const again = await fetch(`${at}/$web/${name}`, { headers: { 'if-none-match': asset.etag } });
     expect(again.status).toBe(304);
   }
-  expect(bytes).toBeLessThan(150_000);
+  expect(bytes).toBeLessThan(75_000);
   const packed = await fetch(`${at}/$web/main.js`);
   expect(packed.headers.get('content-encoding')).toBe('gzip');
   expect(await packed.text()).toBe(assets.get('main.js')?.body.toString('utf8'));

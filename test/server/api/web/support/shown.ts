@@ -1,15 +1,15 @@
-const file = new URL('../../../../../src/server/api/web/ui/model.js', import.meta.url).href;
+import type { Model } from '../../../../../src/web/model.ts';
 
-/** Creates the model of the web view from the module that browsers load. */
-export async function newModel() {
-  const { Model } = await import(file);
-  return new Model();
+/** Opens a list in a page's model by its name in the stream. */
+export function openList(model: Model, list: string): void {
+  const text = list.slice(1);
+  model.openList(
+    list.startsWith('d') ? { kind: 'directory', path: text } : { kind: 'filter', text },
+  );
 }
 
-export type PageModel = Awaited<ReturnType<typeof newModel>>;
-
 /** Returns the sorted names in a list, excluding deleted ones that are still fading out. */
-export const namesShown = (model: PageModel, list: string): string[] =>
+export const namesShown = (model: Model, list: string): string[] =>
   [...(model.open.get(list)?.lines ?? [])]
     .filter(([, { goneAtMs }]) => goneAtMs === null)
     .map(([name]) => name)

@@ -1,0 +1,129 @@
+import { Component } from 'preact';
+import type { FileCard } from '../server/api/web/page-types/index.ts';
+import { decodeBody, decodeText, formatHex, formatJson, formatSize } from './format.ts';
+import { DecodedValues } from './kubernetes.tsx';
+import { readPath } from './stored.ts';
+
+export type BodyFormat = 'object' | 'text' | 'json' | 'hex';
+export type File = NonNullable<FileCard['file']>;
+
+type FormattedBody = {
+  readonly bytes: Uint8Array;
+  readonly text: string | null;
+  readonly json: string | null;
+  readonly hex: string;
+};
+
+/** The page is redrawn several times a second, so each body is formatted only once. */
+const formatted = new WeakMap<File, FormattedBody>();
+
+export function formatBody(file: File): FormattedBody {
+  const cached = formatted.get(file);
+  if (cached !== undefined) return cached;
+  const bytes = decodeBody(file.body);
+  const isTruncated = bytes.length < file.bytes;
+  const text = decodeText(bytes, isTruncated);
+  const result = {
+    bytes,
+    text,
+    json: isTruncated ? null : formatJson(text),
+    hex: formatHex(bytes),
+  };
+  formatted.set(file, result);
+  return result;
+}
+
+/** The start of a file is not enough to decode an object, or to rule out a Secret. */
+const needsWholeBody = ({ body, bytes }: File) =>
+  body.length < bytes && /^k8s\0|apiVersion/.test(body);
+
+type BodyProps = {
+  readonly path: string;
+  readonly file: File;
+  readonly form: BodyFormat | null;
+  readonly setForm: (form: BodyFormat) => void;
+};
+
+/** The result of the last read of the whole body. */
+type BodyState = {
+  readonly file: File | null;
+  readonly bytes: Uint8Array | null;
+  readonly error: string;
+};
+
+/** The value of the selected file. Use the path as its key. */
+export class Body extends Component<BodyProps, BodyState> {
+  override state: BodyState = { file: null, bytes: null, error: '' };
+  isLoading = false;
+
+  override componentDidMount() {
+    void this.loadWholeBody();
+  }
+
+  override componentDidUpdate() {
+    void this.loadWholeBody();
+  }
+
+  async loadWholeBody() {
+    const { file, path } = this.props;
+    if (this.isLoading || this.state.file === file || !needsWholeBody(file)) return;
+    this.isLoading = true;
+    const result = await readPath(path).then(
+      ({ version }) => ({ bytes: version.bytes, error: '' }),
+      ({ message }) => ({ bytes: null, error: `Cannot read the file: ${message}` }),
+    );
+    this.setState({ file, ...result });
+    this.isLoading = false;
+  }
+
+  renderForms(file: File, object: string | null, isMasked: boolean) {
+    const { bytes, text, json, hex } = formatBody(file);
+    const forms = isMasked
+      ? { object, text: null, json: null, hex: null }
+      : { object, text, json, hex };
+    const plain = json?.includes('\n') === true ? 'json' : text !== null ? 'text' : 'hex';
+    const { form } = this.props;
+    const shownAs =
+      form !== null && forms[form] !== null ? form : object !== null ? 'object' : plain;
+    const button = (name: BodyFormat, label: string) => (
+      <button
+        type="button"
+        aria-pressed={shownAs === name}
+        disabled={forms[name] === null}
+        onClick={() => this.props.setForm(name)}
+      >
+        {label}
+      </button>
+    );
+    return (
+      <>
+        <div class="forms" role="group" aria-label="Show the body as">
+          {object !== null && button('object', 'Object')}
+          {button('text', 'Text')}
+          {button('json', 'JSON')}
+          {button('hex', 'Hex')}
+          {shownAs !== 'object' && bytes.length < file.bytes && (
+            <span class="dim">
+              the first {formatSize(bytes.length)} of {formatSize(file.bytes)}
+            </span>
+          )}
+        </div>
+        <pre class={`body ${shownAs}`} tabIndex={0} role="group" aria-label="Body">
+          {forms[shownAs]}
+        </pre>
+      </>
+    );
+  }
+
+  render() {
+    const { file: latest } = this.props;
+    if (latest.bytes === 0) return <p class="dim">The body is empty.</p>;
+    const { file, bytes } = needsWholeBody(latest)
+      ? this.state
+      : { file: latest, ...formatBody(latest) };
+    if (file === null || bytes === null) return <p class="dim">{this.state.error || 'loading'}</p>;
+    const show = (texts: string[] | null, isMasked: boolean) =>
+      this.renderForms(file, texts?.[0] ?? null, isMasked);
+    return <DecodedValues versions={[bytes]} show={show} />;
+  }
+}

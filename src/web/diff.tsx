@@ -1,0 +1,183 @@
+import { diffArrays } from 'diff';
+import { Component } from 'preact';
+import { formatCount, formatNumber, formatSize } from './format.ts';
+import { DecodedValues } from './kubernetes.tsx';
+import { isSameBody } from './stored.ts';
+import { decodeExactly } from './text.ts';
+
+const contextLines = 3;
+/** Bounds on the work for one diff, and on how much of it is displayed. */
+const diffMsMax = 300;
+const rowsMax = 600;
+const partsMax = 60;
+const unchangedCharactersMax = 240;
+const changedCharactersMax = 2000;
+
+/** Characters that would be invisible, or would change the direction of the surrounding text. */
+const invisible = /[\r\u200b\u200e\u200f\u202a-\u202e\u2066-\u2069\ufeff]/g;
+
+/**
+ * `other` is the line that replaced this one or that this one replaced. A `skipped` row stands for
+ * `number` unchanged lines.
+ */
+export type Row = {
+  kind: 'same' | 'removed' | 'added' | 'skipped';
+  number: number;
+  text: string;
+  other?: string | undefined;
+};
+
+const splitLines = (text: string) => text.match(/[^\n]*\n|[^\n]+/g) ?? [];
+
+/** Compares two lists. If that takes too long, reports everything as replaced. */
+const compare = (before: string[], after: string[], timeout: number) =>
+  diffArrays(before, after, { timeout }) ?? [
+    { value: before, removed: true, added: false },
+    { value: after, removed: false, added: true },
+  ];
+
+function toRows(before: string, after: string) {
+  const changes = compare(splitLines(before), splitLines(after), diffMsMax);
+  const rows: Row[] = [];
+  let [oldNumber, newNumber] = [1, 1];
+  changes.forEach(({ value, added, removed }, i) => {
+    if (added || removed) {
+      const neighbour = changes[removed ? i + 1 : i - 1];
+      const isPaired =
+        (neighbour?.added || neighbour?.removed) && neighbour.value.length === value.length;
+      value.forEach((text, k) => {
+        const other = isPaired ? neighbour.value[k] : undefined;
+        if (added) rows.push({ kind: 'added', number: newNumber++, text, other });
+        else rows.push({ kind: 'removed', number: oldNumber++, text, other });
+      });
+      return;
+    }
+    const head = i === 0 ? 0 : contextLines;
+    const tail = i === changes.length - 1 ? 0 : contextLines;
+    const skipped = value.length - head - tail;
+    value.forEach((text, k) => {
+      if (skipped < 2 || k < head || k >= head + skipped)
+        rows.push({ kind: 'same', number: newNumber + k, text });
+      else if (k === head) rows.push({ kind: 'skipped', number: skipped, text: '' });
+    });
+    oldNumber += value.length;
+    newNumber += value.length;
+  });
+  return rows;
+}
+
+/** Shortens a long text in the middle, and makes invisible characters visible. */
+function renderText(text: string, max: number) {
+  const show = (part: string) =>
+    part.replace(invisible, (character) =>
+      character === '\r' ? '\u240d' : `<U+${character.charCodeAt(0).toString(16).toUpperCase()}>`,
+    );
+  if (text.length <= max + 40) return show(text);
+  const gap = <i>[{formatCount(text.length - max, 'character')} not shown]</i>;
+  return [show(text.slice(0, max / 2)), gap, show(text.slice(-max / 2))];
+}
+
+/** Renders a line. If it has a counterpart, the changed words are marked. */
+function renderLine({ kind, text, other }: Row, ending: RegExp, untilMs: number) {
+  const line = text.replace(ending, '');
+  const leftMs = untilMs - performance.now();
+  if (other === undefined || leftMs <= 0)
+    return renderText(line, kind === 'same' ? unchangedCharactersMax : changedCharactersMax);
+  const split = (each: string) => each.match(/[\p{L}\p{N}_]+|./gsu) ?? [];
+  const [own, counterpart] = [split(line), split(other.replace(ending, ''))];
+  const isAdded = kind === 'added';
+  const changes = isAdded ? compare(counterpart, own, leftMs) : compare(own, counterpart, leftMs);
+  const parts = changes.filter(({ added, removed }) => !(isAdded ? removed : added));
+  if (parts.length > partsMax) return renderText(line, changedCharactersMax);
+  return parts.map(({ value, added, removed }) =>
+    added || removed ? (
+      <mark>{renderText(value.join(''), changedCharactersMax)}</mark>
+    ) : (
+      renderText(value.join(''), unchangedCharactersMax)
+    ),
+  );
+}
+
+function renderTextDiff(before: string, after: string) {
+  const rows = toRows(before, after);
+  const count = (kind: Row['kind']) => rows.filter((row) => row.kind === kind).length;
+  // Line endings are shown only where they may be the difference.
+  const ending = /(?<!\r)\n/.test(before) || /(?<!\r)\n/.test(after) ? /\n$/ : /\r\n$/;
+  const marksEnd = before !== '' && after !== '' && before.endsWith('\n') !== after.endsWith('\n');
+  const untilMs = performance.now() + 2 * diffMsMax;
+  const renderRow = (row: Row) => {
+    const { kind, number, text } = row;
+    if (kind === 'skipped')
+      return <div class="skipped">{formatCount(number, 'unchanged line')}</div>;
+    return (
+      <div class={kind}>
+        <span class="number" aria-hidden="true">
+          {number}
+        </span>
+        <span class="sign">{kind === 'added' ? '+' : kind === 'removed' ? '-' : ''}</span>
+        <span class="text">
+          {renderLine(row, ending, untilMs)}
+          {marksEnd && !text.endsWith('\n') && <i>[no newline at the end]</i>}
+        </span>
+      </div>
+    );
+  };
+  return (
+    <>
+      <div class="diff" tabIndex={0} role="group" aria-label="Differences">
+        {rows.slice(0, rowsMax).map(renderRow)}
+        {rows.length > rowsMax && (
+          <div class="skipped">{formatNumber(rows.length - rowsMax)} more lines are not shown</div>
+        )}
+      </div>
+      <p class="dim totals">
+        {formatCount(count('added'), 'line')} added, {formatNumber(count('removed'))} removed
+      </p>
+    </>
+  );
+}
+
+const describeBody = (bytes: Uint8Array | null, text: string | null) =>
+  bytes === null
+    ? 'no file'
+    : `${formatSize(bytes.length)} of ${text === null ? 'binary data' : 'text'}`;
+
+function renderBodyDiff(before: Uint8Array | null, after: Uint8Array | null) {
+  const [old = null, next = null] = [before, after].map((bytes) =>
+    bytes === null ? '' : decodeExactly(bytes),
+  );
+  if (old === next && old === '') return <p class="dim">The file is empty.</p>;
+  if (old !== null && next !== null) return renderTextDiff(old, next);
+  return (
+    <p>
+      Before: {describeBody(before, old)}. After: {describeBody(after, next)}.
+    </p>
+  );
+}
+
+const renderObjectDiff = ([before = '', after = '']: string[]) =>
+  before === after ? (
+    <p class="dim">
+      Only the encoding or <code>managedFields</code> differs.
+    </p>
+  ) : (
+    renderTextDiff(before, after)
+  );
+
+/** `null` means that there is no file. */
+type DiffProps = { readonly before: Uint8Array | null; readonly after: Uint8Array | null };
+
+/** Shows the difference between two bodies. */
+export class Diff extends Component<DiffProps> {
+  override shouldComponentUpdate({ before, after }: DiffProps) {
+    return before !== this.props.before || after !== this.props.after;
+  }
+
+  render() {
+    const { before, after } = this.props;
+    if (isSameBody(before, after)) return <p class="dim">The contents are the same.</p>;
+    const show = (texts: string[] | null) =>
+      texts === null ? renderBodyDiff(before, after) : renderObjectDiff(texts);
+    return <DecodedValues versions={[before, after]} show={show} />;
+  }
+}

@@ -1,0 +1,61 @@
+// Unsaved text, by path. It outlives the editor, so that browsing or reloading cannot lose it.
+
+import { loadFromTab, storeInTab, toBinaryString } from '../api.ts';
+import { fromBase64, type Version } from '../stored.ts';
+import { decodeExactly, toEditorText } from '../text.ts';
+
+const storageKey = 'doozer-drafts';
+
+export class Draft {
+  readonly path: string;
+  /** The text whose line endings and byte order mark a save keeps. */
+  readonly original: string;
+  readonly initialText: string;
+  text: string;
+  /** The version that a save must find. */
+  base: Version;
+  /** The version that the user started from, if another client has since replaced it with `base`. */
+  replaced: Version | null = null;
+  /** True after a save whose outcome is unknown. */
+  isInDoubt = false;
+  wantsFocus = false;
+
+  constructor(path: string, base: Version) {
+    this.path = path;
+    this.base = base;
+    this.original = (base.bytes && decodeExactly(base.bytes)) ?? '';
+    this.initialText = toEditorText(this.original);
+    this.text = this.initialText;
+  }
+
+  get isChanged() {
+    return this.text !== this.initialText;
+  }
+}
+
+export const drafts = new Map<string, Draft>();
+
+export const changedDrafts = () => [...drafts.values()].filter((draft) => draft.isChanged);
+
+for (const { path, base, text } of JSON.parse(loadFromTab(storageKey) ?? '[]')) {
+  const draft = new Draft(path, { ...base, bytes: fromBase64(base.bytes) });
+  draft.text = text;
+  drafts.set(path, draft);
+}
+
+function storeDrafts() {
+  const stored = changedDrafts().map(({ path, base, replaced, text }) => {
+    const { bytes, ...rest } = replaced ?? base;
+    return { path, text, base: { ...rest, bytes: bytes && btoa(toBinaryString(bytes)) } };
+  });
+  // If the new value does not fit, an outdated one must not come back.
+  storeInTab(storageKey, null);
+  if (stored.length > 0) storeInTab(storageKey, JSON.stringify(stored));
+}
+
+addEventListener('beforeunload', (event) => {
+  if (changedDrafts().length > 0) event.preventDefault();
+});
+addEventListener('pagehide', storeDrafts);
+// A browser may discard a hidden tab without any further event.
+document.addEventListener('visibilitychange', storeDrafts);

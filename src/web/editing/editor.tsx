@@ -1,0 +1,268 @@
+import { Component, createRef } from 'preact';
+import { errorMessage } from '../../base/index.ts';
+import type { FileCard } from '../../server/api/web/page-types/index.ts';
+import { RequestError, writeFile } from '../api.ts';
+import { Diff } from '../diff.tsx';
+import { formatPath, formatRevision } from '../etcd-keys.ts';
+import { formatJson, formatSize } from '../format.ts';
+import { isSameBody, readPath, valueBytesMax } from '../stored.ts';
+import { describeEncoding, fromEditorText } from '../text.ts';
+import { confirmAction, notify } from './confirm.tsx';
+import { type Draft, drafts } from './drafts.ts';
+import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
+import { TextField } from './text-field.tsx';
+
+/** The delay between the last key and the syntax check. */
+const checkMs = 200;
+
+type EditorProps = {
+  readonly draft: Draft;
+  /** The current state of the draft's file. */
+  readonly card: FileCard | null;
+  readonly onClose: () => void;
+};
+type EditorState = SyntaxCheck & { readonly problem: string };
+
+export class Editor extends Component<EditorProps, EditorState> {
+  field = createRef<TextField>();
+  override state: EditorState = { ...unchecked('Checking…'), problem: '' };
+  encoding = describeEncoding(this.draft.original);
+  timer = 0;
+  isReviewing = false;
+
+  get draft(): Draft {
+    return this.props.draft;
+  }
+
+  override componentDidMount() {
+    void this.check();
+  }
+
+  async check() {
+    const { text } = this.draft;
+    const result = await checkSyntax(this.draft);
+    if (text === this.draft.text) this.setState(result);
+  }
+
+  override componentWillUnmount() {
+    clearTimeout(this.timer);
+  }
+
+  onInput = () => {
+    clearTimeout(this.timer);
+    this.timer = setTimeout(() => void this.check(), checkMs);
+    if (this.state.problem !== '') this.setState({ problem: '' });
+  };
+
+  onKey = (event: KeyboardEvent) => {
+    if (!(event.ctrlKey || event.metaKey) || !['Enter', 's'].includes(event.key)) return;
+    event.preventDefault();
+    void this.review();
+  };
+
+  format = () => {
+    const { text } = this.draft;
+    const formatted = formatJson(text);
+    if (formatted === null) return;
+    this.draft.text = formatted + (text.endsWith('\n') ? '\n' : '');
+    this.field.current?.show();
+    this.onInput();
+  };
+
+  close() {
+    drafts.delete(this.draft.path);
+    this.props.onClose();
+  }
+
+  discard = async () => {
+    const isConfirmed =
+      !this.draft.isChanged ||
+      (await confirmAction({
+        title: 'Discard your changes?',
+        body: `Your changes to ${this.draft.path} have not been saved.`,
+        action: 'Discard',
+        isDestructive: true,
+        run: async () => null,
+      }));
+    if (isConfirmed) this.close();
+  };
+
+  review = async () => {
+    if (this.isReviewing) return;
+    const { draft } = this;
+    this.isReviewing = true;
+    // The first check may wait for its parser, while the user goes on typing.
+    await this.check();
+    const check = await checkSyntax(draft);
+    this.isReviewing = false;
+    const bytes = fromEditorText(draft.text, draft.original);
+    if (bytes.length > valueBytesMax) {
+      const excess = formatSize(bytes.length - valueBytesMax);
+      const problem = `The text is ${excess} over the limit of ${formatSize(valueBytesMax)} for a file.`;
+      return this.setState({ problem });
+    }
+    if (isSameBody(bytes, draft.base.bytes))
+      return this.setState({ problem: 'There are no changes to save.' });
+    this.isReviewing = true;
+    const isSaved = await this.confirmSave(bytes, check);
+    this.isReviewing = false;
+    if (isSaved) return this.close();
+    this.setState({ problem: '' });
+    this.field.current?.focus();
+  };
+
+  /** Shows the diff, and resolves with true if the file then has these bytes. */
+  async confirmSave(bytes: Uint8Array, check: SyntaxCheck) {
+    const { path, base, replaced } = this.draft;
+    const { error } = check;
+    const overwrites = replaced !== null && base.bytes !== null;
+    let isSaved = false;
+    await confirmAction({
+      title: `${base.bytes === null ? 'Create' : 'Save'} ${formatPath(path)}`,
+      body: (
+        <>
+          {renderSyntaxWarning(check)}
+          {overwrites && (
+            <p class="message">
+              Your text replaces {formatRevision(this.draft.path, base.revision)}, which was written
+              while you were editing.
+            </p>
+          )}
+          <Diff before={base.bytes} after={bytes} />
+          {base.lease !== 0 && <p class="dim">The file stays attached to its lease.</p>}
+        </>
+      ),
+      action: overwrites ? 'Overwrite' : error === null ? 'Save' : 'Save anyway',
+      isDestructive: overwrites || error !== null,
+      isWide: true,
+      run: async () => {
+        const notice = await this.save(bytes);
+        isSaved = notice !== null;
+        return notice;
+      },
+    });
+    return isSaved;
+  }
+
+  /** Returns the notice of success, or `null` after a conflict, which it records in the draft. */
+  async save(bytes: Uint8Array) {
+    const { draft } = this;
+    try {
+      await this.verifyBase();
+      const revision = await writeFile(draft.path, bytes, draft.base);
+      return `Saved ${formatPath(draft.path)} at ${formatRevision(this.draft.path, revision)}.`;
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+      if (error.outcome === 'unknown') draft.isInDoubt = true;
+      if (error.outcome !== 'conflict') throw error;
+    }
+    const { version } = await readPath(draft.path);
+    // An earlier attempt whose response was lost ends here.
+    if (isSameBody(version.bytes, bytes))
+      return `${draft.path} already has your text, at ${formatRevision(this.draft.path, version.revision)}.`;
+    draft.replaced ??= draft.base;
+    draft.base = version;
+    draft.isInDoubt = false;
+    return null;
+  }
+
+  /** A draft can outlive its cluster, and a new cluster may use the same revision for other contents. */
+  async verifyBase() {
+    const { base, path } = this.draft;
+    const { version } = await readPath(path);
+    if (version.revision === base.revision && !isSameBody(version.bytes, base.bytes))
+      throw new RequestError('conflict', `${path} was changed in the meantime`);
+  }
+
+  showOtherChange = async () => {
+    const { draft } = this;
+    try {
+      const { version } = await readPath(draft.path);
+      if (version.revision === draft.base.revision) return;
+      draft.replaced ??= draft.base;
+      draft.base = version;
+      this.setState({ problem: '' });
+      this.field.current?.focus();
+    } catch (error) {
+      notify(`Cannot read ${draft.path}: ${errorMessage(error)}`, 'bad');
+    }
+  };
+
+  renderConflict() {
+    const { base, replaced } = this.draft;
+    if (replaced === null) return null;
+    const verb = replaced.bytes === null ? 'created' : 'changed';
+    const what =
+      base.bytes === null
+        ? 'The file was deleted while you were editing. Saving creates it again.'
+        : `The file was ${verb} at ${formatRevision(this.draft.path, base.revision)}${base.by === null ? '' : ` by ${base.by}`}. Copy what you need from that change, and review again.`;
+    return (
+      <div class="conflict">
+        <p class="message" role="alert">
+          <b>Conflict: your text is kept below, and is not saved.</b> {what}
+        </p>
+        {base.bytes !== null && <Diff before={replaced.bytes} after={base.bytes} />}
+      </div>
+    );
+  }
+
+  render() {
+    const { base, isInDoubt, path, replaced } = this.draft;
+    const start = replaced ?? base;
+    const { language, error, summary, problem } = this.state;
+    const { card } = this.props;
+    const isOutdated =
+      card !== null &&
+      card.revision >= base.revision &&
+      (card.file?.changed ?? 0) !== base.revision;
+    return (
+      <div class="editor" onKeyDown={this.onKey}>
+        {this.renderConflict()}
+        {isInDoubt && (
+          <p class="message">The outcome of your last save is unknown. It is safe to save again.</p>
+        )}
+        <label for="editor" class="dim">
+          {start.bytes === null
+            ? 'New file'
+            : `Editing ${formatRevision(this.draft.path, start.revision)}`}
+          <span class="sr"> of {path}</span>. {this.encoding}
+        </label>
+        <TextField ref={this.field} draft={this.draft} error={error} onInput={this.onInput} />
+        <p id="editor-check" class={error === null ? 'dim' : 'message'}>
+          {summary}
+        </p>
+        <p class="message" role="status">
+          {isOutdated && (
+            <>
+              The file was {card.file === null ? 'deleted' : 'changed'} since you opened it.{' '}
+              <button type="button" onClick={this.showOtherChange}>
+                Show the change
+              </button>
+            </>
+          )}
+        </p>
+        <p class="message bad" role="alert">
+          {problem}
+        </p>
+        <div class="buttons">
+          <button
+            type="button"
+            class="primary"
+            aria-keyshortcuts="Control+Enter"
+            onClick={this.review}
+          >
+            Review changes
+          </button>
+          {language === 'JSON' && (
+            <button type="button" disabled={error !== null} onClick={this.format}>
+              Format
+            </button>
+          )}
+          <button type="button" onClick={this.discard}>
+            Cancel
+          </button>
+        </div>
+      </div>
+    );
+  }
+}

@@ -1,0 +1,47 @@
+// The field in which the user names a new file, directory or etcd key, and its validation.
+import { RequestError } from '../api.ts';
+import { etcdKeyToPath, formatPath } from '../etcd-keys.ts';
+import { isControlPath, isPath } from '../paths.ts';
+import { canWrite } from '../session.ts';
+import { readPath } from '../stored.ts';
+
+export const reject = (reason: string) => new RequestError('rejected', reason);
+
+const moveCaretToEnd = (input: HTMLInputElement | null) =>
+  input?.setSelectionRange(input.value.length, input.value.length);
+
+export const renderPathField = (label: string, initial: string) => (
+  <label>
+    {label}
+    <input
+      name="path"
+      required
+      defaultValue={initial}
+      ref={moveCaretToEnd}
+      spellcheck={false}
+      autocomplete="off"
+      autocapitalize="off"
+    />
+  </label>
+);
+
+/** Returns the path for what the user typed, or throws. */
+export function parseTypedPath(typed: string, isEtcdKey: boolean) {
+  const text = typed.trim();
+  if (text === '') throw reject('Enter a name');
+  if (text.endsWith('/')) throw reject('Add a file name after the last slash');
+  if (isEtcdKey) return etcdKeyToPath(text);
+  if (!isPath(text))
+    throw reject('A path starts with a slash, and has only letters, digits and . - _ : @ + = ~ ,');
+  if (isControlPath(text)) throw reject('The web view cannot change files under /ctl');
+  return text;
+}
+
+/** Returns the empty version of a new file, or throws the reason why it cannot be created. */
+export async function checkNewPath(path: string) {
+  if (!canWrite(path)) throw reject(`You have no permission to write ${formatPath(path)}`);
+  const { version, below } = await readPath(path);
+  if (version.bytes !== null) throw reject(`${formatPath(path)} already exists`);
+  if (below.count > 0) throw reject(`${path} is a directory`);
+  return version;
+}

@@ -1,0 +1,54 @@
+import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
+import { deleteFile, describeFailure, RequestError, writeFile } from '../api.ts';
+import { Diff } from '../diff.tsx';
+import { formatPath, formatRevision } from '../etcd-keys.ts';
+import { isSameBody, readChange, readPath } from '../stored.ts';
+import { confirmAction, notify } from './confirm.tsx';
+
+/**
+ * Returns a file to its state before a change. That takes one click if it undoes only that change.
+ * If it would also undo later changes, delete the file or lose a lease, the user confirms a diff.
+ */
+export async function revert({ kind, path, revision, wasLeased }: HistoryEntry) {
+  try {
+    const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
+    const state = `its state before ${formatRevision(path, revision)}`;
+    const name = formatPath(path);
+    if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
+    const run = async () => {
+      await (before === null ? deleteFile(path, version) : writeFile(path, before, version));
+      if (before === null) return `Deleted ${name}.`;
+      return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
+    };
+    const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
+    const losesLease = wasLeased && version.lease === 0;
+    if (isLatest && before !== null && !losesLease) return notify(await run());
+    await confirmAction({
+      title: `Return ${name} to ${state}?`,
+      body: (
+        <>
+          {!isLatest && (
+            <p class="message">
+              The file has changed since then. This also undoes the later changes.
+            </p>
+          )}
+          {before === null && <p>The file did not exist before, so this deletes it.</p>}
+          {losesLease && (
+            <p class="message">
+              The file was attached to a lease. It will now have none, so it will never expire. Do
+              not restore a lock or a service instance.
+            </p>
+          )}
+          <Diff before={version.bytes} after={before} />
+        </>
+      ),
+      action: before === null ? 'Delete' : kind === 'deleted' ? 'Restore' : 'Revert',
+      isDestructive: true,
+      isWide: true,
+      run,
+    });
+  } catch (error) {
+    if (!(error instanceof RequestError)) throw error;
+    notify(describeFailure(error), 'bad');
+  }
+}

@@ -1,0 +1,43 @@
+import { signOut } from '../session.ts';
+import { confirmAction } from './confirm.tsx';
+import { changedDrafts, drafts } from './drafts.ts';
+
+type UnsavedFilesProps = {
+  readonly openPath: string | null;
+  readonly onSelect: (path: string) => void;
+};
+
+/** Lists the files with unsaved text, except the one whose editor is visible. */
+export function UnsavedFiles({ openPath, onSelect }: UnsavedFilesProps) {
+  const paths = changedDrafts()
+    .map(({ path }) => path)
+    .filter((path) => path !== openPath);
+  if (paths.length === 0) return null;
+  return (
+    <aside class="message unsaved" aria-label="Unsaved changes">
+      Unsaved changes:
+      {paths.map((path) => (
+        <button type="button" class="plain mono" onClick={() => onSelect(path)}>
+          {path}
+        </button>
+      ))}
+    </aside>
+  );
+}
+
+/** Signs out, after asking whether to discard any unsaved text. */
+export async function confirmSignOut() {
+  const paths = changedDrafts().map(({ path }) => path);
+  const isConfirmed =
+    paths.length === 0 ||
+    (await confirmAction({
+      title: 'Sign out and discard your changes?',
+      body: `Your changes to ${paths.join(', ')} have not been saved.`,
+      action: 'Sign out',
+      isDestructive: true,
+      run: async () => null,
+    }));
+  if (!isConfirmed) return;
+  drafts.clear();
+  signOut();
+}

@@ -1,0 +1,152 @@
+import type { EtcdFacts } from '../server/api/web/page-types/index.ts';
+import { Body, type BodyFormat, type File, formatBody } from './body.tsx';
+import { drafts } from './editing/drafts.ts';
+import { Editor } from './editing/editor.tsx';
+import { DirectoryActions, FileActions, focusDetails, type Page } from './editing/file-actions.tsx';
+import { formatEtcdKey } from './etcd-keys.ts';
+import { formatCount, formatDuration, formatNumber, formatSize } from './format.ts';
+import { History } from './history.tsx';
+import type { Model } from './model.ts';
+import { isPath } from './paths.ts';
+import { renderFacts } from './reports/report-parts.tsx';
+import { Breadcrumbs } from './tree.tsx';
+import { explainPath } from './words.ts';
+
+export type DetailsProps = {
+  readonly model: Model;
+  readonly nowMs: number;
+  readonly form: BodyFormat | null;
+  readonly setForm: (form: BodyFormat) => void;
+  readonly page: Page;
+};
+
+/** The details pane: the selected file or directory with its actions and history, or its editor. */
+export function DetailsPane(props: DetailsProps) {
+  const { model, nowMs, page } = props;
+  const { selected: path, card } = model;
+  const words = explainPath(path);
+  const etcdKey = formatEtcdKey(path);
+  const lit = model.cardLitUntilMs > nowMs ? ' lit' : '';
+  const draft = drafts.get(path);
+  const onClose = () => {
+    focusDetails();
+    page.redraw();
+  };
+  return (
+    <section class={`pane selected${lit}`} aria-label="Selected" id="selected" tabIndex={-1}>
+      <h2>
+        <Breadcrumbs path={path} go={page.go} />
+      </h2>
+      {words !== null && <p class="words">{words.sentence}</p>}
+      {etcdKey !== null && (
+        <p>
+          <span class="dim">{path.endsWith('=') ? 'etcd key ' : 'etcd keys with the prefix '}</span>
+          <code class="etcd-key">{etcdKey}</code>
+        </p>
+      )}
+      {draft === undefined ? (
+        renderDetails(props)
+      ) : (
+        <Editor key={path} draft={draft} card={card} onClose={onClose} />
+      )}
+    </section>
+  );
+}
+
+function renderDetails({ model, form, setForm, page }: DetailsProps) {
+  const { card, now, welcome } = model;
+  if (card === null) return <p class="dim">loading</p>;
+  const { path, file } = card;
+  return (
+    <>
+      {file === null
+        ? renderDirectory(model, path, page)
+        : renderFile(path, file, form, setForm, page)}
+      {isPath(path) && (
+        <History
+          key={`${welcome?.cluster}${path}`}
+          path={path}
+          go={page.go}
+          welcome={welcome}
+          revision={Math.max(model.latestRevision, now?.revision ?? 0)}
+          hasForeignLease={file?.hasForeignLease ?? false}
+        />
+      )}
+    </>
+  );
+}
+
+/** Renders a directory, or a path at which nothing exists. */
+function renderDirectory(model: Model, path: string, page: Page) {
+  const line = model.lineAt(path);
+  const listed = [...(model.getDirectory(path)?.lines.values() ?? [])];
+  const entries =
+    line !== undefined && 'entries' in line.row && line.goneAtMs === null
+      ? line.row.entries
+      : listed.filter(({ goneAtMs }) => goneAtMs === null).length;
+  const exists = path === '/' || entries > 0;
+  return (
+    <>
+      <p class="dim">
+        {exists ? `A directory with ${formatCount(entries, 'name')}.` : 'No file at this path.'}
+      </p>
+      <DirectoryActions path={path} exists={exists} page={page} />
+    </>
+  );
+}
+
+function renderFile(
+  path: string,
+  file: File,
+  form: BodyFormat | null,
+  setForm: (form: BodyFormat) => void,
+  page: Page,
+) {
+  return (
+    <>
+      <FileActions path={path} file={file} isText={formatBody(file).text !== null} page={page} />
+      {file.etcd === null ? renderMetadata(file) : renderEtcdMetadata(file, file.etcd)}
+      <Body key={path} path={path} file={file} form={form} setForm={setForm} />
+    </>
+  );
+}
+
+function describeLease({ lease, hasForeignLease }: File): string {
+  if (lease === null)
+    return hasForeignLease
+      ? "another client's, so only that client or an operator can change the file"
+      : 'none';
+  const parts = [
+    formatNumber(lease.id),
+    `${formatDuration(lease.lengthMs)} after each renewal`,
+    formatCount(lease.files, 'file'),
+  ];
+  return parts.join(', ') + (lease.isSession ? ', a session' : '');
+}
+
+const renderMetadata = (file: File) =>
+  renderFacts([
+    ['revision', formatNumber(file.changed)],
+    file.by !== null && ['written by', file.by],
+    ['created at revision', formatNumber(file.created)],
+    ['size', formatSize(file.bytes)],
+    ['lease', describeLease(file)],
+  ]);
+
+const renderEtcdMetadata = (
+  { by, bytes, lease }: File,
+  { modRevision, createRevision, version, leaseHex }: EtcdFacts,
+) =>
+  renderFacts([
+    ['mod revision', formatNumber(modRevision)],
+    ['create revision', formatNumber(createRevision)],
+    ['version', formatNumber(version)],
+    ['size', formatSize(bytes)],
+    [
+      'lease',
+      leaseHex === null
+        ? 'none'
+        : `${leaseHex}${lease === null ? '' : `, TTL ${formatDuration(lease.lengthMs)}`}`,
+    ],
+    by !== null && ['written by', by],
+  ]);

@@ -1,0 +1,110 @@
+// Formats numbers, times and bytes for display.
+
+export const formatNumber = (value: number) => String(value).replace(/\B(?=(\d{3})+$)/g, '\u202f');
+
+export const formatCount = (count: number, one: string, many = `${one}s`) =>
+  `${formatNumber(count)} ${count === 1 ? one : many}`;
+
+export function formatSize(bytes: number) {
+  if (bytes < 1024) return `${bytes} B`;
+  const units = ['KiB', 'MiB', 'GiB', 'TiB'];
+  let [value, unit] = [bytes / 1024, 0];
+  while (value >= 1024 && unit < units.length - 1) [value, unit] = [value / 1024, unit + 1];
+  return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${units[unit]}`;
+}
+
+/** Formats a duration or an age. */
+export function formatDuration(ms: number) {
+  const seconds = Math.max(0, ms) / 1000;
+  if (seconds < 10) return `${seconds.toFixed(1)} s`;
+  if (seconds < 120) return `${Math.round(seconds)} s`;
+  if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
+  if (seconds < 172_800) return `${Math.round(seconds / 3600)} h`;
+  return `${Math.round(seconds / 86_400)} d`;
+}
+
+/** Formats the time of day `agoMs` milliseconds ago. */
+export function formatTimeAgo(agoMs: number) {
+  const at = new Date(Date.now() - agoMs);
+  return [at.getHours(), at.getMinutes(), at.getSeconds()]
+    .map((part) => String(part).padStart(2, '0'))
+    .join(':');
+}
+
+/** Formats a time in the browser's time zone, with the date unless it is today. */
+export function formatTime(time: Date) {
+  const pad = (...parts: number[]) => parts.map((n) => String(n).padStart(2, '0'));
+  const clock = pad(time.getHours(), time.getMinutes(), time.getSeconds()).join(':');
+  if (time.toDateString() === new Date().toDateString()) return clock;
+  return `${pad(time.getFullYear(), time.getMonth() + 1, time.getDate()).join('-')} ${clock}`;
+}
+
+export const formatMillis = (ms: number | null) =>
+  ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
+
+/** Decodes a body that the node sent as one character per byte. */
+export function decodeBody(characters: string) {
+  const bytes = new Uint8Array(characters.length);
+  for (let i = 0; i < characters.length; i++) bytes[i] = characters.charCodeAt(i);
+  return bytes;
+}
+
+/** Decodes UTF-8. Returns `null` if it is invalid or contains control characters. */
+export function decodeText(bytes: Uint8Array, isTruncated: boolean) {
+  try {
+    // A truncated body may end in the middle of a character.
+    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated });
+    return /[\u0000-\u0008\u000e-\u001f\u007f]/.test(text) ? null : text;
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * Matches strings, empty arrays and objects, whitespace and punctuation: all but numbers and
+ * literals.
+ */
+const jsonParts = /"[^"\\]*(?:\\.[^"\\]*)*"|[[{]\s*[\]}]|\s+|[[\]{},:]/g;
+const indentMax = 100;
+
+/**
+ * Pretty-prints JSON, or returns `null` if it is invalid. Values are copied verbatim, because
+ * parsing would round large numbers.
+ */
+export function formatJson(text: string | null) {
+  if (text === null || !/^\s*[[{"\d-tfn]/.test(text)) return null;
+  try {
+    JSON.parse(text);
+  } catch {
+    return null;
+  }
+  let depth = 0;
+  const line = (deeper: number) => {
+    depth += deeper;
+    return `\n${'  '.repeat(Math.min(depth, indentMax))}`;
+  };
+  return text.replace(jsonParts, (part) => {
+    if (part.startsWith('"')) return part;
+    if (part === ':') return ': ';
+    if (part === ',') return part + line(0);
+    if (part === '[' || part === '{') return part + line(1);
+    if (part === ']' || part === '}') return line(-1) + part;
+    return part.replace(/\s+/g, '');
+  });
+}
+
+const bytesPerLine = 16;
+
+/** Formats a hex dump with 16 bytes per line: offset, hexadecimal, ASCII. */
+export function formatHex(bytes: Uint8Array) {
+  const lines = [];
+  for (let at = 0; at < bytes.length; at += bytesPerLine) {
+    const line = [...bytes.subarray(at, at + bytesPerLine)];
+    const hex = line.map((byte) => byte.toString(16).padStart(2, '0')).join(' ');
+    const shown = line.map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '.'));
+    lines.push(
+      `${at.toString(16).padStart(6, '0')}  ${hex.padEnd(bytesPerLine * 3 - 1)}  ${shown.join('')}`,
+    );
+  }
+  return lines.join('\n');
+}

@@ -1,0 +1,317 @@
+import { Component, createRef, type TargetedEvent } from 'preact';
+import { errorMessage } from '../base/index.ts';
+import type {
+  BulkChange,
+  HistoryEntry,
+  HistoryPage,
+  WelcomeMessage,
+} from '../server/api/web/page-types/index.ts';
+import { getJson } from './api.ts';
+import { Diff } from './diff.tsx';
+import { canEdit, renderButton } from './editing/file-actions.tsx';
+import { revert } from './editing/revert.tsx';
+import { undoChange } from './editing/undo-change.tsx';
+import { formatEtcdKey } from './etcd-keys.ts';
+import { formatNumber, formatTime } from './format.ts';
+import { Link } from './link.tsx';
+import { toUrl } from './paths.ts';
+import { readChange } from './stored.ts';
+
+/** The minimum interval between requests for new changes, and the delay before a retry. */
+const pollMs = 500;
+const retryMs = 3000;
+const entriesMax = 500;
+
+function formatRelativePath(path: string, selected: string) {
+  const key = formatEtcdKey(path);
+  if (key !== null && selected === '/') return `etcd key ${key}`;
+  return (
+    key?.slice(formatEtcdKey(selected)?.length) ?? path.slice(selected.length).replace(/^\//, '')
+  );
+}
+
+function renderAuthor(by: HistoryEntry['by']) {
+  if (by === null) return <span class="author dim">the cluster, or not recorded</span>;
+  const time = new Date(by.timeMs);
+  return (
+    <>
+      <span class="author">
+        {by.name || 'anonymous'} <span class="dim">{by.address}</span>
+      </span>
+      <time class="dim" dateTime={time.toISOString()} title={time.toISOString()}>
+        {formatTime(time)}
+      </time>
+    </>
+  );
+}
+
+type ChangeProps = {
+  readonly entry: HistoryEntry;
+  /** The selected path, which may be a directory above the entry's. */
+  readonly path: string;
+  readonly isRevertible: boolean;
+  readonly onReverted: () => void;
+  readonly go: (path: string) => void;
+};
+
+type ChangeState = {
+  readonly bodies: Awaited<ReturnType<typeof readChange>> | null;
+  readonly error: string;
+  readonly isBusy: boolean;
+};
+
+/** One change, which loads its diff when it is expanded. */
+class Change extends Component<ChangeProps, ChangeState> {
+  override state: ChangeState = { bodies: null, error: '', isBusy: false };
+
+  onToggle = async ({ currentTarget }: TargetedEvent<HTMLDetailsElement>) => {
+    this.setState({ bodies: null, error: '' });
+    if (!currentTarget.open) return;
+    try {
+      this.setState({ bodies: await readChange(this.props.entry.revision) });
+    } catch (error) {
+      this.setState({ error: errorMessage(error) });
+    }
+  };
+
+  onRevert = async (event: MouseEvent) => {
+    if (this.state.isBusy || event.detail > 1) return;
+    this.setState({ isBusy: true });
+    await revert(this.props.entry);
+    this.setState({ isBusy: false });
+    this.props.onReverted();
+  };
+
+  render() {
+    const { kind, path, revision, by } = this.props.entry;
+    const { bodies, error, isBusy } = this.state;
+    const name = formatRelativePath(path, this.props.path);
+    const action = kind === 'deleted' ? 'Restore' : 'Revert';
+    return (
+      <li data-revision={revision}>
+        <details onToggle={this.onToggle}>
+          <summary>
+            {name !== '' && <span class="file mono">{name}</span>}
+            <span class="revision mono">
+              <span class="sr">revision </span>
+              {formatNumber(revision)}
+            </span>
+            <span class={`kind ${kind}`}>{kind}</span>
+            {renderAuthor(by)}
+          </summary>
+          <div class="change">
+            {bodies !== null ? (
+              <Diff {...bodies} />
+            ) : (
+              <p class={error === '' ? 'dim' : 'message bad'}>{error || 'loading'}</p>
+            )}
+            {name !== '' && (
+              <Link href={toUrl(path)} onFollow={() => this.props.go(path)}>
+                Go to {name}
+              </Link>
+            )}
+          </div>
+        </details>
+        {this.props.isRevertible && (
+          <button
+            type="button"
+            aria-disabled={isBusy}
+            aria-label={`${action} ${path}, revision ${revision}`}
+            onClick={this.onRevert}
+          >
+            {action}
+          </button>
+        )}
+      </li>
+    );
+  }
+}
+
+type HistoryProps = {
+  readonly path: string;
+  readonly welcome: WelcomeMessage | null;
+  /** The node's revision. */
+  readonly revision: number;
+  readonly hasForeignLease: boolean;
+  readonly go: (path: string) => void;
+};
+
+type HistoryState = {
+  readonly page: HistoryPage | null;
+  readonly bulkChanges: readonly BulkChange[];
+  readonly error: string;
+};
+
+/** The changes at or below a path, latest first. Use the path as its key. */
+export class History extends Component<HistoryProps, HistoryState> {
+  override state: HistoryState = { page: null, bulkChanges: [], error: '' };
+  list = createRef<HTMLOListElement>();
+  request: AbortController | null = null;
+  notBeforeMs = 0;
+  /** True after "Show older changes" has pushed the latest changes out of the list. */
+  isDetached = false;
+
+  override componentDidMount() {
+    void this.load('latest');
+  }
+
+  override componentDidUpdate(previous: HistoryProps) {
+    // The stream reconnects when the user's permissions change.
+    if (previous.welcome !== this.props.welcome) return void this.load('latest');
+    const { page } = this.state;
+    const isBehind = page === null || this.props.revision > page.to;
+    const isDue = this.request === null && performance.now() >= this.notBeforeMs;
+    if (isBehind && isDue && !this.isPaused()) void this.load('newer');
+  }
+
+  override componentWillUnmount() {
+    this.request?.abort();
+  }
+
+  /** New rows must not move a button under the pointer, or push away a diff that is being read. */
+  isPaused() {
+    const list = this.list.current;
+    const isPointedAt = matchMedia('(hover: hover)').matches && list?.matches(':hover') === true;
+    return this.isDetached || isPointedAt || Boolean(list?.querySelector('[open]'));
+  }
+
+  async load(which: 'latest' | 'newer' | 'older') {
+    const known = which === 'latest' ? null : this.state.page;
+    const range = known && (which === 'older' ? `&max=${known.from - 1}` : `&min=${known.to + 1}`);
+    this.request?.abort();
+    const request = new AbortController();
+    this.request = request;
+    try {
+      const url = `/$history?path=${encodeURIComponent(this.props.path)}${range ?? ''}`;
+      const page = await getJson<HistoryPage>(url, request.signal);
+      if (request.signal.aborted) return;
+      const merged = this.merge(known, page, which === 'older');
+      const isSame = known !== null && page.entries.length === 0;
+      const bulkChanges = isSame
+        ? this.state.bulkChanges
+        : await this.loadBulkChanges(merged, request.signal);
+      if (request.signal.aborted) return;
+      this.setState({ page: merged, bulkChanges, error: '' });
+      this.notBeforeMs = performance.now() + pollMs;
+    } catch (error) {
+      if (request.signal.aborted) return;
+      this.setState({ error: errorMessage(error) });
+      this.notBeforeMs = performance.now() + retryMs;
+    }
+    this.request = null;
+  }
+
+  async loadBulkChanges({ entries }: HistoryPage, signal: AbortSignal): Promise<BulkChange[]> {
+    const { path } = this.props;
+    const below = entries.filter((entry) => entry.path !== path && canEdit(entry.path));
+    if (below.length < 2) return [];
+    const range = `min=${below.at(-1)?.revision}&max=${below[0]?.revision}`;
+    const url = `/$changes?path=${encodeURIComponent(path)}&${range}`;
+    return (await getJson<{ changes: BulkChange[] }>(url, signal)).changes;
+  }
+
+  /** Joins two adjacent pages, and drops the entries beyond `entriesMax` at the other end. */
+  merge(known: HistoryPage | null, page: HistoryPage, isOlder: boolean): HistoryPage {
+    if (known === null) this.isDetached = false;
+    if (known === null || (!isOlder && page.from > known.to + 1)) return page;
+    if (isOlder) {
+      const entries = [...known.entries, ...page.entries];
+      this.isDetached ||= entries.length > entriesMax;
+      return { ...page, to: known.to, entries: entries.slice(-entriesMax) };
+    }
+    const entries = [...page.entries, ...known.entries];
+    const last = entries[entriesMax - 1];
+    if (last === undefined) return { ...known, to: page.to, entries };
+    const from = last.revision;
+    return { to: page.to, from, isOldest: false, entries: entries.slice(0, entriesMax) };
+  }
+
+  refresh = () => this.load(this.isDetached ? 'latest' : 'newer');
+
+  renderEnd({ entries, from, isOldest }: HistoryPage) {
+    if (!isOldest)
+      return (
+        <p>
+          <button type="button" onClick={() => this.load('older')}>
+            Show older changes
+          </button>
+        </p>
+      );
+    if (from <= 1)
+      return (
+        <p class="dim end">
+          {entries.length === 0 ? 'No changes' : 'No earlier changes'} since the cluster was
+          created.
+        </p>
+      );
+    return (
+      <p class="dim end">
+        {entries.length === 0 ? 'No recent changes. ' : ''}This node's history starts at revision{' '}
+        {formatNumber(from)}; it no longer has earlier changes.
+      </p>
+    );
+  }
+
+  render() {
+    const { path, revision, hasForeignLease, go } = this.props;
+    const { page, bulkChanges, error } = this.state;
+    const isPaused = page !== null && this.isPaused() && (this.isDetached || revision > page.to);
+    const changeByRevision = new Map(bulkChanges.map((change) => [change.lastRevision, change]));
+    const renderUndo = (change: BulkChange | undefined) =>
+      change ? (
+        <li key={-change.lastRevision} class="bulk">
+          <span>
+            Several files were {change.isDeletion ? 'deleted' : 'changed'} together
+            {change.isGuess && ' (a guess)'}.
+          </span>
+          {renderButton(change.isDeletion ? 'Undo deletion' : 'Undo change', () =>
+            undoChange(path, change.lastRevision).then(this.refresh),
+          )}
+        </li>
+      ) : (
+        []
+      );
+    const renderEntry = (entry: HistoryEntry) => (
+      <Change
+        key={entry.revision}
+        entry={entry}
+        path={path}
+        go={go}
+        onReverted={this.refresh}
+        isRevertible={canEdit(entry.path) && !hasForeignLease}
+      />
+    );
+    return (
+      <section class="history" aria-labelledby="history-title">
+        <div class="title">
+          <h3 id="history-title">
+            History
+            {formatEtcdKey(path) !== null && (
+              <>
+                {' '}
+                <span class="dim">by tree revision</span>
+              </>
+            )}
+          </h3>
+          {isPaused && (
+            <span class="dim">
+              paused{' '}
+              <button type="button" class="plain" onClick={this.refresh}>
+                Refresh
+              </button>
+            </span>
+          )}
+        </div>
+        {page !== null && page.entries.length > 0 && (
+          <ol key="list" ref={this.list}>
+            {page.entries.flatMap((entry) =>
+              [renderUndo(changeByRevision.get(entry.revision)), renderEntry(entry)].flat(),
+            )}
+          </ol>
+        )}
+        {error !== '' && <p class="message bad">Cannot load the history: {error}</p>}
+        {page !== null ? this.renderEnd(page) : error === '' && <p class="dim">loading</p>}
+      </section>
+    );
+  }
+}

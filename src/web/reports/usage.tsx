@@ -1,0 +1,88 @@
+// The page that shows which files and directories use the quota.
+import type { UsageRow } from '../../server/api/web/page-types/index.ts';
+import { formatEtcdName } from '../etcd-keys.ts';
+import { formatNumber, formatSize } from '../format.ts';
+import { ancestorPaths, baseName, isPath, toUrl } from '../paths.ts';
+import { renderMeter, renderQuota } from './cluster-cards.tsx';
+import {
+  type PageContext,
+  type ReportOf,
+  renderFacts,
+  renderItemTitle,
+  renderPage,
+  renderSearch,
+} from './report-parts.tsx';
+import { toReportUrl } from './reports.ts';
+
+function renderLink({ path, isDirectory }: Pick<UsageRow, 'path' | 'isDirectory'>) {
+  const url = isDirectory ? toReportUrl({ name: 'usage', subject: path }) : toUrl(path);
+  return (
+    <a href={url}>
+      {formatEtcdName(path) ?? baseName(path)}
+      {isDirectory && '/'}
+    </a>
+  );
+}
+
+const renderShare = (share: number) => (
+  <div class="share">
+    {renderMeter(share)}
+    <span class="n">{(100 * share).toFixed(1)}%</span>
+  </div>
+);
+
+export function renderUsage(context: PageContext, report: ReportOf<'usage'> | null) {
+  const directory = context.query.subject || '/';
+  const title = renderItemTitle(['cluster', 'Cluster'], 'Quota usage');
+  if (!isPath(directory)) return [title, <p class="blank">"{directory}" is not a valid path.</p>];
+  const { memory, disk } = context.model.cluster ?? {};
+  const trail = [...ancestorPaths(directory), directory].map((path) =>
+    renderLink({ path, isDirectory: true }),
+  );
+  return [
+    title,
+    <div class="cards">
+      {memory && <section>{renderQuota('memory', memory)}</section>}
+      {disk && <section>{renderQuota('disk', disk)}</section>}
+    </div>,
+    report &&
+      renderFacts([
+        [
+          'directory',
+          <>
+            <b class="mono">{trail}</b>{' '}
+            <a class="aside" href={toUrl(directory)}>
+              Show in the tree
+            </a>
+          </>,
+        ],
+        ['files', formatNumber(report.total.files)],
+        ['size', formatSize(report.total.bytes)],
+        report.leaseBytes !== null && [
+          'leases and sessions',
+          <a href={toReportUrl({ name: 'leases' })}>{formatSize(report.leaseBytes)}</a>,
+        ],
+      ]),
+    renderSearch(context, report?.page, { hint: 'Search by name' }),
+    renderPage(context, report?.page, {
+      label: 'Usage',
+      identify: ({ path }) => path,
+      empty: 'There are no files here that you may read.',
+      columns: [
+        { title: 'name', cell: renderLink },
+        {
+          title: 'share',
+          style: 'fill',
+          cell: ({ bytes }) => report && renderShare(bytes / report.total.bytes),
+        },
+        { title: 'size', style: 'n', cell: ({ bytes }) => formatSize(bytes) },
+        { title: 'values', style: 'n', cell: ({ valueBytes }) => formatSize(valueBytes) },
+        { title: 'files', style: 'n', cell: ({ files }) => formatNumber(files) },
+      ],
+    }),
+    <p class="dim foot">
+      The size includes paths and bookkeeping, as in <code>doozer du</code>.
+      {disk && ' Large values count only towards the disk quota.'}
+    </p>,
+  ];
+}

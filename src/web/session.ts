@@ -1,0 +1,79 @@
+// Who the user is, and which controls the page shows them.
+import type { SessionFacts } from '../server/api/web/page-types/index.ts';
+import { getSecret, send, setSecret } from './api.ts';
+import { isControlPath, matchesGlob } from './paths.ts';
+
+/** `cluster` identifies the cluster and its epoch, and is empty until the node has reported them. */
+export const session: {
+  facts: SessionFacts;
+  needsSecret: boolean;
+  cluster: string;
+  hasEtcd: boolean;
+} = {
+  facts: { isEditable: false, name: '', write: [] },
+  needsSecret: false,
+  cluster: '',
+  hasEtcd: false,
+};
+
+/** Returns true if editing is enabled and the user may write at least one path. */
+export const canWriteAnything = () => session.facts.isEditable && session.facts.write?.length !== 0;
+
+/** Returns true if editing is enabled and the user may write or delete the file. */
+export function canWrite(path: string) {
+  const { isEditable, write } = session.facts;
+  if (!isEditable || write === null) return isEditable;
+  const isWeight = /^\/service\/[^/]+\/[^/]*\.weight(\/|$)/.test(path);
+  return (
+    !isControlPath(path) &&
+    write.some(({ glob, coversWeights }) => matchesGlob(glob, path) && (coversWeights || !isWeight))
+  );
+}
+
+/** Returns true if the user may write `some` or `all` of the paths below a directory. */
+export function canWriteBelow(extent: 'some' | 'all', directory: string) {
+  const { isEditable, write } = session.facts;
+  if (!isEditable || write === null) return isEditable;
+  const prefix = directory === '/' ? '/' : `${directory}/`;
+  return write.some(({ glob }) =>
+    extent === 'some'
+      ? matchesGlob(glob, prefix, true)
+      : glob.endsWith('**') && matchesGlob(glob, prefix),
+  );
+}
+
+/**
+ * Returns a ticket for the stream, and updates the session. The node closes the stream when the
+ * permissions change, so the session is always current.
+ */
+export async function fetchTicket(signal: AbortSignal): Promise<string> {
+  const secret = getSecret();
+  const response = await send('/$ticket', { signal });
+  // The user signed in while this request was on its way.
+  if (secret !== getSecret()) return fetchTicket(signal);
+  if (response.status === 401) {
+    setSecret(null);
+    session.needsSecret = response.headers.get('www-authenticate')?.startsWith('Bearer') === true;
+  }
+  if (!response.ok) throw new Error(`status ${response.status}`);
+  const { ticket, session: facts } = await response.json();
+  Object.assign(session, { facts, needsSecret: false });
+  return ticket;
+}
+
+/** Verifies a secret and uses it from now on. Returns `null`, or the reason for the failure. */
+export async function signIn(secret: string) {
+  if (/\p{Cc}/u.test(secret)) return 'The secret contains a control character.';
+  const response = await send('/$ticket', {}, secret).catch(() => null);
+  if (response === null) return 'The node did not respond. Try again.';
+  if (response.status === 401) return 'The node did not accept this secret.';
+  if (!response.ok) return (await response.text()).slice(0, 300);
+  setSecret(secret);
+  return null;
+}
+
+/** Discards the secret, and reloads the page to discard the data that was read with it. */
+export function signOut() {
+  setSecret(null);
+  location.reload();
+}

@@ -1,0 +1,75 @@
+// Reads whole files and past versions from the node.
+import type { EncodedFile, FilePage } from '../server/api/web/page-types/index.ts';
+import { getJson, RequestError } from './api.ts';
+import { decodeBody, formatSize } from './format.ts';
+
+/** A version of a file. If the file does not exist, `bytes` is `null` and `revision` is 0. */
+export type Version = {
+  bytes: Uint8Array<ArrayBuffer> | null;
+  revision: number;
+  lease: number;
+  by: string | null;
+};
+
+/** The files below a path at `revision`. `count` is a lower bound if `isCapped`. */
+export type Subtree = { revision: number; count: number; isCapped: boolean; paths: string[] };
+
+type FileResponse = {
+  readonly revision: number;
+  readonly file: {
+    readonly body: string;
+    readonly changed: number;
+    readonly lease: number;
+    readonly by: string | null;
+  } | null;
+  readonly below?: Omit<Subtree, 'revision'>;
+};
+
+type ChangeResponse = { readonly before: string | null; readonly after: string | null };
+
+/** The largest body that a cluster stores. */
+export const valueBytesMax = 1024 * 1024;
+/** The paths and values of a directory that the page holds in memory, for an export or a rename. */
+const directoryBytesMax = 32 * 1024 * 1024;
+
+export const fromBase64 = (base64: string | null) =>
+  base64 === null ? null : decodeBody(atob(base64));
+
+export const isSameBody = (a: Uint8Array | null, b: Uint8Array | null) =>
+  a === null || b === null ? a === b : a.length === b.length && a.every((byte, i) => byte === b[i]);
+
+export async function readPath(path: string): Promise<{ version: Version; below: Subtree }> {
+  const { revision, file, below } = await getJson<FileResponse>(
+    `/$file?path=${encodeURIComponent(path)}`,
+  );
+  const { body = null, changed = 0, lease = 0, by = null } = file ?? {};
+  return {
+    version: { bytes: fromBase64(body), revision: changed, lease, by },
+    below: { revision, count: 0, isCapped: false, paths: [], ...below },
+  };
+}
+
+/** Returns a file's bodies before and after the change at a revision. */
+export async function readChange(revision: number) {
+  const { before, after } = await getJson<ChangeResponse>(`/$change?revision=${revision}`);
+  return { before: fromBase64(before), after: fromBase64(after) };
+}
+
+/** Overestimates by up to two bytes. */
+export const getBodyBytes = ({ bodyBase64 }: { bodyBase64: string }) => (bodyBase64.length / 4) * 3;
+
+/** Reads all files below a directory, at one revision. */
+export async function readDirectory(path: string) {
+  const files: EncodedFile[] = [];
+  const query = new URLSearchParams({ path });
+  for (let bytes = 0; bytes <= directoryBytesMax; ) {
+    const page = await getJson<FilePage>(`/$directory?${query}`);
+    files.push(...page.files);
+    if (page.next === null) return { revision: page.revision, files };
+    for (const file of page.files) bytes += file.path.length + getBodyBytes(file);
+    query.set('revision', String(page.revision));
+    query.set('after', page.next);
+  }
+  const reason = `${path} has more than ${formatSize(directoryBytesMax)}; choose a subdirectory, or use "doozer export"`;
+  throw new RequestError('rejected', reason);
+}

@@ -1,0 +1,122 @@
+import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
+import { fetchTicket } from './session.ts';
+
+/** The state of the connection to the node. */
+export type Link =
+  | { state: 'connecting' | 'open' }
+  | { state: 'lost'; sinceMs: number; tries: number; nextTryMs: number | null };
+
+/** The node validates these in `parseWebRequest`. */
+type StreamRequest =
+  | { readonly kind: 'hello'; readonly from: number | null; readonly cluster: string | null }
+  | { readonly kind: 'open'; readonly list: string; readonly pages: number }
+  | { readonly kind: 'close'; readonly list: string }
+  | { readonly kind: 'look'; readonly path: string }
+  | { readonly kind: 'report'; readonly query: ReportQuery | null }
+  | { readonly kind: 'cluster'; readonly on: boolean };
+
+type StreamListener = {
+  readonly onOpened: () => void;
+  readonly onMessage: (message: WebMessage) => void;
+  readonly onLinkChanged: () => void;
+};
+
+const ticketMsMax = 4000;
+/** The node sends its status four times per second, so this much silence means a dead connection. */
+const silentMsMax = 2500;
+const pauseMsMin = 300;
+const pauseMsMax = 8000;
+const pauseGrowth = 1.6;
+
+/** The stream from the node. It reconnects with exponential backoff. */
+export class Stream {
+  link: Link = { state: 'connecting' };
+  heardAtMs = 0;
+  #socket: WebSocket | null = null;
+  #tries = 0;
+  #pauseMs = pauseMsMin;
+  #timer = 0;
+  #busy = false;
+  readonly #listener: StreamListener;
+
+  constructor(listener: StreamListener) {
+    this.#listener = listener;
+    setInterval(() => {
+      const isSilent = performance.now() - this.heardAtMs > silentMsMax;
+      if (this.link.state === 'open' && isSilent) this.#lose();
+    }, 500);
+    addEventListener('online', () => this.tryNow());
+    document.addEventListener('visibilitychange', () => {
+      if (!document.hidden) this.tryNow();
+    });
+  }
+
+  /** Sends a request if connected. Subscriptions are sent again after a reconnect. */
+  send(request: StreamRequest) {
+    if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(request));
+  }
+
+  tryNow() {
+    if (this.link.state === 'open' || this.#busy) return;
+    clearTimeout(this.#timer);
+    void this.connect();
+  }
+
+  async connect() {
+    this.#busy = true;
+    this.#tries += 1;
+    if (this.link.state === 'lost')
+      this.link = { ...this.link, tries: this.#tries, nextTryMs: null };
+    this.#listener.onLinkChanged();
+    try {
+      this.#open(await fetchTicket(AbortSignal.timeout(ticketMsMax)));
+    } catch {
+      this.#busy = false;
+      this.#lose();
+    }
+  }
+
+  #open(ticket: string) {
+    const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
+    const socket = new WebSocket(`${scheme}://${location.host}/$live?ticket=${ticket}`);
+    this.#socket = socket;
+    const timeout = setTimeout(() => socket.close(), ticketMsMax);
+    socket.onopen = () => {
+      clearTimeout(timeout);
+      this.#busy = false;
+      this.#tries = 0;
+      this.#pauseMs = pauseMsMin;
+      this.heardAtMs = performance.now();
+      this.link = { state: 'open' };
+      this.#listener.onOpened();
+    };
+    socket.onmessage = ({ data }) => {
+      if (socket !== this.#socket) return;
+      this.heardAtMs = performance.now();
+      for (const message of JSON.parse(data)) this.#listener.onMessage(message);
+    };
+    socket.onclose = () => {
+      clearTimeout(timeout);
+      this.#busy = false;
+      if (socket === this.#socket) this.#lose();
+    };
+  }
+
+  #lose() {
+    const socket = this.#socket;
+    this.#socket = null;
+    socket?.close();
+    const sinceMs = this.link.state === 'lost' ? this.link.sinceMs : performance.now();
+    const pauseMs = this.#pauseMs * (0.8 + Math.random() * 0.4);
+    this.#pauseMs = Math.min(pauseMsMax, this.#pauseMs * pauseGrowth);
+    this.link = {
+      state: 'lost',
+      sinceMs,
+      tries: this.#tries,
+      nextTryMs: performance.now() + pauseMs,
+    };
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => void this.connect(), pauseMs);
+    this.#listener.onLinkChanged();
+  }
+}

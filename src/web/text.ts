@@ -1,0 +1,79 @@
+// Converts between a file's bytes and the text in the editor. A text area has no byte order mark and
+// only LF line endings, so both are restored from the original.
+
+import { diffArrays } from 'diff';
+import { errorMessage } from '../base/index.ts';
+import { decodeText } from './format.ts';
+
+const bom = '\ufeff';
+const lineEnding = /\r\n|\r|\n/g;
+const diffMsMax = 300;
+
+/** Decodes a body without dropping its byte order mark. Returns `null` if it is binary. */
+export function decodeExactly(bytes: Uint8Array) {
+  const text = decodeText(bytes, false);
+  const hasBom = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
+  return text !== null && hasBom ? bom + text : text;
+}
+
+export const toEditorText = (original: string) =>
+  original.replace(/^\ufeff/, '').replace(lineEnding, '\n');
+
+/** Returns the line endings in a text, and the most frequent one. */
+function findEndings(text: string) {
+  const all = text.match(lineEnding) ?? [];
+  const count = (ending: string) => all.filter((each) => each === ending).length;
+  const [usual = '\n'] = ['\n', '\r\n', '\r'].sort((a, b) => count(b) - count(a));
+  return { all, usual, isMixed: count(usual) < all.length };
+}
+
+/** Describes what saving preserves although the editor does not show it. */
+export function describeEncoding(original: string) {
+  const { usual, isMixed } = findEndings(original);
+  const endings = isMixed ? 'mixed' : usual === '\r\n' ? 'CRLF' : usual === '\r' ? 'CR' : '';
+  const parts = [
+    endings && `${endings} line endings`,
+    original.startsWith(bom) && 'byte order mark',
+  ];
+  const kept = parts.filter(Boolean).join(' and ');
+  return kept && `Saving keeps the ${kept}.`;
+}
+
+/** Encodes the editor's text. Unchanged lines keep their own ending, and other lines get the usual one. */
+export function fromEditorText(text: string, original: string) {
+  const { all, usual, isMixed } = findEndings(original);
+  const lines = text.split('\n');
+  const endings: string[] = [];
+  if (isMixed) {
+    const before = toEditorText(original).split('\n');
+    let [from, to] = [0, 0];
+    for (const { added, removed, count } of diffArrays(before, lines, { timeout: diffMsMax }) ??
+      []) {
+      for (let i = 0; i < count && !added && !removed; i++)
+        endings[to + i] = all[from + i] ?? usual;
+      if (!added) from += count;
+      if (!removed) to += count;
+    }
+  }
+  const body = lines.map((line, i) => (i < lines.length - 1 ? line + (endings[i] ?? usual) : line));
+  return new TextEncoder().encode((original.startsWith(bom) ? bom : '') + body.join(''));
+}
+
+/** Returns the reason why a text is not JSON, or `null` if it is. */
+export function findJsonError(text: string) {
+  try {
+    JSON.parse(text);
+    return null;
+  } catch (error) {
+    return errorMessage(error);
+  }
+}
+
+/**
+ * Returns true if a file is meant to be JSON. A leading bracket is not enough, because INI files
+ * start with one too.
+ */
+export const expectsJson = (path: string, original: string, text: string) =>
+  /\.json=?$/i.test(path) ||
+  (/^\s*[[{]/.test(original) && findJsonError(toEditorText(original)) === null) ||
+  /^\s*(\{(?!\{)|\[\s*[[{"])/.test(text);

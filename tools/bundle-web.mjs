@@ -1,0 +1,53 @@
+// Bundles the web view's page for the browser. Each `import()` in it becomes a file of its own.
+import { basename, join } from 'node:path';
+import { build } from 'esbuild';
+import { top } from './files.mjs';
+import { listLicences } from './licences.mjs';
+
+/** Returns the contents of the page's files by name. */
+export async function bundleWeb() {
+  const { metafile, outputFiles } = await build({
+    absWorkingDir: top,
+    entryPoints: ['src/web/main.tsx', 'src/web/styles/main.css', 'src/web/icon.svg'],
+    entryNames: '[name]',
+    loader: { '.svg': 'copy' },
+    // Nothing is written. The directory only determines the paths in the source maps.
+    outdir: join(top, 'dist'),
+    write: false,
+    bundle: true,
+    splitting: true,
+    format: 'esm',
+    target: 'es2023',
+    minify: true,
+    sourcemap: true,
+    metafile: true,
+    plugins: [withoutSideEffects],
+  });
+  const files = outputFiles.map(({ path, contents, text }) => [
+    basename(path),
+    path.endsWith('.map') ? omitPackageSources(text) : contents,
+  ]);
+  return new Map([...files, ['LICENSES.txt', listLicences('The web view includes', [metafile])]]);
+}
+
+/** Lets esbuild omit the files behind a pure module's index.ts that the page does not use. */
+const withoutSideEffects = {
+  name: 'without-side-effects',
+  setup({ onResolve }) {
+    const pureAreas = ['base', 'core'].map((name) => join(top, 'src', name));
+    onResolve({ filter: /^\..*\.ts$/ }, ({ path, resolveDir }) => {
+      const file = join(resolveDir, path);
+      const isPure = pureAreas.some((area) => file.startsWith(area));
+      return isPure ? { path: file, sideEffects: false } : undefined;
+    });
+  },
+};
+
+/** The sources of the packages would be most of the page's size in the npm package. */
+function omitPackageSources(text) {
+  const map = JSON.parse(text);
+  map.sourcesContent = map.sources.map((source, i) =>
+    source.includes('node_modules/') || source.endsWith('.json') ? null : map.sourcesContent[i],
+  );
+  return Buffer.from(JSON.stringify(map));
+}
