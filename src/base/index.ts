@@ -43,6 +43,7 @@ export {
   isDiskFull,
   isErrorCode,
 } from './errors.ts';
+export { base64Key, toExportText } from './export-format.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
 export { isLocalHostName, isLoopback } from './hosts.ts';

@@ -1,6 +1,7 @@
 import { Component } from 'preact';
+import { formatByteSize } from '../base/index.ts';
 import type { FileCard } from '../server/api/web/page-types/index.ts';
-import { decodeBody, decodeText, formatHex, formatJson, formatSize } from './format.ts';
+import { decodeBody, decodeText, formatHex, formatJson } from './format.ts';
 import { DecodedValues } from './kubernetes.tsx';
 import { readPath } from './stored.ts';
 
@@ -104,7 +105,7 @@ export class Body extends Component<BodyProps, BodyState> {
           {button('hex', 'Hex')}
           {shownAs !== 'object' && bytes.length < file.bytes && (
             <span class="dim">
-              the first {formatSize(bytes.length)} of {formatSize(file.bytes)}
+              the first {formatByteSize(bytes.length)} of {formatByteSize(file.bytes)}
             </span>
           )}
         </div>

@@ -1,6 +1,7 @@
 import { diffArrays } from 'diff';
 import { Component } from 'preact';
-import { formatCount, formatNumber, formatSize } from './format.ts';
+import { formatByteSize } from '../base/index.ts';
+import { formatCount, formatNumber } from './format.ts';
 import { DecodedValues } from './kubernetes.tsx';
 import { isSameBody } from './stored.ts';
 import { decodeExactly } from './text.ts';
@@ -140,7 +141,7 @@ function renderTextDiff(before: string, after: string) {
 const describeBody = (bytes: Uint8Array | null, text: string | null) =>
   bytes === null
     ? 'no file'
-    : `${formatSize(bytes.length)} of ${text === null ? 'binary data' : 'text'}`;
+    : `${formatByteSize(bytes.length)} of ${text === null ? 'binary data' : 'text'}`;
 
 function renderBodyDiff(before: Uint8Array | null, after: Uint8Array | null) {
   const [old = null, next = null] = [before, after].map((bytes) =>

@@ -1,10 +1,11 @@
+import { formatByteSize } from '../base/index.ts';
 import type { EtcdFacts } from '../server/api/web/page-types/index.ts';
 import { Body, type BodyFormat, type File, formatBody } from './body.tsx';
 import { drafts } from './editing/drafts.ts';
 import { Editor } from './editing/editor.tsx';
 import { DirectoryActions, FileActions, focusDetails, type Page } from './editing/file-actions.tsx';
 import { formatEtcdKey } from './etcd-keys.ts';
-import { formatCount, formatDuration, formatNumber, formatSize } from './format.ts';
+import { formatCount, formatDuration, formatNumber } from './format.ts';
 import { History } from './history.tsx';
 import type { Model } from './model.ts';
 import { isPath } from './paths.ts';
@@ -129,7 +130,7 @@ const renderMetadata = (file: File) =>
     ['revision', formatNumber(file.changed)],
     file.by !== null && ['written by', file.by],
     ['created at revision', formatNumber(file.created)],
-    ['size', formatSize(file.bytes)],
+    ['size', formatByteSize(file.bytes)],
     ['lease', describeLease(file)],
   ]);
 
@@ -141,7 +142,7 @@ const renderEtcdMetadata = (
     ['mod revision', formatNumber(modRevision)],
     ['create revision', formatNumber(createRevision)],
     ['version', formatNumber(version)],
-    ['size', formatSize(bytes)],
+    ['size', formatByteSize(bytes)],
     [
       'lease',
       leaseHex === null

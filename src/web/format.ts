@@ -5,14 +5,6 @@ export const formatNumber = (value: number) => String(value).replace(/\B(?=(\d{3
 export const formatCount = (count: number, one: string, many = `${one}s`) =>
   `${formatNumber(count)} ${count === 1 ? one : many}`;
 
-export function formatSize(bytes: number) {
-  if (bytes < 1024) return `${bytes} B`;
-  const units = ['KiB', 'MiB', 'GiB', 'TiB'];
-  let [value, unit] = [bytes / 1024, 0];
-  while (value >= 1024 && unit < units.length - 1) [value, unit] = [value / 1024, unit + 1];
-  return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${units[unit]}`;
-}
-
 /** Formats a duration or an age. */
 export function formatDuration(ms: number) {
   const seconds = Math.max(0, ms) / 1000;

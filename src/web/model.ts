@@ -1,3 +1,4 @@
+import { limits } from '../base/index.ts';
 import type {
   ClusterFacts,
   FileCard,
@@ -12,7 +13,7 @@ import type {
   WelcomeMessage,
 } from '../server/api/web/page-types/index.ts';
 import { directoryList, encodeListId, type ListId } from './list-id.ts';
-import { baseName, joinPath, parentPath } from './paths.ts';
+import { baseName, comparePaths, joinPath, parentPath } from './paths.ts';
 
 /** A row with its display state. */
 export type Line = { row: ListRow; litUntilMs: number; goneAtMs: number | null };
@@ -58,12 +59,6 @@ const isChanged = (a: ListRow, b: ListRow) =>
   isDirectory(a) !== isDirectory(b) ||
   getRevision(b) > getRevision(a) ||
   ('entries' in a && 'entries' in b && a.entries !== b.entries);
-
-/** Compares in tree order, in which a slash sorts before any other character. */
-export function comparePaths(a: string, b: string) {
-  const [x, y] = [a.replaceAll('/', '\u0001'), b.replaceAll('/', '\u0001')];
-  return x < y ? -1 : x > y ? 1 : 0;
-}
 
 /** The state of the page. All changes, from messages or from the user, go through this class. */
 export class Model {
@@ -118,7 +113,7 @@ export class Model {
         return;
       case 'samples':
         this.samples = message.all ? [...message.samples] : [...this.samples, ...message.samples];
-        this.samples.splice(0, this.samples.length - 120);
+        this.samples.splice(0, this.samples.length - limits.webSamplesMax);
         return;
       case 'refused':
         this.refused = message.why;

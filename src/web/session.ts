@@ -1,7 +1,9 @@
 // Who the user is, and which controls the page shows them.
+import { compileGlob, type Path } from '../core/paths/index.ts';
+import { isWeightPath } from '../core/services/index.ts';
 import type { SessionFacts } from '../server/api/web/page-types/index.ts';
 import { getSecret, send, setSecret } from './api.ts';
-import { isControlPath, matchesGlob } from './paths.ts';
+import { isControlPath } from './paths.ts';
 
 /** `cluster` identifies the cluster and its epoch, and is empty until the node has reported them. */
 export const session: {
@@ -16,6 +18,9 @@ export const session: {
   hasEtcd: false,
 };
 
+const matchesGlob = (glob: string, text: string): boolean =>
+  compileGlob(glob)?.matches(text as Path) === true;
+
 /** Returns true if editing is enabled and the user may write at least one path. */
 export const canWriteAnything = () => session.facts.isEditable && session.facts.write?.length !== 0;
 
@@ -23,7 +28,7 @@ export const canWriteAnything = () => session.facts.isEditable && session.facts.
 export function canWrite(path: string) {
   const { isEditable, write } = session.facts;
   if (!isEditable || write === null) return isEditable;
-  const isWeight = /^\/service\/[^/]+\/[^/]*\.weight(\/|$)/.test(path);
+  const isWeight = isWeightPath(path as Path);
   return (
     !isControlPath(path) &&
     write.some(({ glob, coversWeights }) => matchesGlob(glob, path) && (coversWeights || !isWeight))
@@ -37,7 +42,7 @@ export function canWriteBelow(extent: 'some' | 'all', directory: string) {
   const prefix = directory === '/' ? '/' : `${directory}/`;
   return write.some(({ glob }) =>
     extent === 'some'
-      ? matchesGlob(glob, prefix, true)
+      ? compileGlob(glob)?.mayStartWith(prefix)
       : glob.endsWith('**') && matchesGlob(glob, prefix),
   );
 }

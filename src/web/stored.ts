@@ -1,7 +1,8 @@
 // Reads whole files and past versions from the node.
+import { formatByteSize, sameBytes } from '../base/index.ts';
 import type { EncodedFile, FilePage } from '../server/api/web/page-types/index.ts';
 import { getJson, RequestError } from './api.ts';
-import { decodeBody, formatSize } from './format.ts';
+import { decodeBody } from './format.ts';
 
 /** A version of a file. If the file does not exist, `bytes` is `null` and `revision` is 0. */
 export type Version = {
@@ -27,8 +28,6 @@ type FileResponse = {
 
 type ChangeResponse = { readonly before: string | null; readonly after: string | null };
 
-/** The largest body that a cluster stores. */
-export const valueBytesMax = 1024 * 1024;
 /** The paths and values of a directory that the page holds in memory, for an export or a rename. */
 const directoryBytesMax = 32 * 1024 * 1024;
 
@@ -36,7 +35,7 @@ export const fromBase64 = (base64: string | null) =>
   base64 === null ? null : decodeBody(atob(base64));
 
 export const isSameBody = (a: Uint8Array | null, b: Uint8Array | null) =>
-  a === null || b === null ? a === b : a.length === b.length && a.every((byte, i) => byte === b[i]);
+  a === null || b === null ? a === b : sameBytes(a, b);
 
 export async function readPath(path: string): Promise<{ version: Version; below: Subtree }> {
   const { revision, file, below } = await getJson<FileResponse>(
@@ -70,6 +69,6 @@ export async function readDirectory(path: string) {
     query.set('revision', String(page.revision));
     query.set('after', page.next);
   }
-  const reason = `${path} has more than ${formatSize(directoryBytesMax)}; choose a subdirectory, or use "doozer export"`;
+  const reason = `${path} has more than ${formatByteSize(directoryBytesMax)}; choose a subdirectory, or use "doozer export"`;
   throw new RequestError('rejected', reason);
 }

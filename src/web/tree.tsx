@@ -1,7 +1,8 @@
 import { Component, type ComponentChildren, type CSSProperties, createRef } from 'preact';
+import { formatByteSize, limits } from '../base/index.ts';
 import type { FilePreview } from '../server/api/web/page-types/index.ts';
 import { formatEtcdKey, formatEtcdName, isUnrootedName } from './etcd-keys.ts';
-import { formatCount, formatNumber, formatSize } from './format.ts';
+import { formatCount, formatNumber } from './format.ts';
 import { Link } from './link.tsx';
 import { getRevision, isDirectory, type Model, type OpenList, type VisibleLine } from './model.ts';
 import { baseName, joinPath, parentPath, toUrl } from './paths.ts';
@@ -195,7 +196,7 @@ export class Tree extends Component<TreeProps, TreeState> {
   renderMore({ path, more, list }: Extract<VisibleLine, { kind: 'more' }>, style: CSSProperties) {
     const text =
       more === 'looking' ? 'searching' : more === 'many' ? 'more' : `${formatNumber(more)} more`;
-    const canAsk = more !== 'looking' && list.pages < 10;
+    const canAsk = more !== 'looking' && list.pages < limits.webRowPagesMax;
     return (
       <div key={`+${path}`} class="line dim" role="presentation" style={style}>
         {canAsk ? (
@@ -279,7 +280,7 @@ export function fileCells({ path, name, line: { row, goneAtMs } }: Item, preview
           ? 'deleted'
           : 'entries' in row
             ? formatCount(row.entries, 'name')
-            : formatSize(row.bytes)}
+            : formatByteSize(row.bytes)}
       </span>
       <span class="rev">
         <span class="sr">revision </span>

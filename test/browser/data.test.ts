@@ -158,7 +158,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.click('text=What uses the quota?');
     await page.click(`${row('/config')}:first-child a`);
     await waitForRows(page, ['/config/db', '/config/web']);
-    expect(await page.textContent(`${row('/config/db')} [data-label=values]`)).toBe('98 KiB');
+    expect(await page.textContent(`${row('/config/db')} [data-label=values]`)).toBe('97.7 KiB');
     expect(await page.textContent(`${row('/config/web')} [data-label=files]`)).toBe('2');
     await navigate(page, '/$usage?id=no path');
     await waitFor('text=is not a valid path');

@@ -1,11 +1,12 @@
 // The modules of the web view that need no browser.
 
+import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
-import { createPrng, nodeId } from '../../src/base/index.ts';
+import { nodeId } from '../../src/base/index.ts';
+import { printJson } from '../../src/cli/formats/json.ts';
 import {
   bootFile,
   clusterNameFile,
-  comparePaths,
   controlDirectory,
   dataHolderFile,
   errorFile,
@@ -14,11 +15,10 @@ import {
   nodeFile,
   nodeFileNames,
   nodesDirectory,
-  type Path,
-  parsePath,
   slotPath,
   slotsDirectory,
 } from '../../src/core/paths/index.ts';
+import { formatExport } from '../../src/web/editing/export-json.ts';
 import {
   decodeBody,
   decodeText,
@@ -26,12 +26,11 @@ import {
   formatHex,
   formatJson,
   formatNumber,
-  formatSize,
 } from '../../src/web/format.ts';
 import { directoryList } from '../../src/web/list-id.ts';
-import * as page from '../../src/web/model.ts';
+import { Model } from '../../src/web/model.ts';
 import { readFields } from '../../src/web/on-demand/protobuf.ts';
-import { isPath, parseLocation, toUrl } from '../../src/web/paths.ts';
+import { parseLocation, toUrl } from '../../src/web/paths.ts';
 import { selectBanner } from '../../src/web/warnings.ts';
 import { explainPath } from '../../src/web/words.ts';
 
@@ -55,10 +54,9 @@ test('pretty-prints valid JSON and returns null for anything else', () => {
   expect(formatJson('{"id":9007199254740993}')).toBe('{\n  "id": 9007199254740993\n}');
 });
 
-test('formats bytes, sizes, durations and numbers for display', () => {
+test('formats bytes, durations and numbers for display', () => {
   const line = '000010  41                                               A';
   expect(formatHex(new Uint8Array(17).fill(65)).split('\n')[1]).toBe(line);
-  expect([0, 1023, 1024, 5e9].map(formatSize)).toEqual(['0 B', '1023 B', '1.0 KiB', '4.7 GiB']);
   expect([80, 45_000, 600_000, 9e6, 9e8].map(formatDuration)).toEqual([
     '0.1 s',
     '45 s',
@@ -73,18 +71,6 @@ test('formats bytes, sizes, durations and numbers for display', () => {
   ]);
 });
 
-test('the page accepts the same paths as the node', () => {
-  const random = createPrng(7);
-  const letters = 'a/*?-_:@+=~,. "<&{\u00e9$';
-  for (let i = 0; i < 3000; i++) {
-    const text = Array.from(
-      { length: random.below(8) },
-      () => letters[random.below(letters.length)],
-    ).join('');
-    expect(isPath(text), text).toBe(parsePath(text) !== null);
-  }
-});
-
 test('a path round-trips through its URL', () => {
   for (const path of ['/', '/a', '/a/b@c:d+e=f~g,h_i', '/ctl/cal/0']) {
     expect(parseLocation(new URL(toUrl(path), 'http://x'))).toMatchObject({ path });
@@ -93,19 +79,6 @@ test('a path round-trips through its URL', () => {
     path: '/%zz',
     filter: '/*',
   });
-});
-
-test('the page sorts paths in the same order as the tree', () => {
-  const random = createPrng(3);
-  const letters = '/ab-.0A_~';
-  const some = () =>
-    `/${Array.from({ length: random.below(6) }, () => letters[random.below(letters.length)]).join('')}`;
-  for (let i = 0; i < 5000; i++) {
-    const [a, b] = [some(), some()];
-    expect(Math.sign(page.comparePaths(a, b)), `${a} ${b}`).toBe(
-      Math.sign(comparePaths(a as Path, b as Path)),
-    );
-  }
 });
 
 test('every system file under /ctl has an explanation', () => {
@@ -181,7 +154,7 @@ test('the banner shows the most important warning', () => {
 });
 
 test('resets the page for a different cluster at the same address, but not for a lagging node', () => {
-  const model = new page.Model();
+  const model = new Model();
   const welcome = {
     kind: 'welcome',
     clusterName: 'c',
@@ -219,4 +192,21 @@ test('reads each wire type of protobuf, and rejects malformed messages', () => {
   ]);
   for (const hex of ['08', '0880', '0a0261', '0d01', '0000', '0b', `08${'ff'.repeat(10)}01`])
     expect(() => read(hex), hex).toThrow();
+});
+
+test.each([
+  ['plain', 'a\n'],
+  ['empty', ''],
+  ['marked', '\ufeffa\r\n'],
+  ['coloured', '\x1b[1m'],
+  ['zero', 'a\0'],
+  ['invalid', Uint8Array.of(0xff)],
+  ['a/__proto__/b', 'nested'],
+])('the page and the command export the file %s alike', async (name, value) => {
+  const body = Buffer.from(value);
+  const printed = await Readable.from(printJson(Readable.from([{ name, body }]))).toArray();
+  const file = { path: `/d/${name}`, bodyBase64: body.toString('base64') };
+  expect(JSON.stringify(JSON.parse(formatExport('/d', [file])))).toBe(
+    JSON.stringify(JSON.parse(printed.join(''))),
+  );
 });

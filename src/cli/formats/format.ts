@@ -1,7 +1,6 @@
 // What the formats of `import` and `export` have in common.
-import { truncateForMessage, utf8 } from '../../base/index.ts';
+import { base64Key, toExportText as toText, truncateForMessage, utf8 } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
-import { decodeExactUtf8 } from '../output/output.ts';
 
 /** A file in a document. `name` is its path relative to the directory, such as `db/host`. */
 export type DocumentEntry = { readonly name: string; readonly body: Uint8Array };
@@ -29,8 +28,7 @@ export const lineError = (source: string, line: number, reason: string): CliErro
 
 export const quoteKey = (text: string): string => JSON.stringify(truncateForMessage(text));
 
-/** The key of an object that stands for a binary value. No file can have this name. */
-export const base64Key = '$base64';
+export { base64Key, toText };
 
 export const encodeBase64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
 
@@ -53,10 +51,6 @@ export function encodeText(text: string, offset: number): Uint8Array {
     'the value contains half of a surrogate pair, such as \\ud800, which is not text',
   );
 }
-
-/** Returns a body as text, or `null` if it is binary. */
-export const toText = (body: Uint8Array): string | null =>
-  body.includes(0) ? null : decodeExactUtf8(body);
 
 /** Characters that editors, terminals or parsers change or drop, unless they are escaped. */
 export const fragileCharacter = /(?![\n\t])[\p{Cc}\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/u;

@@ -11,6 +11,7 @@ export {
   isInEtcd,
   valueBytesMaxAt,
 } from './etcd.ts';
+export { displayEtcdKey, displayEtcdNames, displayedEtcdKeyToPath } from './etcd-display.ts';
 export type { Glob } from './glob.ts';
 export { compileGlob } from './glob.ts';
 export { findBlockingFiles, findFileAbove } from './obstacles.ts';

@@ -1,13 +1,11 @@
 // Splits a change of many files into transactions, and reports a failure between two of them.
+import { limits } from '../../base/index.ts';
 import { RequestError } from '../api.ts';
-import { getBodyBytes, valueBytesMax } from '../stored.ts';
-
-/** The compares and operations of one transaction. */
-const operationsMax = 128;
+import { getBodyBytes } from '../stored.ts';
 
 /**
- * @param listPaths Returns the path of each compare and operation for a file.
- * @returns A batch that is too large has one file.
+ * `listPaths` returns the path of each compare and operation for a file. A batch that is too large
+ * has one file.
  */
 export function splitIntoBatches<T extends { bodyBase64: string }>(
   files: readonly T[],
@@ -21,10 +19,14 @@ export function splitIntoBatches<T extends { bodyBase64: string }>(
     const last = batches.at(-1);
     operations += paths.length;
     bytes += fileBytes;
-    if (last !== undefined && operations <= operationsMax && bytes <= valueBytesMax) {
+    if (
+      last !== undefined &&
+      operations <= limits.transactionOperationsMax &&
+      bytes <= limits.transactionBytesMax
+    ) {
       last.files.push(file);
     } else {
-      batches.push({ files: [file], isTooLarge: fileBytes > valueBytesMax });
+      batches.push({ files: [file], isTooLarge: fileBytes > limits.transactionBytesMax });
       [operations, bytes] = [paths.length, fileBytes];
     }
   }

@@ -1,11 +1,11 @@
 import { Component, createRef } from 'preact';
-import { errorMessage } from '../../base/index.ts';
+import { errorMessage, formatByteSize, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
-import { formatJson, formatSize } from '../format.ts';
-import { isSameBody, readPath, valueBytesMax } from '../stored.ts';
+import { formatJson } from '../format.ts';
+import { isSameBody, readPath } from '../stored.ts';
 import { describeEncoding, fromEditorText } from '../text.ts';
 import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts } from './drafts.ts';
@@ -96,9 +96,9 @@ export class Editor extends Component<EditorProps, EditorState> {
     const check = await checkSyntax(draft);
     this.isReviewing = false;
     const bytes = fromEditorText(draft.text, draft.original);
-    if (bytes.length > valueBytesMax) {
-      const excess = formatSize(bytes.length - valueBytesMax);
-      const problem = `The text is ${excess} over the limit of ${formatSize(valueBytesMax)} for a file.`;
+    if (bytes.length > limits.valueBytesMax) {
+      const excess = formatByteSize(bytes.length - limits.valueBytesMax);
+      const problem = `The text is ${excess} over the limit of ${formatByteSize(limits.valueBytesMax)} for a file.`;
       return this.setState({ problem });
     }
     if (isSameBody(bytes, draft.base.bytes))

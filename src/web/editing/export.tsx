@@ -2,8 +2,8 @@ import { formatCount, formatNumber } from '../format.ts';
 import { inspectBody } from '../kubernetes.tsx';
 import { baseName } from '../paths.ts';
 import { fromBase64, readDirectory } from '../stored.ts';
-import { decodeExactly } from '../text.ts';
 import { confirmAction } from './confirm.tsx';
+import { formatExport } from './export-json.ts';
 
 export function saveAs(name: string, contents: BlobPart) {
   const link = document.createElement('a');
@@ -17,19 +17,9 @@ export function saveAs(name: string, contents: BlobPart) {
 export async function exportDirectory(directory: string) {
   const { revision, files: all } = await readDirectory(directory);
   const files = all.filter(({ isLeased }) => !isLeased);
-  // A name may be `__proto__`.
-  const root = Object.create(null);
-  let secretCount = 0;
-  for (const { path, bodyBase64 } of files) {
-    let parent = root;
-    for (const name of path.slice(directory.length).split('/').filter(Boolean).slice(0, -1)) {
-      parent[name] ??= Object.create(null);
-      parent = parent[name];
-    }
-    const bytes = fromBase64(bodyBase64);
-    parent[baseName(path)] = (bytes && decodeExactly(bytes)) ?? { $base64: bodyBase64 };
-    if (inspectBody(bytes).hasSecret) secretCount += 1;
-  }
+  const secretCount = files.filter(
+    ({ bodyBase64 }) => inspectBody(fromBase64(bodyBase64)).hasSecret,
+  ).length;
   const name = `${baseName(directory).replace(/[^\w.-]/g, '_') || 'doozer'}.json`;
   await confirmAction({
     title: `Export ${directory}`,
@@ -53,7 +43,7 @@ export async function exportDirectory(directory: string) {
     ),
     action: 'Download',
     run: async () => {
-      saveAs(name, `${JSON.stringify(root, null, 2)}\n`);
+      saveAs(name, formatExport(directory, files));
       return null;
     },
   });

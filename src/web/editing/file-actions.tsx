@@ -1,13 +1,14 @@
 // The buttons of the selected file or directory, and their dialogs.
+import { formatByteSize, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatEtcdKey, formatEtcdName, formatPath, formatRevision } from '../etcd-keys.ts';
-import { formatCount, formatSize } from '../format.ts';
+import { formatCount } from '../format.ts';
 import { baseName, isControlPath, isPath, joinPath } from '../paths.ts';
 import { toReportUrl } from '../reports/reports.ts';
 import { canWrite, canWriteBelow, session } from '../session.ts';
-import { readPath, type Version, valueBytesMax } from '../stored.ts';
+import { readPath, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
 import { confirmAction, notify } from './confirm.tsx';
 import { Draft, drafts } from './drafts.ts';
@@ -69,8 +70,8 @@ async function download(path: string) {
 }
 
 async function readUpload(file: File) {
-  if (file.size <= valueBytesMax) return new Uint8Array(await file.arrayBuffer());
-  const limit = formatSize(valueBytesMax);
+  if (file.size <= limits.valueBytesMax) return new Uint8Array(await file.arrayBuffer());
+  const limit = formatByteSize(limits.valueBytesMax);
   const reason = `${file.name} has ${formatCount(file.size, 'byte')}, and the limit for a file is ${limit}`;
   throw new RequestError('rejected', reason);
 }
@@ -147,7 +148,7 @@ async function create(directory: string, isEtcdKey: boolean, { go }: Page) {
 function describeDeletion(path: string, { bytes, lease }: Version & { bytes: Uint8Array }) {
   if (lease !== 0) return 'The file is attached to a lease, so a running program may depend on it.';
   // The size of a guarded write includes the path twice.
-  return bytes.length + 2 * path.length > valueBytesMax
+  return bytes.length + 2 * path.length > limits.transactionBytesMax
     ? 'The file is too large to restore from this page. Download it first if you may need it again.'
     : 'You can restore it for as long as the history has this deletion.';
 }

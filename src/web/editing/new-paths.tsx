@@ -1,6 +1,7 @@
 // The field in which the user names a new file, directory or etcd key, and its validation.
+import { displayedEtcdKeyToPath } from '../../core/paths/index.ts';
 import { RequestError } from '../api.ts';
-import { etcdKeyToPath, formatPath } from '../etcd-keys.ts';
+import { formatPath } from '../etcd-keys.ts';
 import { isControlPath, isPath } from '../paths.ts';
 import { canWrite } from '../session.ts';
 import { readPath } from '../stored.ts';
@@ -30,7 +31,7 @@ export function parseTypedPath(typed: string, isEtcdKey: boolean) {
   const text = typed.trim();
   if (text === '') throw reject('Enter a name');
   if (text.endsWith('/')) throw reject('Add a file name after the last slash');
-  if (isEtcdKey) return etcdKeyToPath(text);
+  if (isEtcdKey) return displayedEtcdKeyToPath(text);
   if (!isPath(text))
     throw reject('A path starts with a slash, and has only letters, digits and . - _ : @ + = ~ ,');
   if (isControlPath(text)) throw reject('The web view cannot change files under /ctl');

@@ -1,4 +1,5 @@
 // Each file is created and deleted in one transaction, so it always has exactly one of its two names.
+import { formatByteSize, limits } from '../../base/index.ts';
 import type { EncodedFile } from '../../server/api/web/page-types/index.ts';
 import { beginChange, RequestError, toBinaryString, transact } from '../api.ts';
 import { formatEtcdKey, formatPath } from '../etcd-keys.ts';
@@ -12,6 +13,8 @@ import { checkNewPath, parseTypedPath, reject, renderPathField } from './new-pat
 
 /** The prefix of Kubernetes' protobuf, in base64. */
 const objectPrefix = 'azhzA';
+/** Each file takes a compare, a deletion and a write. */
+const stepFilesMax = Math.floor(limits.transactionOperationsMax / 3);
 
 async function move(
   files: readonly EncodedFile[],
@@ -111,8 +114,9 @@ export async function renameDirectory(path: string, go: (path: string) => void) 
         </label>
         {renderObjectWarning(initial)}
         <p class="dim">
-          No file is overwritten. More than 42 files or 1 MiB move in several steps, between which
-          clients see both directories.
+          No file is overwritten. More than {stepFilesMax} files or{' '}
+          {formatByteSize(limits.transactionBytesMax)} move in several steps, between which clients
+          see both directories.
         </p>
       </>
     ),

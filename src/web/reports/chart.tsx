@@ -1,6 +1,8 @@
+import { limits } from '../../base/index.ts';
+
 const width = 240;
 const height = 56;
-const seconds = 120;
+const seconds = limits.webSamplesMax;
 
 type ChartProps = {
   readonly title: string;

@@ -1,6 +1,7 @@
 // The backup, memory, programs and clients of the Cluster page.
+import { formatByteSize } from '../../base/index.ts';
 import type { ClusterFacts } from '../../server/api/web/page-types/index.ts';
-import { formatCount, formatDuration, formatNumber, formatSize } from '../format.ts';
+import { formatCount, formatDuration, formatNumber } from '../format.ts';
 import { formatHolder } from './locks.tsx';
 import {
   formatAge,
@@ -78,8 +79,8 @@ export function renderQuota(
   return (
     <>
       <p>
-        The data uses <b>{formatSize(usedBytes)}</b> of the {resource} quota of{' '}
-        {formatSize(quotaBytes)} ({Math.floor(share * 100)}%).{' '}
+        The data uses <b>{formatByteSize(usedBytes)}</b> of the {resource} quota of{' '}
+        {formatByteSize(quotaBytes)} ({Math.floor(share * 100)}%).{' '}
         {share >= 0.8 &&
           renderStatus(share >= 1 ? 'full' : 'nearly full', share >= 1 ? 'bad' : 'warn')}
       </p>
@@ -104,8 +105,8 @@ export function renderMemory(
       {disk && renderQuota('disk', disk)}
       {renderFacts([
         ['files', formatNumber(files)],
-        dataBytes !== null && ['data directory', formatSize(dataBytes)],
-        diskFreeBytes !== null && ['free disk space', formatSize(diskFreeBytes)],
+        dataBytes !== null && ['data directory', formatByteSize(dataBytes)],
+        diskFreeBytes !== null && ['free disk space', formatByteSize(diskFreeBytes)],
       ])}
     </section>
   );
@@ -180,7 +181,7 @@ export function renderClients(context: PageContext, report: ReportOf<'cluster'> 
         { title: 'connections', style: 'n', cell: (row) => formatNumber(row.connections) },
         { title: 'requests', style: 'n', cell: (row) => formatNumber(row.requests) },
         { title: 'watches', style: 'n', cell: (row) => formatNumber(row.waits) },
-        { title: 'unsent', style: 'n', cell: (row) => formatSize(row.unsentBytes) },
+        { title: 'unsent', style: 'n', cell: (row) => formatByteSize(row.unsentBytes) },
       ],
     }),
   ];

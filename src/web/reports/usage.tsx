@@ -1,7 +1,8 @@
 // The page that shows which files and directories use the quota.
+import { formatByteSize } from '../../base/index.ts';
 import type { UsageRow } from '../../server/api/web/page-types/index.ts';
 import { formatEtcdName } from '../etcd-keys.ts';
-import { formatNumber, formatSize } from '../format.ts';
+import { formatNumber } from '../format.ts';
 import { ancestorPaths, baseName, isPath, toUrl } from '../paths.ts';
 import { renderMeter, renderQuota } from './cluster-cards.tsx';
 import {
@@ -57,10 +58,10 @@ export function renderUsage(context: PageContext, report: ReportOf<'usage'> | nu
           </>,
         ],
         ['files', formatNumber(report.total.files)],
-        ['size', formatSize(report.total.bytes)],
+        ['size', formatByteSize(report.total.bytes)],
         report.leaseBytes !== null && [
           'leases and sessions',
-          <a href={toReportUrl({ name: 'leases' })}>{formatSize(report.leaseBytes)}</a>,
+          <a href={toReportUrl({ name: 'leases' })}>{formatByteSize(report.leaseBytes)}</a>,
         ],
       ]),
     renderSearch(context, report?.page, { hint: 'Search by name' }),
@@ -75,8 +76,8 @@ export function renderUsage(context: PageContext, report: ReportOf<'usage'> | nu
           style: 'fill',
           cell: ({ bytes }) => report && renderShare(bytes / report.total.bytes),
         },
-        { title: 'size', style: 'n', cell: ({ bytes }) => formatSize(bytes) },
-        { title: 'values', style: 'n', cell: ({ valueBytes }) => formatSize(valueBytes) },
+        { title: 'size', style: 'n', cell: ({ bytes }) => formatByteSize(bytes) },
+        { title: 'values', style: 'n', cell: ({ valueBytes }) => formatByteSize(valueBytes) },
         { title: 'files', style: 'n', cell: ({ files }) => formatNumber(files) },
       ],
     }),

@@ -1,20 +1,16 @@
 // Drains an instance or sets its weight. Both write the weight file, which heartbeats never touch.
+import { defaultWeight, weightFile, weightMax } from '../../core/services/index.ts';
 import type { InstanceRow, ServiceRow } from '../../server/api/web/page-types/index.ts';
 import { deleteFile, RequestError, writeFile } from '../api.ts';
 import { confirmAction } from '../editing/confirm.tsx';
 import { canWrite } from '../session.ts';
 import { renderAction } from './report-parts.tsx';
 
-const defaultWeight = 100;
-const weightMax = 1000;
-
-const toWeightPath = (service: string, { id }: InstanceRow) => `/service/${service}/${id}.weight`;
-
 export const canSetWeight = (service: string, instance: InstanceRow) =>
-  instance.status !== 'ignored' && canWrite(toWeightPath(service, instance));
+  instance.status !== 'ignored' && canWrite(weightFile(service, instance.id));
 
 async function setWeight({ name }: ServiceRow, instance: InstanceRow, weight: number) {
-  const path = toWeightPath(name, instance);
+  const path = weightFile(name, instance.id);
   const expected = { revision: instance.weightRevision };
   if (weight === defaultWeight) await deleteFile(path, expected);
   else await writeFile(path, String(weight), expected);

@@ -1,4 +1,5 @@
 import type { TargetedEvent } from 'preact';
+import { limits } from '../../base/index.ts';
 import { formatCount, formatNumber } from '../format.ts';
 import type { ListId } from '../list-id.ts';
 import type { Model } from '../model.ts';
@@ -16,7 +17,7 @@ export type TreeSearchDeps = {
 
 const typingMs = 250;
 /** The node closes the stream after a much longer filter, and rejects a longer value. */
-const lengthMax = { filter: 800, value: 200 };
+const lengthMax = { filter: 800, value: limits.webSearchLengthMax };
 export const noTerms: SearchTerms = { filter: '', value: '' };
 
 /** The two search fields above the tree, and their results. */

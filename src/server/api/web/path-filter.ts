@@ -1,41 +1,22 @@
 import {
+  displayEtcdKey,
+  displayEtcdNames,
   endOfSubtree,
-  etcdDirectory,
   type Path,
   rootPath,
   WildcardPattern,
 } from '../../../core/paths/index.ts';
 import type { View } from '../../../core/tree/index.ts';
 
-/** The characters that the page shows as `\xNN` in an etcd key. */
-const hidden = /[\p{C}\p{Zl}\p{Zp}\\]|[^\S ]/gu;
 const nonAscii = /[^ -~]/gu;
 /** Bounds the number of a path's directories that are compared with the start of a glob. */
 const prefixLengthMax = 100;
 
-const toByteEscapes = (escapes: string): string => escapes.replaceAll('%', '\\x');
-
-function decodeEscapes(run: string): string {
-  const escapes = run.replaceAll('=', '%');
-  try {
-    return decodeURIComponent(escapes).replace(hidden, (character) =>
-      toByteEscapes(encodeURIComponent(character)),
-    );
-  } catch {
-    return toByteEscapes(escapes);
-  }
-}
-
-/** Returns the ways in which the page displays a path, in lower case. See `ui/etcd-keys.js`. */
+/** Returns the ways in which the page displays a path, in lower case. */
 function listSpellings(path: string): string[] {
-  if (!path.startsWith(`${etcdDirectory}/`)) return [path.toLowerCase()];
-  const names = path.slice(etcdDirectory.length + 1);
-  const decoded = names
-    .replace(/=$|~/g, '')
-    .replace(/(?:=[0-9A-F]{2})+/g, decodeEscapes)
-    .toLowerCase();
-  const key = /^~[^/]/.test(names) ? decoded : `/${decoded}`;
-  return [path.toLowerCase(), key, `${etcdDirectory}/${decoded}`];
+  const key = displayEtcdKey(path);
+  if (key === null) return [path.toLowerCase()];
+  return [path, key, displayEtcdNames(path)].map((spelling) => spelling.toLowerCase());
 }
 
 /**

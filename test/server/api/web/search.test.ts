@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { createPrng, utf8 } from '../../../../src/base/index.ts';
-import { etcdKeyToPath } from '../../../../src/core/paths/index.ts';
+import { displayedEtcdKeyToPath, etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import { PathFilter, previewBody, searchBody } from '../../../../src/server/api/web/index.ts';
-import * as page from '../../../../src/web/etcd-keys.ts';
+import { formatEtcdKey } from '../../../../src/web/etcd-keys.ts';
 import { LiveViewFixture } from './support/page.ts';
 
 const cafe = '/etcd/Caf=C3=A9/a=20b=';
@@ -40,8 +40,11 @@ test('any etcd key can be found and created as the page displays it', () => {
       () => parts[random.below(parts.length)],
     );
     const path = etcdKeyToPath(key.join(''));
-    const shown = page.formatEtcdKey(path);
-    expect([page.etcdKeyToPath(shown), new PathFilter(shown).matches(path)]).toEqual([path, true]);
+    const shown = formatEtcdKey(path);
+    expect([displayedEtcdKeyToPath(shown), new PathFilter(shown).matches(path)]).toEqual([
+      path,
+      true,
+    ]);
   }
 });
 

@@ -5,8 +5,6 @@ import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
 import { limits } from '../../../../../src/base/index.ts';
 import { del } from '../../../../../src/client/connect/index.ts';
-import { compileGlob } from '../../../../../src/core/paths/index.ts';
-import { matchesGlob } from '../../../../../src/web/paths.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { basic } from '../../listeners/support/web.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
@@ -185,19 +183,4 @@ test('serves the longest path, and answers pipelined requests in order', async (
   socket.write(`${head('a')}\r\n${head('b')}connection: close\r\n\r\n`);
   const text = Buffer.concat(await socket.toArray()).toString();
   expect(text.match(/(?<="body":")[^"]+/g).map(atob)).toEqual(['a', 'b']);
-});
-
-test("the page's glob matcher agrees with the node's", () => {
-  const globs = ['/**', '/a', '/a/*', '/a/**', '/*/b', '/**/b', '/a?', '/a*b', '/a/***', '/a.b'];
-  for (const text of globs) {
-    const glob = compileGlob(text);
-    for (const path of ['/a', '/ab', '/a/b', '/a/c/b', '/axb', '/b']) {
-      expect([text, path, matchesGlob(text, path), matchesGlob(text, `${path}/`, true)]).toEqual([
-        text,
-        path,
-        glob.matches(path),
-        glob.mayStartWith(`${path}/`),
-      ]);
-    }
-  }
 });
