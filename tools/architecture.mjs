@@ -21,6 +21,7 @@ export const modules = {
   'core/locks':             { kind: 'pure',   may: ['core/paths'], npm: [] },
   'core/catalog':           { kind: 'pure',   may: ['base', 'core/services'], npm: [] },
   'core/health':            { kind: 'pure',   may: ['base'], npm: [] },
+  'core/secrets':           { kind: 'pure',   may: [], npm: [] },
   'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
   'core/tree':              { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/roster':            { kind: 'pure',   may: ['base', 'core/paths', 'core/tree'], npm: [] },
@@ -49,7 +50,7 @@ export const modules = {
   'server/api/rpc':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node'], npm: [] },
   'server/api/http':        { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'protocol', 'io/interfaces', 'io/async', 'io/catalog', 'client', 'server/api/rpc'], npm: [] },
   'server/api/etcd':        { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
-  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
+  'server/api/web':         { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'server/node', 'server/api/rpc'], npm: [] },
   'server/api/listeners':   { kind: 'system', may: ['base', 'core/health', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http'], npm: ['ws', 'prom-client'] },
   'server/api/web/listener': { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/system', 'io/tls', 'server/node', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web'], npm: ['ws'] },
   'server/api/etcd/grpc':   { kind: 'ported', may: ['base', 'core/tree', 'protocol', 'protocol/http2', 'io/interfaces', 'server/api/rpc', 'server/api/etcd'], npm: [] },
@@ -62,7 +63,7 @@ export const modules = {
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
-  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'server/api/web'], npm: ['preact', 'diff', 'yaml'] },
+  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'server/api/web'], npm: ['preact', 'diff', 'yaml'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values'], npm: [] },
 };
 

@@ -1,8 +1,8 @@
 import { Component } from 'preact';
 import { formatByteSize } from '../base/index.ts';
 import type { FileCard } from '../server/api/web/page-types/index.ts';
+import { DecodedValues, type ValueView } from './decoded-values.tsx';
 import { decodeBody, decodeText, formatHex, formatJson } from './format.ts';
-import { DecodedValues } from './kubernetes.tsx';
 import { readPath } from './stored.ts';
 
 export type BodyFormat = 'object' | 'text' | 'json' | 'hex';
@@ -32,6 +32,24 @@ export function formatBody(file: File): FormattedBody {
   };
   formatted.set(file, result);
   return result;
+}
+
+type Forms = Readonly<Record<BodyFormat, string | null>>;
+
+const maskedForms = new WeakMap<ValueView, Forms>();
+
+/** Returns a body in each format, or `null` where that is impossible or would show a secret. */
+function listForms(file: File, view: ValueView): Forms {
+  if (view.kind === 'bytes') return { ...formatBody(file), object: null };
+  const [text = ''] = view.texts;
+  if (view.kind === 'object')
+    return {
+      ...(view.isMasked ? { text: null, json: null, hex: null } : formatBody(file)),
+      object: text,
+    };
+  const forms = maskedForms.get(view) ?? { object: null, text, json: formatJson(text), hex: null };
+  maskedForms.set(view, forms);
+  return forms;
 }
 
 /** The start of a file is not enough to decode an object, or to rule out a Secret. */
@@ -77,11 +95,10 @@ export class Body extends Component<BodyProps, BodyState> {
     this.isLoading = false;
   }
 
-  renderForms(file: File, object: string | null, isMasked: boolean) {
-    const { bytes, text, json, hex } = formatBody(file);
-    const forms = isMasked
-      ? { object, text: null, json: null, hex: null }
-      : { object, text, json, hex };
+  renderForms(file: File, view: ValueView) {
+    const { bytes } = formatBody(file);
+    const forms = listForms(file, view);
+    const { object, text, json } = forms;
     const plain = json?.includes('\n') === true ? 'json' : text !== null ? 'text' : 'hex';
     const { form } = this.props;
     const shownAs =
@@ -123,8 +140,7 @@ export class Body extends Component<BodyProps, BodyState> {
       ? this.state
       : { file: latest, ...formatBody(latest) };
     if (file === null || bytes === null) return <p class="dim">{this.state.error || 'loading'}</p>;
-    const show = (texts: string[] | null, isMasked: boolean) =>
-      this.renderForms(file, texts?.[0] ?? null, isMasked);
-    return <DecodedValues versions={[bytes]} show={show} />;
+    const show = (view: ValueView) => this.renderForms(file, view);
+    return <DecodedValues path={this.props.path} versions={[bytes]} show={show} />;
   }
 }

@@ -1,8 +1,8 @@
 import { diffArrays } from 'diff';
 import { Component } from 'preact';
 import { formatByteSize } from '../base/index.ts';
+import { DecodedValues, type ValueView } from './decoded-values.tsx';
 import { formatCount, formatNumber } from './format.ts';
-import { DecodedValues } from './kubernetes.tsx';
 import { isSameBody } from './stored.ts';
 import { decodeExactly } from './text.ts';
 
@@ -156,17 +156,26 @@ function renderBodyDiff(before: Uint8Array | null, after: Uint8Array | null) {
   );
 }
 
-const renderObjectDiff = ([before = '', after = '']: string[]) =>
-  before === after ? (
+function renderDecodedDiff({
+  kind,
+  texts: [before = '', after = ''],
+}: Exclude<ValueView, { kind: 'bytes' }>) {
+  if (before !== after) return renderTextDiff(before, after);
+  if (kind === 'masked') return <p class="dim">Only hidden text differs.</p>;
+  return (
     <p class="dim">
-      Only the encoding or <code>managedFields</code> differs.
+      Only the encoding, hidden text or <code>managedFields</code> differs.
     </p>
-  ) : (
-    renderTextDiff(before, after)
   );
+}
 
-/** `null` means that there is no file. */
-type DiffProps = { readonly before: Uint8Array | null; readonly after: Uint8Array | null };
+type DiffProps = {
+  readonly path: string;
+  /** `null` means that there is no file. */
+  readonly before: Uint8Array | null;
+  readonly after: Uint8Array | null;
+  readonly startsRevealed?: boolean;
+};
 
 /** Shows the difference between two bodies. */
 export class Diff extends Component<DiffProps> {
@@ -175,10 +184,17 @@ export class Diff extends Component<DiffProps> {
   }
 
   render() {
-    const { before, after } = this.props;
+    const { path, before, after, startsRevealed } = this.props;
     if (isSameBody(before, after)) return <p class="dim">The contents are the same.</p>;
-    const show = (texts: string[] | null) =>
-      texts === null ? renderBodyDiff(before, after) : renderObjectDiff(texts);
-    return <DecodedValues versions={[before, after]} show={show} />;
+    const show = (view: ValueView) =>
+      view.kind === 'bytes' ? renderBodyDiff(before, after) : renderDecodedDiff(view);
+    return (
+      <DecodedValues
+        path={path}
+        versions={[before, after]}
+        startsRevealed={startsRevealed}
+        show={show}
+      />
+    );
   }
 }

@@ -101,7 +101,7 @@ class Change extends Component<ChangeProps, ChangeState> {
           </summary>
           <div class="change">
             {bodies !== null ? (
-              <Diff {...bodies} />
+              <Diff path={path} {...bodies} />
             ) : (
               <p class={error === '' ? 'dim' : 'message bad'}>{error || 'loading'}</p>
             )}

@@ -43,7 +43,7 @@ const model = new Model();
 const openReport = new OpenReport();
 const stream = new Stream({ onOpened: onConnected, onMessage, onLinkChanged: draw });
 const previews = new Previews(draw);
-const search = new TreeSearch({ model, openList, closeList, draw, onTermsChanged });
+const search = new TreeSearch({ model, previews, openList, closeList, draw, onTermsChanged });
 const page: { form: BodyFormat | null; resumed: Resumed | null } = { form: null, resumed: null };
 /** The path that a link opened, until the node reports whether it is a file or a directory. */
 let linkedPath: string | null = null;

@@ -153,6 +153,36 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await search('#value', 'hunter2', []);
   });
 
+  test('masks likely secrets in listings, searches, values and the history until asked', async () => {
+    const url = '/env/DATABASE_URL';
+    await set('/env/STRIPE_SECRET_KEY', 'swordfish');
+    await set(url, 'postgres://app:swordfish-1@db/shop');
+    await set(url, 'postgres://app:swordfish-2@db/shop');
+    const masked = 'postgres://app:(hidden)@db/shop';
+    await navigate(page, `${url}/`);
+    await waitFor(`.body:text-is("${masked}")`);
+    expect(await page.textContent(excerpt(url))).toBe(masked);
+    expect(await page.textContent(excerpt('/env/STRIPE_SECRET_KEY'))).toBe('(hidden)');
+    expect(await readLatestAdditions()).toBe('postgres://app:(hidden, changed)@db/shop');
+    expect(await page.content()).not.toContain('swordfish');
+    await search('#value', 'fish', [url, '/env/STRIPE_SECRET_KEY']);
+    expect(await page.textContent(excerpt(url))).toBe('the match is hidden');
+    await search('#value', '@db/', [url]);
+    expect(await page.content()).not.toContain('fish-');
+
+    await page.click('text=Show secrets');
+    await waitFor(`${excerpt(url)}:has-text("fish-2@db")`);
+    await navigate(page, `${url}/`);
+    await waitFor(`${excerpt('/env/STRIPE_SECRET_KEY')}:text-is("swordfish")`);
+    await page.click('text=Hide secrets');
+    await waitFor(`${excerpt(url)}:text-is("${masked}")`);
+    await page.click('.change .secret button');
+    await waitFor('.diff .removed:has-text("swordfish-1")');
+    await page.click('#selected > .secret button');
+    await waitFor('.body:has-text("swordfish-2")');
+    expect(await (await fetch(`${site.at}/$previews?path=${url}`)).text()).toContain('swordfish-2');
+  });
+
   test('shows what uses the quota, largest first', async () => {
     await navigate(page, '/$cluster');
     await page.click('text=What uses the quota?');

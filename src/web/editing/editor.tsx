@@ -128,7 +128,7 @@ export class Editor extends Component<EditorProps, EditorState> {
               while you were editing.
             </p>
           )}
-          <Diff before={base.bytes} after={bytes} />
+          <Diff path={path} before={base.bytes} after={bytes} startsRevealed />
           {base.lease !== 0 && <p class="dim">The file stays attached to its lease.</p>}
         </>
       ),
@@ -189,7 +189,7 @@ export class Editor extends Component<EditorProps, EditorState> {
   };
 
   renderConflict() {
-    const { base, replaced } = this.draft;
+    const { base, path, replaced } = this.draft;
     if (replaced === null) return null;
     const verb = replaced.bytes === null ? 'created' : 'changed';
     const what =
@@ -201,7 +201,7 @@ export class Editor extends Component<EditorProps, EditorState> {
         <p class="message" role="alert">
           <b>Conflict: your text is kept below, and is not saved.</b> {what}
         </p>
-        {base.bytes !== null && <Diff before={replaced.bytes} after={base.bytes} />}
+        {base.bytes !== null && <Diff path={path} before={replaced.bytes} after={base.bytes} />}
       </div>
     );
   }

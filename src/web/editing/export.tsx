@@ -1,7 +1,7 @@
+import { isKubernetesSecret } from '../../core/secrets/index.ts';
 import { formatCount, formatNumber } from '../format.ts';
-import { inspectBody } from '../kubernetes.tsx';
 import { baseName } from '../paths.ts';
-import { fromBase64, readDirectory } from '../stored.ts';
+import { readDirectory } from '../stored.ts';
 import { confirmAction } from './confirm.tsx';
 import { formatExport } from './export-json.ts';
 
@@ -17,9 +17,7 @@ export function saveAs(name: string, contents: BlobPart) {
 export async function exportDirectory(directory: string) {
   const { revision, files: all } = await readDirectory(directory);
   const files = all.filter(({ isLeased }) => !isLeased);
-  const secretCount = files.filter(
-    ({ bodyBase64 }) => inspectBody(fromBase64(bodyBase64)).hasSecret,
-  ).length;
+  const secretCount = files.filter(({ bodyBase64 }) => isKubernetesSecret(atob(bodyBase64))).length;
   const name = `${baseName(directory).replace(/[^\w.-]/g, '_') || 'doozer'}.json`;
   await confirmAction({
     title: `Export ${directory}`,

@@ -96,7 +96,7 @@ async function confirmUpload(path: string, base: Version, bytes: Uint8Array) {
     body: (
       <>
         {renderSyntaxWarning(check)}
-        <Diff before={base.bytes} after={bytes} />
+        <Diff path={path} before={base.bytes} after={bytes} />
       </>
     ),
     action: error === null ? 'Save' : 'Save anyway',
@@ -159,7 +159,7 @@ async function remove(path: string) {
     title: `Delete ${formatPath(path)}?`,
     body: (
       <>
-        <Diff before={version.bytes} after={null} />
+        <Diff path={path} before={version.bytes} after={null} />
         <p>{describeDeletion(path, version)}</p>
       </>
     ),

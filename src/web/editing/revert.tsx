@@ -39,7 +39,7 @@ export async function revert({ kind, path, revision, wasLeased }: HistoryEntry) 
               not restore a lock or a service instance.
             </p>
           )}
-          <Diff before={version.bytes} after={before} />
+          <Diff path={path} before={version.bytes} after={before} />
         </>
       ),
       action: before === null ? 'Delete' : kind === 'deleted' ? 'Restore' : 'Revert',

@@ -13,6 +13,7 @@ export class Previews {
   #cacheByPath: Map<string, { revision: number; preview: FilePreview | undefined }> = new Map();
   #wantedRevisionByPath = new Map<string, number>();
   #isLoading = false;
+  #isMasked = true;
   /** Must render the rows again. */
   readonly #onLoaded: () => void;
 
@@ -22,6 +23,11 @@ export class Previews {
 
   clear() {
     this.#cacheByPath = new Map();
+  }
+
+  setMasked(isMasked: boolean) {
+    this.#isMasked = isMasked;
+    this.clear();
   }
 
   /** Returns the latest known preview, and requests another if it is outdated. */
@@ -53,7 +59,7 @@ export class Previews {
   /** Returns the number of files that one request has covered. */
   async #loadFirst(wanted: [string, number][]) {
     const cache = this.#cacheByPath;
-    let query = '';
+    let query = this.#isMasked ? '&mask' : '';
     for (const [path] of wanted)
       if (query.length < queryLengthMax) query += `&path=${path.replaceAll('+', '%2B')}`;
     const { previews, answeredCount } = await getJson<PreviewPage>(`/$previews?${query.slice(1)}`);

@@ -3,12 +3,14 @@ import { limits } from '../../base/index.ts';
 import { formatCount, formatNumber } from '../format.ts';
 import type { ListId } from '../list-id.ts';
 import type { Model } from '../model.ts';
+import type { Previews } from './previews.tsx';
 import { ValueSearch } from './value-search.ts';
 
 export type SearchTerms = { filter: string; value: string };
 
 export type TreeSearchDeps = {
   readonly model: Model;
+  readonly previews: Previews;
   readonly openList: (id: ListId) => void;
   readonly closeList: (id: ListId) => void;
   readonly onTermsChanged: () => void;
@@ -20,7 +22,7 @@ const typingMs = 250;
 const lengthMax = { filter: 800, value: limits.webSearchLengthMax };
 export const noTerms: SearchTerms = { filter: '', value: '' };
 
-/** The two search fields above the tree, and their results. */
+/** The search fields and the switch for secrets above the tree, and the search results. */
 export class TreeSearch {
   /** They follow the fields after `typingMs`. */
   terms = noTerms;
@@ -29,6 +31,7 @@ export class TreeSearch {
   #typed = noTerms;
   #listId: Extract<ListId, { kind: 'filter' }> | null = null;
   #typingTimer = 0;
+  #isMasked = true;
   readonly #deps: TreeSearchDeps;
 
   constructor(deps: TreeSearchDeps) {
@@ -50,7 +53,10 @@ export class TreeSearch {
     this.#typed = typed;
     this.terms = { filter, value };
     this.valueSearch?.cancel();
-    this.valueSearch = value === '' ? null : new ValueSearch({ filter, text: value }, draw);
+    this.valueSearch =
+      value === ''
+        ? null
+        : new ValueSearch({ filter, text: value, isMasked: this.#isMasked }, draw);
     if (listId?.text === this.#listId?.text) return;
     if (this.#listId !== null) closeList(this.#listId);
     if (listId !== null) openList(listId);
@@ -60,6 +66,13 @@ export class TreeSearch {
   repeat() {
     this.set(this.#typed);
   }
+
+  #toggleMask = () => {
+    this.#isMasked = !this.#isMasked;
+    this.#deps.previews.setMasked(this.#isMasked);
+    this.repeat();
+    this.#deps.onTermsChanged();
+  };
 
   /** Returns the results, or the tree if there is no search. */
   toLines() {
@@ -73,6 +86,9 @@ export class TreeSearch {
       <div class="filter" role="search">
         {this.#renderField('filter', 'Path', 'text or glob')}
         {this.#renderField('value', 'Value', 'any text')}
+        <button type="button" class="plain" onClick={this.#toggleMask}>
+          {this.#isMasked ? 'Show secrets' : 'Hide secrets'}
+        </button>
         <span id="filter-note" class="dim" role="status">
           {this.#renderNote()}
         </span>

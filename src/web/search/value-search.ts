@@ -8,6 +8,8 @@ const matchesPerRound = 200;
 const bytesPerRound = 256 * 1024 * 1024;
 const requestsPerRound = 1000;
 
+type ValueQuery = { readonly filter: string; readonly text: string; readonly isMasked: boolean };
+
 /** One search of the values of the files that match a filter. Its results are not updated. */
 export class ValueSearch {
   matchByPath = new Map<string, FilePreview>();
@@ -19,8 +21,9 @@ export class ValueSearch {
   readonly #onChanged: () => void;
   #cancellation = new AbortController();
 
-  constructor(query: { filter: string; text: string }, onChanged: () => void) {
+  constructor({ isMasked, ...query }: ValueQuery, onChanged: () => void) {
     this.#query = new URLSearchParams(query);
+    if (isMasked) this.#query.set('mask', '');
     this.#onChanged = onChanged;
     void this.#runRound();
   }

@@ -62,3 +62,13 @@ test('an excerpt is one short line, and a reference to a Secret is not masked', 
     after: 'x',
   });
 });
+
+test('a search masks the secrets around a match, also far into a value', () => {
+  const body = utf8(`${'filler\n'.repeat(5000)}TOKEN=abc\nhost=db\nSECRET=${'x'.repeat(7000)}end`);
+  expect(searchBody(body, 'HOST', '/env')).toEqual({
+    before: '…=(hidden) ',
+    match: 'host',
+    after: '=db SECRET=(hidden)',
+  });
+  expect(searchBody(body, 'end', '/env')).toEqual({ description: 'the match is hidden' });
+});

@@ -68,6 +68,10 @@ function readAfter(query: URLSearchParams): Path | null {
   return text === null ? null : toPath(text);
 }
 
+/** Likely secrets are masked only with the parameter `mask`, so that scripts get the values. */
+const toMaskedPath = ({ query }: RouteRequest, { path }: BatchEntry): Path | undefined =>
+  query.has('mask') ? path : undefined;
+
 const toPreview = (
   request: RouteRequest,
   { path, file }: BatchEntry,
@@ -94,7 +98,11 @@ function* readPreviews(request: RouteRequest): Scan<ScanResult> {
   const renderReadable = (bodies: readonly (Uint8Array | null)[]): string => {
     const previews = batch.entries.map((entry, i) => {
       const body = bodies[i];
-      return toPreview(request, entry, body ? previewBody(body) : { description: 'unreadable' });
+      return toPreview(
+        request,
+        entry,
+        body ? previewBody(body, toMaskedPath(request, entry)) : { description: 'unreadable' },
+      );
     });
     return JSON.stringify({ previews, answeredCount } satisfies PreviewPage);
   };
@@ -128,7 +136,7 @@ function* searchValues(request: RouteRequest): Scan<ScanResult> {
   const renderReadable = (bodies: readonly (Uint8Array | null)[]): string =>
     JSON.stringify({
       matches: batch.entries.flatMap((entry, i) => {
-        const excerpt = bodies[i] && searchBody(bodies[i], text);
+        const excerpt = bodies[i] && searchBody(bodies[i], text, toMaskedPath(request, entry));
         return excerpt ? [toPreview(request, entry, excerpt)] : [];
       }),
       searchedCount: bodies.length,
