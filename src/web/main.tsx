@@ -26,7 +26,7 @@ import { noTerms, TreeSearch } from './search/tree-search.tsx';
 import { session } from './session.ts';
 import { Account, SignIn } from './sign-in.tsx';
 import { Stream } from './stream.ts';
-import { fileCells, type Item, Tree } from './tree.tsx';
+import { fileCells, type Item, measureNames, Tree } from './tree.tsx';
 import { type Resumed, selectBanner } from './warnings.ts';
 
 /**
@@ -357,8 +357,13 @@ function SplitView({ nowMs }: FrameProps) {
 
 function TreeView({ nowMs }: FrameProps) {
   const { isActive } = search;
+  const lines = search.toLines();
   return (
-    <section class={`left${isActive ? ' results' : ''}`} aria-label="Tree">
+    <section
+      class={`left${isActive ? ' results' : ''}`}
+      aria-label="Tree"
+      style={{ '--longest-name': `${measureNames(lines)}px` }}
+    >
       {search.render()}
       <div class="head dim" aria-hidden="true">
         <span>name</span>
@@ -373,7 +378,7 @@ function TreeView({ nowMs }: FrameProps) {
         select={select}
         toggle={toggle}
         loadNextPage={loadNextPage}
-        shown={search.toLines()}
+        shown={lines}
         isFlat={isActive}
         label={isActive ? 'Search results' : 'Files'}
         cells={renderCells}

@@ -13,6 +13,9 @@ import { explainPath } from './words.ts';
 /** The line height in pixels. It must match base.css, because only the visible lines are rendered. */
 export const lineHeight = 24;
 const overscanLines = 8;
+/** In pixels: one level of the tree, and at least one character of a name. */
+const indentWidth = 14;
+const characterWidth = 8;
 
 export type Item = Extract<VisibleLine, { kind: 'line' }>;
 
@@ -181,7 +184,10 @@ export class Tree extends Component<TreeProps, TreeState> {
 
   renderLine(each: VisibleLine | undefined, index: number, isTabStop: boolean) {
     if (each === undefined) return null;
-    const style = { top: `${index * lineHeight}px`, '--indent': `${(each.level - 1) * 14}px` };
+    const style = {
+      top: `${index * lineHeight}px`,
+      '--indent': `${(each.level - 1) * indentWidth}px`,
+    };
     if (each.kind === 'waiting') {
       return (
         <div key={`?${each.path}`} class="line dim" role="presentation" style={style}>
@@ -260,6 +266,15 @@ export class Tree extends Component<TreeProps, TreeState> {
       </div>
     );
   }
+}
+
+/** Returns the width in pixels that the name column needs for the files among `lines`. */
+export function measureNames(lines: readonly VisibleLine[]): number {
+  let width = 0;
+  for (const each of lines)
+    if (each.kind === 'line' && !isDirectory(each.line.row))
+      width = Math.max(width, (each.level - 1) * indentWidth + each.name.length * characterWidth);
+  return width;
 }
 
 /** Renders the value, hint, size and revision of a file or directory. An etcd key has etcd's revision. */

@@ -93,6 +93,22 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await waitFor(`${excerpt('/config/web/logo')}:text-is("none")`);
   });
 
+  test('keeps the values in one column, however long the names are', async () => {
+    const paths = ['A', 'FEATURE_CHECKOUT_EXPRESS_ENABLED', 'X'.repeat(100)].map(
+      (name) => `/flags/${name}`,
+    );
+    for (const path of paths) await set(path, 'true');
+    await navigate(page, '/flags/');
+    for (const path of paths) await waitFor(excerpt(path));
+    const starts = await page.$$eval('[data-path^="/flags/"] .value, .head .value', (cells) =>
+      cells.map((cell) => Math.round(cell.getBoundingClientRect().x)),
+    );
+    expect(starts).toEqual(Array(4).fill(starts[0]));
+    const isCut = (name: Element) => name.scrollWidth > name.clientWidth;
+    expect(await page.$eval(`[data-path="${paths[1]}"] .name`, isCut)).toBe(false);
+    await site.client.deleteTree('/flags');
+  });
+
   test('finds directories, names in any letter case, and etcd keys as they are displayed', async () => {
     const web = ['/config/web/LOG_LEVEL', '/config/web/logo'];
     await search('#filter', '/config/web', web);
