@@ -12,7 +12,7 @@ const faults = [];
 const fault = (where, what) => faults.push(`${where}: ${what}`);
 
 const pages = filesUnder('.', '.md');
-const source = new Map(filesUnder('src', '.ts', '.js').map((file) => [file, read(file)]));
+const source = new Map(filesUnder('src', '.ts', '.tsx').map((file) => [file, read(file)]));
 const sourceText = [...source.values()].join('\n');
 
 checkLinks();

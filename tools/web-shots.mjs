@@ -79,6 +79,7 @@ async function writeSampleTree(client) {
   const files = {
     '/config/web/limits': '{"requests":200,"burst":50,"per":"second","exempt":["10.0.0.0/8"]}',
     '/config/web/theme': 'plain',
+    '/config/web/database': 'postgres://web:example@db/shop',
     '/config/mail/from': 'ops@example.org',
     '/lock/deploy': 'build-7',
     '/leader/scheduler': '10.0.0.4:7000',

@@ -403,8 +403,11 @@ function setForm(form: BodyFormat) {
 
 addEventListener('popstate', followUrl);
 addEventListener('keydown', (event) => {
+  // The editor is in a shadow root, which hides it from `event.target`.
+  const [target] = event.composedPath();
   const isTyping =
-    event.target instanceof HTMLInputElement || event.target instanceof HTMLTextAreaElement;
+    target instanceof HTMLInputElement ||
+    (target instanceof HTMLElement && target.isContentEditable);
   if (
     event.key === '/' &&
     !isTyping &&

@@ -1,4 +1,4 @@
-// Converts between a file's bytes and the text in the editor. A text area has no byte order mark and
+// Converts between a file's bytes and the text in the editor. That text has no byte order mark and
 // only LF line endings, so both are restored from the original.
 
 import { diffArrays } from 'diff';

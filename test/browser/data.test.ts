@@ -244,15 +244,21 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await waitFor(`.item[aria-selected=true] .rev :text-is("${kv.mod_revision}")`);
   });
 
-  test('numbers the lines in the editor, and checks YAML', async () => {
+  test('highlights JSON and YAML in the editor, and marks their errors', async () => {
     await set('/settings', 'a: 1\n---\nb: [2]');
     await pressAt('/settings', 'Edit');
     await waitFor('#editor-check:text-is("Valid YAML")');
-    expect(await page.textContent('.gutter')).toBe('1\n2\n3\n');
-    await page.fill('#editor', 'a: 1\nb: *missing');
-    await waitFor('.gutter mark:text-is("2")');
-    await page.fill('#editor', 'a: 1\nb: 2\nc: 3\na: 4');
-    await waitFor('.gutter mark:text-is("4")');
+    const getColour = (selector: string) =>
+      page.$eval(selector, (each) => getComputedStyle(each).color);
+    expect(await getColour('.cm-line span:text-is("a")')).not.toBe(await getColour('#editor'));
+    const expectError = async (text: string, line: string) => {
+      await page.fill('#editor', text);
+      await waitFor(`.cm-line:has(.cm-lintRange-error, .cm-lintPoint-error):has-text('${line}')`);
+    };
+    await expectError('{\n"a": 1,\n"b": wrong\n}', '"b": wrong');
+    expect(await page.textContent('#editor-check')).toContain('Invalid JSON');
+    await expectError('a: 1\nb: *missing', 'b: *missing');
+    await expectError('a: 1\nb: 2\nc: 3\na: 4', 'a: 4');
     await page.keyboard.press('Control+Enter');
     await page.click('dialog:has-text("not valid YAML") :text-is("Save anyway")');
     await waitForNotice('Saved /settings');

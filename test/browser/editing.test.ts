@@ -23,6 +23,8 @@ const waitForNotice = (page: Page, text: string) =>
   page.waitForSelector(`.notice:has-text("${text}")`);
 const diffLines = (page: Page, within: string, kind: string) =>
   page.locator(`${within} .diff .${kind} .text`).allTextContents();
+const readEditor = async (page: Page) =>
+  (await page.locator('.cm-line').allTextContents()).join('\n');
 const actions = (page: Page) => page.locator('.actions button').allTextContents();
 
 const open = (urlPath: string, secret?: string) => site.openShared(urlPath, secret);
@@ -109,6 +111,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await page.waitForSelector('#editor:focus');
     await page.keyboard.type('}');
     await press(page, 'Format');
+    await page.waitForSelector('.cm-line:nth-child(3)');
     await save(page, '/basic/app');
     const json = `{\n  "url": "/${markup}"\n}`;
     expect(await readText('/basic/app')).toBe(json);
@@ -149,22 +152,41 @@ describe.runIf(hasBrowser)('the console', () => {
     await append(page, '!');
     await save(page, '/bytes/mixed');
     expect(await readText('/bytes/mixed')).toBe('a\r\nb\nc\rd\ne!');
+
+    for (const text of ['a\rb\r', '\ufeff\ufeffa\u2028b \n\n', 'a\r\r\n\n\rb']) {
+      await set('/bytes/mixed', text);
+      await append(page, '!');
+      await save(page, '/bytes/mixed');
+      expect(await readText('/bytes/mixed')).toBe(`${text}!`);
+      await page.waitForSelector('.body:has-text("!")');
+    }
   });
 
-  test('edits a long text in parts, and saves all of it', async () => {
-    const text = Array.from({ length: 3100 }, (_, i) => `n${i};\n`).join('');
+  test('searches a long text, saves all of it, and lets the keyboard leave the editor', async () => {
+    const text = Array.from({ length: 20_000 }, (_, i) => `n${i};\n`).join('');
     await set('/long', text);
     const page = await open('/long/');
-    await append(page, 'first');
-    await page.waitForSelector('text=Part 1 of 2');
-    await page.fill('.parts input', 'n305');
-    await page.keyboard.type('\n\n');
+    await append(page, 'a/b');
+    await page.keyboard.press('Control+f');
+    await page.keyboard.type('n3051;\n');
+    await page.keyboard.press('Escape');
+    await page.waitForSelector('#editor:focus');
     await page.keyboard.type('found');
-    await page.waitForSelector('text=Part 2 of 2');
+    await page.keyboard.press('Tab');
+    await page.waitForSelector('button:text-is("Review changes"):focus');
     await save(page, '/long');
-    expect(await readText('/long')).toBe(
-      text.replace('n2999;', '$&first').replace('n3051', 'found1'),
-    );
+    expect(await readText('/long')).toBe(`${text.replace('n3051;', 'found')}a/b`);
+  });
+
+  test('loads the editor on first use, and says so if that fails', async () => {
+    await set('/unloaded', 'a');
+    const page = await site.open('/unloaded/');
+    await page.route('**/code-editor-*.js', (route) => route.abort(), { times: 1 });
+    await press(page, 'Edit');
+    await page.waitForSelector('[role=alert]:has-text("Cannot load the editor")');
+    await page.reload();
+    await append(page, 'b');
+    expect(await readEditor(page)).toBe('ab');
   });
 
   test('uploads and downloads binary files', async () => {
@@ -198,16 +220,17 @@ describe.runIf(hasBrowser)('the console', () => {
     await press(page, '/shared');
     page.once('dialog', (dialog) => void dialog.accept());
     await Promise.all([page.waitForEvent('dialog'), page.reload()]);
-    expect(await page.inputValue('#editor')).toBe('one\nmine');
+    await page.waitForSelector('#editor');
+    expect(await readEditor(page)).toBe('one\nmine');
 
     await press(page, 'Review changes');
     await confirm(page, 'Save');
     await page.waitForSelector('.conflict:has-text("by operator")');
     expect(await diffLines(page, '.conflict', 'added')).toEqual(['theirs']);
-    expect(await page.inputValue('#editor')).toBe('one\nmine');
+    expect(await readEditor(page)).toBe('one\nmine');
     expect(await readText('/shared')).toBe('one\ntheirs\n');
     await expectAccessible(page);
-    await page.focus('#editor');
+    await page.waitForSelector('#editor:focus');
     await save(page, '/shared', 'Overwrite');
     expect(await readText('/shared')).toBe('one\nmine');
   });
@@ -230,7 +253,7 @@ describe.runIf(hasBrowser)('the console', () => {
     expect(await page.textContent('.notice')).toBe('');
     await confirm(page, 'Close');
     await page.waitForSelector('text=It is safe to save again');
-    expect(await page.inputValue('#editor')).toBe('ab');
+    expect(await readEditor(page)).toBe('ab');
     const { revision } = await site.client.get('/lost');
     await press(page, 'Review changes');
     await confirm(page, 'Save');

@@ -5,6 +5,7 @@ import { RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { formatJson } from '../format.ts';
+import type { CodeEditor } from '../on-demand/code-editor.ts';
 import { isSameBody, readPath } from '../stored.ts';
 import { describeEncoding, fromEditorText } from '../text.ts';
 import { confirmAction, notify } from './confirm.tsx';
@@ -21,11 +22,11 @@ type EditorProps = {
   readonly card: FileCard | null;
   readonly onClose: () => void;
 };
-type EditorState = SyntaxCheck & { readonly problem: string };
+type EditorState = { readonly check: SyntaxCheck; readonly problem: string };
 
 export class Editor extends Component<EditorProps, EditorState> {
-  field = createRef<TextField>();
-  override state: EditorState = { ...unchecked('Checking…'), problem: '' };
+  editor = createRef<CodeEditor>();
+  override state: EditorState = { check: unchecked('Checking…'), problem: '' };
   encoding = describeEncoding(this.draft.original);
   timer = 0;
   isReviewing = false;
@@ -40,8 +41,8 @@ export class Editor extends Component<EditorProps, EditorState> {
 
   async check() {
     const { text } = this.draft;
-    const result = await checkSyntax(this.draft);
-    if (text === this.draft.text) this.setState(result);
+    const check = await checkSyntax(this.draft);
+    if (text === this.draft.text) this.setState({ check });
   }
 
   override componentWillUnmount() {
@@ -64,9 +65,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     const { text } = this.draft;
     const formatted = formatJson(text);
     if (formatted === null) return;
-    this.draft.text = formatted + (text.endsWith('\n') ? '\n' : '');
-    this.field.current?.show();
-    this.onInput();
+    this.editor.current?.setText(formatted + (text.endsWith('\n') ? '\n' : ''));
   };
 
   close() {
@@ -108,7 +107,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     this.isReviewing = false;
     if (isSaved) return this.close();
     this.setState({ problem: '' });
-    this.field.current?.focus();
+    this.editor.current?.focus();
   };
 
   /** Shows the diff, and resolves with true if the file then has these bytes. */
@@ -182,7 +181,7 @@ export class Editor extends Component<EditorProps, EditorState> {
       draft.replaced ??= draft.base;
       draft.base = version;
       this.setState({ problem: '' });
-      this.field.current?.focus();
+      this.editor.current?.focus();
     } catch (error) {
       notify(`Cannot read ${draft.path}: ${errorMessage(error)}`, 'bad');
     }
@@ -209,7 +208,8 @@ export class Editor extends Component<EditorProps, EditorState> {
   render() {
     const { base, isInDoubt, path, replaced } = this.draft;
     const start = replaced ?? base;
-    const { language, error, summary, problem } = this.state;
+    const { check, problem } = this.state;
+    const { language, error, summary } = check;
     const { card } = this.props;
     const isOutdated =
       card !== null &&
@@ -221,13 +221,11 @@ export class Editor extends Component<EditorProps, EditorState> {
         {isInDoubt && (
           <p class="message">The outcome of your last save is unknown. It is safe to save again.</p>
         )}
-        <label for="editor" class="dim">
-          {start.bytes === null
-            ? 'New file'
-            : `Editing ${formatRevision(this.draft.path, start.revision)}`}
-          <span class="sr"> of {path}</span>. {this.encoding}
-        </label>
-        <TextField ref={this.field} draft={this.draft} error={error} onInput={this.onInput} />
+        <p class="dim">
+          {start.bytes === null ? 'New file' : `Editing ${formatRevision(path, start.revision)}`}.{' '}
+          {this.encoding}
+        </p>
+        <TextField editor={this.editor} draft={this.draft} check={check} onInput={this.onInput} />
         <p id="editor-check" class={error === null ? 'dim' : 'message'}>
           {summary}
         </p>

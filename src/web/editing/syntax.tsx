@@ -3,10 +3,14 @@ import { formatNumber } from '../format.ts';
 import { expectsJson, findJsonError, toEditorText } from '../text.ts';
 
 export type SyntaxCheck = {
-  language: 'JSON' | 'YAML' | null;
-  error: string | null;
-  summary: string;
+  readonly language: 'JSON' | 'YAML' | null;
+  readonly error: string | null;
+  /** The position of the error in the text, if the parser reports it. */
+  readonly errorOffset?: number | undefined;
+  readonly summary: string;
 };
+
+type CheckedText = { readonly path: string; readonly original: string; readonly text: string };
 
 /** The search for duplicate keys takes quadratic time, and blocks the page. */
 const yamlLengthMax = 128_000;
@@ -28,15 +32,7 @@ export const unchecked = (summary: string): SyntaxCheck => ({
 });
 
 /** Checks a text if its name, its start or the file's `original` text suggests JSON or YAML. */
-export async function checkSyntax({
-  path,
-  original,
-  text,
-}: {
-  path: string;
-  original: string;
-  text: string;
-}): Promise<SyntaxCheck> {
+export async function checkSyntax({ path, original, text }: CheckedText): Promise<SyntaxCheck> {
   const hasYamlName = /\.ya?ml=?$/i.test(path);
   if (!hasYamlName && expectsJson(path, original, text))
     return toResult('JSON', findJsonError(text));
@@ -50,7 +46,8 @@ export async function checkSyntax({
     // A note or a mail header can start like YAML too.
     if (!hasYamlName && findYamlError(before.slice(0, yamlLengthMax)) !== null)
       return unchecked('Plain text');
-    return toResult('YAML', findYamlError(text));
+    const error = findYamlError(text);
+    return { ...toResult('YAML', error?.message ?? null), errorOffset: error?.offset };
   } catch (error) {
     return unchecked(`Cannot check the YAML: ${errorMessage(error)}`);
   }

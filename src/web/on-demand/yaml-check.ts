@@ -1,7 +1,7 @@
 import { isAlias, LineCounter, parseAllDocuments, visit } from 'yaml';
 
 /** Returns the first error in a text of any number of YAML documents, or `null`. */
-export function findYamlError(text: string) {
+export function findYamlError(text: string): { message: string; offset: number } | null {
   const lineCounter = new LineCounter();
   for (const document of parseAllDocuments(text, { lineCounter, prettyErrors: false })) {
     const errors = document.errors.map(({ message, pos }) => ({ message, offset: pos[0] }));
@@ -18,8 +18,9 @@ export function findYamlError(text: string) {
       },
     });
     if (errors[0] === undefined) continue;
-    const { line, col } = lineCounter.linePos(errors[0].offset);
-    return `${errors[0].message} (line ${line} column ${col})`;
+    const { message, offset } = errors[0];
+    const { line, col } = lineCounter.linePos(offset);
+    return { message: `${message} (line ${line} column ${col})`, offset };
   }
   return null;
 }

@@ -14,7 +14,7 @@ export const mustHaveBrowser = process.env['CI'] !== undefined;
 /** The timeout for browser waits. It is generous, because the machine may be busy. */
 const timeoutMs = 30_000;
 
-/** One browser per test file. It collects page errors and requests to other hosts. */
+/** One browser per test file. It collects page errors, blocked images, and requests to other hosts. */
 export class Chromium {
   readonly #errors: string[] = [];
   #browser: Browser | null = null;
@@ -50,6 +50,10 @@ export class Chromium {
     if (options === null) this.#sharedPage = page;
     page.setDefaultTimeout(timeoutMs);
     page.on('pageerror', (error) => this.#errors.push(error.message));
+    page.on('console', (message) => {
+      if (/Content Security Policy.*img-src/.test(message.text()))
+        this.#errors.push(message.text());
+    });
     page.on('request', (request) => {
       const url = new URL(request.url());
       if (url.hostname !== '127.0.0.1') this.#errors.push(`unexpected request to ${url.href}`);
