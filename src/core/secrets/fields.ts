@@ -128,3 +128,13 @@ export function findSecretFields(text: string): Span[] {
   }
   return spans;
 }
+
+/** Finds the values of Kubernetes' variables and maps in protobuf, which a search may quote as text. */
+export function findSecretEntries(text: string): Span[] {
+  // The name is followed by the tag of field 2, and by a length of one or two bytes.
+  const entries = text.matchAll(/(?<![\w.-])([\w.-]+)\x12\ufffd?.(?=([^\0-\x08\x0e-\x1f]+))/gs);
+  return [...entries].flatMap(({ 0: entry, 1: name = '', 2: value = '', index }) => {
+    const start = index + entry.length;
+    return classifyName(name) === 'secret' ? [{ start, end: start + value.length }] : [];
+  });
+}

@@ -1,4 +1,4 @@
-import { findSecretFields, type Span } from './fields.ts';
+import { findSecretEntries, findSecretFields, type Span } from './fields.ts';
 import { classifyName, isCollectionName, isPlaceholder, looksRandom } from './names.ts';
 import { findSecretPatterns } from './patterns.ts';
 
@@ -19,7 +19,11 @@ function isSecretFile(path: string, text: string): boolean {
 /** Returns the secrets in order, without overlaps. */
 function findSecrets(path: string, text: string): Span[] {
   if (isSecretFile(path, text)) return [{ start: 0, end: text.length }];
-  const spans = [...findSecretFields(text), ...findSecretPatterns(text)];
+  const spans = [
+    ...findSecretFields(text),
+    ...findSecretEntries(text),
+    ...findSecretPatterns(text),
+  ];
   const merged: { start: number; end: number }[] = [];
   for (const { start, end } of spans.sort((a, b) => a.start - b.start)) {
     const last = merged.at(-1);

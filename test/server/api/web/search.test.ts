@@ -72,3 +72,9 @@ test('a search masks the secrets around a match, also far into a value', () => {
   });
   expect(searchBody(body, 'end', '/env')).toEqual({ description: 'the match is hidden' });
 });
+
+test("a search masks a secret variable in Kubernetes' protobuf", () => {
+  const body = utf8('k8s\0:\n\n\x04PORT\x12\x0280:\x16\n\x0bDB_PASSWORD\x12\x07hunter2\x1a\0');
+  expect(searchBody(body, 'password', '/pod')).toMatchObject({ after: '·(hidden)·' });
+  expect(searchBody(body, 'port', '/pod').after).toContain('80');
+});
