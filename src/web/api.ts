@@ -24,7 +24,7 @@ export class RequestError extends Error {
 }
 
 /** Reads from the tab's own storage, which survives a reload and ends with the tab. */
-export function loadFromTab(key: string) {
+export function loadFromTab(key: string): string | null {
   try {
     return sessionStorage.getItem(key);
   } catch {
@@ -32,7 +32,7 @@ export function loadFromTab(key: string) {
   }
 }
 
-export function storeInTab(key: string, value: string | null) {
+export function storeInTab(key: string, value: string | null): void {
   try {
     if (value === null) sessionStorage.removeItem(key);
     else sessionStorage.setItem(key, value);
@@ -43,15 +43,15 @@ export function storeInTab(key: string, value: string | null) {
 
 let secret = loadFromTab(secretKey);
 
-export const getSecret = () => secret;
+export const getSecret = (): string | null => secret;
 
-export function setSecret(text: string | null) {
+export function setSecret(text: string | null): void {
   secret = text;
   storeInTab(secretKey, text);
 }
 
 /** Encodes each byte as one character. */
-export function toBinaryString(bytes: Uint8Array) {
+export function toBinaryString(bytes: Uint8Array): string {
   let text = '';
   for (let at = 0; at < bytes.length; at += 8192)
     text += String.fromCharCode(...bytes.subarray(at, at + 8192));
@@ -59,7 +59,11 @@ export function toBinaryString(bytes: Uint8Array) {
 }
 
 /** Sends a request to the node and returns the response, whatever its status. */
-export function send(url: string, init: RequestInit = {}, credential: string | null = secret) {
+export function send(
+  url: string,
+  init: RequestInit = {},
+  credential: string | null = secret,
+): Promise<Response> {
   const headers = new Headers(init.headers);
   headers.set('doozer-console', '1');
   if (credential !== null)
@@ -69,7 +73,7 @@ export function send(url: string, init: RequestInit = {}, credential: string | n
   return fetch(url, { ...init, headers, signal, cache: 'no-store', redirect: 'error' });
 }
 
-async function toError(response: Response, isWrite: boolean) {
+async function toError(response: Response, isWrite: boolean): Promise<RequestError> {
   const { headers, status } = response;
   const type = headers.get('content-type') ?? '';
   if (type === 'application/problem+json') {
@@ -143,17 +147,17 @@ export function writeFile(
   path: string,
   body: Uint8Array | string,
   { revision, lease = 0 }: { revision: number; lease?: number },
-) {
+): Promise<number> {
   const bytes = typeof body === 'string' ? new TextEncoder().encode(body) : body;
   const bodyBase64 = btoa(toBinaryString(bytes));
   return applyGuarded({ operation: 'set', path, bodyBase64, lease }, revision);
 }
 
-export const deleteFile = (path: string, { revision }: { revision: number }) =>
+export const deleteFile = (path: string, { revision }: { revision: number }): Promise<number> =>
   applyGuarded({ operation: 'del', path }, revision);
 
 /** Describes a failed write, and whether it may have been applied. */
-export function describeFailure(error: unknown) {
+export function describeFailure(error: unknown): string {
   const reason = errorMessage(error).replace(/\.$/, '');
   if (error instanceof RequestError && error.outcome === 'partial')
     return `${reason}. Try again to continue.`;

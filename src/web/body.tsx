@@ -53,7 +53,7 @@ function listForms(file: File, view: ValueView): Forms {
 }
 
 /** The start of a file is not enough to decode an object, or to rule out a Secret. */
-const needsWholeBody = ({ body, bytes }: File) =>
+const needsWholeBody = ({ body, bytes }: File): boolean =>
   body.length < bytes && /^k8s\0|apiVersion/.test(body);
 
 type BodyProps = {
@@ -75,15 +75,15 @@ export class Body extends Component<BodyProps, BodyState> {
   override state: BodyState = { file: null, bytes: null, error: '' };
   isLoading = false;
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     void this.loadWholeBody();
   }
 
-  override componentDidUpdate() {
+  override componentDidUpdate(): void {
     void this.loadWholeBody();
   }
 
-  async loadWholeBody() {
+  async loadWholeBody(): Promise<void> {
     const { file, path } = this.props;
     if (this.isLoading || this.state.file === file || !needsWholeBody(file)) return;
     this.isLoading = true;

@@ -138,7 +138,7 @@ function renderTextDiff(before: string, after: string) {
   );
 }
 
-const describeBody = (bytes: Uint8Array | null, text: string | null) =>
+const describeBody = (bytes: Uint8Array | null, text: string | null): string =>
   bytes === null
     ? 'no file'
     : `${formatByteSize(bytes.length)} of ${text === null ? 'binary data' : 'text'}`;
@@ -179,7 +179,7 @@ type DiffProps = {
 
 /** Shows the difference between two bodies. */
 export class Diff extends Component<DiffProps> {
-  override shouldComponentUpdate({ before, after }: DiffProps) {
+  override shouldComponentUpdate({ before, after }: DiffProps): boolean {
     return before !== this.props.before || after !== this.props.after;
   }
 

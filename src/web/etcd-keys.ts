@@ -6,21 +6,21 @@ import { baseName } from './paths.ts';
 const prefix = `${etcdDirectory}/`;
 
 /** Returns true for a name directly under /etcd whose keys do not start with a slash. */
-export const isUnrootedName = (path: string) => /^\/etcd\/~[^/]+$/.test(path);
+export const isUnrootedName = (path: string): boolean => /^\/etcd\/~[^/]+$/.test(path);
 
 /** Returns the key of a file under /etcd or the key prefix of a directory, and otherwise `null`. */
-export function formatEtcdKey(path: string) {
+export function formatEtcdKey(path: string): string | null {
   const key = displayEtcdKey(path);
   return key === null || path.endsWith('=') ? key : `${key}/`;
 }
 
 /** Returns the last segment of that key or prefix, or `null` for a path outside /etcd. */
-export const formatEtcdName = (path: string) =>
+export const formatEtcdName = (path: string): string | null =>
   path.startsWith(prefix) ? displayEtcdNames(baseName(path)) || '""' : null;
 
 /** Returns the etcd key or prefix of a path, or else the path. */
-export const formatPath = (path: string) => formatEtcdKey(path) ?? path;
+export const formatPath = (path: string): string => formatEtcdKey(path) ?? path;
 
 /** Names a revision of the tree so that it is not mistaken for one of etcd. */
-export const formatRevision = (path: string, revision: number) =>
+export const formatRevision = (path: string, revision: number): string =>
   `${path.startsWith(prefix) ? 'tree ' : ''}revision ${formatNumber(revision)}`;

@@ -1,12 +1,13 @@
 // Formats numbers, times and bytes for display.
 
-export const formatNumber = (value: number) => String(value).replace(/\B(?=(\d{3})+$)/g, '\u202f');
+export const formatNumber = (value: number): string =>
+  String(value).replace(/\B(?=(\d{3})+$)/g, '\u202f');
 
-export const formatCount = (count: number, one: string, many = `${one}s`) =>
+export const formatCount = (count: number, one: string, many = `${one}s`): string =>
   `${formatNumber(count)} ${count === 1 ? one : many}`;
 
 /** Formats a duration or an age. */
-export function formatDuration(ms: number) {
+export function formatDuration(ms: number): string {
   const seconds = Math.max(0, ms) / 1000;
   if (seconds < 10) return `${seconds.toFixed(1)} s`;
   if (seconds < 120) return `${Math.round(seconds)} s`;
@@ -16,7 +17,7 @@ export function formatDuration(ms: number) {
 }
 
 /** Formats the time of day `agoMs` milliseconds ago. */
-export function formatTimeAgo(agoMs: number) {
+export function formatTimeAgo(agoMs: number): string {
   const at = new Date(Date.now() - agoMs);
   return [at.getHours(), at.getMinutes(), at.getSeconds()]
     .map((part) => String(part).padStart(2, '0'))
@@ -24,25 +25,25 @@ export function formatTimeAgo(agoMs: number) {
 }
 
 /** Formats a time in the browser's time zone, with the date unless it is today. */
-export function formatTime(time: Date) {
+export function formatTime(time: Date): string {
   const pad = (...parts: number[]) => parts.map((n) => String(n).padStart(2, '0'));
   const clock = pad(time.getHours(), time.getMinutes(), time.getSeconds()).join(':');
   if (time.toDateString() === new Date().toDateString()) return clock;
   return `${pad(time.getFullYear(), time.getMonth() + 1, time.getDate()).join('-')} ${clock}`;
 }
 
-export const formatMillis = (ms: number | null) =>
+export const formatMillis = (ms: number | null): string =>
   ms === null ? '-' : `${ms < 10 ? ms.toFixed(1) : Math.round(ms)} ms`;
 
 /** Decodes a body that the node sent as one character per byte. */
-export function decodeBody(characters: string) {
+export function decodeBody(characters: string): Uint8Array<ArrayBuffer> {
   const bytes = new Uint8Array(characters.length);
   for (let i = 0; i < characters.length; i++) bytes[i] = characters.charCodeAt(i);
   return bytes;
 }
 
 /** Decodes UTF-8. Returns `null` if it is invalid or contains control characters. */
-export function decodeText(bytes: Uint8Array, isTruncated: boolean) {
+export function decodeText(bytes: Uint8Array, isTruncated: boolean): string | null {
   try {
     // A truncated body may end in the middle of a character.
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated });
@@ -63,7 +64,7 @@ const indentMax = 100;
  * Pretty-prints JSON, or returns `null` if it is invalid. Values are copied verbatim, because
  * parsing would round large numbers.
  */
-export function formatJson(text: string | null) {
+export function formatJson(text: string | null): string | null {
   if (text === null || !/^\s*[[{"\d-tfn]/.test(text)) return null;
   try {
     JSON.parse(text);
@@ -88,7 +89,7 @@ export function formatJson(text: string | null) {
 const bytesPerLine = 16;
 
 /** Formats a hex dump with 16 bytes per line: offset, hexadecimal, ASCII. */
-export function formatHex(bytes: Uint8Array) {
+export function formatHex(bytes: Uint8Array): string {
   const lines = [];
   for (let at = 0; at < bytes.length; at += bytesPerLine) {
     const line = [...bytes.subarray(at, at + bytesPerLine)];

@@ -22,7 +22,7 @@ const pollMs = 500;
 const retryMs = 3000;
 const entriesMax = 500;
 
-function formatRelativePath(path: string, selected: string) {
+function formatRelativePath(path: string, selected: string): string {
   const key = formatEtcdKey(path);
   if (key !== null && selected === '/') return `etcd key ${key}`;
   return (
@@ -151,7 +151,7 @@ export class History extends Component<HistoryProps, HistoryState> {
   /** True after "Show older changes" has pushed the latest changes out of the list. */
   isDetached = false;
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     void this.load('latest');
   }
 
@@ -164,18 +164,18 @@ export class History extends Component<HistoryProps, HistoryState> {
     if (isBehind && isDue && !this.isPaused()) void this.load('newer');
   }
 
-  override componentWillUnmount() {
+  override componentWillUnmount(): void {
     this.request?.abort();
   }
 
   /** New rows must not move a button under the pointer, or push away a diff that is being read. */
-  isPaused() {
+  isPaused(): boolean {
     const list = this.list.current;
     const isPointedAt = matchMedia('(hover: hover)').matches && list?.matches(':hover') === true;
     return this.isDetached || isPointedAt || Boolean(list?.querySelector('[open]'));
   }
 
-  async load(which: 'latest' | 'newer' | 'older') {
+  async load(which: 'latest' | 'newer' | 'older'): Promise<void> {
     const known = which === 'latest' ? null : this.state.page;
     const range = known && (which === 'older' ? `&max=${known.from - 1}` : `&min=${known.to + 1}`);
     this.request?.abort();
@@ -286,12 +286,7 @@ export class History extends Component<HistoryProps, HistoryState> {
         <div class="title">
           <h3 id="history-title">
             History
-            {formatEtcdKey(path) !== null && (
-              <>
-                {' '}
-                <span class="dim">by tree revision</span>
-              </>
-            )}
+            {formatEtcdKey(path) !== null && <span class="dim"> by tree revision</span>}
           </h3>
           {isPaused && (
             <span class="dim">

@@ -52,18 +52,18 @@ let frame: number | null = null;
 let ticker = 0;
 const app = document.getElementById('app') as HTMLElement;
 
-function openList(id: ListId, pages = 1) {
+function openList(id: ListId, pages = 1): void {
   model.openList(id, pages);
   stream.send({ kind: 'open', list: encodeListId(id), pages });
 }
 
-function closeList(id: ListId) {
+function closeList(id: ListId): void {
   model.closeList(id);
   stream.send({ kind: 'close', list: encodeListId(id) });
 }
 
 /** Subscribes to everything that is open. Runs on every connect and reconnect. */
-function onConnected() {
+function onConnected(): void {
   const from = model.latestRevision === 0 ? null : model.latestRevision;
   page.resumed = from === null ? null : { from, to: from, atMs: performance.now() };
   stream.send({ kind: 'hello', from, cluster: model.welcome?.cluster ?? null });
@@ -73,7 +73,7 @@ function onConnected() {
   if (getSection() === 'cluster') stream.send({ kind: 'cluster', on: true });
 }
 
-function onMessage(received: WebMessage) {
+function onMessage(received: WebMessage): void {
   model.applyMessage(received, performance.now());
   openReport.applyMessage(received, performance.now());
   if (received.kind === 'now') session.hasEtcd = received.hasEtcd;
@@ -94,7 +94,7 @@ function onMessage(received: WebMessage) {
 }
 
 /** Closes the lists of deleted directories. */
-function closeDeletedLists() {
+function closeDeletedLists(): void {
   for (const path of model.listOpenDirectories()) {
     const parent = parentPath(path);
     if (parent === null || path === linkedPath) continue;
@@ -104,7 +104,7 @@ function closeDeletedLists() {
   }
 }
 
-function select(path: string) {
+function select(path: string): void {
   if (path === model.selected && model.card !== null) return;
   model.select(path);
   stream.send({ kind: 'look', path });
@@ -112,26 +112,26 @@ function select(path: string) {
   draw();
 }
 
-function toggle(path: string, open = model.getDirectory(path) === undefined) {
+function toggle(path: string, open = model.getDirectory(path) === undefined): void {
   if (search.isActive) return;
   if (open) openList(directoryList(path));
   else closeSubtree(path);
   draw();
 }
 
-function closeSubtree(directory: string) {
+function closeSubtree(directory: string): void {
   for (const path of model.listOpenDirectories())
     if (path === directory || ancestorPaths(path).includes(directory))
       closeList(directoryList(path));
 }
 
-function loadNextPage({ id, pages }: OpenList) {
+function loadNextPage({ id, pages }: OpenList): void {
   openList(id, pages + 1);
   draw();
 }
 
 /** Navigates to a path in the tree view. */
-function go(path: string) {
+function go(path: string): void {
   setReport(null);
   search.set(noTerms);
   revealPath(path);
@@ -140,7 +140,7 @@ function go(path: string) {
 }
 
 /** Expands and selects a path, including its ancestors. */
-function revealPath(path: string) {
+function revealPath(path: string): void {
   if (!isPath(path)) return model.selectNothing(path);
   for (const directory of [...ancestorPaths(path), path]) {
     if (model.getDirectory(directory) === undefined) openList(directoryList(directory));
@@ -150,7 +150,7 @@ function revealPath(path: string) {
   stream.send({ kind: 'look', path });
 }
 
-function onTermsChanged() {
+function onTermsChanged(): void {
   setUrl(false);
   draw();
 }
@@ -159,7 +159,7 @@ const getSection = () =>
   openReport.query === null ? 'tree' : reportPages[openReport.query.name].section;
 
 /** @param query `null` for the tree. */
-function setReport(query: ReportQuery | null) {
+function setReport(query: ReportQuery | null): void {
   if (query === null && openReport.query === null) return;
   const wasCluster = getSection() === 'cluster';
   openReport.open(query);
@@ -169,7 +169,7 @@ function setReport(query: ReportQuery | null) {
 }
 
 /** Changes the search or filter of the report. */
-function refine(changes: Partial<ReportQuery>) {
+function refine(changes: Partial<ReportQuery>): void {
   if (openReport.query === null) return;
   setReport({ ...openReport.query, after: '', ...changes });
   setUrl(false);
@@ -177,19 +177,19 @@ function refine(changes: Partial<ReportQuery>) {
 }
 
 /** Follows a link without reloading the page. */
-function navigate(url: string) {
+function navigate(url: string): void {
   history.pushState(null, '', url);
   followUrl();
   drawNow();
   if (document.activeElement === document.body) document.getElementById('page-title')?.focus();
 }
 
-function formatTreeUrl() {
+function formatTreeUrl(): string {
   const terms = Object.entries(search.terms).filter(([, text]) => text !== '');
   return `${toUrl(model.selected)}${terms.length > 0 ? '?' : ''}${new URLSearchParams(terms)}`;
 }
 
-function setUrl(addsHistoryEntry: boolean) {
+function setUrl(addsHistoryEntry: boolean): void {
   const url = openReport.query === null ? formatTreeUrl() : toReportUrl(openReport.query);
   try {
     if (addsHistoryEntry) history.pushState(null, '', url);
@@ -199,7 +199,7 @@ function setUrl(addsHistoryEntry: boolean) {
   }
 }
 
-function followUrl() {
+function followUrl(): void {
   setReport(parseReportUrl(location));
   if (openReport.query === null) {
     const { path, ...terms } = parseLocation(location);
@@ -210,7 +210,7 @@ function followUrl() {
 }
 
 /** Schedules a throttled redraw. */
-function draw() {
+function draw(): void {
   if (frame !== null) return;
   const waitMs = Math.max(0, drawMs - (performance.now() - drawnAtMs));
   frame = setTimeout(() => {
@@ -219,7 +219,7 @@ function draw() {
   }, waitMs);
 }
 
-function drawNow() {
+function drawNow(): void {
   const nowMs = performance.now();
   drawnAtMs = nowMs;
   const isFading = model.sweep(nowMs);
@@ -232,7 +232,7 @@ function drawNow() {
   ticker = setTimeout(draw, isFading ? fadeMs : ageMs);
 }
 
-function formatTitle() {
+function formatTitle(): string {
   const cluster = model.welcome?.clusterName;
   if (cluster === undefined) return document.title;
   const { query } = openReport;
@@ -396,7 +396,7 @@ function renderCells(item: Item) {
   );
 }
 
-function setForm(form: BodyFormat) {
+function setForm(form: BodyFormat): void {
   page.form = form;
   draw();
 }

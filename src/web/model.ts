@@ -51,11 +51,12 @@ const removedMemberVisibleMs = 30_000;
 /** How long an error from the node stays visible. */
 const errorVisibleMs = 8000;
 
-export const isDirectory = (row: ListRow) => 'entries' in row;
+export const isDirectory = (row: ListRow): boolean => 'entries' in row;
 
-export const getRevision = (row: ListRow) => ('entries' in row ? row.touched : row.revision);
+export const getRevision = (row: ListRow): number =>
+  'entries' in row ? row.touched : row.revision;
 
-const isChanged = (a: ListRow, b: ListRow) =>
+const isChanged = (a: ListRow, b: ListRow): boolean =>
   isDirectory(a) !== isDirectory(b) ||
   getRevision(b) > getRevision(a) ||
   ('entries' in a && 'entries' in b && a.entries !== b.entries);
@@ -88,7 +89,7 @@ export class Model {
   /** True if a different cluster is now at this address. */
   replaced = false;
 
-  applyMessage(message: WebMessage, nowMs: number) {
+  applyMessage(message: WebMessage, nowMs: number): void {
     switch (message.kind) {
       case 'welcome':
         this.clockAheadMs = message.clockMs === null ? null : message.clockMs - nowMs;
@@ -157,14 +158,14 @@ export class Model {
     return [...this.open.values()].flatMap(({ id }) => (id.kind === 'directory' ? [id.path] : []));
   }
 
-  select(path: string) {
+  select(path: string): void {
     if (path === this.selected) return;
     this.selected = path;
     this.card = null;
   }
 
   /** Selects an invalid path, which is shown as a missing file. */
-  selectNothing(path: string) {
+  selectNothing(path: string): void {
     this.select(path);
     this.card = { kind: 'file', path, revision: 0, file: null };
   }
@@ -211,7 +212,7 @@ export class Model {
    * Removes expired errors, deleted lines and removed members. Returns true while anything is still
    * fading.
    */
-  sweep(nowMs: number) {
+  sweep(nowMs: number): boolean {
     let busy = nowMs < this.cardLitUntilMs;
     if (nowMs - this.refusedAtMs > errorVisibleMs) this.refused = null;
     for (const list of this.open.values()) {
@@ -227,7 +228,7 @@ export class Model {
     return busy || this.ghosts.size > 0;
   }
 
-  #onWelcome(welcome: WelcomeMessage) {
+  #onWelcome(welcome: WelcomeMessage): void {
     const before = this.welcome;
     this.welcome = welcome;
     this.refused = null;
@@ -243,7 +244,7 @@ export class Model {
     this.ghosts.clear();
   }
 
-  #onListing({ list: id, revision, rows, more }: Listing, nowMs: number) {
+  #onListing({ list: id, revision, rows, more }: Listing, nowMs: number): void {
     this.latestRevision = Math.max(this.latestRevision, revision);
     const list = this.open.get(id);
     if (list === undefined) return;
@@ -265,7 +266,7 @@ export class Model {
     list.loaded = true;
   }
 
-  #onChanges({ list: id, revision, set, gone, left, more }: ListChanges, nowMs: number) {
+  #onChanges({ list: id, revision, set, gone, left, more }: ListChanges, nowMs: number): void {
     this.latestRevision = Math.max(this.latestRevision, revision);
     const list = this.open.get(id);
     if (list === undefined) return;
@@ -278,7 +279,7 @@ export class Model {
   }
 
   /** @param nowMs When the highlight starts, or `null` for no highlight. */
-  #put(list: OpenList, row: ListRow, nowMs: number | null) {
+  #put(list: OpenList, row: ListRow, nowMs: number | null): void {
     const before = list.lines.get(row.name);
     // A row that only moved into range, or was found by a scan, has not changed.
     const isNew = before === undefined && getRevision(row) > list.revision;
@@ -288,13 +289,13 @@ export class Model {
     if (before === undefined) list.names = null;
   }
 
-  #markDeleted(list: OpenList, name: string, nowMs: number) {
+  #markDeleted(list: OpenList, name: string, nowMs: number): void {
     const line = list.lines.get(name);
     if (line !== undefined && line.goneAtMs === null)
       list.lines.set(name, { ...line, goneAtMs: nowMs });
   }
 
-  #onFile(card: FileCard, nowMs: number) {
+  #onFile(card: FileCard, nowMs: number): void {
     this.latestRevision = Math.max(this.latestRevision, card.revision);
     if (card.path !== this.selected) return;
     const before = this.card;
@@ -304,7 +305,7 @@ export class Model {
     this.cardLitUntilMs = nowMs + highlightMs;
   }
 
-  #onCluster(facts: ClusterFacts, nowMs: number) {
+  #onCluster(facts: ClusterFacts, nowMs: number): void {
     const here = new Set(facts.members.map(({ id }) => id));
     for (const member of this.cluster?.members ?? []) {
       if (!here.has(member.id)) this.ghosts.set(member.id, { member, atMs: nowMs });
@@ -313,7 +314,7 @@ export class Model {
     this.cluster = facts;
   }
 
-  #append(shown: VisibleLine[], directory: string, level: number) {
+  #append(shown: VisibleLine[], directory: string, level: number): void {
     const list = this.getDirectory(directory);
     if (list === undefined) return;
     const names = sortedNames(list);
@@ -331,7 +332,7 @@ export class Model {
 }
 
 /** Returns the sorted names of a list. */
-function sortedNames(list: OpenList, compare?: (a: string, b: string) => number) {
+function sortedNames(list: OpenList, compare?: (a: string, b: string) => number): string[] {
   list.names ??= [...list.lines.keys()].sort(compare);
   return list.names;
 }

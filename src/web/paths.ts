@@ -13,7 +13,7 @@ export const ancestorPaths = (path: string): string[] =>
   paths.ancestorPaths(path as paths.Path).reverse();
 
 /** Returns the URL of a path, which always ends in a slash. */
-export const toUrl = (path: string) =>
+export const toUrl = (path: string): string =>
   path === '/' ? '/' : `${path.split('/').map(encodeURIComponent).join('/')}/`;
 
 /** Parses a URL of the tree into a path and the terms of a search. */

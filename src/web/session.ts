@@ -22,10 +22,11 @@ const matchesGlob = (glob: string, text: string): boolean =>
   compileGlob(glob)?.matches(text as Path) === true;
 
 /** Returns true if editing is enabled and the user may write at least one path. */
-export const canWriteAnything = () => session.facts.isEditable && session.facts.write?.length !== 0;
+export const canWriteAnything = (): boolean =>
+  session.facts.isEditable && session.facts.write?.length !== 0;
 
 /** Returns true if editing is enabled and the user may write or delete the file. */
-export function canWrite(path: string) {
+export function canWrite(path: string): boolean {
   const { isEditable, write } = session.facts;
   if (!isEditable || write === null) return isEditable;
   const isWeight = isWeightPath(path as Path);
@@ -36,7 +37,7 @@ export function canWrite(path: string) {
 }
 
 /** Returns true if the user may write `some` or `all` of the paths below a directory. */
-export function canWriteBelow(extent: 'some' | 'all', directory: string) {
+export function canWriteBelow(extent: 'some' | 'all', directory: string): boolean {
   const { isEditable, write } = session.facts;
   if (!isEditable || write === null) return isEditable;
   const prefix = directory === '/' ? '/' : `${directory}/`;
@@ -67,7 +68,7 @@ export async function fetchTicket(signal: AbortSignal): Promise<string> {
 }
 
 /** Verifies a secret and uses it from now on. Returns `null`, or the reason for the failure. */
-export async function signIn(secret: string) {
+export async function signIn(secret: string): Promise<string | null> {
   if (/\p{Cc}/u.test(secret)) return 'The secret contains a control character.';
   const response = await send('/$ticket', {}, secret).catch(() => null);
   if (response === null) return 'The node did not respond. Try again.';
@@ -78,7 +79,7 @@ export async function signIn(secret: string) {
 }
 
 /** Discards the secret, and reloads the page to discard the data that was read with it. */
-export function signOut() {
+export function signOut(): void {
   setSecret(null);
   location.reload();
 }

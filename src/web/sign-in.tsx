@@ -9,7 +9,7 @@ export class SignIn extends Component<SignInProps, SignInState> {
   override state = { error: '', isBusy: false };
   field = createRef<HTMLInputElement>();
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     this.field.current?.focus();
   }
 

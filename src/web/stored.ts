@@ -31,10 +31,10 @@ type ChangeResponse = { readonly before: string | null; readonly after: string |
 /** The paths and values of a directory that the page holds in memory, for an export or a rename. */
 const directoryBytesMax = 32 * 1024 * 1024;
 
-export const fromBase64 = (base64: string | null) =>
+export const fromBase64 = (base64: string | null): Uint8Array<ArrayBuffer> | null =>
   base64 === null ? null : decodeBody(atob(base64));
 
-export const isSameBody = (a: Uint8Array | null, b: Uint8Array | null) =>
+export const isSameBody = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : sameBytes(a, b);
 
 export async function readPath(path: string): Promise<{ version: Version; below: Subtree }> {
@@ -55,7 +55,8 @@ export async function readChange(revision: number) {
 }
 
 /** Overestimates by up to two bytes. */
-export const getBodyBytes = ({ bodyBase64 }: { bodyBase64: string }) => (bodyBase64.length / 4) * 3;
+export const getBodyBytes = ({ bodyBase64 }: { bodyBase64: string }): number =>
+  (bodyBase64.length / 4) * 3;
 
 /** Reads all files below a directory, at one revision. */
 export async function readDirectory(path: string) {

@@ -52,17 +52,17 @@ export class Stream {
   }
 
   /** Sends a request if connected. Subscriptions are sent again after a reconnect. */
-  send(request: StreamRequest) {
+  send(request: StreamRequest): void {
     if (this.#socket?.readyState === WebSocket.OPEN) this.#socket.send(JSON.stringify(request));
   }
 
-  tryNow() {
+  tryNow(): void {
     if (this.link.state === 'open' || this.#busy) return;
     clearTimeout(this.#timer);
     void this.connect();
   }
 
-  async connect() {
+  async connect(): Promise<void> {
     this.#busy = true;
     this.#tries += 1;
     if (this.link.state === 'lost')
@@ -76,7 +76,7 @@ export class Stream {
     }
   }
 
-  #open(ticket: string) {
+  #open(ticket: string): void {
     const scheme = location.protocol === 'https:' ? 'wss' : 'ws';
     const socket = new WebSocket(`${scheme}://${location.host}/$live?ticket=${ticket}`);
     this.#socket = socket;
@@ -102,7 +102,7 @@ export class Stream {
     };
   }
 
-  #lose() {
+  #lose(): void {
     const socket = this.#socket;
     this.#socket = null;
     socket?.close();

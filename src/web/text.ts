@@ -10,13 +10,13 @@ const lineEnding = /\r\n|\r|\n/g;
 const diffMsMax = 300;
 
 /** Decodes a body without dropping its byte order mark. Returns `null` if it is binary. */
-export function decodeExactly(bytes: Uint8Array) {
+export function decodeExactly(bytes: Uint8Array): string | null {
   const text = decodeText(bytes, false);
   const hasBom = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf;
   return text !== null && hasBom ? bom + text : text;
 }
 
-export const toEditorText = (original: string) =>
+export const toEditorText = (original: string): string =>
   original.replace(/^\ufeff/, '').replace(lineEnding, '\n');
 
 /** Returns the line endings in a text, and the most frequent one. */
@@ -28,7 +28,7 @@ function findEndings(text: string) {
 }
 
 /** Describes what saving preserves although the editor does not show it. */
-export function describeEncoding(original: string) {
+export function describeEncoding(original: string): string {
   const { usual, isMixed } = findEndings(original);
   const endings = isMixed ? 'mixed' : usual === '\r\n' ? 'CRLF' : usual === '\r' ? 'CR' : '';
   const parts = [
@@ -40,7 +40,7 @@ export function describeEncoding(original: string) {
 }
 
 /** Encodes the editor's text. Unchanged lines keep their own ending, and other lines get the usual one. */
-export function fromEditorText(text: string, original: string) {
+export function fromEditorText(text: string, original: string): Uint8Array<ArrayBuffer> {
   const { all, usual, isMixed } = findEndings(original);
   const lines = text.split('\n');
   const endings: string[] = [];
@@ -60,7 +60,7 @@ export function fromEditorText(text: string, original: string) {
 }
 
 /** Returns the reason why a text is not JSON, or `null` if it is. */
-export function findJsonError(text: string) {
+export function findJsonError(text: string): string | null {
   try {
     JSON.parse(text);
     return null;
@@ -73,7 +73,7 @@ export function findJsonError(text: string) {
  * Returns true if a file is meant to be JSON. A leading bracket is not enough, because INI files
  * start with one too.
  */
-export const expectsJson = (path: string, original: string, text: string) =>
+export const expectsJson = (path: string, original: string, text: string): boolean =>
   /\.json=?$/i.test(path) ||
   (/^\s*[[{]/.test(original) && findJsonError(toEditorText(original)) === null) ||
   /^\s*(\{(?!\{)|\[\s*[[{"])/.test(text);

@@ -46,17 +46,17 @@ export class Tree extends Component<TreeProps, TreeState> {
   wantsFocus = false;
   override state = { top: 0, height: 600 };
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     this.measure();
     if (this.pane.current !== null) this.resizeObserver.observe(this.pane.current);
     this.reveal();
   }
 
-  override componentWillUnmount() {
+  override componentWillUnmount(): void {
     this.resizeObserver.disconnect();
   }
 
-  override componentDidUpdate(before: TreeProps) {
+  override componentDidUpdate(before: TreeProps): void {
     if (before.selected !== this.props.selected) this.reveal();
     if (!this.wantsFocus) return;
     const item = this.pane.current?.querySelector<HTMLElement>('[tabindex="0"]') ?? null;
@@ -64,7 +64,7 @@ export class Tree extends Component<TreeProps, TreeState> {
     if (item !== null) this.wantsFocus = false;
   }
 
-  measure() {
+  measure(): void {
     if (this.pane.current === null) return;
     const { scrollTop, clientHeight } = this.pane.current;
     if (scrollTop !== this.state.top || clientHeight !== this.state.height) {
@@ -73,7 +73,7 @@ export class Tree extends Component<TreeProps, TreeState> {
   }
 
   /** Scrolls to the selected line. */
-  reveal() {
+  reveal(): void {
     const at = this.indexOf(this.props.selected);
     const pane = this.pane.current;
     if (at < 0 || pane === null) return;
@@ -83,7 +83,7 @@ export class Tree extends Component<TreeProps, TreeState> {
       pane.scrollTop = bottom - pane.clientHeight;
   }
 
-  indexOf(path: string) {
+  indexOf(path: string): number {
     return this.props.shown.findIndex((each) => each.kind === 'line' && each.path === path);
   }
 
@@ -139,7 +139,7 @@ export class Tree extends Component<TreeProps, TreeState> {
   };
 
   /** Selects the line at `index`, or the next selectable line in `direction`. */
-  go(index: number, direction: number) {
+  go(index: number, direction: number): void {
     const { shown, select } = this.props;
     for (let at = index; at >= 0 && at < shown.length; at += direction) {
       const each = shown[at];
@@ -150,7 +150,7 @@ export class Tree extends Component<TreeProps, TreeState> {
     }
   }
 
-  isOpen(path: string) {
+  isOpen(path: string): boolean {
     const { isFlat, model } = this.props;
     return !isFlat && model.getDirectory(path) !== undefined;
   }

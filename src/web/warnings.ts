@@ -70,7 +70,7 @@ export function selectBanner({
   );
 }
 
-const formatReachability = ({ heard, voters }: LiveStatus) =>
+const formatReachability = ({ heard, voters }: LiveStatus): string =>
   `This node can reach ${heard} of ${formatCount(voters, 'voter')}, including itself.`;
 
 /** Describes why the node cannot serve. */

@@ -28,7 +28,7 @@ notice.setAttribute('role', 'status');
 let noticeTimer = 0;
 
 /** Shows a notice. One about a failure stays until it is dismissed. */
-export function notify(text: string, tone: 'good' | 'bad' = 'good') {
+export function notify(text: string, tone: 'good' | 'bad' = 'good'): void {
   const dismiss = () => render(null, notice);
   clearTimeout(noticeTimer);
   if (tone === 'good') noticeTimer = setTimeout(dismiss, noticeMs);
@@ -47,7 +47,7 @@ export function notify(text: string, tone: 'good' | 'bad' = 'good') {
 }
 
 /** Ignores the rest of the double click or held key that opened the dialog, which would confirm it unread. */
-function ignoreRepeat(event: MouseEvent | KeyboardEvent) {
+function ignoreRepeat(event: MouseEvent | KeyboardEvent): void {
   const isRepeat = 'key' in event ? event.repeat && event.key === 'Enter' : event.detail > 1;
   if (isRepeat) event.preventDefault();
 }
@@ -62,7 +62,7 @@ class Dialog extends Component<DialogProps, DialogState> {
   isInDoubt = false;
   cluster = session.cluster;
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     const { current } = this.dialog;
     current?.showModal();
     const button = this.props.isDestructive ? '.cancel' : '.confirm';

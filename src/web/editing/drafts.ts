@@ -28,7 +28,7 @@ export class Draft {
     this.text = this.initialText;
   }
 
-  get isChanged() {
+  get isChanged(): boolean {
     return this.text !== this.initialText;
   }
 }
@@ -43,7 +43,7 @@ for (const { path, base, text } of JSON.parse(loadFromTab(storageKey) ?? '[]')) 
   drafts.set(path, draft);
 }
 
-function storeDrafts() {
+function storeDrafts(): void {
   const stored = changedDrafts().map(({ path, base, replaced, text }) => {
     const { bytes, ...rest } = replaced ?? base;
     return { path, text, base: { ...rest, bytes: bytes && btoa(toBinaryString(bytes)) } };

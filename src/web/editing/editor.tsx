@@ -35,17 +35,17 @@ export class Editor extends Component<EditorProps, EditorState> {
     return this.props.draft;
   }
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     void this.check();
   }
 
-  async check() {
+  async check(): Promise<void> {
     const { text } = this.draft;
     const check = await checkSyntax(this.draft);
     if (text === this.draft.text) this.setState({ check });
   }
 
-  override componentWillUnmount() {
+  override componentWillUnmount(): void {
     clearTimeout(this.timer);
   }
 
@@ -68,7 +68,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     this.editor.current?.setText(formatted + (text.endsWith('\n') ? '\n' : ''));
   };
 
-  close() {
+  close(): void {
     drafts.delete(this.draft.path);
     this.props.onClose();
   }
@@ -111,7 +111,7 @@ export class Editor extends Component<EditorProps, EditorState> {
   };
 
   /** Shows the diff, and resolves with true if the file then has these bytes. */
-  async confirmSave(bytes: Uint8Array, check: SyntaxCheck) {
+  async confirmSave(bytes: Uint8Array, check: SyntaxCheck): Promise<boolean> {
     const { path, base, replaced } = this.draft;
     const { error } = check;
     const overwrites = replaced !== null && base.bytes !== null;
@@ -144,7 +144,7 @@ export class Editor extends Component<EditorProps, EditorState> {
   }
 
   /** Returns the notice of success, or `null` after a conflict, which it records in the draft. */
-  async save(bytes: Uint8Array) {
+  async save(bytes: Uint8Array): Promise<string | null> {
     const { draft } = this;
     try {
       await this.verifyBase();
@@ -166,7 +166,7 @@ export class Editor extends Component<EditorProps, EditorState> {
   }
 
   /** A draft can outlive its cluster, and a new cluster may use the same revision for other contents. */
-  async verifyBase() {
+  async verifyBase(): Promise<void> {
     const { base, path } = this.draft;
     const { version } = await readPath(path);
     if (version.revision === base.revision && !isSameBody(version.bytes, base.bytes))

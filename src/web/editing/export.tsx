@@ -5,7 +5,7 @@ import { readDirectory } from '../stored.ts';
 import { confirmAction } from './confirm.tsx';
 import { formatExport } from './export-json.ts';
 
-export function saveAs(name: string, contents: BlobPart) {
+export function saveAs(name: string, contents: BlobPart): void {
   const link = document.createElement('a');
   link.href = URL.createObjectURL(new Blob([contents], { type: 'application/octet-stream' }));
   link.download = name;
@@ -14,7 +14,7 @@ export function saveAs(name: string, contents: BlobPart) {
 }
 
 /** Downloads a directory in the JSON format of `doozer export`. */
-export async function exportDirectory(directory: string) {
+export async function exportDirectory(directory: string): Promise<void> {
   const { revision, files: all } = await readDirectory(directory);
   const files = all.filter(({ isLeased }) => !isLeased);
   const secretCount = files.filter(({ bodyBase64 }) => isKubernetesSecret(atob(bodyBase64))).length;

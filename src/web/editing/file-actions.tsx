@@ -25,7 +25,7 @@ export type Page = {
 };
 
 /** The cluster maintains /ctl, and commands such as `doozer access` validate changes to it. */
-export const canEdit = (path: string) => canWrite(path) && !isControlPath(path);
+export const canEdit = (path: string): boolean => canWrite(path) && !isControlPath(path);
 
 /** Moves the focus to the details, for when the focused control is about to disappear. */
 export const focusDetails = () => document.getElementById('selected')?.focus();
@@ -50,13 +50,13 @@ async function readExisting(path: string) {
   return { ...version, bytes: version.bytes };
 }
 
-function openDraft(path: string, base: Version) {
+function openDraft(path: string, base: Version): void {
   const draft = drafts.get(path) ?? new Draft(path, base);
   draft.wantsFocus = true;
   drafts.set(path, draft);
 }
 
-async function edit(path: string, { redraw }: Page) {
+async function edit(path: string, { redraw }: Page): Promise<void> {
   const { version } = await readPath(path);
   if (version.bytes !== null && decodeExactly(version.bytes) === null)
     throw new Error(`${path} contains binary data. Download it, and upload the changed file.`);
@@ -64,12 +64,12 @@ async function edit(path: string, { redraw }: Page) {
   redraw();
 }
 
-async function download(path: string) {
+async function download(path: string): Promise<void> {
   const { bytes } = await readExisting(path);
   saveAs(formatEtcdName(path) ?? baseName(path), bytes);
 }
 
-async function readUpload(file: File) {
+async function readUpload(file: File): Promise<Uint8Array<ArrayBuffer>> {
   if (file.size <= limits.valueBytesMax) return new Uint8Array(await file.arrayBuffer());
   const limit = formatByteSize(limits.valueBytesMax);
   const reason = `${file.name} has ${formatCount(file.size, 'byte')}, and the limit for a file is ${limit}`;
@@ -84,7 +84,7 @@ function chooseFile(): Promise<File | undefined> {
   });
 }
 
-async function confirmUpload(path: string, base: Version, bytes: Uint8Array) {
+async function confirmUpload(path: string, base: Version, bytes: Uint8Array): Promise<boolean> {
   const [original, text] = [base.bytes && decodeExactly(base.bytes), decodeExactly(bytes)];
   const check =
     text === null
@@ -107,14 +107,14 @@ async function confirmUpload(path: string, base: Version, bytes: Uint8Array) {
   });
 }
 
-async function upload(path: string) {
+async function upload(path: string): Promise<void> {
   const file = await chooseFile();
   if (file === undefined) return;
   const bytes = await readUpload(file);
   await confirmUpload(path, (await readPath(path)).version, bytes);
 }
 
-async function create(directory: string, isEtcdKey: boolean, { go }: Page) {
+async function create(directory: string, isEtcdKey: boolean, { go }: Page): Promise<void> {
   let proceed = async () => {};
   await confirmAction({
     title: isEtcdKey ? 'New etcd key' : 'New file',
@@ -153,7 +153,7 @@ function describeDeletion(path: string, { bytes, lease }: Version & { bytes: Uin
     : 'You can restore it for as long as the history has this deletion.';
 }
 
-async function remove(path: string) {
+async function remove(path: string): Promise<void> {
   const version = await readExisting(path);
   const isDone = await confirmAction({
     title: `Delete ${formatPath(path)}?`,
@@ -173,7 +173,7 @@ async function remove(path: string) {
   if (isDone) focusDetails();
 }
 
-async function removeDirectory(path: string) {
+async function removeDirectory(path: string): Promise<void> {
   const { count, isCapped, paths, revision } = (await readPath(path)).below;
   if (count === 0) throw new Error(`${path} is no longer a directory`);
   const files = `${isCapped ? 'more than ' : ''}${formatCount(count, 'file')}`;

@@ -6,7 +6,7 @@ import { isControlPath, isPath } from '../paths.ts';
 import { canWrite } from '../session.ts';
 import { readPath } from '../stored.ts';
 
-export const reject = (reason: string) => new RequestError('rejected', reason);
+export const reject = (reason: string): RequestError => new RequestError('rejected', reason);
 
 const moveCaretToEnd = (input: HTMLInputElement | null) =>
   input?.setSelectionRange(input.value.length, input.value.length);
@@ -27,7 +27,7 @@ export const renderPathField = (label: string, initial: string) => (
 );
 
 /** Returns the path for what the user typed, or throws. */
-export function parseTypedPath(typed: string, isEtcdKey: boolean) {
+export function parseTypedPath(typed: string, isEtcdKey: boolean): string {
   const text = typed.trim();
   if (text === '') throw reject('Enter a name');
   if (text.endsWith('/')) throw reject('Add a file name after the last slash');

@@ -21,7 +21,7 @@ async function move(
   from: string,
   to: string,
   showProgress: (text: string) => void,
-) {
+): Promise<void> {
   const toTarget = (path: string) => to + path.slice(from.length);
   const batches = splitIntoBatches(files, ({ path }) => [path, path, toTarget(path)]);
   const tooLarge = batches.find(({ isTooLarge }) => isTooLarge)?.files[0];
@@ -59,7 +59,7 @@ async function move(
   }
 }
 
-function checkUnleased(files: readonly EncodedFile[]) {
+function checkUnleased(files: readonly EncodedFile[]): void {
   const leased = files.find(({ isLeased }) => isLeased);
   if (leased)
     throw reject(`${formatPath(leased.path)} has a lease, so it belongs to a running program`);
@@ -76,7 +76,7 @@ export function renameFile(
   path: string,
   { bytes, revision, lease }: Version & { bytes: Uint8Array },
   go: (path: string) => void,
-) {
+): Promise<boolean> {
   const files = [
     { path, bodyBase64: btoa(toBinaryString(bytes)), revision, isLeased: lease !== 0 },
   ];
@@ -99,7 +99,7 @@ export function renameFile(
   });
 }
 
-export async function renameDirectory(path: string, go: (path: string) => void) {
+export async function renameDirectory(path: string, go: (path: string) => void): Promise<boolean> {
   const { files: initial } = await readDirectory(path);
   const isPrefix = formatEtcdKey(path) !== null;
   let startedTarget: string | null = null;

@@ -9,7 +9,7 @@ import { confirmAction, notify } from './confirm.tsx';
  * Returns a file to its state before a change. That takes one click if it undoes only that change.
  * If it would also undo later changes, delete the file or lose a lease, the user confirms a diff.
  */
-export async function revert({ kind, path, revision, wasLeased }: HistoryEntry) {
+export async function revert({ kind, path, revision, wasLeased }: HistoryEntry): Promise<void> {
   try {
     const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
     const state = `its state before ${formatRevision(path, revision)}`;

@@ -16,7 +16,7 @@ type CheckedText = { readonly path: string; readonly original: string; readonly 
 const yamlLengthMax = 128_000;
 
 /** Returns true if the first line that is not a comment starts a document or a mapping. */
-const startsLikeYaml = (text: string) =>
+const startsLikeYaml = (text: string): boolean =>
   /^(---|[\w./-]+:)(\s|$)/.test(/^[^#\n].*/m.exec(text)?.[0] ?? '') && text.trim().includes('\n');
 
 const toResult = (language: 'JSON' | 'YAML', error: string | null): SyntaxCheck => ({

@@ -18,19 +18,19 @@ export class TextField extends Component<TextFieldProps, TextFieldState> {
   override state: TextFieldState = { status: 'loading' };
   readonly #host = createRef<HTMLDivElement>();
 
-  override componentDidMount() {
+  override componentDidMount(): void {
     void this.#load();
   }
 
-  override componentDidUpdate({ check }: TextFieldProps) {
+  override componentDidUpdate({ check }: TextFieldProps): void {
     if (check !== this.props.check) this.props.editor.current?.showCheck(this.props.check);
   }
 
-  override componentWillUnmount() {
+  override componentWillUnmount(): void {
     this.props.editor.current?.destroy();
   }
 
-  async #load() {
+  async #load(): Promise<void> {
     const module = await import('../on-demand/code-editor.ts').catch(() => null);
     const host = this.#host.current;
     if (host === null) return;

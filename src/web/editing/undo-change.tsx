@@ -38,7 +38,11 @@ async function readSteps({
 }
 
 /** Applies the steps whose files are unchanged, and finds the others by halving the batch. */
-async function applyBatch(steps: Step[], change: Change, onApplied: (steps: Step[]) => void) {
+async function applyBatch(
+  steps: Step[],
+  change: Change,
+  onApplied: (steps: Step[]) => void,
+): Promise<void> {
   const compares = steps.map(({ path, revision }) => ({ compare: 'changed', path, revision }));
   const ifTrue = steps.map(({ bodyBase64, isDeletion, path }) =>
     isDeletion ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
@@ -59,7 +63,7 @@ async function apply(
   progress: Progress,
   excluded: Set<string>,
   showProgress: (text: string) => void,
-) {
+): Promise<string | null> {
   const { applied, change } = progress;
   progress.steps ??= await readSteps(undo);
   const steps = progress.steps.filter((step) => applied.has(step) || !excluded.has(step.path));
@@ -105,7 +109,7 @@ async function apply(
   return null;
 }
 
-function describeMissingStart({ directory, isGuess, name }: UndoSummary) {
+function describeMissingStart({ directory, isGuess, name }: UndoSummary): string {
   const options = isGuess ? '--deleted --to TIME' : `--change ${name}`;
   return `This node's history may lack the start of the change. To use the backup, run "doozer undo ${directory} ${options}".`;
 }
@@ -135,7 +139,7 @@ function renderWarnings(undo: UndoSummary) {
  * @param shown The directory on the page.
  * @param revision Any write of the change.
  */
-export async function undoChange(shown: string, revision: number) {
+export async function undoChange(shown: string, revision: number): Promise<void> {
   const undo = await getJson<UndoSummary>(
     `/$undo?path=${encodeURIComponent(shown)}&revision=${revision}`,
   );

@@ -26,7 +26,7 @@ export function UnsavedFiles({ openPath, onSelect }: UnsavedFilesProps) {
 }
 
 /** Signs out, after asking whether to discard any unsaved text. */
-export async function confirmSignOut() {
+export async function confirmSignOut(): Promise<void> {
   const paths = changedDrafts().map(({ path }) => path);
   const isConfirmed =
     paths.length === 0 ||

@@ -5,10 +5,7 @@ import { stringify } from 'yaml';
 import fieldTable from './kubernetes-schemas.json' with { type: 'json' };
 import { decodeMessage, type Field, type Message, readFields, type Schemas } from './protobuf.ts';
 
-const fieldsByType = new Map(Object.entries(fieldTable as object)) as Map<
-  string,
-  Record<number, Field>
->;
+const fieldsByType = new Map<string, Record<number, Field>>(Object.entries(fieldTable as object));
 
 /** The messages whose fields Kubernetes shows as those of their parent. */
 const inlineFields = [
@@ -27,7 +24,7 @@ const parseJson = (text: string) =>
     /^-?\d{16,}$/.test(source) ? BigInt(source) : value,
   );
 
-function formatTime({ seconds, nanos }: Message) {
+function formatTime({ seconds, nanos }: Message): string | null {
   if (seconds === undefined) return null;
   const fraction = nanos ? `.${String(nanos).padStart(9, '0').slice(0, 6)}` : '';
   return new Date(Number(seconds) * 1000).toISOString().replace('.000', fraction);
@@ -122,5 +119,5 @@ export function maskSecret(
   };
 }
 
-export const formatObject = (object: unknown) =>
+export const formatObject = (object: unknown): string =>
   stringify(object, { customTags: ['binary'], indentSeq: false, lineWidth: 0 });

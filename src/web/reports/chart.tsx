@@ -58,22 +58,23 @@ export function Chart({ title, unit, values, upper = [], show, upperName = '' }:
 }
 
 /** Returns the 90th percentile, so that outliers do not stretch the scale. */
-function percentile90(values: (number | null)[]) {
+function percentile90(values: (number | null)[]): number {
   const known = values.filter((value) => value !== null).sort((a, b) => a - b);
   return known[Math.floor((known.length - 1) * 0.9)] ?? 0;
 }
 
-function roundUpScale(value: number) {
+function roundUpScale(value: number): number {
   const power = 10 ** Math.floor(Math.log10(value));
   for (const step of [1, 2, 5, 10]) if (value <= step * power) return step * power;
   return 10 * power;
 }
 
-const toX = (i: number, count: number) => ((seconds - count + i) / (seconds - 1)) * width;
-const toY = (value: number, scaleMax: number) => height - 1 - (value / scaleMax) * (height - 3);
+const toX = (i: number, count: number): number => ((seconds - count + i) / (seconds - 1)) * width;
+const toY = (value: number, scaleMax: number): number =>
+  height - 1 - (value / scaleMax) * (height - 3);
 
 /** Builds the SVG path of a series, with gaps for missing values. */
-function buildLinePath(values: (number | null)[], scaleMax: number) {
+function buildLinePath(values: (number | null)[], scaleMax: number): string {
   let path = '';
   let isDown = false;
   values.forEach((value, i) => {
@@ -89,7 +90,7 @@ function buildLinePath(values: (number | null)[], scaleMax: number) {
   return path;
 }
 
-function buildAreaPath(values: (number | null)[], scaleMax: number) {
+function buildAreaPath(values: (number | null)[], scaleMax: number): string {
   if (values.length < 2) return '';
   const points = values.map(
     (value, i) => `L${toX(i, values.length).toFixed(1)} ${toY(value ?? 0, scaleMax).toFixed(1)}`,

@@ -50,7 +50,7 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
       <section class="members" aria-label="Members">
         <h2>Members</h2>
         <p>
-          {leaderLine(model, nowMs)}
+          {describeLeader(model, nowMs)}
           {formatAvailability(cluster.judgement)}
           {cluster.changePending ? ' A membership change is in progress.' : ''}
           {cluster.alarms.length === 0 ? ' No alarms on this node.' : ''}
@@ -68,7 +68,7 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
             title="Changes per second"
             unit=""
             values={samples.map(({ writes }) => writes)}
-            show={(value: number | null) => formatNumber(value ?? 0)}
+            show={(value) => formatNumber(value ?? 0)}
           />
           <Chart
             title="Commit latency"
@@ -104,7 +104,10 @@ export function renderCluster(context: PageContext, report: ReportOf<'cluster'> 
   );
 }
 
-function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }: Model, nowMs: number) {
+function describeLeader(
+  { now, cluster, timeline, timelineAtMs, sinceMs }: Model,
+  nowMs: number,
+): string {
   if (now === null || now.leader === null) return 'There is no leader.';
   const leaderName = cluster?.members.find(({ id }) => id === now.leader)?.address ?? now.leader;
   const event = timeline.findLast(({ what }) => what === 'leader');
@@ -117,7 +120,7 @@ function leaderLine({ now, cluster, timeline, timelineAtMs, sinceMs }: Model, no
   return `${leaderName} is the leader in term ${now.term} ${since}.`;
 }
 
-function formatAvailability(judgement: ClusterFacts['judgement']) {
+function formatAvailability(judgement: ClusterFacts['judgement']): string {
   if (judgement === null) return '';
   if (!judgement.writes) return ' The cluster is not accepting writes.';
   const { failureTolerance: count } = judgement;
@@ -150,7 +153,9 @@ function Members({ model, nowMs }: MembersProps) {
         </thead>
         <tbody>
           {rows.map((row) =>
-            'address' in row ? memberRow(row, row.id === welcome?.node) : emptyRow(row.slot),
+            'address' in row
+              ? renderMember(row, row.id === welcome?.node)
+              : renderEmptySlot(row.slot),
           )}
           {[...ghosts.values()].map(({ member, atMs }) => (
             <tr key={`ghost ${member.id}`} class="ghost">
@@ -169,7 +174,7 @@ function Members({ model, nowMs }: MembersProps) {
   );
 }
 
-const emptyRow = (slot: string) => (
+const renderEmptySlot = (slot: string) => (
   <tr key={`slot ${slot}`} class="empty" data-slot={slot}>
     <td>
       <b>{slot}</b>
@@ -184,7 +189,7 @@ function bySlot(a: { slot: string | null; id: string }, b: { slot: string | null
   return x === y ? 0 : (x ?? '') < (y ?? '') ? -1 : 1;
 }
 
-function memberRow(member: MemberFacts, isThis: boolean) {
+function renderMember(member: MemberFacts, isThis: boolean) {
   const { id, address, hostname, version, part, slot } = member;
   const { quiet } = getLastContact(member, isThis);
   const fading = Math.min(1, Math.max(0, (quiet - quietMs) / (silentMs - quietMs)));
@@ -200,35 +205,21 @@ function memberRow(member: MemberFacts, isThis: boolean) {
       </td>
       <td>
         <span class={`part ${part}`}>{part}</span>
-        {isThis ? (
-          <>
-            {' '}
-            <span class="dim">this node</span>
-          </>
-        ) : (
-          ''
-        )}
+        {isThis && <span class="dim"> this node</span>}
       </td>
       <td class="mono">
         {address}
-        {hostname === null ? (
-          ''
-        ) : (
-          <>
-            {' '}
-            <span class="dim">{hostname}</span>
-          </>
-        )}
+        {hostname !== null && <span class="dim"> {hostname}</span>}
       </td>
       <td class="mono id">{id}</td>
       <td>{version ?? '-'}</td>
-      <td class="n">{lagText(member)}</td>
+      <td class="n">{formatLag(member)}</td>
       <td class="n">{getLastContact(member, isThis).text}</td>
     </tr>
   );
 }
 
-function lagText({ lagEntries, lagRevisions }: MemberFacts) {
+function formatLag({ lagEntries, lagRevisions }: MemberFacts): string {
   if (lagEntries !== null)
     return lagEntries === 0 ? 'none' : formatCount(lagEntries, 'entry', 'entries');
   if (lagRevisions === null) return '-';
@@ -296,5 +287,5 @@ function Events({ model, nowMs }: EventsProps) {
   );
 }
 
-const getEventLabel = ({ what }: TimelineEntry) =>
+const getEventLabel = ({ what }: TimelineEntry): string =>
   ({ leader: 'election', members: 'member', slot: 'slot', alarm: 'alarm' })[what];

@@ -47,7 +47,7 @@ const renderFiles = ({ files, paths }: LeaseRow, render: (path: string) => Compo
   </ul>
 );
 
-function revoke(lease: LeaseRow) {
+function revoke(lease: LeaseRow): Promise<boolean> {
   const { id, etcdId, files, kind, owner } = lease;
   return confirmAction({
     title: `Revoke lease ${etcdId ?? id}?`,

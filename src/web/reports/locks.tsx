@@ -7,7 +7,19 @@ import { formatNumber } from '../format.ts';
 import { baseName, toUrl } from '../paths.ts';
 import { canWrite } from '../session.ts';
 import { lockLists, renderTimeLeft } from './leases.tsx';
-import { type Column, type PageContext, type ReportOf, formatAge, renderAction, renderFacts, renderItemTitle, renderListTitle, renderPage, renderSearch, renderStatus } from './report-parts.tsx';
+import {
+  type Column,
+  formatAge,
+  type PageContext,
+  type ReportOf,
+  renderAction,
+  renderFacts,
+  renderItemTitle,
+  renderListTitle,
+  renderPage,
+  renderSearch,
+  renderStatus,
+} from './report-parts.tsx';
 import { toReportUrl } from './reports.ts';
 
 const explanations: Record<LockKind, string> = {
@@ -20,9 +32,10 @@ const explanations: Record<LockKind, string> = {
   etcd: 'A lock or election of the etcd API. The oldest key holds it.',
 };
 
-const formatLockName = (path: string) => formatEtcdKey(path)?.replace(/\/$/, '') ?? path;
+const formatLockName = (path: string): string => formatEtcdKey(path)?.replace(/\/$/, '') ?? path;
 
-export const formatHolder = ({ value, by, path }: LockEntry) => value || by || baseName(path);
+export const formatHolder = ({ value, by, path }: LockEntry): string =>
+  value || by || baseName(path);
 
 const renderHolder = (entry: LockEntry) => (
   <>
@@ -36,7 +49,7 @@ const renderHolder = (entry: LockEntry) => (
   </>
 );
 
-function release(lock: LockRow, entry: LockEntry) {
+function release(lock: LockRow, entry: LockEntry): Promise<boolean> {
   const { path, guard, status, token } = entry;
   const name = formatLockName(lock.path);
   const isHolder = status === 'holding';

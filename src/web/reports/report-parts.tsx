@@ -45,7 +45,7 @@ export const renderTags = (tags: readonly string[]) =>
 export const formatAge = (
   { model: { clockAheadMs }, nowMs }: PageContext,
   sinceMs: number | null,
-) =>
+): string =>
   sinceMs === null || clockAheadMs === null ? '' : formatDuration(nowMs + clockAheadMs - sinceMs);
 
 export function renderAction(text: string, label: string, action: () => Promise<unknown>) {

@@ -61,13 +61,13 @@ export function ReportView({ navigate, ...context }: ReportViewProps) {
 }
 
 /** Moves the focus between the search field and the first control of each row. */
-function moveFocus(event: KeyboardEvent) {
+function moveFocus(event: KeyboardEvent): void {
   const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
   if (step === undefined || event.altKey || event.ctrlKey || event.metaKey) return;
   const stops = [...document.querySelectorAll('.search, .rows tbody tr:has(a, button)')];
   const index = stops.findIndex((stop) => stop.contains(document.activeElement));
-  const control: HTMLElement | null | undefined =
-    index < 0 ? null : stops[index + step]?.querySelector('input, a, button');
+  const control =
+    index < 0 ? null : stops[index + step]?.querySelector<HTMLElement>('input, a, button');
   if (!control) return;
   event.preventDefault();
   control.focus();

@@ -30,7 +30,7 @@ export function toReportUrl({
   search = '',
   status = '',
   after = '',
-}: Partial<ReportQuery> & { name: ReportName }) {
+}: Partial<ReportQuery> & { name: ReportName }): string {
   const isService = name === 'service';
   const fields = Object.entries({ id: isService ? '' : subject, search, status, after });
   const parameters = String(new URLSearchParams(fields.filter(([, value]) => value !== '')));
@@ -64,7 +64,7 @@ export function parseReportUrl({ pathname, search }: Location | URL): ReportQuer
   return isTooLarge ? { name: list, subject: '', search: '', status: '', after: '' } : query;
 }
 
-function decodeOrKeep(text: string) {
+function decodeOrKeep(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch {
@@ -83,17 +83,17 @@ export class OpenReport {
   #leftMs: Readonly<Record<number, number>> = {};
   #leftAtMs = 0;
 
-  open(query: ReportQuery | null) {
+  open(query: ReportQuery | null): void {
     if (!this.#isSamePage(query)) this.report = null;
     this.query = query;
     this.error = null;
   }
 
-  get isCurrent() {
+  get isCurrent(): boolean {
     return this.report !== null && JSON.stringify(this.answered) === JSON.stringify(this.query);
   }
 
-  applyMessage(message: WebMessage, nowMs: number) {
+  applyMessage(message: WebMessage, nowMs: number): void {
     if (message.kind === 'report' && this.#isSamePage(message.query)) {
       this.report = message.report;
       this.answered = message.query;
@@ -110,7 +110,7 @@ export class OpenReport {
   }
 
   /** Returns the time until a lease expires unless it is renewed, or `null` if that is unknown. */
-  getLeftMs(lease: number, nowMs: number) {
+  getLeftMs(lease: number, nowMs: number): number | null {
     const reportedMs = this.#leftMs[lease];
     if (reportedMs === undefined || reportedMs === 0) return reportedMs ?? null;
     const leftMs = reportedMs - Math.max(0, nowMs - this.#leftAtMs);
@@ -118,7 +118,7 @@ export class OpenReport {
     return leftMs > 0 ? leftMs : null;
   }
 
-  #isSamePage(query: ReportQuery | null) {
+  #isSamePage(query: ReportQuery | null): boolean {
     return query?.name === this.query?.name && query?.subject === this.query?.subject;
   }
 }

@@ -35,10 +35,10 @@ const explanations = {
 const serviceStatuses = Object.keys(explanations);
 const instanceStatuses = ['failing', 'gone', 'ignored', 'draining', 'out', 'passing'];
 
-const isBad = ({ status }: { status: string }) =>
+const isBad = ({ status }: { status: string }): boolean =>
   ['failing', 'unavailable', 'missing', 'invalid'].includes(status);
 
-const formatStates = ({ states }: ServiceRow) =>
+const formatStates = ({ states }: ServiceRow): string =>
   Object.entries(states)
     .sort(([a], [b]) => instanceStatuses.indexOf(b) - instanceStatuses.indexOf(a))
     .map(([state, count]) => `${formatNumber(count)} ${state}`)

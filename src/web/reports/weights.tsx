@@ -6,10 +6,14 @@ import { confirmAction } from '../editing/confirm.tsx';
 import { canWrite } from '../session.ts';
 import { renderAction } from './report-parts.tsx';
 
-export const canSetWeight = (service: string, instance: InstanceRow) =>
+export const canSetWeight = (service: string, instance: InstanceRow): boolean =>
   instance.status !== 'ignored' && canWrite(weightFile(service, instance.id));
 
-async function setWeight({ name }: ServiceRow, instance: InstanceRow, weight: number) {
+async function setWeight(
+  { name }: ServiceRow,
+  instance: InstanceRow,
+  weight: number,
+): Promise<string> {
   const path = weightFile(name, instance.id);
   const expected = { revision: instance.weightRevision };
   if (weight === defaultWeight) await deleteFile(path, expected);
@@ -35,7 +39,7 @@ function warnIfLast({ name, states }: ServiceRow, { status }: InstanceRow) {
   return null;
 }
 
-const drain = (service: ServiceRow, instance: InstanceRow) =>
+const drain = (service: ServiceRow, instance: InstanceRow): Promise<boolean> =>
   confirmAction({
     title: `Drain ${service.name}/${instance.id}?`,
     body: (
@@ -53,7 +57,7 @@ const drain = (service: ServiceRow, instance: InstanceRow) =>
     run: () => setWeight(service, instance, 0),
   });
 
-const resume = (service: ServiceRow, instance: InstanceRow) =>
+const resume = (service: ServiceRow, instance: InstanceRow): Promise<boolean> =>
   confirmAction({
     title: `Resume ${service.name}/${instance.id}?`,
     body: `This sets its weight to the default of ${defaultWeight}, so that it can receive requests again.`,
@@ -61,7 +65,7 @@ const resume = (service: ServiceRow, instance: InstanceRow) =>
     run: () => setWeight(service, instance, defaultWeight),
   });
 
-const editWeight = (service: ServiceRow, instance: InstanceRow) =>
+const editWeight = (service: ServiceRow, instance: InstanceRow): Promise<boolean> =>
   confirmAction({
     title: `Set the weight of ${service.name}/${instance.id}`,
     body: (

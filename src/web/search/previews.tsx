@@ -21,11 +21,11 @@ export class Previews {
     this.#onLoaded = onLoaded;
   }
 
-  clear() {
+  clear(): void {
     this.#cacheByPath = new Map();
   }
 
-  setMasked(isMasked: boolean) {
+  setMasked(isMasked: boolean): void {
     this.#isMasked = isMasked;
     this.clear();
   }
@@ -40,7 +40,7 @@ export class Previews {
     return cached?.preview;
   }
 
-  async #loadWanted() {
+  async #loadWanted(): Promise<void> {
     const wanted = [...this.#wantedRevisionByPath];
     this.#wantedRevisionByPath.clear();
     this.#isLoading = true;
@@ -57,7 +57,7 @@ export class Previews {
   }
 
   /** Returns the number of files that one request has covered. */
-  async #loadFirst(wanted: [string, number][]) {
+  async #loadFirst(wanted: [string, number][]): Promise<number> {
     const cache = this.#cacheByPath;
     let query = this.#isMasked ? '&mask' : '';
     for (const [path] of wanted)

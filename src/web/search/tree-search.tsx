@@ -38,12 +38,12 @@ export class TreeSearch {
     this.#deps = deps;
   }
 
-  get isActive() {
+  get isActive(): boolean {
     return this.#listId !== null || this.valueSearch !== null;
   }
 
   /** Replaces the text in the fields, and searches. */
-  set(typed: SearchTerms) {
+  set(typed: SearchTerms): void {
     const { openList, closeList, draw } = this.#deps;
     const filter = typed.filter.trim().slice(0, lengthMax.filter);
     const value = typed.value.trim();
@@ -63,7 +63,7 @@ export class TreeSearch {
     this.#listId = listId;
   }
 
-  repeat() {
+  repeat(): void {
     this.set(this.#typed);
   }
 

@@ -28,11 +28,11 @@ export class ValueSearch {
     void this.#runRound();
   }
 
-  cancel() {
+  cancel(): void {
     this.#cancellation.abort();
   }
 
-  resume() {
+  resume(): void {
     if (this.state === 'paused') void this.#runRound();
   }
 
@@ -48,7 +48,7 @@ export class ValueSearch {
     });
   }
 
-  async #runRound() {
+  async #runRound(): Promise<void> {
     const matchesMax = this.matchByPath.size + matchesPerRound;
     this.state = 'searching';
     this.error = '';
