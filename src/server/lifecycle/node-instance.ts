@@ -219,11 +219,7 @@ export class NodeInstance {
   /** Stops everything except the store. */
   async closeAllButStore(): Promise<void> {
     this.#isClosed = true;
-    this.#etcdEnabler?.stop();
-    this.#retentionCompactor?.stop();
-    this.#nodeFilePublisher.stop();
-    this.#alarmMonitor?.stop();
-    this.#membershipController.stop();
+    this.#stopPeriodicTasks();
     await this.#announcer?.stop();
     await this.#listener.stop();
     await this.#leftoverPruner.stop();
@@ -620,10 +616,17 @@ export class NodeInstance {
    */
   #halt(error: unknown): void {
     void this.#leftoverPruner.stop();
-    this.#membershipController.stop();
-    this.#nodeFilePublisher.stop();
-    this.#alarmMonitor?.stop();
+    this.#stopPeriodicTasks();
     this.#rejectEnded(error);
     this.#lifetime.abort(error);
+  }
+
+  /** Stops the tasks that need no waiting. */
+  #stopPeriodicTasks(): void {
+    this.#etcdEnabler?.stop();
+    this.#retentionCompactor?.stop();
+    this.#nodeFilePublisher.stop();
+    this.#alarmMonitor?.stop();
+    this.#membershipController.stop();
   }
 }
