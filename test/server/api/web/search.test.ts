@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { createPrng, utf8 } from '../../../../src/base/index.ts';
 import { displayedEtcdKeyToPath, etcdKeyToPath } from '../../../../src/core/paths/index.ts';
 import { PathFilter, previewBody, searchBody } from '../../../../src/server/api/web/index.ts';
+import { bulkRoutes } from '../../../../src/server/api/web/listener/bulk-routes.ts';
 import { formatEtcdKey } from '../../../../src/web/etcd-keys.ts';
 import { LiveViewFixture } from './support/page.ts';
 
@@ -77,4 +78,16 @@ test("a search masks a secret variable in Kubernetes' protobuf", () => {
   const body = utf8('k8s\0:\n\n\x04PORT\x12\x0280:\x16\n\x0bDB_PASSWORD\x12\x07hunter2\x1a\0');
   expect(searchBody(body, 'password', '/pod')).toMatchObject({ after: '·(hidden)·' });
   expect(searchBody(body, 'port', '/pod').after).toContain('80');
+});
+
+test.each(['/$previews', '/$search'])('%s can pause after masking each value', (route) => {
+  const { node } = new LiveViewFixture();
+  const paths = ['/v/a', '/v/b', '/v/c'];
+  for (const path of paths) node.set(path, 'token=x');
+  const query = new URLSearchParams(`mask&text=token&filter=/v/*&path=${paths.join('&path=')}`);
+  const scan = bulkRoutes.get(route).scan({ node, query, findEtcdRevision: () => null });
+  let step = scan.next();
+  while (!step.done) step = scan.next();
+  const { files, renderReadable } = step.value;
+  expect([...renderReadable(files.map(({ body }) => body))]).toHaveLength(paths.length);
 });

@@ -68,21 +68,30 @@ function readAfter(query: URLSearchParams): Path | null {
   return text === null ? null : toPath(text);
 }
 
-/** Likely secrets are masked only with the parameter `mask`, so that scripts get the values. */
-const toMaskedPath = ({ query }: RouteRequest, { path }: BatchEntry): Path | undefined =>
-  query.has('mask') ? path : undefined;
+/** A value costs one step of a scan for this many bytes, because masking reads them. */
+const bytesPerStep = 256;
 
-const toPreview = (
+/** Returns a preview of each file that has an excerpt. */
+function* scanPreviews(
   request: RouteRequest,
-  { path, file }: BatchEntry,
-  excerpt: Excerpt,
-): FilePreview => ({
-  path,
-  revision: file.changed,
-  etcdRevision: request.findEtcdRevision(path),
-  bytes: bodyLength(file),
-  excerpt,
-});
+  { entries }: FileBatch,
+  bodies: readonly (Uint8Array | null)[],
+  toExcerpt: (body: Uint8Array | null, maskAs: Path | undefined) => Excerpt | null,
+): Scan<FilePreview[]> {
+  // Scripts get the values of likely secrets, as in earlier releases.
+  const isMasked = request.query.has('mask');
+  const previews: FilePreview[] = [];
+  for (const [i, { path, file }] of entries.entries()) {
+    const excerpt = toExcerpt(bodies[i] ?? null, isMasked ? path : undefined);
+    const bytes = bodyLength(file);
+    if (excerpt !== null) {
+      const etcdRevision = request.findEtcdRevision(path);
+      previews.push({ path, revision: file.changed, etcdRevision, bytes, excerpt });
+    }
+    yield Math.ceil((1 + bytes) / bytesPerStep);
+  }
+  return previews;
+}
 
 function* readPreviews(request: RouteRequest): Scan<ScanResult> {
   const { files } = request.node.view();
@@ -95,17 +104,12 @@ function* readPreviews(request: RouteRequest): Scan<ScanResult> {
     if (batch.isFull) break;
     yield 1;
   }
-  const renderReadable = (bodies: readonly (Uint8Array | null)[]): string => {
-    const previews = batch.entries.map((entry, i) => {
-      const body = bodies[i];
-      return toPreview(
-        request,
-        entry,
-        body ? previewBody(body, toMaskedPath(request, entry)) : { description: 'unreadable' },
-      );
-    });
+  function* renderReadable(bodies: readonly (Uint8Array | null)[]): Scan<string> {
+    const previews = yield* scanPreviews(request, batch, bodies, (body, maskAs) =>
+      body ? previewBody(body, maskAs) : { description: 'unreadable' },
+    );
     return JSON.stringify({ previews, answeredCount } satisfies PreviewPage);
-  };
+  }
   return { files: batch.files, renderReadable };
 }
 
@@ -133,17 +137,18 @@ function* searchValues(request: RouteRequest): Scan<ScanResult> {
     next = path;
     break;
   }
-  const renderReadable = (bodies: readonly (Uint8Array | null)[]): string =>
-    JSON.stringify({
-      matches: batch.entries.flatMap((entry, i) => {
-        const excerpt = bodies[i] && searchBody(bodies[i], text, toMaskedPath(request, entry));
-        return excerpt ? [toPreview(request, entry, excerpt)] : [];
-      }),
+  function* renderReadable(bodies: readonly (Uint8Array | null)[]): Scan<string> {
+    const matches = yield* scanPreviews(request, batch, bodies, (body, maskAs) =>
+      body ? searchBody(body, text, maskAs) : null,
+    );
+    return JSON.stringify({
+      matches,
       searchedCount: bodies.length,
       searchedBytes: batch.valueBytes,
       unreadableCount: bodies.filter((body) => body === null).length,
       next,
     } satisfies SearchPage);
+  }
   return { files: batch.files, renderReadable };
 }
 

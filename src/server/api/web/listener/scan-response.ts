@@ -9,7 +9,7 @@ import { type ResponseScan, type ScanOwner, ScanRunner, type Server } from '../.
 export type ScanResult = { readonly files?: readonly File[] } & (
   | { readonly render: (bodies: readonly Uint8Array[]) => string }
   /** Receives `null` for a damaged value, which would otherwise fail the request. */
-  | { readonly renderReadable: (bodies: readonly (Uint8Array | null)[]) => string }
+  | { readonly renderReadable: (bodies: readonly (Uint8Array | null)[]) => Scan<string> }
 );
 
 export type ScanRoute = {
@@ -51,7 +51,7 @@ function* scanResponse(route: ScanRoute): ResponseScan<string> {
   const bytes = route.workingBytes + Math.ceil(valueBytes * bytesPerValueByte);
   return 'render' in result
     ? result.render(yield* loadBodies(files, bytes))
-    : result.renderReadable(yield* loadReadable(files, bytes));
+    : yield* result.renderReadable(yield* loadReadable(files, bytes));
 }
 
 /** Scans in time slices, loads the values and responds. Each step first waits for its memory. */
