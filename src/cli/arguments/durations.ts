@@ -2,6 +2,9 @@ import { limits, parseDuration, truncateForMessage } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { lastGiven, type ParsedFlags } from './flags.ts';
 
+/** A timer with a longer delay would fire at once. */
+export const timerMsMax = 2 ** 31 - 1;
+
 const hourMs = 3_600_000;
 /** Formats a duration, for example as `24 h`, `5 s`, `1.5 s` or `250 ms`. */
 export function durationText(ms: number): string {
@@ -11,7 +14,7 @@ export function durationText(ms: number): string {
 
 /** Returns a signal that aborts after `ms`, capped at the timer limit of about 24 days. */
 export const signalAfter = (ms: number): AbortSignal =>
-  AbortSignal.timeout(Math.min(Math.ceil(ms), 2 ** 31 - 1));
+  AbortSignal.timeout(Math.min(Math.ceil(ms), timerMsMax));
 
 const dayMs = 86_400_000;
 

@@ -1,7 +1,7 @@
 import { ClusterError, limits, majority, type NodeId } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import { durationText } from '../arguments/durations.ts';
+import { durationText, timerMsMax } from '../arguments/durations.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { withNodeClient } from './survey.ts';
@@ -208,7 +208,7 @@ export async function waitUntil(
  * retries.
  */
 const healthWithin = (client: Client, timeoutMs: number): Promise<Health | null> =>
-  client.health({ timeoutMs: Math.max(1, timeoutMs) }).catch(() => null);
+  client.health({ timeoutMs: Math.min(Math.max(1, timeoutMs), timerMsMax) }).catch(() => null);
 
 export const isVoterIn = (health: Health, id: string): boolean =>
   health.members.some((member) => member.id === id && member.part === 'voter');

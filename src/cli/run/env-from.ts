@@ -2,6 +2,7 @@
 import type { VariableSource } from '../../agent/supervisor/index.ts';
 import { limits, truncateForMessage } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { timerMsMax } from '../arguments/durations.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClusterPath } from '../files/listing.ts';
@@ -120,7 +121,7 @@ async function lockRestart(client: Client, name: string, stopMs: number, signal:
     clearTimeout(timer);
     lock?.release().catch(() => undefined);
   };
-  const timer = setTimeout(unlock, stopMs).unref();
+  const timer = setTimeout(unlock, Math.min(stopMs, timerMsMax)).unref();
   return unlock;
 }
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, decodeUtf8 } from '../../base/index.ts';
+import { ClusterError, decodeUtf8, limits } from '../../base/index.ts';
 import type { Client, Lease } from '../../client/index.ts';
 import { singletonId } from '../../core/services/index.ts';
 import { durationText } from '../arguments/durations.ts';
@@ -106,7 +106,9 @@ export async function restartAll(
   stopMs: number,
   note: (line: string) => void,
 ): Promise<readonly string[]> {
-  const lease = await client.grant(stopMs);
+  const lease = await client.grant(
+    Math.min(Math.max(Math.ceil(stopMs), limits.leaseLengthMsMin), limits.leaseLengthMsMax),
+  );
   const all = instances.map(({ id }) => id);
   const unsupervised = queue.length > 0 ? [] : await findUnsupervised(client, name, all, lease);
   for (const id of unsupervised) {
