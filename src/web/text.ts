@@ -39,20 +39,27 @@ export function describeEncoding(original: string): string {
   return kept && `Saving keeps the ${kept}.`;
 }
 
-/** Encodes the editor's text. Unchanged lines keep their own ending, and other lines get the usual one. */
+/** Encodes the editor's text. Kept and edited lines keep their own ending, and new ones get the usual one. */
 export function fromEditorText(text: string, original: string): Uint8Array<ArrayBuffer> {
   const { all, usual, isMixed } = findEndings(original);
   const lines = text.split('\n');
   const endings: string[] = [];
   if (isMixed) {
     const before = toEditorText(original).split('\n');
-    let [from, to] = [0, 0];
-    for (const { added, removed, count } of diffArrays(before, lines, { timeout: diffMsMax }) ??
-      []) {
-      for (let i = 0; i < count && !added && !removed; i++)
-        endings[to + i] = all[from + i] ?? usual;
+    let [from, to, removedCount] = [0, 0, 0];
+    const changes = diffArrays(before, lines, { timeout: diffMsMax }) ?? [];
+    for (const { added, removed, count } of changes) {
+      const keptCount = removed ? 0 : added ? Math.min(count, removedCount) : count;
+      const keptFrom = added ? from - removedCount : from;
+      for (let i = 0; i < keptCount; i++) endings[to + i] = all[keptFrom + i] ?? usual;
+      removedCount = removed ? count : 0;
       if (!added) from += count;
       if (!removed) to += count;
+    }
+    // A CR and the LF of an empty line after it would become one line ending.
+    for (const [i, line] of lines.entries()) {
+      const followsCr = i > 0 && (endings[i - 1] ?? usual) === '\r';
+      if (line === '' && followsCr && (endings[i] ?? usual) === '\n') endings[i] = '\r\n';
     }
   }
   const body = lines.map((line, i) => (i < lines.length - 1 ? line + (endings[i] ?? usual) : line));
