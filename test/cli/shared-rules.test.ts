@@ -130,8 +130,15 @@ describe('the holders of a lock', () => {
     expect(rows.map(({ value, status }) => [value, status === 'holding'])).toEqual(expected);
   });
 
+  test('the page masks a secret in the value of a holder', async () => {
+    await plain('/masked/migration', 'postgres://app:hunter2@db');
+    const rows = await readRows({ name: 'lock', subject: '/masked/migration' });
+    expect(rows).toMatchObject([{ value: 'postgres://app:(hidden)@db' }]);
+  });
+
   test.each([
     ['/rw/writer/read', [waits, waits]],
+    ['/rw/writer/read/', [waits, waits]],
     ['/rw/*/write', [waits, holds]],
     ['/lock/pl*', [holds, waits, waits]],
     ['/etcd/m/10=', [waits]],

@@ -27,7 +27,8 @@ Exit status 1 if no lock is held.
 With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, printNotice, print }, [name]) => {
-    const directory = name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock');
+    const directory =
+      name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock').replace(/(?<=.)\/$/, '');
     const entries = await findLocks(await connect(), directory);
     const rows: string[][] = [];
     for (const { file, isHeld } of entries) {

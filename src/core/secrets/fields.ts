@@ -95,6 +95,7 @@ function findValue(text: string, { name, nameStart, isNameQuoted, valueStart }: 
 export function findSecretFields(text: string): Span[] {
   const fieldStart = /(?<![\w.-])([\w.-]+)(\\?["'])?[ \t]*(?:=>|:=|=|:(?!\/\/))[ \t]*/g;
   const word = /\\?["']?([\w+/.-]*={0,2})/y;
+  const lineBreak = /[\r\n]\s{0,80}(?="[^"\r\n]{0,200}"\s{0,80}[,}])/y;
   const readWord = (at: number): Span => {
     word.lastIndex = at;
     const length = word.exec(text)?.[1]?.length ?? 0;
@@ -106,7 +107,10 @@ export function findSecretFields(text: string): Span[] {
   let announcedName = '';
   for (let match = fieldStart.exec(text); match !== null; match = fieldStart.exec(text)) {
     const [, key = '', nameQuote] = match;
-    const valueStart = fieldStart.lastIndex;
+    // JSON allows a line break before the value.
+    lineBreak.lastIndex = fieldStart.lastIndex;
+    const isOnNextLine = nameQuote !== undefined && lineBreak.test(text);
+    const valueStart = isOnNextLine ? lineBreak.lastIndex : fieldStart.lastIndex;
     // Kubernetes and others write a variable as `name: DB_PASSWORD` and `value: ...`.
     const name = /^value$/i.test(key) ? announcedName : key;
     announcedName = /^(?:name|key)$/i.test(key) ? slice(readWord(valueStart)) : '';

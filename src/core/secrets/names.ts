@@ -9,7 +9,7 @@ const toSet = (words: string): ReadonlySet<string> => new Set(words.split(/\s+/)
 /** Most names lack all of these, which saves splitting them. */
 const secretStems = /pass|pwd|secret|token|cred|key|auth|salt/i;
 const secretWord =
-  /(?:passwords?|passwd|passphrase|secrets?|token|credentials?|(?:api|access|private|secret)keys?)$|^(?:pass|pwd|creds)$/;
+  /(?:passwords?|passwd|passphrase|secrets?|token|credentials?|(?:api|access|master|private|secret)keys?)$|^(?:(?:admin|db|root|user)?(?:pass|pwd)|creds)$/;
 const collectionName = /(?:passwords|secrets|credentials|^tokens|api[-_]?keys)$/i;
 const secretKeyPurposes = toSet(`access account admin api app auth client crypto decryption deploy
   encryption hmac jwt licence license master private server session shared signing ssh ssl tls`);

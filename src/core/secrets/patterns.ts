@@ -8,6 +8,8 @@ const secretPatterns = [
   /(?<![\w-])eyJ[\w-]+\.eyJ[\w-]+\.[\w-]+/g,
   /(?<=\bBearer )[\w.~+/=-]{16}[\w.~+/=-]*/g,
   /(?<=hooks\.slack\.com\/services\/)[\w/]+/g,
+  // A token as the user of a URL.
+  /(?<=:\/\/)(?=[A-Za-z_-]{0,40}\d)[\w-]{20}[\w-]*(?=@)/g,
   // The password in a data source name of Go's MySQL driver.
   /(?<=:)[^\s:"]+(?=@tcp\()/g,
 ];

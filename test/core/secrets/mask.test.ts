@@ -8,7 +8,7 @@ const random = 'q7Zr2Lm9Xw4Tb8Kd1Vn6';
 /** Each case has a path and a value, whose secrets are between « and ». */
 const cases = [
   // By the file's name.
-  ...`STRIPE_SECRET_KEY password db.passwd DB_PASS PGPASSWORD PROXY_PASSWORD token githubToken apiKey APIKey
+  ...`STRIPE_SECRET_KEY password db.passwd DB_PASS DBPASS MASTERKEY PGPASSWORD PROXY_PASSWORD token githubToken apiKey APIKey
     API_KEY_OLD SECRET_KEY_BASE AWS_SECRET_ACCESS_KEY PASSWORD_DB tls.key credentials.json password= secrets/db`
     .split(/\s+/)
     .map((name) => [`/app/${name}`, '«hunter2»']),
@@ -32,7 +32,9 @@ const cases = [
     'app:«hunter2»@tcp(db:3306)/shop',
     'https://example.org/?user=a&access_token=«abc»&page=2',
     'https://example.org:8443/@ann ssh://git@example.org:22/a http://[::1]:80/@b http://token:80/',
+    `https://«${random}»@example.org/a.git`,
     // JSON.
+    '{"password":\n  "«x»"}',
     '{"user":"a","password":"«x\\"y»","port":1}',
     '{"pin_password": «1234», "token": null, "token_ttl": 30}',
     '{"auth":{"token":{"ttl":3,"secret":"«x»"}}}',

@@ -11,8 +11,8 @@ const jsonEnvelope = /^\{(?=.*?"apiVersion":"([\w./-]+)")(?:"apiVersion":"[^"]*"
 const binaryRuns = /[\0-\x08\x0e-\x1f\x7f\ufffd]+/g;
 const headLength = 4 * limits.webExcerptLength;
 const lengthBeforeMatch = 10;
-/** Enough to see the start of a private key. Masking all of a large value would stall the node. */
-const maskedLengthBeforeMatch = 8192;
+/** Anything before a match can make it a secret, but masking all of a large value would stall the node. */
+const maskedLengthMax = 32 * 1024;
 
 /** Also removes the characters that would change the direction of the surrounding text. */
 const toLine = (text: string): string =>
@@ -52,8 +52,9 @@ export function searchBody(body: Uint8Array, search: string, maskAs?: string): E
   const start = findMatch(text, search);
   if (start === -1 || isKubernetesSecret(text)) return null;
   if (maskAs === undefined) return quoteMatch(text, start, search);
-  const from = Math.max(0, start - maskedLengthBeforeMatch);
-  const masked = maskSecrets(maskAs, text.slice(from), start - from + search.length + headLength);
+  if (start > maskedLengthMax)
+    return { description: 'the match is too far into the value to quote' };
+  const masked = maskSecrets(maskAs, text, start + search.length + headLength);
   const maskedStart = findMatch(masked, search);
   return maskedStart === -1
     ? { description: 'the match is hidden' }

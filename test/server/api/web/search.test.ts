@@ -65,13 +65,18 @@ test('an excerpt is one short line, and a reference to a Secret is not masked', 
 });
 
 test('a search masks the secrets around a match, also far into a value', () => {
-  const body = utf8(`${'filler\n'.repeat(5000)}TOKEN=abc\nhost=db\nSECRET=${'x'.repeat(7000)}end`);
+  const body = utf8(`${'filler\n'.repeat(2000)}TOKEN=abc\nhost=db\nSECRET=${'x'.repeat(7000)}end`);
   expect(searchBody(body, 'HOST', '/env')).toEqual({
     before: '…=(hidden) ',
     match: 'host',
     after: '=db SECRET=(hidden)',
   });
   expect(searchBody(body, 'end', '/env')).toEqual({ description: 'the match is hidden' });
+});
+
+test.each([1000, 10_000])('a search quotes nothing from a mapping of %i secrets', (count) => {
+  const body = utf8(`secrets:\n${'  name: value\n'.repeat(count)}  last: hunter2`);
+  expect(Object.keys(searchBody(body, 'last', '/config'))).toEqual(['description']);
 });
 
 test("a search masks a secret variable in Kubernetes' protobuf", () => {

@@ -26,7 +26,7 @@ export type ReportContext = {
   /** `null` for an operator. */
   readonly scope: ViewerScope | null;
   readonly connections: () => Iterable<ConnectionReport>;
-  readonly previewValue: (file: File) => string;
+  readonly previewValue: (path: string, file: File) => string;
 };
 
 /** Shortens text that a client supplied, to bound the size of a row. */

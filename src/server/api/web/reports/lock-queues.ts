@@ -97,7 +97,7 @@ export function toLockEntry(
       kind === 'http'
         ? { compare: 'changed', revision: file.changed }
         : { compare: 'created', revision: file.created },
-    value: previewValue(file),
+    value: previewValue(path, file),
     by: file.by ? formatClient(file.by) : '',
     sinceMs: file.by === null ? null : file.wallSeconds * 1000,
     lease: lease === undefined || scope?.maySeeLease(lease) === false ? null : lease.id,

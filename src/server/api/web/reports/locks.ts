@@ -13,7 +13,7 @@ import type { LockEntry, LockRow, Report, ReportQuery } from './types.ts';
 
 const toSearchTexts = (context: ReportContext, { path, file, token }: StoredEntry): string[] => [
   path,
-  context.previewValue(file),
+  context.previewValue(path, file),
   file.by ? formatClient(file.by) : '',
   String(token),
 ];

@@ -1,23 +1,29 @@
 import { decodeUtf8, limits } from '../../../../base/index.ts';
+import { isKubernetesSecret, maskSecrets, secretMask } from '../../../../core/secrets/index.ts';
 import { bodyLength, type File, isLoaded } from '../../../../core/tree/index.ts';
 import type { ValueLoader } from '../value-loader.ts';
 import { truncateText } from './context.ts';
 
-const formatValue = ({ body }: File): string =>
-  truncateText(decodeUtf8(body.subarray(0, 4 * limits.webReportTextMax + 1)));
+/** Reaches past the preview, where the text may show that its start is a secret. */
+const readBytes = 8 * limits.webReportTextMax;
 
-/** The first characters of values. A report that meets evicted ones runs again after `loadMissing`. */
+function formatValue(path: string, { body }: File): string {
+  const text = decodeUtf8(body.subarray(0, readBytes));
+  return isKubernetesSecret(text) ? secretMask : truncateText(maskSecrets(path, text));
+}
+
+/** The first characters of values, masked. A report that meets evicted ones runs again after `loadMissing`. */
 export class ValuePreviews {
   readonly #previewByEvictedFile = new WeakMap<File, string>();
-  readonly #filesAwaitingLoad = new Set<File>();
+  readonly #pathByFileToLoad = new Map<File, string>();
 
   get isComplete(): boolean {
-    return this.#filesAwaitingLoad.size === 0;
+    return this.#pathByFileToLoad.size === 0;
   }
 
-  readonly get = (file: File): string => {
-    const preview = isLoaded(file) ? formatValue(file) : this.#previewByEvictedFile.get(file);
-    if (preview === undefined) this.#filesAwaitingLoad.add(file);
+  readonly get = (path: string, file: File): string => {
+    const preview = isLoaded(file) ? formatValue(path, file) : this.#previewByEvictedFile.get(file);
+    if (preview === undefined) this.#pathByFileToLoad.set(file, path);
     return preview ?? '';
   };
 
@@ -31,8 +37,10 @@ export class ValuePreviews {
         // Find the damaged value by loading one at a time.
         if (error !== null && batch.length > 1) return loadBatch(0);
         for (const file of batch) {
-          this.#filesAwaitingLoad.delete(file);
-          this.#previewByEvictedFile.set(file, error === null ? formatValue(file) : '(unreadable)');
+          const path = this.#pathByFileToLoad.get(file) ?? '';
+          this.#pathByFileToLoad.delete(file);
+          const preview = error === null ? formatValue(path, file) : '(unreadable)';
+          this.#previewByEvictedFile.set(file, preview);
         }
         loadBatch(bytesMax);
       });
@@ -43,7 +51,7 @@ export class ValuePreviews {
   #peekMissing(bytesMax: number): File[] {
     const batch: File[] = [];
     let bytes = 0;
-    for (const file of this.#filesAwaitingLoad) {
+    for (const file of this.#pathByFileToLoad.keys()) {
       batch.push(file);
       bytes += bodyLength(file);
       if (bytes >= bytesMax) break;
