@@ -5,6 +5,7 @@
 import { render } from 'preact';
 import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
 import { BannerLine } from './banner.tsx';
+import { dropUnchangedDrafts } from './editing/drafts.ts';
 import type { BodyFormat } from './body.tsx';
 import { confirmSignOut, UnsavedFiles } from './editing/unsaved.tsx';
 import { DetailsPane } from './file.tsx';
@@ -106,6 +107,7 @@ function closeDeletedLists(): void {
 
 function select(path: string): void {
   if (path === model.selected && model.card !== null) return;
+  dropUnchangedDrafts(path);
   model.select(path);
   stream.send({ kind: 'look', path });
   setUrl(false);
@@ -146,6 +148,7 @@ function revealPath(path: string): void {
     if (model.getDirectory(directory) === undefined) openList(directoryList(directory));
   }
   linkedPath = path === '/' ? null : path;
+  dropUnchangedDrafts(path);
   model.select(path);
   stream.send({ kind: 'look', path });
 }

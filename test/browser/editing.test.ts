@@ -368,6 +368,18 @@ describe.runIf(hasBrowser)('the console', () => {
     expect([await readText('/gone/a'), await read('/gone/late')]).toEqual(['a', null]);
   });
 
+  test('closes an unchanged editor when the user leaves its file', async () => {
+    await set('/left/password', 'hunter2');
+    const page = await open('/left/password/');
+    await press(page, 'Edit');
+    await page.waitForSelector('#editor');
+    await navigate(page, '/left/');
+    await page.waitForSelector('#editor', { state: 'detached' });
+    await navigate(page, '/left/password/');
+    await page.waitForSelector('#selected > .secret');
+    expect(await page.locator('#editor').count()).toBe(0);
+  });
+
   test('shows no controls for writing to a read-only secret', async () => {
     await set('/readable/a', 'x');
     const reader = await open('/readable/a/', secrets.ro);

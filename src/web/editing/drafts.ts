@@ -37,6 +37,12 @@ export const drafts = new Map<string, Draft>();
 
 export const changedDrafts = () => [...drafts.values()].filter((draft) => draft.isChanged);
 
+/** Closes the other editors that have no changes, which would show their secrets on the next visit. */
+export function dropUnchangedDrafts(selectedPath: string): void {
+  for (const { path, isChanged, isInDoubt } of drafts.values())
+    if (!isChanged && !isInDoubt && path !== selectedPath) drafts.delete(path);
+}
+
 for (const { path, base, text } of JSON.parse(loadFromTab(storageKey) ?? '[]')) {
   const draft = new Draft(path, { ...base, bytes: fromBase64(base.bytes) });
   draft.text = text;
