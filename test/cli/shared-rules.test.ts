@@ -130,6 +130,16 @@ describe('the holders of a lock', () => {
     expect(rows.map(({ value, status }) => [value, status === 'holding'])).toEqual(expected);
   });
 
+  test('an etcd lock waits for an older one below it', async () => {
+    await etcd(48)('/etcd/outer/inner', 'holds');
+    await etcd(49)('/etcd/outer', 'waits');
+    expect(await listStates('/etcd/outer')).toEqual([waits, holds]);
+    expect(await listStates('/etcd/outer/31=')).toEqual([waits]);
+    expect(await readRows({ name: 'lock', subject: '/etcd/outer' })).toMatchObject([
+      { status: 'waiting' },
+    ]);
+  });
+
   test('the page masks a secret in the value of a holder', async () => {
     await plain('/masked/migration', 'postgres://app:hunter2@db');
     const rows = await readRows({ name: 'lock', subject: '/masked/migration' });

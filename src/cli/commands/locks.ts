@@ -15,7 +15,7 @@ export const locks: Subcommand = {
   help: `Prints one line for each holder and waiter, in queue order, for all locks below /lock or only for those at or below
 <name>. <name> is a path, a glob or a bare name, as in "doozer lock". Read-write locks and semaphores can have several
 holders. Elections are below /election, and the locks and elections of etcd clients below /etcd; "doozer locks /" reads
-the whole tree.
+the whole tree. Plain locks named DIR/read and DIR/write cannot be told from a read-write lock on DIR.
 
   FOR      how long ago the lock was requested
   PROCESS  the contents of the lock file; "doozer lock" writes the host name and process id

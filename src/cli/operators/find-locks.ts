@@ -2,6 +2,7 @@ import { ClusterError, type ErrorCode, noLease } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import {
   addToQueue,
+  blockEnclosingLocks,
   type LockQueue,
   listQueueGlobs,
   locateEntry,
@@ -46,6 +47,7 @@ export async function findLocks(
   for (const glob of [...queues.values()].flatMap(({ first }) => listQueueGlobs(first))) {
     if (belowGlob?.matches(glob as Path) !== true) await addReadable(glob);
   }
+  for (const { first } of queues.values()) blockEnclosingLocks(queues, first);
 
   return [...queues.values()]
     .filter(({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path))

@@ -66,10 +66,10 @@ function toPlainKind(directory: string): LockKind {
   return directory.startsWith('/election/') ? 'election' : 'lock';
 }
 
-/** Returns globs that match all entries of the same lock. */
+/** Returns globs that match all entries that can block the same lock. */
 export function listQueueGlobs({ kind, lock }: EntryPlacement): string[] {
   if (kind === 'http') return [];
-  if (kind === 'etcd') return [`${lock}/*`];
+  if (kind === 'etcd') return [`${lock}/**`];
   if (kind === 'read-write') return [`${lock}/read/0*`, `${lock}/write/0*`];
   return [lock === '/' ? '/0*' : `${lock}/0*`];
 }

@@ -9,6 +9,8 @@ export class LockQueue<Entry extends QueueEntry> {
   first: Entry;
   /** False if the files may be an ordinary sequence, such as a queue of jobs. */
   isInUse = false;
+  /** The oldest entry of the locks below this one, for which an etcd client waits too. */
+  nestedToken = Number.POSITIVE_INFINITY;
   #firstWriterToken = Number.POSITIVE_INFINITY;
 
   constructor(id: string, first: Entry) {
@@ -26,6 +28,7 @@ export class LockQueue<Entry extends QueueEntry> {
 
   /** The first entry holds the lock, and so do permits and every reader ahead of all writers. */
   isHeldBy(entry: Entry): boolean {
+    if (entry.token > this.nestedToken) return false;
     return entry === this.first || entry.token < this.#firstWriterToken || entry.hasPermit;
   }
 }
@@ -40,4 +43,16 @@ export function addToQueue<Entry extends QueueEntry>(
   const queue = queues.get(id) ?? new LockQueue(id, entry);
   queues.set(id, queue);
   queue.add(entry);
+}
+
+/** Call with the first entry of each queue, after all entries were added. */
+export function blockEnclosingLocks<Entry extends QueueEntry>(
+  queues: ReadonlyMap<string, LockQueue<Entry>>,
+  { kind, lock, token }: Entry,
+): void {
+  if (kind !== 'etcd') return;
+  for (let end = lock.lastIndexOf('/'); end > 0; end = lock.lastIndexOf('/', end - 1)) {
+    const enclosing = queues.get(lock.slice(0, end));
+    if (enclosing !== undefined) enclosing.nestedToken = Math.min(enclosing.nestedToken, token);
+  }
 }

@@ -136,7 +136,7 @@ export const renderLocks = (context: PageContext, report: ReportOf<'locks'> | nu
         style: 'fill',
         cell: ({ holder, holders }) => (
           <>
-            {renderHolder(holder)}
+            {holders === 0 ? 'none: it waits for a lock below it' : renderHolder(holder)}
             {holders > 1 && ` and ${formatNumber(holders - 1)} more`}
           </>
         ),

@@ -2,6 +2,7 @@
 import { must, noLease } from '../../../../base/index.ts';
 import {
   addToQueue,
+  blockEnclosingLocks,
   type EntryPlacement,
   type LockQueue,
   listQueueGlobs,
@@ -40,6 +41,7 @@ export function* scanLocks(context: ReportContext): Scan<Locks> {
     });
   for (const [id, { first, isInUse }] of locks) {
     yield 1;
+    blockEnclosingLocks(locks, first);
     if (!isInUse) locks.delete(id);
     else if (first.kind !== 'etcd' && !first.path.startsWith(`${locksDirectory}/`))
       for (const glob of listQueueGlobs(first)) yield* addUnleased(glob);
