@@ -150,7 +150,12 @@ it('closes stalled clients, but waits for a slow service', async () => {
   });
   directory.serve('web', [own]);
   const initialFinish = finish;
-  const answer = sendRequest(port, 'web.localhost');
+  // On a busy machine, this client too can take longer than the timeout to send its request.
+  const send = () =>
+    sendRequest(port, 'web.localhost').catch((error) =>
+      finish === initialFinish ? send() : Promise.reject(error),
+    );
+  const answer = send();
   await eventually(() => expect(finish).not.toBe(initialFinish));
   const part = 'POST / HTTP/1.1\r\nHost: web.localhost\r\nContent-Length: 3\r\n\r\na';
   // Both connections time out, although the service has had its request for longer.
