@@ -5,8 +5,8 @@
 import { render } from 'preact';
 import type { ReportQuery, WebMessage } from '../server/api/web/page-types/index.ts';
 import { BannerLine } from './banner.tsx';
-import { dropUnchangedDrafts } from './editing/drafts.ts';
 import type { BodyFormat } from './body.tsx';
+import { dropUnchangedDrafts } from './editing/drafts.ts';
 import { confirmSignOut, UnsavedFiles } from './editing/unsaved.tsx';
 import { DetailsPane } from './file.tsx';
 import { formatDuration, formatNumber } from './format.ts';

@@ -43,7 +43,7 @@ export async function createFetch(env: Env): Promise<Fetch> {
       dispatcher,
     };
     try {
-      return (await undici.fetch(url, options)) as unknown as Response;
+      return await undici.fetch(url, options);
     } catch (error) {
       throw proxy === null ? error : new ProxyFailure(proxy, error);
     }
