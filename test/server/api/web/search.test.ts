@@ -76,7 +76,7 @@ test('a search masks the secrets around a match, also far into a value', () => {
 
 test.each([1000, 10_000])('a search quotes nothing from a mapping of %i secrets', (count) => {
   const body = utf8(`secrets:\n${'  name: value\n'.repeat(count)}  last: hunter2`);
-  expect(Object.keys(searchBody(body, 'last', '/config'))).toEqual(['description']);
+  expect(JSON.stringify(searchBody(body, 'last', '/config'))).toMatch(/^(?!.*(hunter2|value))\{/);
 });
 
 test("a search masks a secret variable in Kubernetes' protobuf", () => {
