@@ -95,7 +95,7 @@ function findValue(text: string, { name, nameStart, isNameQuoted, valueStart }: 
 export function findSecretFields(text: string): Span[] {
   const fieldStart = /(?<![\w.-])([\w.-]+)(\\?["'])?[ \t]*(?:=>|:=|=|:(?!\/\/))[ \t]*/g;
   const word = /\\?["']?([\w+/.-]*={0,2})/y;
-  const lineBreak = /[\r\n]\s{0,80}(?="[^"\r\n]{0,200}"\s{0,80}[,}])/y;
+  const lineBreak = /[\r\n]\s{0,80}(?="[^"\r\n]*"\s{0,80}[,}])/y;
   const readWord = (at: number): Span => {
     word.lastIndex = at;
     const length = word.exec(text)?.[1]?.length ?? 0;

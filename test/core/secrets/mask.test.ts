@@ -82,6 +82,11 @@ test('masks a password that the end of an excerpt cuts', () => {
   expect(maskSecrets('/url', 'redis://a:hunter2@cache', 13)).toBe('redis://a:(hidden)');
 });
 
+test('masks a long JSON value on the line after its name', () => {
+  const text = `{"password":\n"${'x'.repeat(300)}"}`;
+  expect(maskSecrets('/config', text)).toBe('{"password":\n"(hidden)"}');
+});
+
 test('marks the secrets that changed between two versions', () => {
   expect(maskVersions('/env', ['TOKEN=a\nSECRET=b', 'TOKEN=a\nSECRET=c'])).toEqual([
     'TOKEN=(hidden)\nSECRET=(hidden)',
@@ -91,7 +96,18 @@ test('marks the secrets that changed between two versions', () => {
 
 // Quadratic time would exceed the test's timeout.
 test('masks long repetitions of the parts that start a search', () => {
-  const parts = ['a', ' ', 'key=', 'token:\n ', 'secrets:["', '://a:', ':a', 'eyJ', 'eyJa.'];
+  const parts = [
+    'a',
+    ' ',
+    'key=',
+    'token:\n ',
+    'secrets:["',
+    '://a:',
+    ':a',
+    'eyJ',
+    'eyJa.',
+    '"a":\n"',
+  ];
   for (const part of parts) {
     const text = `x${part.repeat(2 ** 19 / part.length)} ://a:hunter2@b`;
     expect(maskSecrets('/key', text).includes('hunter2'), part).toBe(false);
