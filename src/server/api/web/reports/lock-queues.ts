@@ -40,7 +40,8 @@ export function* scanLocks(context: ReportContext): Scan<Locks> {
       if (file.lease === noLease) addFile(context, locks, path, file);
     });
   for (const [id, { first, isInUse }] of locks) {
-    yield 1;
+    // Each ancestor of an etcd lock is looked up.
+    yield 1 + (first.lock.length >>> 6);
     blockEnclosingLocks(locks, first);
     if (!isInUse) locks.delete(id);
     else if (first.kind !== 'etcd' && !first.path.startsWith(`${locksDirectory}/`))
