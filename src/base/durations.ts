@@ -34,3 +34,6 @@ export function parseDuration(text: string): number | null {
   }
   return ms < longestMs ? sign * ms : null;
 }
+
+/** A timer with a longer delay would fire at once. */
+export const timerMsMax: number = 2 ** 31 - 1;

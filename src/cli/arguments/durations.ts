@@ -1,9 +1,6 @@
-import { limits, parseDuration, truncateForMessage } from '../../base/index.ts';
+import { limits, parseDuration, timerMsMax, truncateForMessage } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { lastGiven, type ParsedFlags } from './flags.ts';
-
-/** A timer with a longer delay would fire at once. */
-export const timerMsMax = 2 ** 31 - 1;
 
 const hourMs = 3_600_000;
 /** Formats a duration, for example as `24 h`, `5 s`, `1.5 s` or `250 ms`. */

@@ -1,7 +1,7 @@
-import { ClusterError, limits, majority, type NodeId } from '../../base/index.ts';
+import { ClusterError, limits, majority, type NodeId, timerMsMax } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
-import { durationText, timerMsMax } from '../arguments/durations.ts';
+import { durationText } from '../arguments/durations.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { withNodeClient } from './survey.ts';

@@ -1,8 +1,7 @@
 // Implements `--env-from`: follows directories in the cluster and reports them as variables.
 import type { VariableSource } from '../../agent/supervisor/index.ts';
-import { limits, truncateForMessage } from '../../base/index.ts';
+import { limits, timerMsMax, truncateForMessage } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { timerMsMax } from '../arguments/durations.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClusterPath } from '../files/listing.ts';

@@ -1,4 +1,4 @@
-import { ClusterError, errorMessage, isBytes, limits, utf8 } from '../../base/index.ts';
+import { ClusterError, errorMessage, isBytes, limits, timerMsMax, utf8 } from '../../base/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { decodeRequests, encodeRequests, type NativeRequest } from '../../protocol/native/index.ts';
 import { noSessionFields } from '../transport/session.ts';
@@ -36,9 +36,6 @@ export function checkFunction(value: unknown, name: string): void {
   if (typeof value !== 'function')
     throw new TypeError(`The ${name} must be a function, not ${typeof value}`);
 }
-
-/** The longest delay that a timer supports, about 24 days. */
-const timerMsMax = 2 ** 31 - 1;
 
 /** Returns `ms` if it is a valid timer delay. @throws RangeError. */
 export function checkDuration(ms: number, name: string): number {

@@ -1,4 +1,4 @@
-import { ClusterError, type Prng } from '../../base/index.ts';
+import { ClusterError, type Prng, timerMsMax } from '../../base/index.ts';
 import {
   type Endpoint,
   type ServiceFile,
@@ -202,8 +202,6 @@ class FollowedService implements Service {
 
 /** The delay before retrying a rejected read. */
 const rereadDelayMs = 5000;
-/** The longest delay that a timer supports. */
-const timerMsMax = 2 ** 31 - 1;
 
 /** Picks a random item in proportion to its weight, or returns `null` if there is none. */
 export function pickByWeight<T extends Pick<Endpoint, 'weight'>>(

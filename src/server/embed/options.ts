@@ -1,7 +1,7 @@
 // Checks the types of the options of `startNode`. The rules that it shares with `doozerd` are in daemon/config.
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { isAbortSignal, optionHint } from '../../base/index.ts';
+import { isAbortSignal, optionHint, timerMsMax } from '../../base/index.ts';
 import { parseAdvertisedAddress } from '../../client/discovery/index.ts';
 import {
   type OptionFrontEnd,
@@ -14,8 +14,6 @@ import type { EmbeddedNodeConfig } from './messages.ts';
 import type { StartNodeOptions } from './types.ts';
 
 const copier = new URL('./node-copier.js', import.meta.url);
-/** The longest delay of a timer. */
-const timerMsMax = 2 ** 31 - 1;
 
 type OptionType = OptionSpec['type'] | 'function' | 'object' | 'signal';
 

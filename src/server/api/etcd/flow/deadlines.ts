@@ -1,10 +1,10 @@
+import { timerMsMax } from '../../../../base/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { EtcdCall } from '../call.ts';
 import { deadlineError } from '../errors.ts';
 
 /** Each check visits all calls of the connection. */
 const checkIntervalMsMin = 50;
-const timerMsMax = 2 ** 31 - 1;
 /** Lets the client's own timer fire first, because Go reports a truncated response as an internal error. */
 const respondingGraceMs = 1000;
 
