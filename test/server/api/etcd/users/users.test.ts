@@ -1,5 +1,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { emptyMembership } from '../../../../../src/base/index.ts';
 import { connect } from '../../../../../src/client/connect/index.ts';
+import { encodeStartsReport } from '../../../../../src/protocol/index.ts';
 import { allocateInitialMembers } from '../../../../../src/server/daemon/index.ts';
 import { startProgram } from '../../../../cli/program.ts';
 import { nodeTls, pemFiles } from '../../../../support/certificates.ts';
@@ -145,8 +147,14 @@ it('closes the peer link that a non-member has opened before auth enable', async
   const client = await connect({ addresses: [node.daemon.address] });
   const id = await client.self();
   await client.close();
+  outsider.report = encodeStartsReport({
+    ...{ own: [], yours: null, waitingElsewhere: null },
+    ...{ isElsewhere: false, isOlderCopy: false, isInDoubt: false, isWaiting: false },
+    ...{ term: 0, membershipAt: { term: 0, index: 0 }, membership: emptyMembership },
+  });
   outsider.links.setPeers(new Map([[id, node.daemon.address]]));
-  await until(() => outsider.links.connectedPeers().length === 1);
+  await until(() => node.log.some((line) => line.includes(nodeB) && line.includes('link up')));
+  expect(outsider.links.connectedPeers()).toEqual([id]);
   await enableAuth(node.grpc());
   await until(() => outsider.links.lastErrorFor(id)?.includes('authentication is enabled'));
   expect(outsider.links.connectedPeers()).toEqual([]);
