@@ -189,4 +189,11 @@ export const etcdAction: BinaryCodec<EtcdAction> = oneOf({
   importFinish: kind(10, { importId: whole, revision: integer }),
   auth: kind(20, { change: authChange }),
   importFinishWithAuth: kind(21, { importId: whole, revision: integer, auth: importedAuth }),
+  mirrorClaim: kind(40, {}),
+  mirrorStart: kind(41, { importId: whole, revision: integer, record: text }),
+  mirrorRecord: kind(42, { importId: whole, record: orNull(text) }),
+  mirrorChanges: kind(43, { importId: whole, keys: list(importedKey) }),
+  mirrorLease: kind(44, { importId: whole, id: lease, ttlSeconds: integer }),
+  mirrorAuth: kind(45, { importId: whole, auth: importedAuth }),
+  mirrorOpen: kind(46, { importId: whole, revision: integer }),
 });

@@ -87,7 +87,7 @@ function obstacleBanner(now: LiveStatus): Banner | null {
   if (obstacle === null) return silenceBanner(now);
   const { name, blocks, cause } = obstacle;
   if (name === 'no-leader') return noLeaderBanner(now);
-  const isServing = blocks === 'new-data' || blocks === 'etcd';
+  const isServing = blocks === 'new-data' || blocks === 'etcd' || blocks === 'etcd-writes';
   const banner: Banner = {
     tone: blocks === 'all' || blocks === 'cluster' ? 'bad' : 'warn',
     title: `This node ${isServing ? 'rejects some requests' : 'is not ready'}: ${name.replaceAll('-', ' ')}.`,

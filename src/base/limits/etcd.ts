@@ -148,6 +148,14 @@ export const etcdLimits = {
   etcdDeleteKeyBytesMax: 8 * mib,
   /** The keys that one entry of an etcd import writes or removes. With more, it is rejected. */
   etcdImportKeysMax: 2000,
+  /** How often the command that follows etcd copies leases and users, and reports its lag. */
+  etcdMirrorCheckMs: 5000,
+  /** After this time without a report, a waiting command takes over. */
+  etcdMirrorSilenceMs: 15_000,
+  /** A mirror that is older raises an alarm. */
+  etcdMirrorLagMsMax: 60_000,
+  /** The size of that report. */
+  etcdMirrorRecordBytesMax: 16 * kib,
   /** The users of the etcd API, and separately its roles. Further ones are rejected. */
   etcdUsersOrRolesMax: 10_000,
   /** The name of a user or role, in which a byte that a path cannot contain counts three times. A longer one is rejected. */

@@ -17,6 +17,8 @@ export {
   formatRestartAdvice,
   listVotersInAlarm,
 } from './cluster-evaluation.ts';
+export type { MirrorRecord, MirrorStatus } from './etcd-mirror.ts';
+export { checkMirror, evaluateMirror, parseMirrorRecord } from './etcd-mirror.ts';
 export type { NodeCapability, Obstacle } from './node-evaluation.ts';
 export {
   evaluateNode,

@@ -18,6 +18,7 @@ export type NodeFacts = {
   readonly unresponsiveMs: number;
   readonly isCertificateExpired: boolean;
   readonly isImporting: boolean;
+  readonly isEtcdMirror: boolean;
   /** True if the etcd port does not admit calls yet. */
   readonly isEtcdStarting: boolean;
   readonly isRepairingValues: boolean;
@@ -35,6 +36,7 @@ export type NodeFacts = {
  * - `freshness`: as `cluster`, but normally so brief that requests wait instead of failing.
  * - `new-clients`: new connections. Existing ones are still served.
  * - `etcd`: every call of the etcd API.
+ * - `etcd-writes`: etcd's writes and keep-alives. This is intended, so it raises no alarm.
  * - `some-values`: requests for the values that are damaged.
  * - `new-data`: writes that add data. The node stays ready, so that deletes can reach it.
  */
@@ -44,6 +46,7 @@ export type BlockedScope =
   | 'freshness'
   | 'new-clients'
   | 'etcd'
+  | 'etcd-writes'
   | 'some-values'
   | 'new-data';
 
@@ -192,6 +195,13 @@ const conditions: readonly ObstacleRule[] = [
     cause: 'the data has reached the disk quota: writes that add data are rejected',
     next: freeQuota,
   },
+  {
+    name: 'etcd-mirror',
+    blocks: 'etcd-writes',
+    applies: ({ isEtcdMirror }) => isEtcdMirror,
+    cause: 'the etcd keys are a read-only mirror of a running etcd',
+    next: () => 'write to etcd, or replace it: `doozer etcd import --cut-over ENDPOINTS`',
+  },
 ];
 
 /**
@@ -222,7 +232,11 @@ const needs = {
   /** May clients be routed to the node? */
   ready: ['all', 'cluster', 'freshness', 'new-clients', 'some-values'],
   /** May etcd clients be routed to the node? */
-  etcdReady: ['all', 'cluster', 'freshness', 'new-clients', 'etcd'],
+  etcdReady: ['all', 'cluster', 'freshness', 'new-clients', 'etcd', 'etcd-writes'],
+  /** Has the node finished starting its etcd API? */
+  etcdStarted: ['all', 'cluster', 'freshness', 'new-clients', 'etcd'],
+  /** Does the node admit every kind of etcd call? */
+  etcdCalls: ['all', 'etcd', 'etcd-writes'],
   /** Can the node serve etcd reads from its own state? */
   etcdLocalReads: ['all', 'etcd'],
   /** Can a request that needs the cluster succeed? */

@@ -46,6 +46,7 @@ export {
   errorFile,
   etcdAuthDirectory,
   etcdDigestFile,
+  etcdMirrorFile,
   etcdSourceFile,
   heldKeysFile,
   isInKeys,

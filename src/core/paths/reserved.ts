@@ -37,6 +37,8 @@ export const epochFile: Path = path('/ctl/epoch');
 /** Describes the etcd snapshot from which the cluster was bootstrapped. */
 export const etcdSourceFile: Path = path('/ctl/etcd-source');
 export const etcdDigestFile: Path = path('/ctl/etcd-digest');
+/** Exists while the cluster mirrors a running etcd. */
+export const etcdMirrorFile: Path = path('/ctl/etcd-mirror');
 export const errorFile: Path = path('/ctl/err');
 /** Only operators can read /ctl/access and /ctl/seen. */
 export const accessDirectory: Path = path('/ctl/access');

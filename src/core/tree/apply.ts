@@ -23,8 +23,10 @@ import { takeKeys } from './commands/take-keys.ts';
 import { applyTransaction } from './commands/transaction.ts';
 import { Draft } from './draft.ts';
 import { applyEtcdAction } from './etcd/apply.ts';
+import { isMirroredLease } from './etcd/mirror-state.ts';
+import { mirrorIsReadOnly } from './etcd/native-writes.ts';
 import { compactToLimit } from './etcd/state.ts';
-import type { EtcdAction, EtcdOutcome } from './etcd/types.ts';
+import { type EtcdAction, type EtcdOutcome, isMirrorAction } from './etcd/types.ts';
 import { noLeasedFiles } from './lease.ts';
 import {
   hasLeaseCapacity,
@@ -47,6 +49,7 @@ import {
   diskValuesVersion,
   type Event,
   enqueueVersion,
+  etcdMirrorVersion,
   etcdUsersVersion,
   etcdVersion,
   leaseReserveVersion,
@@ -131,8 +134,11 @@ function applyEnvelope(
   return finishCommand(draft, state, change, envelope, outcome);
 }
 
-const getFirstVersion = ({ kind }: EtcdAction): number =>
-  kind === 'dropHistory' ? diskValuesVersion : etcdVersion;
+function getFirstVersion(action: EtcdAction): number {
+  if (action.kind === 'txn') return etcdVersion;
+  if (isMirrorAction(action)) return etcdMirrorVersion;
+  return action.kind === 'dropHistory' ? diskValuesVersion : etcdVersion;
+}
 
 type SteppedCommand = Extract<Command, { kind: 'etcd' | 'transaction' | 'revoke' | 'expire' }>;
 
@@ -331,7 +337,7 @@ function applyCommand(
       draft.nop();
       return applied(draft);
     case 'deleteTree':
-      return deleteTreeStep(draft, state.limits, command);
+      return deleteTreeStep(draft, state, command);
     case 'takeKeys':
       return takeKeys(draft, state, command);
     case 'grant':
@@ -429,6 +435,8 @@ function* revoke(draft: Draft, state: TreeState, lease: LeaseId): Steps<Reply> {
     const { detail, code } = noSuchLease(lease);
     return refuseWithoutNote(state, code, detail);
   }
+  if (isMirroredLease(state, lease))
+    return refuseWithoutNote(state, mirrorIsReadOnly.code, mirrorIsReadOnly.detail);
   yield* draft.endLease(lease);
   return applied(draft);
 }
@@ -447,7 +455,8 @@ function* expire(
     const reason = `The leader of term ${term} is none in term ${change.term}`;
     return refuseWithoutNote(state, 'ERR_BAD_ARGUMENT', reason);
   }
-  for (const id of leases) if (draft.lease(id) !== undefined) yield* draft.endLease(id);
+  for (const id of leases)
+    if (draft.lease(id) !== undefined && !isMirroredLease(state, id)) yield* draft.endLease(id);
   return applied(draft);
 }
 
@@ -466,7 +475,7 @@ function checkpoint(
     const lease = draft.lease(id);
     const deadline = (now + leftMs) as ClusterTime;
     if (lease !== undefined && deadline > (lease.deadline ?? -1))
-      draft.setDeadline(lease, deadline);
+      draft.setLeaseTimes(lease, lease.lengthMs, deadline);
   }
   return applied(draft);
 }

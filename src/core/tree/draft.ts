@@ -10,6 +10,7 @@ import {
 } from '../../base/index.ts';
 import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
+import { isEtcdMirror } from './etcd/mirror-state.ts';
 import { scanSort } from './etcd/sort.ts';
 import {
   compactToLimit,
@@ -72,6 +73,7 @@ export class Draft {
   etcd: EtcdState | null;
   mayUseAnyLease = false;
   readonly #etcdBefore: EtcdState | null;
+  readonly #isEtcdMirror: boolean;
   #retainedEtcdRevision: number | undefined;
   #events: Event[] | null = null;
   #nativeFiles: PathMap<File>;
@@ -104,6 +106,7 @@ export class Draft {
     this.leaseCounts = state.leaseCounts;
     this.etcd = state.etcd;
     this.#etcdBefore = state.etcd;
+    this.#isEtcdMirror = isEtcdMirror(state);
     this.#authorship = authorship;
     this.#files = files;
     this.#nativeFiles = files.native;
@@ -266,8 +269,8 @@ export class Draft {
     this.#mutableLeasesDigest().addDigest(leaseDigest(lease));
   }
 
-  setDeadline(old: Lease, deadline: ClusterTime): void {
-    const { id, lengthMs, owner, address, files, session } = old;
+  setLeaseTimes(old: Lease, lengthMs: number, deadline: ClusterTime | null): void {
+    const { id, owner, address, files, session } = old;
     const lease = { id, lengthMs, deadline, owner, address, files, session };
     const sum = this.#mutableLeasesDigest();
     sum.subtractDigest(leaseDigest(old));
@@ -360,7 +363,7 @@ export class Draft {
     if (old.lease !== noLease) this.#detachFromLease(path, old, old.lease);
     if (this.etcd === null || !isEtcdFile(old)) return;
     this.#etcdFiles = this.#etcdFiles.without(old.key);
-    const update = this.etcd.importId === 0 ? withChange : withKey;
+    const update = this.etcd.importId === 0 || this.#isEtcdMirror ? withChange : withKey;
     this.etcd = update(this.etcd, createTombstone(old.key, this.#etcdRevision), old);
   }
 

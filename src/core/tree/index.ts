@@ -49,6 +49,7 @@ export {
   type EtcdRequestLimits,
   getEtcdRequestLimits,
 } from './etcd/limits.ts';
+export { hasEtcdImport, isEtcdLoading, isEtcdMirror } from './etcd/mirror-state.ts';
 export { scanEtcdDecision } from './etcd/plan.ts';
 export {
   checkEtcdRevision,
@@ -78,7 +79,7 @@ export type {
   EtcdReason,
   EtcdTxn,
 } from './etcd/types.ts';
-export { etcdLimitReasons } from './etcd/types.ts';
+export { etcdLimitReasons, isMirrorAction } from './etcd/types.ts';
 export type { ValueBatch, ValueScan } from './etcd/value-scans.ts';
 export { type EtcdFile, type EtcdVersion, isEtcdFile } from './etcd/version.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
@@ -176,6 +177,7 @@ export {
   deleteTreeVersion,
   diskValuesVersion,
   enqueueVersion,
+  etcdMirrorVersion,
   etcdUsersVersion,
   etcdVersion,
   largeEtcdRequestsVersion,

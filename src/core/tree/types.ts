@@ -223,6 +223,8 @@ export const etcdUsersVersion = 5;
 export const changeTagsVersion = 6;
 /** The behaviour version from which every member stores an etcd key once, so that it counts less. */
 export const compactKeysVersion = 6;
+/** The behaviour version that added mirrors of a running etcd. */
+export const etcdMirrorVersion = 6;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 6;
 

@@ -144,7 +144,10 @@ function etcdGrowth(etcd: EtcdState, action: EtcdAction | EtcdOperation): number
       // Operators must be able to withdraw access at the quota.
       return addsAuthData(action.change) ? overheadBytes.file + 2 * smallValueBytes : 0;
     case 'importKeys':
+    case 'mirrorChanges':
       return action.keys.reduce((bytes, key) => bytes + keyGrowth(etcd, key), 0);
+    case 'mirrorLease':
+      return action.ttlSeconds === 0 ? 0 : overheadBytes.lease + overheadBytes.etcdLease;
     case 'grant':
     case 'importLease':
       return overheadBytes.lease + overheadBytes.etcdLease;

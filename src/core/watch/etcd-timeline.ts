@@ -3,6 +3,7 @@ import {
   type Author,
   type Authorship,
   type Event,
+  isEtcdLoading,
   noAuthorship,
   type TreeState,
 } from '../tree/index.ts';
@@ -91,11 +92,12 @@ export class EtcdTimeline {
     const { etcd } = state;
     if (etcd === null) return;
     const step = etcd.revision - (this.#treeRevisions.endIndex - 1);
-    if (step === 0 && etcd.importId === 0) return;
+    if (step === 0 && !isEtcdLoading(state)) return;
     const first = events[0];
     // The API was enabled, or an import is replacing the keys.
-    if (step !== 1 || first === undefined) return this.resetTo(state);
     const { history, revision } = etcd;
+    if (step !== 1 || first === undefined || history.endPosition === history.startPosition)
+      return this.resetTo(state);
     if (events.length > 1 && events.length !== history.endPosition - history.findPosition(revision))
       this.lastMixedRevision = revision;
     this.#append(state.revision, first, tag);

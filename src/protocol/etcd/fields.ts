@@ -8,7 +8,7 @@ export type Fields = Record<string, unknown>;
 export const clamp = (value: number): number =>
   Math.max(-Number.MAX_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value));
 
-/** Bounds the work of decoding one request. Responses are decoded only by tests and are exempt. */
+/** Bounds the work of decoding one request. Responses are exempt, because no node decodes them. */
 export class DecodeBudget {
   #fieldsLeft: number;
 

@@ -426,6 +426,17 @@ export type NodeHealth = {
   readonly timeoutScale?: number | null;
   /** `null` without a data directory. */
   readonly directoryUsage?: DirectoryUsage | null;
+  /** `null` unless the cluster mirrors a running etcd. */
+  readonly etcdMirror?: {
+    /** etcd's endpoints, separated by commas. */
+    readonly source: string;
+    /** The revisions that etcd had reported and the mirror lacks. */
+    readonly lagRevisions: number;
+    /** The time since the mirror was last known to be complete. */
+    readonly lagMs: number;
+    /** Why the mirror is not being updated, if that is known. */
+    readonly problem: string | null;
+  } | null;
 };
 
 /** The disk space of a node by its use. All parts but `heldBytes` add up to `dataBytes`. */

@@ -393,6 +393,10 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
       otherBytes: whole,
     }),
   ),
+  etcdMirror: sinceVersion(
+    13,
+    record({ source: text, lagRevisions: whole, lagMs: whole, problem: orNull(text) }),
+  ),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -408,6 +412,7 @@ export const health: MsgpackCodec<NodeHealth> = {
       program: null,
       timeoutScale: null,
       directoryUsage: null,
+      etcdMirror: null,
       ...value,
     }),
 };

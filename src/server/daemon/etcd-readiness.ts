@@ -25,7 +25,7 @@ export async function waitForEtcd(
     const { node, server } = instance;
     const { etcd, files, membership } = node.view();
     const obstacles = server.obstacles(etcd === null || node.stateAgeMs() === null);
-    if (firstObstacle(obstacles, 'etcdReady') === null) {
+    if (firstObstacle(obstacles, 'etcdStarted') === null) {
       servingSinceMs ??= clock.now();
       const hasFinalRole = isVoter(membership, node.id) || membership.parked.includes(node.id);
       const isListed = hasFinalRole && files.has(nodeFile(node.id, 'etcd'));

@@ -9,7 +9,9 @@ import {
   type EtcdAction,
   type EtcdOperation,
   enqueueVersion,
+  etcdMirrorVersion,
   etcdUsersVersion,
+  isMirrorAction,
   largeEtcdRequestsVersion,
 } from '../../core/tree/index.ts';
 
@@ -58,6 +60,11 @@ export function checkVersion(command: Command, behaviourVersion: number): Cluste
     return new ClusterError(
       'ERR_UNKNOWN_VERB',
       'This cluster cannot have users and roles until `doozer finish-upgrade` is run',
+    );
+  if (behaviourVersion < etcdMirrorVersion && kind === 'etcd' && isMirrorAction(command.action))
+    return new ClusterError(
+      'ERR_UNKNOWN_VERB',
+      'This cluster cannot follow etcd until `doozer finish-upgrade` is run',
     );
   if (kind === 'deleteTree' && behaviourVersion < deleteTreeVersion)
     return upgradeNotFinished('delete a subtree');
@@ -129,6 +136,10 @@ function etcdGrows(action: EtcdAction | EtcdOperation): boolean {
     case 'importLease':
     case 'importKeys':
       return true;
+    case 'mirrorChanges':
+      return action.keys.some(({ version }) => version > 0);
+    case 'mirrorLease':
+      return action.ttlSeconds > 0;
     case 'auth':
       return addsAuthData(action.change);
     case 'txn':

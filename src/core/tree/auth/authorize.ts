@@ -18,13 +18,12 @@ export const isEtcdAuthEnabled = (state: Pick<TreeState, 'etcd'>): boolean =>
   getEtcdAuth(state).tokenKey !== null;
 
 export const changesEtcdAuth = (command: Command): boolean =>
-  command.kind === 'etcd' &&
-  (command.action.kind === 'auth' || command.action.kind === 'importFinishWithAuth');
+  command.kind === 'etcd' && (command.action.kind === 'auth' || 'auth' in command.action);
 
 export function enablesEtcdAuth(command: Command): boolean {
   if (command.kind !== 'etcd') return false;
   const { action } = command;
-  if (action.kind === 'importFinishWithAuth') return action.auth.tokenKey !== null;
+  if ('auth' in action) return action.auth.tokenKey !== null;
   return action.kind === 'auth' && action.change.kind === 'enable';
 }
 

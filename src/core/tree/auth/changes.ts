@@ -20,6 +20,7 @@ import {
   type EtcdAuth,
   type EtcdPermission,
   type EtcdUser,
+  emptyEtcdAuth,
   type ImportedAuth,
   type Named,
   rootName,
@@ -55,6 +56,28 @@ export function* importAuth(
   );
   const revision = Math.max(auth.revision + 1, imported.revision);
   const next = yield* applyUpdate(draft, auth, { ...imported, users, tokenKey, revision });
+  return typeof next === 'string' || tokenKey === null ? next : (checkRootUser(next) ?? next);
+}
+
+/** Replaces all users and roles. Tokens stay valid while authentication stays enabled. */
+export function* replaceAuth(
+  draft: Draft,
+  auth: EtcdAuth,
+  imported: ImportedAuth,
+): Steps<EtcdAuth | AuthReason> {
+  for (const [old, kept, toPath] of [
+    [auth.users, imported.users, userFile],
+    [auth.roles, imported.roles, roleFile],
+  ] as const) {
+    const keptNames = new Set(kept.map(({ name }) => name));
+    for (const { name } of old) {
+      if (!keptNames.has(name)) draft.delete(toPath(name));
+      yield;
+    }
+  }
+  const tokenKey = imported.tokenKey === null ? null : (auth.tokenKey ?? imported.tokenKey);
+  const revision = Math.max(auth.revision + 1, imported.revision);
+  const next = yield* applyUpdate(draft, emptyEtcdAuth, { ...imported, tokenKey, revision });
   return typeof next === 'string' || tokenKey === null ? next : (checkRootUser(next) ?? next);
 }
 

@@ -12,9 +12,10 @@ import {
 } from '../../paths/index.ts';
 import type { Draft } from '../draft.ts';
 import { checkNotImporting } from '../etcd/native-writes.ts';
+import type { TreeState } from '../state.ts';
 import type { FileMap } from '../storage/file-map.ts';
 import { bodyLength } from '../storage/stored.ts';
-import type { Command, File, Reply, TreeLimits } from '../types.ts';
+import type { Command, File, Reply } from '../types.ts';
 import { badMutation, type Refusal } from './guards.ts';
 
 type DeleteTree = Extract<Command, { kind: 'deleteTree' }>;
@@ -28,16 +29,16 @@ const isInControl = (path: Path): boolean =>
 /** Applies one step, or returns a refusal and leaves the draft unchanged. */
 export function deleteTreeStep(
   draft: Draft,
-  { transactionOperationsMax }: TreeLimits,
+  state: TreeState,
   command: DeleteTree,
 ): Reply | Refusal {
   if (isInControl(command.path)) {
     return badMutation(`"${command.path}" is managed by the cluster and cannot be deleted`);
   }
   // A subtree that one transaction could delete is deleted atomically, however large its values.
-  const filesMin = command.from === null ? transactionOperationsMax : 0;
+  const filesMin = command.from === null ? state.limits.transactionOperationsMax : 0;
   const { paths, found, kept, firstKept, next } = selectFiles(draft.files, command, filesMin);
-  const importing = draft.etcd === null ? null : checkNotImporting(draft.etcd);
+  const importing = checkNotImporting(state);
   if (importing !== null && paths.some(isInEtcd)) return importing;
   draft.deleteAll(paths, found);
   return { kind: 'deleted', revision: draft.revision, count: paths.length, kept, firstKept, next };

@@ -11,7 +11,12 @@ import {
 import { isInEtcd, isInSlots, type Path, parsePath, sequencePath } from '../../paths/index.ts';
 import { checkNotAuthFile } from '../auth/write-guard.ts';
 import type { Draft } from '../draft.ts';
-import { checkEtcdFile, checkNotImporting, etcdFileLimits } from '../etcd/native-writes.ts';
+import {
+  checkEtcdFile,
+  checkNotImporting,
+  checkNotMirrorFile,
+  etcdFileLimits,
+} from '../etcd/native-writes.ts';
 import { checkNotKeySpace } from '../keys.ts';
 import { checkSlot } from '../slots.ts';
 import type { TreeState } from '../state.ts';
@@ -65,8 +70,9 @@ function put(
     checkSlot(draft, state, path, body) ??
     checkNotKeySpace(state, path) ??
     checkNotAuthFile(state, path, 'set') ??
+    checkNotMirrorFile(state, path) ??
     (lease === 'kept' ? null : checkLease(draft, limits, path, old, lease)) ??
-    (etcd === null ? null : checkEtcdFile(etcd, path, lease === 'kept' ? noLease : lease));
+    (etcd === null ? null : checkEtcdFile(state, etcd, path, lease === 'kept' ? noLease : lease));
   if (refusal === null) draft.set(path, body, lease === 'kept' ? old?.lease : lease, old);
   return refusal;
 }
@@ -79,7 +85,8 @@ function remove(draft: Draft, state: TreeState, path: Path, guard: GuardRevision
     checkSlot(draft, state, path, null) ??
     checkNotKeySpace(state, path, old) ??
     checkNotAuthFile(state, path, 'delete') ??
-    (state.etcd !== null && isInEtcd(path) ? checkNotImporting(state.etcd) : null);
+    checkNotMirrorFile(state, path) ??
+    (isInEtcd(path) ? checkNotImporting(state) : null);
   if (refusal === null) draft.delete(path);
   return refusal;
 }

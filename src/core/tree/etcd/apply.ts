@@ -1,13 +1,16 @@
 // Applies the commands of the etcd API.
 import { type LogIndex, unreachable } from '../../../base/index.ts';
-import { etcdDirectory } from '../../paths/index.ts';
+import { etcdDirectory, etcdMirrorFile } from '../../paths/index.ts';
 import { applyAuthChange, importAuth } from '../auth/changes.ts';
 import type { Draft } from '../draft.ts';
 import type { LeaseHolder } from '../lease-counts.ts';
 import type { TreeState } from '../state.ts';
 import type { Steps } from '../steps.ts';
+import { etcdMirrorVersion } from '../types.ts';
 import { beginImport, importedRevisionMax, importKeys } from './import.ts';
 import { grantLease, revokeLease } from './leases.ts';
+import { applyMirrorAction } from './mirror.ts';
+import { isEtcdMirror } from './mirror-state.ts';
 import {
   compactAt,
   createEtcdState,
@@ -16,7 +19,7 @@ import {
   restartHistoryAt,
 } from './state.ts';
 import { applyTxn, importedLeaseOwner } from './txn.ts';
-import type { EtcdAction, EtcdOutcome, EtcdReason } from './types.ts';
+import { type EtcdAction, type EtcdOutcome, type EtcdReason, isMirrorAction } from './types.ts';
 
 const done: EtcdOutcome = { kind: 'done' };
 
@@ -35,11 +38,11 @@ export function* applyEtcdAction(
   const { etcd } = state;
   if (action.kind === 'enable') return enable(draft, action.historyBytesMax);
   if (etcd === null) return 'notEnabled';
-  const unavailable = checkImportState(etcd, action);
+  const unavailable = checkImportState(state, etcd, action);
   if (unavailable !== null) return unavailable;
+  if (action.kind === 'txn') return yield* applyTxn(draft, state, etcd, action);
+  if (isMirrorAction(action)) return yield* applyMirrorAction(draft, state, etcd, action, index);
   switch (action.kind) {
-    case 'txn':
-      return yield* applyTxn(draft, state, etcd, action);
     case 'setHistoryLimit':
       draft.etcd = { ...etcd, historyBytesMax: action.historyBytesMax };
       return done;
@@ -58,10 +61,14 @@ export function* applyEtcdAction(
     case 'revoke':
       return yield* revokeLease(draft, etcd, action.id);
     case 'importBegin':
+      // Outside an import, any file can have this path.
+      if (state.behaviourVersion >= etcdMirrorVersion && state.files.has(etcdMirrorFile))
+        draft.delete(etcdMirrorFile);
       return yield* beginImport(draft, etcd, index);
     case 'importKeys':
       return importKeys(draft, state, etcd, action.keys);
     case 'importFinish':
+      if (isEtcdMirror(state)) draft.delete(etcdMirrorFile);
       return finishImport(draft, etcd, action.revision);
     case 'importFinishWithAuth': {
       const auth = yield* importAuth(draft, etcd.auth, action.auth);
@@ -86,13 +93,19 @@ function finishImport(draft: Draft, etcd: EtcdState, revision: number): EtcdOutc
   return done;
 }
 
-function checkImportState({ importId }: EtcdState, action: EtcdAction): EtcdReason | null {
-  if ('importId' in action) {
-    return importId !== 0 && importId === action.importId ? null : 'importNotFound';
-  }
-  const isAllowed =
-    importId === 0 || action.kind === 'importBegin' || action.kind === 'setHistoryLimit';
-  return isAllowed ? null : 'importing';
+function checkImportState(
+  state: TreeState,
+  { importId }: EtcdState,
+  action: EtcdAction,
+): EtcdReason | null {
+  const { kind } = action;
+  const needsImport = 'importId' in action || kind === 'mirrorClaim';
+  if (importId === 0) return needsImport ? 'importNotFound' : null;
+  if ('importId' in action && action.importId !== importId) return 'importNotFound';
+  if (kind === 'setHistoryLimit' || isMirrorAction(action)) return null;
+  if (isEtcdMirror(state))
+    return kind === 'compact' || kind === 'importFinish' ? null : 'readOnlyMirror';
+  return needsImport || kind === 'importBegin' ? null : 'importing';
 }
 
 function enable(draft: Draft, historyBytesMax: number): EtcdOutcome | EtcdReason {

@@ -68,8 +68,32 @@ export type EtcdImportedKey = {
   readonly lease: bigint;
 };
 
+/** The commands of an import that follows a running etcd. */
+export type EtcdMirrorAction =
+  /** Gives the current import a new id, so that the commands of its previous holder are rejected. */
+  | { readonly kind: 'mirrorClaim' }
+  | ({
+      readonly importId: number;
+    } /** Turns the loaded keys into a mirror at exactly `revision`. */ & (
+      | { readonly kind: 'mirrorStart'; readonly revision: number; readonly record: string }
+      /** Replaces the record. With `null`, the mirror becomes an unfinished import again. */
+      | { readonly kind: 'mirrorRecord'; readonly record: string | null }
+      /** Applies the events of the next revision. A key with version 0 is deleted. */
+      | { readonly kind: 'mirrorChanges'; readonly keys: readonly EtcdImportedKey[] }
+      /** Grants a lease or changes its TTL. With TTL 0, it ends a lease that has no keys. */
+      | { readonly kind: 'mirrorLease'; readonly id: bigint; readonly ttlSeconds: number }
+      /** Replaces all users and roles, and enables or disables authentication. */
+      | { readonly kind: 'mirrorAuth'; readonly auth: ImportedAuth }
+      /** Ends the import without a jump, if the mirror is at `revision`. */
+      | { readonly kind: 'mirrorOpen'; readonly revision: number }
+    ));
+
+export const isMirrorAction = (action: EtcdAction): action is EtcdMirrorAction =>
+  action.kind.startsWith('mirror');
+
 export type EtcdAction =
   | EtcdTxn
+  | EtcdMirrorAction
   /** Creates the index. It has no effect if the API is already enabled. */
   | { readonly kind: 'enable'; readonly historyBytesMax: number }
   | { readonly kind: 'setHistoryLimit'; readonly historyBytesMax: number }
@@ -144,6 +168,7 @@ export const etcdReasons = [
   'invalidImport',
   ...etcdLimitReasons,
   ...authReasons,
+  'readOnlyMirror',
 ] as const;
 
 export type EtcdReason = (typeof etcdReasons)[number];

@@ -44,6 +44,10 @@ export class EtcdSnapshotReader {
     this.#bolt = new BoltReader(file);
   }
 
+  readAuth(): SnapshotAuth {
+    return readAuthBuckets(this.#bolt);
+  }
+
   /** Replays the history to find the live keys. */
   readSummary(onProgress: (changes: number) => void = () => {}): SnapshotSummary {
     /** The index in the history of each live key's last change. */
@@ -70,7 +74,7 @@ export class EtcdSnapshotReader {
       revision,
       keyCount: lastChanges.size,
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
-      auth: readAuthBuckets(this.#bolt),
+      auth: this.readAuth(),
       keys: () => this.#liveKeys(isLive),
       scanKeys: () => this.#liveKeys(isLive, takeView),
     };

@@ -13,6 +13,7 @@ import {
   type EtcdRequestLimits,
   type EtcdState,
   getEtcdRequestLimits,
+  isEtcdLoading,
 } from '../../../core/tree/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import type { EtcdError, ResponseHeader } from '../../../protocol/etcd/index.ts';
@@ -97,8 +98,8 @@ export class ServiceContext {
   getUnavailableError(): EtcdError | null {
     if (!this.node.isServing()) return divergedError;
     if (!this.startupGate.isOpen) return startingError;
-    const { etcd } = this.node.view();
-    if (etcd === null) return notEnabledError;
-    return etcd.importId === 0 ? null : importingError;
+    const state = this.node.view();
+    if (state.etcd === null) return notEnabledError;
+    return isEtcdLoading(state) ? importingError : null;
   }
 }

@@ -23,6 +23,20 @@ export const importingError = unavailable(
   'an import is in progress; if it was interrupted, repeat "doozer etcd import"',
 );
 
+export const mirrorError = unavailable(
+  'this cluster is a read-only mirror of etcd; write to etcd, or run "doozer etcd import --cut-over"',
+);
+
+/** With the code `unavailable`, etcd's Go client would repeat a single keep-alive without a pause. */
+export const mirrorKeepAliveError: EtcdError = {
+  ...mirrorError,
+  code: grpcCodes.failedPrecondition,
+};
+
+export const keysReplacedError = unavailable(
+  'all keys were replaced from a snapshot of etcd; read them again',
+);
+
 /** A retry finds out whether the revision of the read is compacted. */
 export const valueExpiredError = unavailable(
   'a value was replaced during this read, and the node has freed its disk space; read again',

@@ -34,7 +34,7 @@ export const healthService: ServiceFactory = (context) => {
 };
 
 const getStatus = (context: ServiceContext): Health['status'] =>
-  firstObstacle(context.obstacles(), 'etcdLocalReads') === null ? 'SERVING' : 'NOT_SERVING';
+  firstObstacle(context.obstacles(), 'etcdCalls') === null ? 'SERVING' : 'NOT_SERVING';
 
 class HealthWatchers {
   readonly #context: ServiceContext;

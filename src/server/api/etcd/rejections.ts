@@ -13,7 +13,7 @@ import {
   type Method,
 } from '../../../protocol/etcd/index.ts';
 import type { ClientConnection } from '../rpc/index.ts';
-import { importingError, notEnabledError } from './errors.ts';
+import { importingError, mirrorError, notEnabledError } from './errors.ts';
 
 export const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
   emptyKey: etcdErrors.emptyKey,
@@ -30,6 +30,7 @@ export const errorsByReason: { readonly [Reason in EtcdReason]?: EtcdError } = {
   tooManyLeases: etcdErrors.tooManyRequests,
   notEnabled: notEnabledError,
   importing: importingError,
+  readOnlyMirror: mirrorError,
   userNameEmpty: etcdErrors.userNameEmpty,
   userExists: etcdErrors.userExists,
   userNotFound: etcdErrors.userNotFound,

@@ -8,6 +8,8 @@ import {
 import type { Lease, Reply, TreeState } from '../../../core/tree/index.ts';
 import {
   deadlinesVersion,
+  hasEtcdImport,
+  importedLeaseOwner,
   isFromEarlierEpoch,
   isSingleFileLease,
   leaseKey,
@@ -53,6 +55,9 @@ type Leadership = {
    * periodically write the cluster time to the log.
    */
   logClusterTimeUntilMs: number;
+  /** Whether an etcd import was open at the last look, and when that was last so, in `awakeMs`. */
+  hadImport: boolean;
+  importSeenAtMs: number;
 };
 
 /**
@@ -94,6 +99,8 @@ const retryMs = 1000;
  * in the same term, and never renews a lease whose expiry was proposed.
  *
  * L5: no response promises time beyond the lease's deadline.
+ *
+ * Clients cannot renew imported etcd leases until the import ends, so these start to run only then.
  */
 export class LeaderLeases {
   readonly #deps: LeasesDeps;
@@ -119,6 +126,8 @@ export class LeaderLeases {
       expiringLeases: new Set(),
       deadlineRecorder: new DeadlineRecorder(this.#deps, term, leaderChanged),
       logClusterTimeUntilMs: Number.NEGATIVE_INFINITY,
+      hadImport: false,
+      importSeenAtMs: Number.NEGATIVE_INFINITY,
     };
     this.#leadership = leadership;
     this.#expiryProposalsInFlight = 0;
@@ -232,8 +241,10 @@ export class LeaderLeases {
   }
 
   /** Returns true if the lease has a deadline in the log, or is long enough to need one. */
-  #usesLoggedDeadline({ deadline, lengthMs }: Lease): boolean {
-    const { behaviourVersion } = this.#deps.applier.state;
+  #usesLoggedDeadline({ deadline, lengthMs, owner }: Lease): boolean {
+    const { state } = this.#deps.applier;
+    const { behaviourVersion } = state;
+    if (owner === importedLeaseOwner && hasEtcdImport(state)) return false;
     return (
       deadline !== null ||
       (lengthMs >= this.#longLeaseMsMin && behaviourVersion >= deadlinesVersion)
@@ -275,7 +286,14 @@ export class LeaderLeases {
   #currentLeadership(): Leadership | null {
     const term = this.#deps.leadingTerm;
     if (this.#leadership !== null && this.#leadership.term !== term) this.#leadership = null;
+    if (this.#leadership !== null) this.#observeImport(this.#leadership);
     return this.#leadership;
+  }
+
+  #observeImport(leadership: Leadership): void {
+    const hasImport = hasEtcdImport(this.#deps.applier.state);
+    if (hasImport || leadership.hadImport) leadership.importSeenAtMs = this.#deps.awakeMs();
+    leadership.hadImport = hasImport;
   }
 
   #lease(id: LeaseId): Lease | undefined {
@@ -393,12 +411,13 @@ export class LeaderLeases {
 }
 
 function getExpiryMs(
-  { expiryMsByLease, startedAtAwakeMs: startedAtMs, startClusterTime }: Leadership,
-  { id, lengthMs, deadline }: Lease,
+  { expiryMsByLease, importSeenAtMs, startedAtAwakeMs: startedAtMs, startClusterTime }: Leadership,
+  { id, lengthMs, deadline, owner }: Lease,
 ): number {
   const inheritedMs =
     deadline === null ? lengthMs : Math.min(lengthMs, deadline - startClusterTime);
-  return expiryMsByLease.get(id) ?? startedAtMs + inheritedMs;
+  const expiryMs = expiryMsByLease.get(id) ?? startedAtMs + inheritedMs;
+  return owner === importedLeaseOwner ? Math.max(expiryMs, importSeenAtMs + lengthMs) : expiryMs;
 }
 
 const isUnused = (lease: Lease, leftMs: number, timing: Timing): boolean =>

@@ -49,7 +49,8 @@ export class HistoryCompactor {
     const revision = Math.min((lastDropped?.kv.modRevision ?? 0) + 1, etcd.revision);
     if (revision > etcd.compactRevision) this.#propose({ kind: 'compact', revision });
     // A compaction retains the latest revision, and with it all values that a large delete removed.
-    else if (this.#measureFullnessOfDisk(etcd) > 1)
+    // A mirror must keep etcd's revision.
+    else if (etcd.importId === 0 && this.#measureFullnessOfDisk(etcd) > 1)
       this.#propose({ kind: 'dropHistory', revision });
   }
 

@@ -5,6 +5,7 @@ import {
   type EtcdRange,
   type EtcdRangeResult,
   type EtcdState,
+  isEtcdLoading,
   readEtcdKey,
   scanEtcdRange,
   type ValueScan,
@@ -84,7 +85,7 @@ function readRange(
 ): void {
   if (!call.mayRead(range.key, range.rangeEnd)) return call.fail(call.permissionError);
   const etcd = context.etcdState();
-  if (etcd.importId !== 0) return call.reject('importing');
+  if (isEtcdLoading(context.node.view())) return call.reject('importing');
   const reason = checkEtcdRevision(etcd, range.revision);
   if (reason !== null) return call.reject(reason);
   const { revision } = etcd;

@@ -7,6 +7,7 @@ import {
   type EtcdState,
   type EtcdTxn,
   type EtcdTxnResult,
+  isEtcdLoading,
   isReadOnlyEtcdTxn,
   scanEtcdDecision,
   scanEtcdResults,
@@ -81,7 +82,7 @@ export class TxnExecution<Response> {
       return call.fail(call.permissionError);
     }
     const etcd = this.#context.etcdState();
-    if (etcd.importId !== 0) return call.reject('importing');
+    if (isEtcdLoading(this.#context.node.view())) return call.reject('importing');
     call.runScanInSlices(scanEtcdDecision(etcd, this.#txn), (decision) => {
       if (typeof decision === 'string') call.reject(decision);
       else this.#readResultsAndRespond(etcd, decision, etcd.revision);

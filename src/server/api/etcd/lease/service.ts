@@ -1,5 +1,6 @@
 import { assert, type ClusterError, limits } from '../../../../base/index.ts';
 import {
+  isEtcdMirror,
   isFromEarlierEpoch,
   type Lease,
   leaseKey,
@@ -16,6 +17,7 @@ import {
 import { Reservation } from '../../rpc/index.ts';
 import type { EtcdCall, RequestReceiver } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
+import { mirrorKeepAliveError } from '../errors.ts';
 import { etcdEstimates } from '../flow/estimates.ts';
 import { type ServiceFactory, stream, unary } from '../handler.ts';
 import { KeepAliveBatcher } from './batcher.ts';
@@ -200,6 +202,8 @@ class KeepAliveStream implements RequestReceiver<LeaseReference> {
     if (!call.hasCapacity()) return;
     const refusal = getOwnerRefusal(call);
     if (refusal !== null) return call.fail(refusal);
+    // The client would believe that it holds a lease that etcd lets expire.
+    if (isEtcdMirror(this.#context.node.view())) return call.fail(mirrorKeepAliveError);
     const ids = this.#waitingIds.splice(0, limits.keepAliveLeasesMax);
     // The revision is taken first. A client may assume that the lease was alive at that revision.
     const header = this.#context.header();

@@ -1,5 +1,5 @@
 import { createPrng, limits } from '../../../../base/index.ts';
-import type { EtcdState, Scan } from '../../../../core/tree/index.ts';
+import { type EtcdState, isEtcdMirror, type Scan } from '../../../../core/tree/index.ts';
 import type { Cancel, Lane, NodeHandle, Slice } from '../../../node/index.ts';
 import type { Server } from '../../rpc/index.ts';
 import {
@@ -49,7 +49,8 @@ export class EtcdWatchHub {
   #undeliveredStates: EtcdState[] = [];
   #round: Scan<void> | null = null;
   #roundEndRevision = 0;
-  #retainCount = 0;
+  readonly #retainers = new Set<() => void>();
+  #wasMirror = false;
   #unsubscribe: Cancel | null = null;
 
   constructor({ node, scheduler, environment }: Server) {
@@ -69,14 +70,20 @@ export class EtcdWatchHub {
     return this.#round === null;
   }
 
-  /** Keeps the hub running until the result is called. Unless retained, it costs a write nothing. */
-  retain(): Cancel {
-    if (this.#retainCount++ === 0) {
+  /**
+   * Keeps the hub running until the result is called. Unless retained, it costs a write nothing.
+   *
+   * @param onKeysReplaced  must call the result. A mirror has started, perhaps at a lower revision.
+   */
+  retain(onKeysReplaced: () => void): Cancel {
+    if (this.#retainers.add(onKeysReplaced).size === 1) {
+      this.#wasMirror = isEtcdMirror(this.#node.view());
       this.#roundEndRevision = this.#node.view().etcd?.revision ?? 0;
       this.#unsubscribe = this.#node.onEtcdChange(() => this.#onChange());
     }
     return () => {
-      if (--this.#retainCount > 0) return;
+      this.#retainers.delete(onKeysReplaced);
+      if (this.#retainers.size > 0) return;
       this.#unsubscribe?.();
       this.#lane.cancel(this);
       this.#undeliveredStates = [];
@@ -125,8 +132,16 @@ export class EtcdWatchHub {
   }
 
   #onChange(): void {
-    const { etcd } = this.#node.view();
-    if (etcd === null || etcd.revision <= this.#roundEndRevision) return;
+    const state = this.#node.view();
+    const { etcd } = state;
+    if (etcd === null) return;
+    const wasMirror = this.#wasMirror;
+    this.#wasMirror = isEtcdMirror(state);
+    if ((this.#wasMirror && !wasMirror) || etcd.revision < this.#roundEndRevision) {
+      for (const onKeysReplaced of [...this.#retainers]) onKeysReplaced();
+      return;
+    }
+    if (etcd.revision === this.#roundEndRevision) return;
     const states = this.#undeliveredStates;
     if (states.at(-1)?.compactRevision === etcd.compactRevision || states.length === statesMax) {
       states.pop();

@@ -5,6 +5,7 @@ import type { Cancel, Slice } from '../../../node/index.ts';
 import { Reservation } from '../../rpc/index.ts';
 import type { EtcdCall } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
+import { keysReplacedError } from '../errors.ts';
 import { etcdEstimates } from '../flow/estimates.ts';
 import { type EventBatch, SharedChange, scanEvents, scanRangeBatch } from './changes.ts';
 import { type HubSubscriber, responseSteps } from './hub.ts';
@@ -35,7 +36,7 @@ type HistoryRead = {
 
 export type WatchSetDeps = {
   readonly context: ServiceContext;
-  readonly call: Pick<EtcdCall<unknown>, 'client' | 'onEnd' | 'onException'>;
+  readonly call: Pick<EtcdCall<unknown>, 'client' | 'fail' | 'onEnd' | 'onException'>;
   /** Events are delivered only while this returns true. Call `resume` once it does again. */
   readonly hasCapacity: () => boolean;
   /** Called when no watch is behind any more. */
@@ -61,7 +62,7 @@ export class WatchSet {
     this.#eventMemory = new Reservation(deps.call.client.memory.results);
     this.#oversizedReadMemory = new Reservation(deps.call.client.memory.results);
     this.#deps = deps;
-    const release = deps.context.watchHub.retain();
+    const release = deps.context.watchHub.retain(() => deps.call.fail(keysReplacedError));
     deps.call.onEnd(() => {
       this.clear();
       deps.call.client.lane.cancel(this);

@@ -1,9 +1,10 @@
 import { type Advice, anyIndex, getAdvice, limits } from '../../../../base/index.ts';
-import { type Alarm, clusterAlarmNames } from '../../../../core/health/index.ts';
+import { type Alarm, checkMirror, clusterAlarmNames } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
 import { createDiskFullAlarm } from './disk-usage.ts';
+import { getMirrorStatus } from './etcd-mirror.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
 import { checkQuotas, quotaAlarmNames } from './quota-alarms.ts';
 import { ServiceFileCounter } from './service-file-counter.ts';
@@ -22,6 +23,7 @@ export const nodeAlarmNames = [
   'condemned',
   'disk-full',
   'disk-slow',
+  'etcd-mirror-behind',
   'keys-not-backed-up',
   'older-copy',
   'start-unconfirmed',
@@ -82,6 +84,7 @@ export class AlarmMonitor {
     const limitAlarms = [
       ...checkQuotas(status, getAdvice(host.program)),
       ...checkCapacities(state, host, this.#serviceFileCounter.continueCounting(state)),
+      ...(status.raft.role === 'leader' ? checkMirror(getMirrorStatus(state, host)) : []),
     ];
     const conditions = [
       ...checkDigests(status),

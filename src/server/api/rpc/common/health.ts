@@ -19,6 +19,7 @@ import {
 } from '../../../../protocol/native/index.ts';
 import type { NodeHandle, NodeStatus, PeerStatus } from '../../../node/index.ts';
 import { getDirectoryUsage } from './disk-usage.ts';
+import { getMirrorStatus } from './etcd-mirror.ts';
 import type { ReplicaByConnection } from './feed-readers.ts';
 import { listObstacles } from './obstacles.ts';
 
@@ -72,6 +73,7 @@ export function getNodeHealth(
     program: host?.program ?? null,
     timeoutScale: node.timeoutScale,
     directoryUsage: getDirectoryUsage(node.view(), status, host),
+    etcdMirror: getMirrorStatus(node.view(), host),
     etcd: etcd && {
       revision: etcd.revision,
       compactRevision: etcd.compactRevision,
@@ -91,7 +93,8 @@ function listAlarms(node: NodeHandle, host: Host | null, { phase, raft }: NodeSt
     ({ name }) => name !== 'no-leader' || raft.leader === null,
   );
   const obstacles = listObstacles(node, host).filter(
-    ({ name }) => name !== phase && !raised.some((alarm) => alarm.name === name),
+    ({ name, blocks }) =>
+      name !== phase && blocks !== 'etcd-writes' && !raised.some((alarm) => alarm.name === name),
   );
   return [...raised, ...obstacles];
 }

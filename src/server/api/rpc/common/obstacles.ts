@@ -1,5 +1,6 @@
 import { limits } from '../../../../base/index.ts';
 import { evaluateNode, type Obstacle } from '../../../../core/health/index.ts';
+import { isEtcdLoading, isEtcdMirror } from '../../../../core/tree/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { fullThresholdPercent } from './capacity-alarms.ts';
@@ -43,7 +44,8 @@ export function listObstacles(
     diskWaitMs: status.diskWaitMs,
     unresponsiveMs: limits.memberUnresponsiveMs * node.timeoutScale,
     isCertificateExpired: alarms.some(({ name }) => name === 'certificate-expired'),
-    isImporting: (node.view().etcd?.importId ?? 0) !== 0,
+    isImporting: isEtcdLoading(node.view()),
+    isEtcdMirror: isEtcdMirror(node.view()),
     isEtcdStarting,
     isRepairingValues: status.valueDamage.isRepairing,
     hasLostValues: status.valueDamage.lostCount > 0,
