@@ -1,12 +1,21 @@
+import { isFlagOn } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
+
+const mirrorModes = [
+  ['follow', 'mirror the etcd at ENDPOINTS until stopped'],
+  ['compare', 'compare the mirror with the etcd at ENDPOINTS'],
+  ['cut-over', 'stop writes to the etcd at ENDPOINTS, and open the mirror for writes'],
+  ['abort', 'undo an unfinished cut-over, so that the etcd at ENDPOINTS accepts writes again'],
+  ['take-over', 'open the mirror for writes after etcd has been lost'],
+] as const;
 
 export const etcd: Subcommand = {
   name: 'etcd',
   outlivesReader: () => true,
   argumentNames: ['action', '[file]'],
   takesAction: true,
-  usage: 'import FILE | history-limit [SIZE]',
+  usage: 'import FILE | import --follow|--compare|--cut-over ENDPOINTS | history-limit [SIZE]',
   choicesByArgument: { action: ['import', 'history-limit'] },
   flags: [
     {
@@ -19,8 +28,46 @@ export const etcd: Subcommand = {
       valuePlaceholder: null,
       description: 'import no users or roles, and do not enable authentication',
     },
+    ...mirrorModes.map(([name, description]) => ({ name, valuePlaceholder: null, description })),
+    {
+      name: 'reload',
+      valuePlaceholder: null,
+      description: 'with --follow: discard the mirror, and load a new snapshot',
+    },
+    {
+      name: 'etcd-cacert',
+      valuePlaceholder: 'file',
+      description: 'the CA of etcd (default $ETCDCTL_CACERT)',
+    },
+    {
+      name: 'etcd-cert',
+      valuePlaceholder: 'file',
+      description: 'the client certificate for etcd (default $ETCDCTL_CERT)',
+    },
+    {
+      name: 'etcd-key',
+      valuePlaceholder: 'file',
+      description: 'the key of that certificate (default $ETCDCTL_KEY)',
+    },
+    {
+      name: 'etcd-user',
+      valuePlaceholder: 'name',
+      description:
+        'a user of etcd with the role root (default $ETCDCTL_USER); its password follows a colon, or is $ETCDCTL_PASSWORD',
+    },
+    {
+      name: 'mirror-endpoints',
+      valuePlaceholder: 'urls',
+      description: "this cluster's etcd URLs, if the advertised ones are not reachable from here",
+    },
+    { name: 'yes', valuePlaceholder: null, description: 'do not ask for confirmation' },
+    {
+      name: 'force',
+      valuePlaceholder: null,
+      description: "with --take-over: proceed even if etcd's endpoints accept connections",
+    },
   ],
-  summary: 'import a snapshot of etcd, or limit the etcd history',
+  summary: 'import or follow etcd, or limit the etcd history',
   help: `"import" loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
 their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users keep their
 passwords and roles, and authentication is enabled if it was in etcd.
@@ -35,6 +82,22 @@ run it again. It then starts from the beginning.
 The file member/snap/db of a stopped etcd has no checksum, and needs --skip-hash-check.
 With --json: {"keys", "leases", "expiredKeys", "sourceRevision", "revision", "users", "roles", "usersImported"}.
 
+To move without stopping etcd, give its client URLs instead of a file, separated by commas (default $ETCDCTL_ENDPOINTS):
+
+  doozer etcd import --follow 10.0.0.9:2379
+  doozer etcd import --compare 10.0.0.9:2379
+  doozer etcd import --cut-over 10.0.0.9:2379
+
+--follow keeps a read-only mirror at etcd's revisions, and never changes etcd. "doozer status" shows its lag. Leave it running during
+the cut-over: it then extends the leases that clients still renew in etcd, and exits once they have moved.
+
+--compare checks all keys, leases and users, and exits with status 1 if they differ.
+With --json: {"revision", "etcdRevision", "keys", "leases", "users", "roles", "differenceCount", "differences"}.
+
+--cut-over shows its plan and asks. It stops etcd's writes with a CORRUPT alarm, copies the rest, verifies it, and opens
+this cluster. If it is interrupted, repeat it or use --abort; the two sides never both accept writes. With --json:
+{"revision", "pauseMs"}. If etcd is lost, --take-over opens the mirror as it is, and raises the revision by 1,000,000,000.
+
 "history-limit" prints the size of the etcd history, and the limit beyond which its oldest revisions are compacted. With
 a SIZE such as 512M, from 1M to half the quota, it first changes the limit; a lower one compacts at once.
 With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.`,
@@ -43,13 +106,22 @@ With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.
       const { runHistoryLimit } = await import('../etcd/history-limit.ts');
       return void (await runHistoryLimit(context, file));
     }
+    const modes = mirrorModes.map(([name]) => name).filter((name) => isFlagOn(context.flags, name));
+    if (action === 'import' && modes.length > 0) {
+      const { runMirrorCommand } = await import('../etcd/mirror/run.ts');
+      return await runMirrorCommand(context, modes, file);
+    }
     if (action !== 'import' || file === null) {
       const problem = action === 'import' ? 'missing FILE' : `unknown action "${action}"`;
       const line = `doozer: ${problem}; use: doozer etcd import FILE | history-limit [SIZE]`;
       throw new CliError(line, status.usage);
     }
+    if (/^https?:\/\//i.test(file)) {
+      const line = `doozer: "${file}" is not a file; to copy a running etcd, add --follow`;
+      throw new CliError(line, status.usage);
+    }
     // Loaded on demand, so that other commands start without the protobuf library.
     const { importSnapshot } = await import('../etcd/import.ts');
-    await importSnapshot(context, file);
+    return void (await importSnapshot(context, file));
   },
 };

@@ -14,9 +14,10 @@ import {
 } from '../../protocol/etcd/index.ts';
 import type { InitialEtcdData } from '../../server/daemon/index.ts';
 import { unusableOptionError } from '../doozerd/setting.ts';
-import { checkLimits, toChunks } from '../etcd/import.ts';
 import { toImportedAuth } from '../etcd/import-auth.ts';
 import { SnapshotFile } from '../etcd/snapshot-file.ts';
+import { checkLimits } from '../etcd/snapshot-limits.ts';
+import { toChunks } from '../etcd/write-snapshot.ts';
 import { isBarrier } from './etcd-barrier.ts';
 import { createMarker, syncDirectory } from './sync.ts';
 

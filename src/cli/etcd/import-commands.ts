@@ -21,6 +21,7 @@ const finishUpgrade = 'run "doozer finish-upgrade" to lift this limit';
 const explanations: Partial<Record<EtcdReason, string>> = {
   notEnabled,
   notEmpty: 'the cluster already has etcd keys; use an empty cluster, or delete them first',
+  readOnlyMirror: 'the cluster is a mirror of a running etcd; use an empty cluster',
   importNotFound: 'another import has started in the meantime',
   requestTooLarge: `a key and its value may have ${limits.etcdRequestBytesMax} bytes; ${finishUpgrade}`,
   tooManyLeases: `the cluster has reached its limit of ${limits.leasesMax} leases and sessions; ${finishUpgrade}`,
@@ -43,8 +44,8 @@ const transientCodes = new Set([
 export class ImportCommands {
   /** Whether the import may have begun, and whether it may have finished. */
   state: 'none' | 'begun' | 'finishing' = 'none';
+  importId = 0;
   readonly #client: Client;
-  #importId = 0;
 
   constructor(client: Client) {
     this.#client = client;
@@ -59,7 +60,7 @@ export class ImportCommands {
   async acceptsUsers({ tokenKey }: ImportedAuth): Promise<boolean> {
     const auth = { revision: 0, tokenKey: tokenKey && '', users: [], roles: [] };
     try {
-      await this.#propose({ kind: 'importFinishWithAuth', importId: 0, revision: 0, auth });
+      await this.propose({ kind: 'importFinishWithAuth', importId: 0, revision: 0, auth });
       return true;
     } catch (error) {
       if (
@@ -74,32 +75,32 @@ export class ImportCommands {
   /** Removes what an unfinished import left, and makes the etcd API unavailable. */
   async begin(): Promise<void> {
     for (;;) {
-      const { outcome } = await this.#propose({ kind: 'importBegin' });
+      const { outcome } = await this.propose({ kind: 'importBegin' });
       if (outcome.kind !== 'importBegun') throw toRejection(outcome);
       this.state = 'begun';
-      this.#importId = outcome.importId;
+      this.importId = outcome.importId;
       if (outcome.left === 0) return;
     }
   }
 
   async addLease({ id, ttl: ttlSeconds }: SnapshotLease): Promise<void> {
-    const importId = this.#importId;
-    const { outcome } = await this.#propose({ kind: 'importLease', importId, id, ttlSeconds });
+    const { importId } = this;
+    const { outcome } = await this.propose({ kind: 'importLease', importId, id, ttlSeconds });
     const isRetry = outcome.kind === 'rejected' && outcome.reason === 'leaseExists';
     if (outcome.kind !== 'granted' && !isRetry) throw toRejection(outcome);
   }
 
   /** Returns the number of keys that were skipped because their lease has expired. */
   async addKeys(keys: readonly EtcdImportedKey[]): Promise<number> {
-    const { outcome } = await this.#propose({ kind: 'importKeys', importId: this.#importId, keys });
+    const { outcome } = await this.propose({ kind: 'importKeys', importId: this.importId, keys });
     if (outcome.kind !== 'imported') throw toRejection(outcome);
     return outcome.skipped;
   }
 
   /** Returns the cluster's new etcd revision. */
   async finish(revision: number, auth: ImportedAuth | null): Promise<number> {
-    const fields = { importId: this.#importId, revision };
-    const reply = await this.#propose(
+    const fields = { importId: this.importId, revision };
+    const reply = await this.propose(
       auth === null
         ? { kind: 'importFinish', ...fields }
         : { kind: 'importFinishWithAuth', ...fields, auth },
@@ -108,7 +109,8 @@ export class ImportCommands {
     return reply.etcdRevision;
   }
 
-  async #propose(action: EtcdAction): Promise<{ outcome: EtcdOutcome; etcdRevision: number }> {
+  /** Retries for 30 s. */
+  async propose(action: EtcdAction): Promise<{ outcome: EtcdOutcome; etcdRevision: number }> {
     const deadline = performance.now() + retryMs;
     for (let attempt = 0; ; attempt++) {
       try {
@@ -119,7 +121,7 @@ export class ImportCommands {
         if (!(error instanceof ClusterError)) throw error;
         if (error.effect !== 'none') {
           this.state =
-            action.kind.startsWith('importFinish') && this.#importId !== 0 ? 'finishing' : 'begun';
+            action.kind.startsWith('importFinish') && this.importId !== 0 ? 'finishing' : 'begun';
         }
         const canRetry = transientCodes.has(error.code) && this.state !== 'finishing';
         if (!canRetry || performance.now() > deadline) throw error;
@@ -129,7 +131,7 @@ export class ImportCommands {
   }
 }
 
-function toRejection(outcome: EtcdOutcome): ImportRejected {
+export function toRejection(outcome: EtcdOutcome): ImportRejected {
   const reason = outcome.kind === 'rejected' ? outcome.reason : null;
   const fallback = `the cluster rejected a command (${reason ?? outcome.kind})`;
   return new ImportRejected((reason && explanations[reason]) ?? fallback);

@@ -14,9 +14,13 @@ export class SnapshotFile implements RandomAccessFile {
   readonly #descriptor: number;
   readonly #modifiedMs: number;
 
-  constructor(path: string) {
+  /** @param file  a path, or a descriptor that this object then owns. */
+  constructor(file: string | number) {
     // Without O_NONBLOCK, opening a named pipe would wait for a writer.
-    this.#descriptor = attempt(() => openSync(path, constants.O_RDONLY | constants.O_NONBLOCK));
+    this.#descriptor =
+      typeof file === 'number'
+        ? file
+        : attempt(() => openSync(file, constants.O_RDONLY | constants.O_NONBLOCK));
     const stats = fstatSync(this.#descriptor);
     this.size = stats.size;
     this.#modifiedMs = stats.mtimeMs;

@@ -99,6 +99,7 @@ export type ClusterStatus = {
   readonly disk: NonNullable<Health['disk']> | null;
   /** The time that the etcd history covers, if a limit has cut it shorter than Kubernetes expects. */
   readonly shortEtcdHistoryMs: number | null;
+  readonly etcdMirror: NonNullable<Health['etcdMirror']> | null;
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
@@ -187,6 +188,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
       null,
     disk: freshestHealth.disk ?? null,
     shortEtcdHistoryMs: findShortHistoryMs(freshestHealth),
+    etcdMirror: freshestHealth.etcdMirror ?? null,
     oldSecrets: oldSecretsOfNodes(
       healths,
       [...members, ...replicas].map(({ address }) => address),

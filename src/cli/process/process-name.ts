@@ -19,9 +19,11 @@ export function nameProcess(name: 'doozer' | 'doozerd' | 'etcd'): void {
  */
 export const maskSecrets = (text: string): string => text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
 
-/** Masks the secrets in a command line: those in URIs, and the values of `--check-header`. */
+/** Masks the secrets in a command line: those in URIs, and in the values of `--check-header` and `--etcd-user`. */
 export const maskArguments = (words: readonly string[]): string[] =>
   words.map((word, i) => {
+    if (/^--?etcd-user=/.test(word) || /^--?etcd-user$/.test(words[i - 1] ?? ''))
+      return word.replace(/:.*/s, ':***');
     const [option = ''] = /^--?check-header=/.exec(word) ?? [];
     const isHeader = option !== '' || /^--?check-header$/.test(words[i - 1] ?? '');
     const header = word.slice(option.length);

@@ -1,4 +1,4 @@
-import { formatByteSize } from '../../../base/index.ts';
+import { formatByteSize, formatCount } from '../../../base/index.ts';
 import { findObstacles, firstObstacle } from '../../../core/health/index.ts';
 import {
   type ClusterStatus,
@@ -48,7 +48,7 @@ LEFTOVER copies of earlier data, and OTHER files. HELD is in addition to DATA: d
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
-"oldSecrets", "memory", "disk" and "shortEtcdHistoryMs".`,
+"oldSecrets", "memory", "disk", "shortEtcdHistoryMs" and "etcdMirror".`,
   run: async (context) => {
     const surveyed = await surveyCluster(context);
     const nodes = summariseCluster(surveyed);
@@ -77,6 +77,7 @@ function formatStatus(status: ClusterStatus): string {
   const rows: [string, string][] = [
     ['writes', formatWrites(status)],
     ['may be lost', formatFailureTolerance(status)],
+    ...formatMirror(status),
     ...status.oldSecrets.map((one): [string, string] => ['old secret', formatOldSecret(one)]),
     ...groupProblems(status.problems).flatMap(
       ({ next, forMs, cause, at }, i): [string, string][] => [
@@ -116,6 +117,13 @@ ${wrapText(formatLeader(status), 0)}
 
 ${formatTable([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...status.members.map(memberRow)])}
 ${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatDirectories(status.members)}${formatQuotas(status)}`;
+}
+
+function formatMirror({ etcdMirror }: ClusterStatus): [string, string][] {
+  if (etcdMirror === null) return [];
+  const { lagMs, lagRevisions, problem, source } = etcdMirror;
+  const lag = `complete ${formatElapsed(lagMs)} ago, ${formatCount(lagRevisions, 'revision')} behind`;
+  return [['etcd keys', `read-only mirror of ${source}, ${lag}${problem ? `; ${problem}` : ''}`]];
 }
 
 /**

@@ -1,0 +1,102 @@
+// `doozer etcd import --compare`.
+import { setTimeout as delay } from 'node:timers/promises';
+import { formatCount, limits } from '../../../base/index.ts';
+import { readEtcdAuth } from '../../access/etcd-users.ts';
+import { status } from '../../output/cli-error.ts';
+import { type ProgressReporter, withProgress } from '../../output/progress.ts';
+import {
+  compareKeys,
+  compareLeases,
+  compareUsers,
+  listDifferences,
+  readUsers,
+} from './differences.ts';
+import { isCompacted, MirrorError } from './errors.ts';
+import { checkOrigin } from './follower.ts';
+import type { Sides } from './sides.ts';
+import { readLeases } from './source.ts';
+import { requireMirror } from './target.ts';
+
+const recheckMs = 1000;
+
+export async function compare(sides: Sides): Promise<number> {
+  const { context, etcd, target } = sides;
+  const record = requireMirror(await target.readState());
+  checkOrigin(record, await sides.identifyEtcd(), target.epoch);
+  const mirror = await sides.connectToMirror();
+  const { keys, auth } = await withProgress(context.terminal, async (show) => ({
+    keys: await compareCurrentKeys(sides, show),
+    auth: await readUsers(etcd, show),
+  }));
+  let leaseCount = 0;
+  const others = await findLasting(sides, async () => {
+    const leases = await readLeases(etcd);
+    leaseCount = leases.size;
+    return [
+      ...compareLeases(leases, await readLeases(mirror)),
+      ...compareUsers(auth, await readEtcdAuth(target.client)),
+    ];
+  });
+  const { revision, etcdRevision } = keys;
+  const differences = [...keys.differences, ...others];
+  const differenceCount = keys.differenceCount + others.length;
+  const counts = {
+    keys: keys.keyCount,
+    leases: leaseCount,
+    users: auth.users.length,
+    roles: auth.roles.length,
+  };
+  const contents = Object.entries(counts).map(([name, count]) =>
+    formatCount(count, name.slice(0, -1)),
+  );
+  const verdict =
+    differenceCount === 0
+      ? `the mirror equals etcd at revision ${revision}: ${contents.join(', ')}`
+      : `the mirror differs from etcd at revision ${revision}:${listDifferences(differences, differenceCount)}`;
+  const lag = etcdRevision > revision ? `etcd was at revision ${etcdRevision}\n` : '';
+  await context.print(`${verdict}\n${lag}`, {
+    revision,
+    etcdRevision,
+    ...counts,
+    differenceCount,
+    differences,
+  });
+  return differenceCount === 0 ? status.done : status.mismatch;
+}
+
+async function compareCurrentKeys(sides: Sides, show: ProgressReporter) {
+  const mirror = await sides.connectToMirror();
+  for (let attempt = 1; ; attempt++) {
+    const revision = await mirror.readRevision();
+    const etcdRevision = await sides.etcd.readRevision();
+    if (etcdRevision < revision)
+      throw new MirrorError(
+        `etcd is at revision ${etcdRevision}, but the mirror has ${revision}, so etcd has lost writes`,
+      );
+    try {
+      return { revision, etcdRevision, ...(await compareKeys(sides.etcd, mirror, revision, show)) };
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+      if (attempt === 3)
+        throw new MirrorError(
+          `revision ${revision} is compacted; make sure that "doozer etcd import --follow" runs, and try again`,
+        );
+    }
+  }
+}
+
+/**
+ * Leases and users have no revisions, and are copied every few seconds. While a command follows etcd,
+ * a difference counts only if it outlasts two such rounds.
+ */
+async function findLasting({ target }: Sides, find: () => Promise<string[]>): Promise<string[]> {
+  const deadlineMs = performance.now() + 3 * limits.etcdMirrorCheckMs;
+  let lasting = await find();
+  while (lasting.length > 0 && performance.now() < deadlineMs) {
+    if ((await target.client.health()).etcdMirror?.problem !== null) break;
+    await delay(recheckMs);
+    const current = new Set(await find());
+    lasting = lasting.filter((difference) => current.has(difference));
+  }
+  return lasting;
+}

@@ -1,0 +1,17 @@
+import { isFlagOn } from '../../arguments/flags.ts';
+import type { CommandContext } from '../../subcommand.ts';
+import { MirrorError } from './errors.ts';
+
+/** Prints the plan, and asks unless `--yes` is given. @throws MirrorError without a yes. */
+export async function confirm(
+  { flags, terminal }: CommandContext,
+  plan: readonly string[],
+  question: string,
+): Promise<void> {
+  for (const line of plan) terminal.printError(line);
+  if (isFlagOn(flags, 'yes')) return;
+  if (terminal.prompt === undefined)
+    throw new MirrorError('there is no terminal to confirm this; add --yes');
+  if (!/^y(es)?$/i.test((await terminal.prompt(`${question} [y/N] `)).trim()))
+    throw new MirrorError('it was not confirmed');
+}

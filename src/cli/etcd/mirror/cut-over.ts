@@ -1,0 +1,253 @@
+// `doozer etcd import --cut-over` and `--abort`. At most one side accepts writes at any time:
+//
+// - The mirror opens only under a claim whose fence was verified in etcd.
+// - A fence is lifted only if its claim can no longer open the mirror: a later claim has replaced it,
+//   or its own command has not asked to open.
+import { errorMessage, formatCount } from '../../../base/index.ts';
+import { readEtcdAuth } from '../../access/etcd-users.ts';
+import { CliError, status } from '../../output/cli-error.ts';
+import { withProgress } from '../../output/progress.ts';
+import { confirm } from './confirm.ts';
+import { compareLeases, compareUsers, listDifferences, readUsers } from './differences.ts';
+import { ClaimLost, MirrorError, retry } from './errors.ts';
+import { checkNoAlarms, describeAlarms, Fence } from './fence.ts';
+import { checkOrigin, Follower } from './follower.ts';
+import type { Sides } from './sides.ts';
+import { orStopped, withStopSignal } from './signals.ts';
+import { readAuthVersion, readLeases } from './source.ts';
+import { requireMirror } from './target.ts';
+
+/** Long enough for an election on either side. */
+const retryMs = 10_000;
+
+const stopEtcd =
+  'stop etcd as soon as its clients have moved: it still serves old data and renews leases';
+
+export const cutOver = (sides: Sides): Promise<void> =>
+  withStopSignal(sides.context.terminal, async (signal) => {
+    const { context, etcd, target } = sides;
+    const clusterId = await orStopped(signal, sides.identifyEtcd());
+    const state = await target.readState();
+    const { claims, others } = await new Fence(sides).list();
+    const report = (revision: number, pauseMs: number | null): Promise<void> => {
+      const pause =
+        pauseMs === null
+          ? 'an earlier command completed the cut-over'
+          : `writes paused for ${pauseMs} ms`;
+      const text = `doozer accepts writes after revision ${revision}; ${pause}\n${stopEtcd}\n`;
+      return context.print(text, { revision, pauseMs });
+    };
+    if (state.kind === 'open' && claims.length > 0) return report(await etcd.readRevision(), null);
+    checkOrigin(requireMirror(state), clusterId, target.epoch);
+    checkNoAlarms(others);
+    if (claims.length > 0)
+      sides.notify('etcd has rejected writes since an earlier cut-over was interrupted');
+    const { revision, pauseMs } = await new CutOver(sides, signal).run();
+    await report(revision, pauseMs);
+  });
+
+class CutOver {
+  readonly #sides: Sides;
+  readonly #signal: AbortSignal;
+  readonly #follower: Follower;
+  readonly #fence: Fence;
+
+  constructor(sides: Sides, signal: AbortSignal) {
+    this.#sides = sides;
+    this.#signal = signal;
+    this.#follower = new Follower(sides, 'cut-over');
+    this.#fence = new Fence(sides);
+  }
+
+  async run(): Promise<{ revision: number; pauseMs: number }> {
+    await this.#follower.claim();
+    try {
+      const fencedAtMs = await this.#prepareAndFence().catch((error: unknown) =>
+        this.#rollBack(error),
+      );
+      await this.#open();
+      const pauseMs = Math.round(performance.now() - fencedAtMs);
+      return { revision: this.#follower.revision, pauseMs };
+    } finally {
+      await this.#follower.release();
+    }
+  }
+
+  get #claim(): number {
+    return this.#sides.target.commands.importId;
+  }
+
+  /** Returns the time at which writes stopped. */
+  async #prepareAndFence(): Promise<number> {
+    const [sides, follower] = [this.#sides, this.#follower];
+    await orStopped(this.#signal, this.#prepare());
+    const fencedAtMs = performance.now();
+    await this.#step('stopping writes to etcd', async () => {
+      await this.#fence.raise(this.#claim);
+      await this.#fence.verify(this.#claim);
+    });
+    await this.#step('copying the last revisions', () => follower.catchUp());
+    const leases = await this.#step('copying the leases', () => follower.leases.copyAll());
+    await this.#step('verifying', () => this.#verify(leases));
+    this.#signal.throwIfAborted();
+    sides.notify('opening doozer for writes');
+    return fencedAtMs;
+  }
+
+  #step<T>(name: string, attempt: () => Promise<T>): Promise<T> {
+    this.#sides.notify(name);
+    return retry(retryMs, attempt, this.#signal);
+  }
+
+  /** Does all the slow work while etcd still accepts writes. */
+  async #prepare(): Promise<void> {
+    const [{ context, etcd, target }, follower] = [this.#sides, this.#follower];
+    await this.#step('comparing the mirror with etcd', async () => {
+      await follower.resume();
+      if (follower.comparison === null) await follower.verify();
+    });
+    await retry(retryMs, () => follower.copyEverything());
+    const { authVersion } = follower.record;
+    const auth = await withProgress(context.terminal, (show) => readUsers(etcd, show));
+    checkEqual(compareUsers(auth, await readEtcdAuth(target.client)));
+    const leases = await retry(retryMs, () => follower.leases.copyAll());
+    const plan = await this.#describePlan(leases.size, auth.users.length);
+    const answered = new AbortController();
+    const following = follower.follow(answered.signal);
+    try {
+      await Promise.race([confirm(context, plan, 'Cut over now?'), following]);
+    } finally {
+      answered.abort();
+      await following;
+    }
+    if (follower.comparison === null || follower.record.authVersion !== authVersion)
+      throw new MirrorError(
+        'the mirror was reloaded, or its users changed, after they were compared; repeat the command',
+      );
+    await retry(retryMs, () => follower.catchUp());
+  }
+
+  async #describePlan(leaseCount: number, userCount: number): Promise<string[]> {
+    const { endpoints, etcd, target } = this.#sides;
+    const { access } = await this.#sides.connectToMirror();
+    const { alarms, clusterName } = await target.client.health();
+    const keyCount = this.#follower.comparison?.keyCount ?? 0;
+    const warnings = [
+      ...alarms.map(({ cause }) => cause),
+      ...(access.loadTls === etcd.access.loadTls
+        ? []
+        : ["doozer did not accept the TLS files for etcd, so etcd's clients may need new ones"]),
+      ...(access.urls[0]?.split(':')[0] === endpoints.split(':')[0]
+        ? []
+        : ['only one of the two clusters uses TLS']),
+    ];
+    return [
+      `The mirror equals etcd: ${formatCount(keyCount, 'key')}, ${formatCount(leaseCount, 'lease')} and ${formatCount(userCount, 'user')}. The plan:`,
+      `  1. Stop all writes to ${endpoints} with a CORRUPT alarm. Its /health then fails.`,
+      '  2. Copy the last revisions and the leases, and verify them.',
+      `  3. Open cluster ${clusterName} for writes at ${access.urls.join(',')}. Its /health then passes.`,
+      'Clients must then move to doozer, through a proxy that checks /health or by their configuration.',
+      'Until they have, only a running "doozer etcd import --follow" keeps their leases alive in doozer.',
+      ...warnings.map((warning) => `Warning: ${warning}.`),
+    ];
+  }
+
+  /** The keys were compared at an earlier revision, and the mirror has checked each later one. */
+  async #verify(leases: ReadonlyMap<bigint, number>): Promise<void> {
+    const { etcd } = this.#sides;
+    const mirror = await this.#sides.connectToMirror();
+    const allKeys = { key: '\0', rangeEnd: '\0', countOnly: true };
+    const [copy, copiedLeases] = await Promise.all([
+      mirror.call('range', allKeys),
+      readLeases(mirror),
+    ]);
+    await this.#fence.verify(this.#claim);
+    const [original, authVersion] = await Promise.all([
+      etcd.call('range', allKeys),
+      readAuthVersion(etcd),
+    ]);
+    const [theirs, ours] = [original, copy].map(
+      ({ count, header }) => `${formatCount(count, 'key')} at revision ${header?.revision}`,
+    );
+    checkEqual([
+      ...(theirs === ours ? [] : [`etcd has ${theirs}, but the mirror has ${ours}`]),
+      ...compareLeases(leases, copiedLeases),
+      // The alarm does not stop such changes, so they are not trusted.
+      ...(authVersion === this.#follower.record.authVersion
+        ? []
+        : ['users or roles have just changed in etcd']),
+    ]);
+  }
+
+  async #open(): Promise<void> {
+    const { target } = this.#sides;
+    try {
+      await target.apply({ kind: 'mirrorOpen', revision: this.#follower.revision });
+    } catch (error) {
+      // The retry of a successful attempt is rejected too.
+      const state = error instanceof ClaimLost ? await target.readState().catch(() => null) : null;
+      if (state?.kind === 'open') return;
+      if (state !== null) return await this.#rollBack(error);
+      throw new CliError(
+        `doozer: cannot tell whether the cut-over is complete: ${errorMessage(error)}`,
+        status.failed,
+        {
+          effect: 'unknown',
+          explanation:
+            'etcd rejects writes. Once doozer responds, repeat the command, or run it with --abort.',
+        },
+      );
+    }
+  }
+
+  async #rollBack(cause: unknown): Promise<never> {
+    const line = `doozer: cannot cut over: ${errorMessage(cause)}`;
+    const exitStatus = this.#signal.aborted ? status.interrupted : status.failed;
+    let left: Awaited<ReturnType<Fence['lift']>>;
+    try {
+      left = await retry(retryMs, () => this.#fence.lift(this.#claim));
+    } catch (error) {
+      throw new CliError(line, exitStatus, {
+        effect: 'unknown',
+        explanation: `etcd may still reject writes (${errorMessage(error)}). Run the command with --abort.`,
+      });
+    }
+    const isWritable = left.claims.length + left.others.length === 0;
+    throw new CliError(line, exitStatus, {
+      explanation: isWritable
+        ? 'etcd accepts writes, and this command has not opened the mirror.'
+        : 'This command has not opened the mirror. etcd has an alarm from elsewhere; see "etcdctl alarm list".',
+    });
+  }
+}
+
+function checkEqual(differences: readonly string[]): void {
+  if (differences.length > 0)
+    throw new MirrorError(`the mirror differs from etcd${listDifferences(differences)}`);
+}
+
+export async function abortCutOver(sides: Sides): Promise<void> {
+  const { context, target } = sides;
+  const clusterId = await sides.identifyEtcd();
+  const state = await target.readState();
+  if (state.kind === 'mirror' && state.record.clusterId !== clusterId)
+    throw new MirrorError(
+      `the mirror is of the etcd at ${state.record.source}, not of the one at ${sides.endpoints}`,
+    );
+  if ((await target.claim()) === null)
+    throw new MirrorError(
+      'doozer accepts writes, so etcd must not; to return to etcd, restore the output of "etcdctl snapshot save" from doozer',
+    );
+  const left = await retry(retryMs, () => new Fence(sides).lift(target.commands.importId));
+  if (state.kind === 'mirror') {
+    const record = JSON.stringify({ ...state.record, command: 'none' });
+    // This only lets a waiting command resume sooner.
+    await target.tryApply({ kind: 'mirrorRecord', record }).catch(() => {});
+  }
+  if (left.claims.length > 0) throw new MirrorError('another cut-over has started in the meantime');
+  if (left.others.length > 0)
+    throw new MirrorError(
+      `etcd still has an alarm that is not from this mirror (${describeAlarms(left.others)}); if no other cluster has replaced etcd, run "etcdctl alarm disarm"`,
+    );
+  await context.print('etcd accepts writes, and doozer does not\n', { aborted: true });
+}

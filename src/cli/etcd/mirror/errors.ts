@@ -1,0 +1,57 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { ClusterError } from '../../../base/index.ts';
+
+/** A call to an etcd endpoint has failed. A connection failure has the code `unavailable`. */
+export class GrpcError extends Error {
+  override readonly name = 'GrpcError';
+  readonly code: number;
+
+  constructor(code: number, message: string) {
+    super(message);
+    this.code = code;
+  }
+}
+
+/** The operator must act. The message says how. */
+export class MirrorError extends Error {
+  override readonly name = 'MirrorError';
+}
+
+/** Another command has claimed the mirror, or has opened it for writes. */
+export class ClaimLost extends Error {
+  override readonly name = 'ClaimLost';
+
+  constructor() {
+    super('another "doozer etcd import" has taken the mirror');
+  }
+}
+
+/** The changes that the mirror lacks cannot be replayed. The message says why. */
+export class SnapshotNeeded extends Error {
+  override readonly name = 'SnapshotNeeded';
+}
+
+export const isCompacted = (error: unknown): boolean =>
+  error instanceof GrpcError && error.message.includes('revision has been compacted');
+
+/** Returns true for a failure of either cluster that may end by itself. */
+export const isTransient = (error: unknown): error is Error =>
+  error instanceof GrpcError || error instanceof ClusterError;
+
+/** Repeats `attempt` after transient failures, until `withinMs` have passed or `signal` is aborted. */
+export async function retry<T>(
+  withinMs: number,
+  attempt: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  const deadlineMs = performance.now() + withinMs;
+  for (;;) {
+    signal?.throwIfAborted();
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isTransient(error) || performance.now() > deadlineMs) throw error;
+    }
+    await delay(100);
+  }
+}

@@ -1,0 +1,137 @@
+// `doozer etcd import --follow`.
+import { setTimeout as delay } from 'node:timers/promises';
+import { limits } from '../../../base/index.ts';
+import { etcdMirrorFile } from '../../../core/paths/index.ts';
+import { ClaimLost, isTransient, retry } from './errors.ts';
+import { Fence } from './fence.ts';
+import { checkOrigin, Follower } from './follower.ts';
+import { bridgeLeases } from './lease-bridge.ts';
+import { checkEmpty } from './load.ts';
+import type { Sides } from './sides.ts';
+import { orStopped, withStopSignal } from './signals.ts';
+import { readLeases } from './source.ts';
+import type { TargetState } from './target.ts';
+
+const pollMs = 250;
+const retryMs = 2000;
+
+export const follow = (sides: Sides, reloads: boolean): Promise<void> =>
+  withStopSignal(sides.context.terminal, async (signal) => {
+    const { target } = sides;
+    const clusterId = await orStopped(signal, sides.identifyEtcd());
+    const state = await target.readState();
+    const isCutOver = state.kind === 'open' && (await new Fence(sides).list()).claims.length > 0;
+    if (state.kind === 'open' && !isCutOver) await checkEmpty(target);
+    if (state.kind === 'mirror' && !reloads) checkOrigin(state.record, clusterId, target.epoch);
+    if (!isCutOver) await followUntilOpen(sides, state, reloads, signal);
+    if (signal.aborted) return;
+    sides.notify(
+      'the cluster has replaced etcd and accepts writes; there is nothing left to follow',
+    );
+    await orStopped(signal, bridgeIfFenced(sides, signal));
+  });
+
+async function followUntilOpen(
+  sides: Sides,
+  first: TargetState,
+  reloads: boolean,
+  stopped: AbortSignal,
+): Promise<void> {
+  const ended = new AbortController();
+  const signal = AbortSignal.any([stopped, ended.signal]);
+  // An idle follower would notice the cut-over only after its shortest leases have ended.
+  void waitUntilOpened(sides, first.kind !== 'open', signal).then(() => ended.abort());
+  try {
+    let state = first;
+    let mustWait = state.kind === 'mirror' && state.record.command === 'cut-over';
+    for (let isFirst = true; !signal.aborted; [isFirst, mustWait] = [false, true]) {
+      if (mustWait) state = await waitForTurn(sides, signal);
+      if (signal.aborted || (mustWait && state.kind === 'open')) return;
+      const turn = { isFirst, isMirror: state.kind === 'mirror', reloads: reloads && isFirst };
+      await takeTurn(sides, signal, turn);
+    }
+  } finally {
+    ended.abort();
+  }
+}
+
+async function waitUntilOpened(
+  { target }: Sides,
+  wasClosed: boolean,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let hasBeenClosed = wasClosed; !signal.aborted; await delay(pollMs)) {
+    try {
+      const isOpen =
+        (await target.client.stat(etcdMirrorFile)) === null &&
+        (await target.readState()).kind === 'open';
+      if (isOpen && hasBeenClosed) return;
+      hasBeenClosed ||= !isOpen;
+    } catch {
+      // The follower reports the outage.
+    }
+  }
+}
+
+async function bridgeIfFenced(sides: Sides, signal: AbortSignal): Promise<void> {
+  const read = () => Promise.all([new Fence(sides).list(), readLeases(sides.etcd)]);
+  const found = await retry(retryMs, read).catch((error: unknown) => {
+    if (!isTransient(error)) throw error;
+    sides.notify(`leases that clients may still renew in etcd are not extended: ${error.message}`);
+  });
+  if (found && found[0].claims.length > 0) await bridgeLeases(sides, found[1], signal);
+}
+
+/** Follows until another command takes the mirror, or `signal` is aborted. */
+async function takeTurn(
+  sides: Sides,
+  signal: AbortSignal,
+  { isFirst, isMirror, reloads }: Record<'isFirst' | 'isMirror' | 'reloads', boolean>,
+): Promise<void> {
+  const follower = new Follower(sides, 'follow');
+  const run = async (): Promise<void> => {
+    if (isMirror) await follower.claim();
+    await (isMirror && !reloads ? follower.resume() : follower.load());
+    // A restart needs this connection, and its failure must not come as a surprise then.
+    await sides.connectToMirror();
+    sides.notify(`following ${sides.endpoints} from revision ${follower.revision}`);
+    await follower.follow(signal);
+  };
+  try {
+    await orStopped(signal, run());
+  } catch (error) {
+    if (signal.aborted) return;
+    if (!(error instanceof ClaimLost) && (isFirst || !isTransient(error))) throw error;
+    sides.notify(error.message);
+    if (isTransient(error)) await delay(retryMs);
+  } finally {
+    await follower.release();
+  }
+}
+
+/** Waits until the command that holds the mirror has ended or is silent, or the cluster is open. */
+async function waitForTurn(sides: Sides, signal: AbortSignal): Promise<TargetState> {
+  sides.notify('waiting until no other command follows etcd');
+  let [lastReport, sinceMs] = [0, performance.now()];
+  while (!signal.aborted) {
+    const state = await sides.target.readState().catch((error: unknown) => {
+      if (!isTransient(error)) throw error;
+      return null;
+    });
+    if (state?.kind === 'open' || (state?.kind === 'mirror' && state.record.command === 'none'))
+      return state;
+    const report = await readProgress(sides, state);
+    if (report !== lastReport || state === null)
+      [lastReport, sinceMs] = [report, performance.now()];
+    else if (performance.now() - sinceMs > limits.etcdMirrorSilenceMs) return state;
+    await delay(pollMs);
+  }
+  return { kind: 'loading' };
+}
+
+/** Returns a number that changes while another command works. One that is loading writes no reports. */
+async function readProgress({ target }: Sides, state: TargetState | null): Promise<number> {
+  if (state?.kind !== 'loading') return state?.kind === 'mirror' ? state.recordRevision : 0;
+  const health = await target.client.health().catch(() => null);
+  return (health?.disk ?? health?.memory)?.usedBytes ?? 0;
+}

@@ -1,0 +1,65 @@
+import { limits } from '../../../base/index.ts';
+import { forEachConcurrently } from '../for-each.ts';
+import { toRejection } from '../import-commands.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { callsInFlightMax, listLeases, readLeases, readTtls } from './source.ts';
+import type { MirrorTarget } from './target.ts';
+
+/** Marks a lease that had ended in etcd before its keys were copied. */
+const unknownTtl = -1;
+
+/** Copies leases by asking for them, because etcd reports no events for a grant or a revocation. */
+export class LeaseCopier {
+  readonly #etcd: EtcdClient;
+  readonly #target: MirrorTarget;
+  readonly #ttlById: Map<bigint, number>;
+
+  /** @param ttlById  the leases that the mirror has. */
+  constructor(etcd: EtcdClient, target: MirrorTarget, ttlById: Map<bigint, number>) {
+    this.#etcd = etcd;
+    this.#target = target;
+    this.#ttlById = ttlById;
+  }
+
+  /** Grants the leases that the mirror lacks, so that keys can be attached to them. */
+  async addMissing(ids: Iterable<bigint>): Promise<void> {
+    const missing = [...new Set(ids)].filter((id) => id !== 0n && !this.#ttlById.has(id));
+    const found = await readTtls(this.#etcd, missing);
+    await this.#write(new Map(missing.map((id) => [id, found.get(id) ?? unknownTtl])));
+  }
+
+  /** Copies the new leases, and ends those that etcd no longer has. */
+  async copyChanges(): Promise<void> {
+    const ids = await listLeases(this.#etcd);
+    const unknown = ids.filter((id) => (this.#ttlById.get(id) ?? unknownTtl) === unknownTtl);
+    await this.#write(await readTtls(this.#etcd, unknown));
+    await this.#endOthers(new Set(ids));
+  }
+
+  /** Also notices an id that was granted again with another TTL. Returns etcd's leases. */
+  async copyAll(): Promise<Map<bigint, number>> {
+    const leases = await readLeases(this.#etcd);
+    await this.#write(leases);
+    await this.#endOthers(leases);
+    return leases;
+  }
+
+  #write(ttlById: ReadonlyMap<bigint, number>): Promise<void> {
+    const changed = [...ttlById].filter(([id, ttl]) => this.#ttlById.get(id) !== ttl);
+    return forEachConcurrently(changed.values(), callsInFlightMax, async ([id, ttl]) => {
+      const ttlSeconds = Math.max(ttl, limits.etcdLeaseSecondsMin);
+      await this.#target.apply({ kind: 'mirrorLease', id, ttlSeconds });
+      this.#ttlById.set(id, ttl);
+    });
+  }
+
+  #endOthers(live: { has(id: bigint): boolean }): Promise<void> {
+    const ended = [...this.#ttlById.keys()].filter((id) => !live.has(id));
+    return forEachConcurrently(ended.values(), callsInFlightMax, async (id) => {
+      const { reason } = await this.#target.tryApply({ kind: 'mirrorLease', id, ttlSeconds: 0 });
+      if (reason === null) this.#ttlById.delete(id);
+      // The revision that deletes its keys has not been copied yet.
+      else if (reason !== 'notEmpty') throw toRejection({ kind: 'rejected', reason });
+    });
+  }
+}

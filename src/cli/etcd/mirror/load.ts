@@ -1,0 +1,88 @@
+// Copies etcd's keys or users from a snapshot.
+import { etcdDirectory } from '../../../core/paths/index.ts';
+import type { ImportedAuth } from '../../../core/tree/index.ts';
+import type { SnapshotAuth } from '../../../protocol/etcd/index.ts';
+import { readEtcdAuth } from '../../access/etcd-users.ts';
+import type { ProgressReporter } from '../../output/progress.ts';
+import { toImportedAuth } from '../import-auth.ts';
+import { toRejection } from '../import-commands.ts';
+import { checkCluster, checkLimits } from '../snapshot-limits.ts';
+import { toProgress, writeSnapshot } from '../write-snapshot.ts';
+import { MirrorError } from './errors.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { withSnapshot } from './source.ts';
+import type { MirrorTarget } from './target.ts';
+
+export type Loaded = {
+  readonly revision: number;
+  readonly keyCount: number;
+  readonly ttlByLease: Map<bigint, number>;
+};
+
+/** @throws unless a cluster that accepts writes can become a mirror without losing anything. */
+export async function checkEmpty({ client, commands }: MirrorTarget): Promise<void> {
+  if ((await client.stat(etcdDirectory)) !== null)
+    throw toRejection({ kind: 'rejected', reason: 'notEmpty' });
+  const { users, roles } = await readEtcdAuth(client);
+  if (users.size + roles.size > 0)
+    throw new MirrorError(
+      "the cluster has users or roles, which etcd's would replace; use an empty cluster, or delete them first",
+    );
+  // This belongs to no import and changes nothing, but fails if the cluster cannot have mirrors yet.
+  await commands.propose({ kind: 'mirrorRecord', importId: 0, record: null });
+}
+
+/**
+ * Replaces all keys, leases and users, and leaves the import unfinished.
+ *
+ * @param beforeWriting  called once the snapshot is on this machine and is known to fit.
+ */
+export const loadSnapshot = (
+  etcd: EtcdClient,
+  target: MirrorTarget,
+  show: ProgressReporter,
+  beforeWriting: () => Promise<void>,
+): Promise<Loaded> =>
+  withSnapshot(etcd, show, async (reader) => {
+    const progress = toProgress(show);
+    const snapshot = reader.readSummary((count) => show(() => `${count} changes read`));
+    const { keyCount, leases, revision } = snapshot;
+    const size = checkLimits(snapshot, progress('checking', keyCount));
+    const auth = toMirroredAuth(snapshot.auth, target);
+    const { client, commands } = target;
+    const hasKeys = (await client.stat(etcdDirectory)) !== null;
+    await checkCluster(client, size, hasKeys);
+    await commands.acceptsUsers(auth);
+    await beforeWriting();
+    await commands.begin();
+    if (hasKeys) await checkCluster(client, size, false);
+    // The users come first, so that no key is ever readable without them.
+    await writeUsers(target, auth);
+    if ((await writeSnapshot(commands, snapshot, progress)) > 0)
+      throw new MirrorError('a lease was revoked while the keys were loaded; repeat the command');
+    return { revision, keyCount, ttlByLease: new Map(leases.map(({ id, ttl }) => [id, ttl])) };
+  });
+
+/** Only a snapshot has the hashes of the passwords. */
+export const copyUsers = (
+  etcd: EtcdClient,
+  target: MirrorTarget,
+  show: ProgressReporter,
+): Promise<void> =>
+  withSnapshot(etcd, show, (reader) =>
+    writeUsers(target, toMirroredAuth(reader.readAuth(), target)),
+  );
+
+async function writeUsers(target: MirrorTarget, auth: ImportedAuth): Promise<void> {
+  const old = await readEtcdAuth(target.client);
+  if (auth.users.length + auth.roles.length + old.users.size + old.roles.size > 0)
+    await target.apply({ kind: 'mirrorAuth', auth });
+}
+
+function toMirroredAuth(auth: SnapshotAuth, { secret }: MirrorTarget): ImportedAuth {
+  if (auth.isEnabled && secret === '')
+    throw new MirrorError(
+      'etcd has authentication enabled, and its users would lock this command out of the mirror; give the nodes a secret, and add it to the URI as sk=SECRET',
+    );
+  return toImportedAuth(auth) ?? { revision: 0, tokenKey: null, users: [], roles: [] };
+}

@@ -1,0 +1,66 @@
+// Connects to the etcd API of the mirror, which shows it as its future clients will see it.
+import { nodesDirectory } from '../../../core/paths/index.ts';
+import { rootName } from '../../../core/tree/index.ts';
+import { createClientTlsLoader } from '../../../io/tls/index.ts';
+import { lastGiven } from '../../arguments/flags.ts';
+import type { CommandContext } from '../../subcommand.ts';
+import { GrpcError } from './errors.ts';
+import { type EtcdAccess, EtcdClient } from './etcd-client.ts';
+import { parseEndpoints } from './options.ts';
+import type { MirrorTarget } from './target.ts';
+
+/** Tries the certificates for etcd before those of the URI. The caller must close the result. */
+export async function connectToMirror(
+  context: CommandContext,
+  target: MirrorTarget,
+  source: EtcdAccess,
+): Promise<EtcdClient> {
+  const { tls } = await context.connectOptions();
+  const given = lastGiven(context.flags, 'mirror-endpoints');
+  const urls =
+    given === null
+      ? await listAdvertisedUrls(target)
+      : parseEndpoints(given, source.loadTls !== null || tls !== undefined);
+  const loaders = [
+    source.loadTls,
+    ...(typeof tls === 'object' ? [createClientTlsLoader(tls)] : []),
+  ];
+  let failure = new GrpcError(0, 'no member advertises an http or https URL');
+  for (const loadTls of urls.length === 0 ? [] : loaders) {
+    for (const user of listUsers(target.secret)) {
+      const mirror = new EtcdClient({ urls, loadTls, user });
+      // An advertised URL could lead to etcd, which would then be compared with itself.
+      mirror.clusterId = target.etcdClusterId;
+      try {
+        await mirror.connect();
+        return mirror;
+      } catch (error) {
+        if (!(error instanceof GrpcError)) throw error;
+        failure = error;
+      }
+    }
+  }
+  throw new GrpcError(
+    failure.code,
+    `cannot read the mirror through its etcd API: ${failure.message}; --mirror-endpoints selects other URLs`,
+  );
+}
+
+async function listAdvertisedUrls({ client }: MirrorTarget): Promise<string[]> {
+  const urls: string[] = [];
+  for await (const { body } of client.walk(`${nodesDirectory}/*/etcd`))
+    urls.push(
+      ...(Buffer.from(body)
+        .toString()
+        .match(/https?:\/\/[^\s,/]+/g) ?? []),
+    );
+  return urls.filter((url) => URL.canParse(url));
+}
+
+/** The secret is the read-write secret, or the name and password of an etcd user. */
+function listUsers(secret: string): EtcdAccess['user'][] {
+  if (secret === '') return [null];
+  const at = secret.indexOf(':');
+  const named = at > 0 ? [{ name: secret.slice(0, at), password: secret.slice(at + 1) }] : [];
+  return [...named, { name: rootName, password: secret }];
+}

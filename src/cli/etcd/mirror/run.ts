@@ -1,0 +1,66 @@
+// The forms of `doozer etcd import` that work with a running etcd. Start at `Follower` and `cutOver`.
+import { grpcCodes, SnapshotFileError } from '../../../protocol/etcd/index.ts';
+import { isFlagOn } from '../../arguments/flags.ts';
+import { CliError } from '../../output/cli-error.ts';
+import type { CommandContext } from '../../subcommand.ts';
+import { ImportRejected } from '../import-commands.ts';
+import { compare } from './compare.ts';
+import { abortCutOver, cutOver } from './cut-over.ts';
+import { ClaimLost, GrpcError, MirrorError, SnapshotNeeded } from './errors.ts';
+import { follow } from './follow.ts';
+import { readEtcdAccess, usageError } from './options.ts';
+import { Sides } from './sides.ts';
+import { takeOver } from './take-over.ts';
+
+type Mode = 'follow' | 'compare' | 'cut-over' | 'abort' | 'take-over';
+
+const ownErrors = [
+  ClaimLost,
+  GrpcError,
+  ImportRejected,
+  MirrorError,
+  SnapshotFileError,
+  SnapshotNeeded,
+];
+
+export async function runMirrorCommand(
+  context: CommandContext,
+  modes: readonly Mode[],
+  endpoints: string | null,
+): Promise<number | undefined> {
+  // `--cut-over --abort` is the natural way to cancel a command from the shell's history.
+  const [mode = 'abort', other] = modes.filter(
+    (it) => it !== 'cut-over' || !modes.includes('abort'),
+  );
+  if (other !== undefined)
+    throw usageError(`--${mode} and --${other} exclude each other; give one`);
+  const reloads = isFlagOn(context.flags, 'reload');
+  if (reloads && mode !== 'follow') throw usageError('--reload needs --follow');
+  for (const name of ['skip-users', 'skip-hash-check'])
+    if (isFlagOn(context.flags, name)) throw usageError(`--${name} applies only to a file`);
+  let sides: Sides | undefined;
+  try {
+    if (mode === 'take-over') return void (await takeOver(context));
+    sides = await Sides.open(context, readEtcdAccess(context, endpoints));
+    if (mode === 'compare') return await compare(sides);
+    if (mode === 'follow') await follow(sides, reloads);
+    else await (mode === 'abort' ? abortCutOver(sides) : cutOver(sides));
+    return undefined;
+  } catch (error) {
+    if (!(error instanceof Error) || !ownErrors.some((type) => error instanceof type)) throw error;
+    throw new CliError(
+      `doozer: cannot ${mode.replace('-', ' ')}: ${error.message}${advise(error)}`,
+    );
+  } finally {
+    sides?.close();
+  }
+}
+
+function advise(error: Error): string {
+  if (!(error instanceof GrpcError) || error.message.includes('--mirror-endpoints')) return '';
+  if (error.code === grpcCodes.unavailable)
+    return '; check the endpoints, and for TLS use https with --etcd-cacert, --etcd-cert and --etcd-key';
+  return /permission denied|user name|auth/.test(error.message)
+    ? '; give a user with the role root, with --etcd-user and ETCDCTL_PASSWORD'
+    : '';
+}

@@ -1,0 +1,111 @@
+// Checks that an etcd snapshot fits into a cluster, before anything is written.
+import { formatByteSize, limits } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { etcdKeyToPath } from '../../core/paths/index.ts';
+import {
+  compactKeysVersion,
+  etcdKeyUsage,
+  importedRevisionMax,
+  largePartBytes,
+  overheadBytes,
+} from '../../core/tree/index.ts';
+import {
+  type KeyValue,
+  SnapshotFileError,
+  type SnapshotSummary,
+} from '../../protocol/etcd/index.ts';
+import { quote } from '../arguments/quoted.ts';
+import { ImportRejected } from './import-commands.ts';
+
+type ImportSize = {
+  readonly totalBytes: number;
+  /** The total on a cluster before `compactKeysVersion`, where each key counts more. */
+  readonly earlierTotalBytes: number;
+  readonly largeValueBytes: number;
+};
+
+const listedProblemsMax = 10;
+const quotedKeyBytesMax = 200;
+
+export const describeKey = (key: string): string =>
+  quote(Buffer.from(key.slice(0, quotedKeyBytesMax), 'latin1')) +
+  (key.length > quotedKeyBytesMax ? '...' : '');
+
+/**
+ * Checks a snapshot against the limits of a cluster, and estimates the memory that it needs there.
+ *
+ * @throws SnapshotFileError with the keys and leases that exceed a limit.
+ */
+export function checkLimits(
+  snapshot: SnapshotSummary,
+  onKey: (count: number, kv: KeyValue) => void,
+): ImportSize {
+  const problems: string[] = [];
+  let problemCount = 0;
+  const check = (value: number, max: number, describe: () => string): void => {
+    if (value > max && ++problemCount <= listedProblemsMax)
+      problems.push(`${describe()} is ${value}, but the limit is ${max}`);
+  };
+  const directories = new Set<string>();
+  let largeValueBytes = 0;
+  let [keyBytes, earlierKeyBytes] = [0, 0];
+  let fileBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
+  let count = 0;
+  for (const kv of snapshot.scanKeys()) {
+    const { key, value, version, lease } = kv;
+    const path = etcdKeyToPath(key);
+    const bytes = key.length + value.length;
+    check(path.length, limits.pathBytesMax, () => `the path length of ${describeKey(key)}`);
+    check(bytes, limits.etcdRequestBytesCeiling, () => `the size of ${describeKey(key)}`);
+    check(version, importedRevisionMax, () => `the version of ${describeKey(key)}`);
+    if (lease !== 0n) fileBytes += overheadBytes.leasedFile;
+    fileBytes += overheadBytes.file + path.length + value.length;
+    keyBytes += etcdKeyUsage(compactKeysVersion, key);
+    earlierKeyBytes += etcdKeyUsage(compactKeysVersion - 1, key);
+    largeValueBytes += largePartBytes(value.length);
+    for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
+      if (directories.has(path.slice(0, end))) break;
+      directories.add(path.slice(0, end));
+    }
+    onKey(++count, kv);
+  }
+  check(snapshot.revision, importedRevisionMax, () => 'the revision');
+  for (const { id, ttl } of snapshot.leases) {
+    const name = `lease ${id.toString(16).padStart(16, '0')}`;
+    check(ttl, limits.etcdLeaseSecondsMax, () => `the TTL of ${name}`);
+  }
+  if (problemCount > problems.length) problems.push(`and ${problemCount - problems.length} more`);
+  if (problemCount > 0) {
+    const advice = 'it exceeds limits; change the following in etcd and take another snapshot';
+    throw new SnapshotFileError([advice, ...problems].join('\n  '));
+  }
+  fileBytes += directories.size * overheadBytes.directory;
+  return {
+    totalBytes: fileBytes + keyBytes,
+    earlierTotalBytes: fileBytes + earlierKeyBytes,
+    largeValueBytes,
+  };
+}
+
+export async function checkCluster(
+  client: Client,
+  size: ImportSize,
+  ignoresUsage: boolean,
+): Promise<void> {
+  const { disk, memory, replica } = await client.admin.health();
+  if (replica) throw new ImportRejected('the node is a replica; connect to a member with -a');
+  // Change ids came with the same behaviour version.
+  const totalBytes = client.admin.getChangeId() === null ? size.earlierTotalBytes : size.totalBytes;
+  const needs = [
+    ['disk', disk, totalBytes, '--disk-quota'],
+    ['memory', memory, disk ? totalBytes - size.largeValueBytes : totalBytes, '--quota'],
+  ] as const;
+  for (const [resource, quota, bytes, flag] of needs) {
+    if (!quota) continue;
+    const freeBytes = Math.max(0, quota.quotaBytes - (ignoresUsage ? 0 : quota.usedBytes));
+    if (bytes <= freeBytes) continue;
+    throw new ImportRejected(
+      `it needs about ${formatByteSize(bytes)}, but the ${resource} quota of node ${quota.limitedBy} leaves ${formatByteSize(freeBytes)}; raise ${flag}`,
+    );
+  }
+}
