@@ -40,7 +40,7 @@ export async function runDoozer(argv: readonly string[]): Promise<void> {
   const signals = processSignals();
   process.exitCode = await doozer(argv, processTerminal(signals));
   // Standard input may still be open, which would keep the process alive.
-  if (signals.interrupted.aborted) process.exit();
+  if (signals.interrupted.aborted || process.exitCode === status.interrupted) process.exit();
 }
 
 /** Runs `doozer` on the given terminal and resolves with the exit status. */

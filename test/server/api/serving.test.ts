@@ -18,6 +18,13 @@ const outcomes = {
   freshness: { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'ok', stream: 'ended' },
   'new-clients': { ready: 'fails', etcd: 'fails', local: 'ok', unary: 'ok', stream: 'open' },
   etcd: { ready: 'ok', etcd: 'fails', local: 'fails', unary: 'rejected', stream: 'open' },
+  'etcd-writes': {
+    ready: 'ok',
+    etcd: 'fails',
+    local: 'ok',
+    unary: 'ok',
+    stream: 'etcdserver: all keys were replaced from a snapshot of etcd; read them again',
+  },
   'some-values': { ready: 'fails', etcd: 'ok', local: 'ok', unary: 'ok', stream: 'open' },
   'new-data': { ready: 'ok', etcd: 'ok', local: 'ok', unary: 'ok', stream: 'open' },
 } as const;
@@ -61,6 +68,13 @@ const damageValues =
   ({ node }: Fixture) =>
     overrideStatus(node, { valueDamage: { ...node.status().valueDamage, ...damage } });
 
+async function startMirror({ cluster, node }: Fixture) {
+  await commit(cluster, { kind: 'etcd', action: { kind: 'importBegin' } });
+  const { importId } = node.view().etcd;
+  const action = { kind: 'mirrorStart', importId, revision: 5, record: '{}' } as const;
+  await commit(cluster, { kind: 'etcd', action });
+}
+
 const supersede = ({ node }: Fixture) => node.setSuperseded('restored elsewhere');
 
 // biome-ignore format: the table is easier to read with one state per row.
@@ -90,6 +104,7 @@ const states: readonly State[] = [
     enter: ({ node }) => overrideStatus(node, { memory: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
   { name: 'disk-quota-full', blocks: 'new-data', voters: 'A', verdict: 'unhealthy',
     enter: ({ node }) => overrideStatus(node, { disk: { usedBytes: 9, quotaBytes: 9, limitedBy: node.id } }) },
+  { name: 'etcd-mirror', blocks: 'etcd-writes', verdict: 'healthy', enter: startMirror },
 ];
 
 test('the table covers every obstacle', () => {

@@ -114,8 +114,10 @@ class CutOver {
     const plan = await this.#describePlan(leases.size, auth.users.length);
     const answered = new AbortController();
     const following = follower.follow(answered.signal);
+    // A failure is reported after the answer, because a question cannot be withdrawn.
+    following.catch(() => {});
     try {
-      await Promise.race([confirm(context, plan, 'Cut over now?'), following]);
+      await confirm(context, plan, 'Cut over now?');
     } finally {
       answered.abort();
       await following;

@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterError } from '../../../base/index.ts';
+import { grpcCodes } from '../../../protocol/etcd/index.ts';
 
 /** A call to an etcd endpoint has failed. A connection failure has the code `unavailable`. */
 export class GrpcError extends Error {
@@ -38,6 +39,14 @@ export const isCompacted = (error: unknown): boolean =>
 export const isTransient = (error: unknown): error is Error =>
   error instanceof GrpcError || error instanceof ClusterError;
 
+/** Only an operator can end these, so a command with a deadline does not wait for that. */
+const refusalCodes: readonly number[] = [
+  grpcCodes.invalidArgument,
+  grpcCodes.permissionDenied,
+  grpcCodes.failedPrecondition,
+  grpcCodes.unimplemented,
+];
+
 /** Repeats `attempt` after transient failures, until `withinMs` have passed or `signal` is aborted. */
 export async function retry<T>(
   withinMs: number,
@@ -50,7 +59,8 @@ export async function retry<T>(
     try {
       return await attempt();
     } catch (error) {
-      if (!isTransient(error) || performance.now() > deadlineMs) throw error;
+      const isRefusal = error instanceof GrpcError && refusalCodes.includes(error.code);
+      if (isRefusal || !isTransient(error) || performance.now() > deadlineMs) throw error;
     }
     await delay(100);
   }

@@ -23,6 +23,7 @@ const revisionsInFlightMax = 256;
 /** A watch that delivers nothing for this long, although etcd is ahead, is started again. */
 const stalledWatchMs = 15_000;
 const retryMsMax = 2000;
+const releaseMsMax = 3000;
 
 const reloadAdvice =
   'to discard the mirror and copy etcd again, run "doozer etcd import --follow --reload"';
@@ -71,13 +72,13 @@ export class Follower {
 
   /** Takes an existing mirror from the command that follows it. */
   async claim(): Promise<void> {
-    const { endpoints, target } = this.#sides;
+    const { target } = this.#sides;
     const revision = await target.claim();
     const state = await target.readState();
     if (revision === null || state.kind !== 'mirror') throw new ClaimLost();
     this.revision = revision;
     this.#reporter = new MirrorReporter(target, state.record);
-    this.#reporter.update({ source: endpoints, command: this.#command, problem: '' });
+    this.#reporter.update({ command: this.#command, problem: '' });
     await this.#reporter.report();
   }
 
@@ -85,6 +86,7 @@ export class Follower {
   async resume(): Promise<void> {
     const sides = this.#sides;
     checkOrigin(this.record, await sides.identifyEtcd(), sides.target.epoch);
+    this.#claimed.update({ source: sides.endpoints });
     this.#checkNotAhead(await sides.etcd.readRevision());
     const mirror = await sides.connectToMirror();
     this.#leases = new LeaseCopier(sides.etcd, sides.target, await readLeases(mirror));
@@ -201,7 +203,7 @@ export class Follower {
   /** Stops following, and tells waiting commands so. */
   async release(): Promise<void> {
     this.#closeFeed();
-    await this.#reporter?.release();
+    await Promise.race([this.#reporter?.release(), delay(releaseMsMax, null, { ref: false })]);
   }
 
   async #copyFor(durationMs: number, signal: AbortSignal): Promise<void> {

@@ -1,0 +1,141 @@
+import { execFileSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+import { until } from '../../support/until.ts';
+import { startProgram } from '../program.ts';
+import {
+  acceptsWrites,
+  allKeys,
+  expectSameKeys,
+  needsEtcd,
+  startMirror,
+  startRealEtcd,
+  startSourceNode,
+} from './support.ts';
+
+/** Blocks this process, so that the command under test does nothing meanwhile. */
+const etcdctl = (address: string, line: string) =>
+  execFileSync('etcdctl', ['--endpoints', address, ...line.split(' ')], {
+    env: { ...process.env, ETCDCTL_API: '3' },
+  });
+
+needsEtcd('loses no write, event or lease', async () => {
+  const etcd = await startRealEtcd();
+  const { client, follow, node, run } = await startMirror(etcd);
+  const follower = await follow();
+  let [acknowledged, writing] = [0, null];
+  const write = async () => {
+    for (;;) acknowledged = (await etcd.client.put(`/k/${acknowledged % 9}`, '')).header.revision;
+  };
+  await etcd.client.put('/first', '');
+  const { output, status } = await run('--cut-over --yes --json', (line) => {
+    if (!line.includes('The plan')) return;
+    // This lease has no key, and is granted after the leases were last copied.
+    etcdctl(etcd.address, 'lease grant 60');
+    writing = write().catch((error) => error);
+  });
+  expect(status).toBe(0);
+  expect((await writing).message).toContain('corrupt cluster');
+  await expectSameKeys(etcd.client, client);
+  const { revision } = JSON.parse(output);
+  expect(revision).toBe(Math.max(2, acknowledged));
+  const [{ id }] = (await etcd.client.call('leaseLeases')).leases;
+  expect((await client.put('/next', '', id)).header.revision).toBe(revision + 1);
+  expect((await fetch(`http://${node.address}/health`)).status).toBe(200);
+  const watch = client.stream('watch').send({ createRequest: { ...allKeys, startRevision: 2 } });
+  await watch.next();
+  expect((await watch.next()).events[0].kv.key).toBe('/first');
+
+  await follower.says('renewing 1 lease');
+  expect((await run('--cut-over')).output).toContain('an earlier command completed the cut-over');
+  expect((await run('--abort')).errors).toContain('doozer accepts writes, so etcd must not');
+  expect(await acceptsWrites(etcd.client)).toBe(false);
+});
+
+needsEtcd('leaves etcd writable after a refusal, an interruption or a failed check', async () => {
+  const etcd = await startRealEtcd();
+  const { client, follow, run } = await startMirror(etcd);
+  await (await follow()).stop();
+  const expectFailure = async (
+    step: string,
+    action: (terminal) => unknown,
+    message: string,
+    flags = ' --yes',
+  ) => {
+    const { errors } = await run(
+      `--cut-over${flags}`,
+      (line, terminal) => line.startsWith(step) && action(terminal),
+    );
+    expect(errors, step).toContain(message);
+    expect(errors, step).toContain(
+      'etcd accepts writes, and this command has not opened the mirror',
+    );
+    expect([await acceptsWrites(etcd.client), await acceptsWrites(client)], step).toEqual([
+      true,
+      false,
+    ]);
+  };
+  await expectFailure('The mirror equals', () => {}, 'add --yes', '');
+  for (const step of [
+    'comparing',
+    'stopping writes',
+    'copying the last',
+    'copying the leases',
+    'verifying',
+  ])
+    await expectFailure(step, (terminal) => terminal.receive('SIGINT'), 'interrupted');
+  await expectFailure(
+    'verifying',
+    () => etcdctl(etcd.address, 'alarm disarm'),
+    'etcd still accepts writes',
+  );
+  await expectFailure('verifying', () => etcdctl(etcd.address, 'role add late'), 'users or roles');
+});
+
+needsEtcd(
+  'never lets both sides accept writes when a command is paused, killed or aborted',
+  async () => {
+    const etcd = await startRealEtcd();
+    const [mirror, rival] = await Promise.all([startMirror(etcd), startMirror(etcd)]);
+    for (const each of [mirror, rival]) await (await each.follow()).stop();
+    const readWritable = () =>
+      Promise.all([etcd, mirror, rival].map(({ client }) => acceptsWrites(client)));
+    // The process stops itself as it announces the last step, before it can send anything.
+    const hook = `import fs from 'node:fs'; const write = fs.writeSync;
+    fs.writeSync = (...args) => { const count = write(...args);
+      if (String(args[1]).startsWith('opening')) process.kill(process.pid, 'SIGSTOP'); return count; };`;
+    const env = {
+      ...mirror.env,
+      NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(hook)}`,
+    };
+    const startPaused = async () => {
+      const program = startProgram(['doozer', 'etcd', 'import', '--cut-over', '--yes'], { env });
+      await until(() => program.said.errors.includes('opening'));
+      expect(await readWritable()).toEqual([false, false, false]);
+      return program;
+    };
+
+    const paused = await startPaused();
+    expect((await rival.run('--cut-over --yes')).errors).toContain(
+      'an alarm that is not from this mirror',
+    );
+    expect((await rival.run('--abort')).errors).toContain('an alarm that is not from this mirror');
+    expect((await mirror.run('--cut-over --abort')).status).toBe(0);
+    await etcd.client.put('/after-abort', '');
+    paused.child.kill('SIGCONT');
+    expect((await paused.exit).code).toBe(2);
+    expect(await readWritable()).toEqual([true, false, false]);
+
+    (await startPaused()).child.kill('SIGKILL');
+    expect((await mirror.run('--cut-over --yes')).status).toBe(0);
+    expect(await readWritable()).toEqual([false, true, false]);
+    await expectSameKeys(etcd.client, mirror.client);
+  },
+);
+
+test('does not open the mirror if the source refuses the alarm', async () => {
+  const source = await startSourceNode();
+  const { client, follow, run } = await startMirror(source);
+  await (await follow()).stop();
+  expect((await run('--cut-over --yes')).errors).toContain('raises and clears alarms itself');
+  expect(await acceptsWrites(client)).toBe(false);
+});
