@@ -98,6 +98,11 @@ export const etcdLimits = {
    * With more, each watch reads the batch from the history itself.
    */
   etcdWatchMatchesMax: 1_000_000,
+  /**
+   * The bytes of one batch that are encoded for all watches together, while every later event
+   * waits. Beyond this, large responses are encoded in the time slices of their connections.
+   */
+  etcdWatchRoundBytes: 64 * mib,
   /** The minimum interval between two log lines about the same exceeded limit of the etcd API. */
   etcdLimitLogMs: 10_000,
   /** The default and the highest cost of a password's bcrypt hash. Each step doubles the time of a login. */

@@ -82,6 +82,7 @@ export type CallOwner = {
     readonly clock: Clock;
     readonly stats: EtcdStats;
     readonly limitLog: LimitLog;
+    readonly watchHub: { readonly isOverBudget: boolean };
   };
   /** The open calls that have reserved their own memory. */
   admittedCallCount: number;
@@ -362,7 +363,11 @@ export class EtcdCall<Response> implements CallInput {
     const contents = measureResponse(stream, message);
     if (this.#backlog !== null) return this.#backlog.push({ message, contents, fragments });
     const isUrgent = this.handler.isLongLived && isUrgentResponse(contents);
-    if (isUrgent || (fragments === undefined && canSendNow(stream, this.client.memory, contents)))
+    const { isOverBudget } = this.#owner.context.watchHub;
+    if (
+      isUrgent ||
+      (fragments === undefined && canSendNow(stream, this.client.memory, contents, isOverBudget))
+    )
       return stream.send(message);
     this.#backlog = new ResponseBacklog(
       this.#owner.context,

@@ -42,15 +42,14 @@ export const isUrgentResponse = ({ bytes, files }: ResponseContents): boolean =>
 export function canSendNow(
   stream: MessageStream,
   { responses }: ClientMemory,
-  { bytes, files, exceedsMax }: ResponseContents,
+  { bytes, files }: ResponseContents,
+  isHubOverBudget: boolean,
 ): boolean {
-  if (exceedsMax || !files.every(isLoaded)) return false;
-  if (!stream.method.streamsResponses)
-    return bytes <= immediateBytesMax && responses.canReserve(bytes);
-  // The hub must not spend its time on copies of a large event while other watches wait.
-  return (
-    bytes <= limits.etcdResponsePartBytes && stream.hasCapacity() && responses.canReserve(bytes)
-  );
+  const isStream = stream.method.streamsResponses;
+  // The hub must not spend its time on copies of large events while other watches wait.
+  const bytesMax = isStream && !isHubOverBudget ? limits.etcdResponsePartBytes : immediateBytesMax;
+  if (bytes > bytesMax || !files.every(isLoaded)) return false;
+  return (!isStream || stream.hasCapacity()) && responses.canReserve(bytes);
 }
 
 function estimateQueued({ message, contents }: QueuedResponse): number {

@@ -51,6 +51,7 @@ export class EtcdWatchHub {
   #roundEndRevision = 0;
   readonly #retainers = new Set<() => void>();
   #wasMirror = false;
+  #roundBytes = 0;
   #unsubscribe: Cancel | null = null;
 
   constructor({ node, scheduler, environment }: Server) {
@@ -68,6 +69,11 @@ export class EtcdWatchHub {
   /** True between rounds, when every subscriber has exactly the events up to `revision`. */
   get isBetweenRounds(): boolean {
     return this.#round === null;
+  }
+
+  /** True if the current round has delivered so much that it must leave large responses for later. */
+  get isOverBudget(): boolean {
+    return this.#round !== null && this.#roundBytes > limits.etcdWatchRoundBytes;
   }
 
   /**
@@ -152,6 +158,7 @@ export class EtcdWatchHub {
 
   #startRound(): Scan<void> | null {
     const from = this.#roundEndRevision + 1;
+    this.#roundBytes = 0;
     this.#undeliveredStates = this.#undeliveredStates.filter(({ revision }) => revision >= from);
     const [etcd] = this.#undeliveredStates;
     if (etcd === undefined) return null;
@@ -195,6 +202,7 @@ export class EtcdWatchHub {
           // The watch may have been cancelled during the scan.
           if (!group.has(subscriber)) continue;
         }
+        this.#roundBytes += batch.bytes;
         if (batch.events.length > 0) subscriber.deliver(batch, from, through);
         yield responseSteps + (Math.min(matched.length, limits.etcdWatchBatchEvents) >>> 3);
       }

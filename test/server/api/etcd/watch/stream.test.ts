@@ -402,3 +402,21 @@ test('holds the values of a large past revision while it waits for the memory to
   expect(call.responses.map(({ events }) => events.length)).toEqual([600]);
   expect(release.mock.calls.length).toBe(hold.mock.calls.length);
 });
+
+test('does not make a small event wait for all copies of a large one', () => {
+  const etcd = new FakeEtcd();
+  const value = 'x'.repeat(1_000_000);
+  const watchCount = 3 * Math.ceil(limits.etcdWatchRoundBytes / value.length);
+  const receivers: string[] = [];
+  for (const key of [...new Array<string>(watchCount).fill('large'), 'small']) {
+    const send = (message: unknown): void => {
+      if ((message as Partial<WatchResponse>).events !== undefined) receivers.push(key);
+    };
+    etcd.call('watch', { createRequest: { key } }, { connection: etcd.connect(), send });
+  }
+  etcd.write({ large: value });
+  etcd.write({ small: '1' });
+  etcd.clock.runAll();
+  expect(receivers.indexOf('small')).toBeLessThan(watchCount / 2);
+  expect(receivers.toSorted()).toEqual([...new Array<string>(watchCount).fill('large'), 'small']);
+});
