@@ -113,7 +113,10 @@ export class Scheduler {
     return this.#toLane({ tasks: new Set() });
   }
 
-  /** Creates a permanent lane for work that all clients share. It gets a slice in every iteration. */
+  /**
+   * Creates a permanent lane for work that all clients share, and wait for. In every iteration, it
+   * runs first, and may use as much time as all other lanes together.
+   */
   createPriorityLane(): Lane {
     const queue = { tasks: new Set<Task>() };
     this.#priorityLanes.push(queue);
@@ -178,13 +181,18 @@ export class Scheduler {
   #iterate(): void {
     this.#isScheduled = false;
     this.#slicesUsedByNewTasks = 0;
-    let used = 0;
+    let usedByPriorityLanes = 0;
     for (const queue of this.#priorityLanes)
-      if (queue.tasks.size > 0) used += this.#runLaneSlice(queue);
+      if (queue.tasks.size > 0) usedByPriorityLanes += this.#runLaneSlice(queue);
+    let usedByOthers = 0;
     for (const queue of this.#waitingLanes) {
-      used += this.#runLaneSlice(queue);
-      if (used >= limits.scanSlices) break;
+      usedByOthers += this.#runLaneSlice(queue);
+      if (usedByPriorityLanes + usedByOthers >= limits.scanSlices) break;
     }
+    // One slow step, such as encoding a large value, can take the time of many slices.
+    for (const queue of this.#priorityLanes)
+      while (queue.tasks.size > 0 && usedByPriorityLanes < usedByOthers)
+        usedByPriorityLanes += this.#runLaneSlice(queue);
     if (this.#waitingLanes.size > 0) this.#schedule();
     else this.#waitingLanes = new Set();
   }
