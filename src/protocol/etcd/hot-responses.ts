@@ -4,6 +4,7 @@ import { noBytes, utf8 } from '../../base/index.ts';
 import * as messages from './messages.ts';
 import { eventBytes, keyValueBytesMax, overheadBytesMax } from './response-size.ts';
 import { ReverseWriter } from './reverse-writer.ts';
+import { areSameEvents } from './same-events.ts';
 import type { MessageType } from './schema.ts';
 import type * as etcd from './types.ts';
 
@@ -130,9 +131,7 @@ let lastEventBytes: Uint8Array = noBytes;
 const cachedEventBytesMax = 1024 * 1024;
 
 function encodeEvents(events: List<etcd.WatchEvent> = []): Uint8Array {
-  if (events.length === lastEvents.length && events.every((event, i) => event === lastEvents[i])) {
-    return lastEventBytes;
-  }
+  if (areSameEvents(events, lastEvents)) return lastEventBytes;
   to.begin(watchBytesMax({ events }));
   writeEvents(events);
   const bytes = to.end(0);

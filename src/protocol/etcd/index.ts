@@ -16,6 +16,7 @@ export { findJsonMethod, findMethod, methods } from './methods.ts';
 export { decodeProtobuf } from './protobuf-decoder.ts';
 export { encodeProtobuf } from './protobuf-encoder.ts';
 export { eventBytes, ResponseContents } from './response-size.ts';
+export { areSameEvents } from './same-events.ts';
 export type { MessageType } from './schema.ts';
 export { message } from './schema.ts';
 export type { SnapshotAuth } from './snapshot/auth-buckets.ts';

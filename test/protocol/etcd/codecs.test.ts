@@ -95,6 +95,17 @@ describe('protobuf', () => {
     expect(encoded[1][1]).toBe(encoded[0][1]);
   });
 
+  test('reuses the bytes of events that refer to the same stored versions', () => {
+    const [file, otherFile] = [{}, {}];
+    const kv = { key: 'a', modRevision: 2, value: utf8('x'), file };
+    const isReused = (event: object): boolean =>
+      encodeWatchParts({ events: [{ kv }] })[1] === encodeWatchParts({ events: [event] })[1];
+    expect(isReused({ kv: { ...kv } })).toBe(true);
+    for (const change of [{ key: 'b' }, { modRevision: 3 }, { file: otherFile }, { file: null }])
+      expect(isReused({ kv: { ...kv, ...change } })).toBe(false);
+    expect(isReused({ kv, prevKv: kv })).toBe(false);
+  });
+
   test('encodes a watch response in parts that add up to the whole', () => {
     fc.assert(
       fc.property(anyMessage(watch.response), (message) => {

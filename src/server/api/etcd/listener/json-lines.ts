@@ -1,4 +1,5 @@
 import {
+  areSameEvents,
   type EtcdError,
   encodeJson,
   encodeJsonStreamError,
@@ -8,7 +9,7 @@ import {
   type WatchResponse,
 } from '../../../../protocol/etcd/index.ts';
 
-/** The latest events that were encoded. Watches of the same keys send the same objects in a row. */
+/** The latest events that were encoded. Watches of the same keys send the same ones in a row. */
 let latest: { readonly events: readonly WatchEvent[]; readonly lineEnd: Buffer } | null = null;
 
 /** Encodes the responses of one call, for both HTTP versions. Each message of a stream is one line. */
@@ -42,10 +43,7 @@ function encodeStreamLine(method: Method, message: unknown): string | Buffer {
   const { events = [], ...others } = message as Partial<WatchResponse>;
   if (events.length === 0) return `{"result":${encodeJson(method.response, message as never)}}\n`;
   const type = methods.watch.response;
-  if (
-    latest?.events.length !== events.length ||
-    latest.events.some((event, i) => event !== events[i])
-  )
+  if (latest === null || !areSameEvents(events, latest.events))
     latest = {
       events: [...events],
       lineEnd: Buffer.from(`${encodeJson(type, { events }).slice(1)}}\n`),
