@@ -24,9 +24,7 @@ import { lineLogger } from '../../../support/line-logger.ts';
 import { accessFile, type Patterns, sha256 } from '../rpc/support/accounts.ts';
 import { FakeNode } from '../rpc/support/fake-node.ts';
 
-type CallOptions = Partial<
-  Pick<MessageStream, 'token' | 'requiresLeader' | 'timeoutMs' | 'send'>
-> & {
+type CallOptions = Partial<MessageStream> & {
   readonly connection?: CallDispatcher;
   readonly capacity?: number;
 };

@@ -1,7 +1,7 @@
 // The differential test covers the semantics of KV. These tests cover what it cannot compare.
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { decodeJson, methods } from '../../../../src/protocol/etcd/index.ts';
+import { decodeJson, methods, splitJson } from '../../../../src/protocol/etcd/index.ts';
 import { FakeEtcd } from './fake-server.ts';
 import { bytes, EtcdNode } from './support.ts';
 
@@ -60,6 +60,17 @@ describe('long reads', () => {
     for (let i = 0; i < count; i++) fake.call('put', { key: `/${i}`, value: mebibyte });
     return fake;
   }
+
+  test('send the closing brackets of JSON without waiting again', () => {
+    const parts: Uint8Array[] = [];
+    const read = createFilled(1).call('range', all, {
+      splitResponse: (message) => splitJson(methods.range.response, message),
+      sendPart: (bytes) => void parts.push(bytes),
+      hasCapacity: () => parts.every(({ length }) => length < mebibyte.length),
+    });
+    expect(read.status).toBe('ok');
+    expect(JSON.parse(Buffer.concat(parts).toString()).kvs).toHaveLength(1);
+  });
 
   test('are encoded as fast as the client reads, at the revision of their start', () => {
     const fake = createFilled(5);

@@ -1,6 +1,6 @@
 import { limits } from '../../../../base/index.ts';
 import { isLoaded } from '../../../../core/tree/index.ts';
-import { ResponseContents } from '../../../../protocol/etcd/index.ts';
+import { ResponseContents, type ResponsePart } from '../../../../protocol/etcd/index.ts';
 import {
   type ClientConnection,
   type ClientMemory,
@@ -35,7 +35,7 @@ export const measureResponse = ({ method }: MessageStream, message: unknown): Re
   ).add(message);
 
 /** Keep-alives, acquired locks and other small responses of long-lived calls never wait for memory. */
-export const isUrgentResponse = ({ bytes, files }: ResponseContents): boolean =>
+export const isUrgentResponse = ({ bytes, files }: ResponseContents | ResponsePart): boolean =>
   bytes <= urgentBytesMax && files.every(isLoaded);
 
 /** Returns true if a response needs to wait for neither the disk, memory nor the client. */
@@ -157,10 +157,16 @@ export class ResponseBacklog {
 
   *#sendInParts(message: unknown): ResponseScan<void> {
     const parts = (yield* this.#stream.splitResponse(message))[Symbol.iterator]();
+    let mustWait = false;
     for (let next = parts.next(); next.done !== true; ) {
       const part = next.value;
-      while (!this.#stream.hasCapacity()) yield 'pause';
-      yield part;
+      // A small part shares the turn of the one before it. The closing brackets of a response would
+      // otherwise wait for memory behind the values of all other calls of the connection.
+      mustWait = !mustWait || !isUrgentResponse(part);
+      if (mustWait) {
+        while (!this.#stream.hasCapacity()) yield 'pause';
+        yield part;
+      }
       next = parts.next();
       this.#stream.sendPart(part.encode(), next.done === true);
       yield toScanSteps(part.bytes);
