@@ -1,4 +1,4 @@
-import { findSecretEntries, findSecretFields, type Span } from './fields.ts';
+import { findSecretEntries, findSecretFields, findSecretSections, type Span } from './fields.ts';
 import { classifyName, isCollectionName, isPlaceholder, looksRandom } from './names.ts';
 import { findSecretPatterns } from './patterns.ts';
 
@@ -21,6 +21,7 @@ function findSecrets(path: string, text: string): Span[] {
   if (isSecretFile(path, text)) return [{ start: 0, end: text.length }];
   const spans = [
     ...findSecretFields(text),
+    ...findSecretSections(text),
     ...findSecretEntries(text),
     ...findSecretPatterns(text),
   ];

@@ -7,7 +7,7 @@ const nameLengthMax = 100;
 const toSet = (words: string): ReadonlySet<string> => new Set(words.split(/\s+/));
 
 /** Most names lack all of these, which saves splitting them. */
-const secretStems = /pass|pwd|secret|token|cred|key|auth|salt/i;
+export const secretStems = /pass|pwd|secret|token|cred|key|auth|salt/i;
 const secretWord =
   /(?:passwords?|passwd|passphrase|secrets?|token|credentials?|(?:api|access|master|private|secret)keys?)$|^(?:(?:admin|db|root|user)?(?:pass|pwd)|creds)$/;
 const collectionName = /(?:passwords|secrets|credentials|^tokens|api[-_]?keys)$/i;
@@ -25,7 +25,7 @@ const propertyWords = toSet(`age algorithm arn attempts audience budget bytes co
   directory disabled duration enabled endpoint env expiration expires expiry field file format header
   host hours id interval issuer length lifetime limit manager max method min minutes mode ms name
   namespace path policy port prefix provider rate ref regex required rotation rounds scope seconds
-  service size store threshold through timeout ttl type uri url user username version`);
+  service size store threshold through timeout ttl type version`);
 /** Directly before a word for a secret, these cancel it, as in `PUBLIC_KEY` and `imagePullSecrets`. */
 const cancellingWords =
   toSet(`cache first foreign idempotency object partition primary proxy pub public
@@ -52,7 +52,7 @@ export function classifyName(name: string): NameKind {
   return ambiguousWords.has(last) && !cancellingWords.has(previous) ? 'ambiguous' : 'harmless';
 }
 
-/** Returns true if everything in a directory or a mapping of this name is a secret. */
+/** Returns true if everything in a directory of this name is a secret. */
 export const isCollectionName = (name: string): boolean =>
   collectionName.test(name.slice(-nameLengthMax)) && !/pull/i.test(name);
 

@@ -26,7 +26,7 @@ function findPrivateKeys(text: string): Span[] {
   return spans;
 }
 
-/** People rarely escape a password in a URL, so it may contain `/` and `@`. */
+/** People rarely escape a password in a URL, so it may contain `/` and `@`, and start like a port. */
 function findUrlPasswords(text: string): Span[] {
   const schemeEnds = [...text.matchAll(/:\\?\/\\?\//g)];
   return schemeEnds.flatMap((match, i) => {
@@ -34,9 +34,8 @@ function findUrlPasswords(text: string): Span[] {
     const rest = text.slice(userStart, schemeEnds[i + 1]?.index);
     const [, user = '', tail = ''] = /^([^\s:/"[]*):([^\s"]*)/.exec(rest) ?? [];
     const length = tail.lastIndexOf('@');
-    const isPort = /^\d{1,5}[/?,]/.test(tail);
     const start = userStart + user.length + 1;
-    return length > 0 && !isPort ? [{ start, end: start + length }] : [];
+    return length > 0 ? [{ start, end: start + length }] : [];
   });
 }
 

@@ -9,11 +9,12 @@ const random = 'q7Zr2Lm9Xw4Tb8Kd1Vn6';
 const cases = [
   // By the file's name.
   ...`STRIPE_SECRET_KEY password db.passwd DB_PASS DBPASS MASTERKEY PGPASSWORD PROXY_PASSWORD token githubToken apiKey APIKey
-    API_KEY_OLD SECRET_KEY_BASE AWS_SECRET_ACCESS_KEY PASSWORD_DB tls.key credentials.json password= secrets/db`
+    API_KEY_OLD SECRET_KEY_BASE AWS_SECRET_ACCESS_KEY PASSWORD_DB tls.key credentials.json password= secrets/db
+    SECRET_URL PASSWORD_ADMIN_USER`
     .split(/\s+/)
     .map((name) => [`/app/${name}`, '«hunter2»']),
   ...`KEYBOARD_LAYOUT cache_key_prefix CACHE_KEY token_ttl MAX_TOKENS PASSWORD_MIN_LENGTH PASSWORD_FILE
-    secretName TOKEN_URL AWS_ACCESS_KEY_ID PUBLIC_KEY monkey passenger bypass author tokenizer proxy_pass`
+    secretName AWS_ACCESS_KEY_ID PUBLIC_KEY monkey passenger bypass author tokenizer proxy_pass`
     .split(/\s+/)
     .map((name) => [`/app/${name}`, random]),
   ['/app/PIN_PASSWORD', '«1234»'],
@@ -31,13 +32,18 @@ const cases = [
     '{"url":"mysql:\\/\\/app:«x»@db"}',
     'app:«hunter2»@tcp(db:3306)/shop',
     'https://example.org/?user=a&access_token=«abc»&page=2',
-    'https://example.org:8443/@ann ssh://git@example.org:22/a http://[::1]:80/@b http://token:80/',
+    'postgres://app:«123/x»@db',
+    'https://example.org:8443/ann ssh://git@example.org:22/a http://[::1]:80/@b http://token:80/',
     `https://«${random}»@example.org/a.git`,
     // JSON.
     '{"password":\n  "«x»"}',
     '{"user":"a","password":"«x\\"y»","port":1}',
     '{"pin_password": «1234», "token": null, "token_ttl": 30}',
-    '{"auth":{"token":{"ttl":3,"secret":"«x»"}}}',
+    '{"auth":{"token":«{"ttl":3,"id":"x"}»,"n":1}}',
+    '{"password":«{"db":"x"}»}',
+    '{"password":\n«{\n"db":"x"\n}»}',
+    '[{"value":"«x»","name":"DB_PASSWORD"},{"value":"1","name":"PORT"}]',
+    '[{"name":"PORT","value":"1"},{"name":"TOKEN","type":"text","value":"«x»"}]',
     '{"api_keys":«["a","]"]»,"n":1}',
     '{"secrets":«{"db":"x"}»,"n":1}',
     '{"inner":"{\\"password\\":\\"«x\\\\\\"y»\\",\\"n\\":1}"}',
@@ -52,10 +58,25 @@ const cases = [
     'passwords:«\n- a\n- b»\nport: 1',
     '- token: «a»\n- user: b',
     'env:\n- name: API_TOKEN\n  value: «x»\n- name: PORT\n  value: "1"',
-    'secret:\n  secretName: tls\nimagePullSecrets:\n- name: registry\nkey: app',
+    'env:\n- value: «x»\n  name: API_TOKEN\n- value: "1"\n  name: PORT',
+    'env:\n- name: PORT\n  value: "1"\n- name: API_TOKEN\n  value: «x»',
+    'password:«\n  db:\n    main: x»\nport: 1',
+    'secretName: tls\nimagePullSecrets:\n- name: registry\nkey: app',
+    // TOML and INI.
+    '[db]\nport = 1\n[secrets] # all\n«db = "x"\nids = [\n[1, 2]\n]»\n\n[web]\nport = 2',
+    '[[app.credentials]]\r\n«db=x»\r\n[tokens]',
+    'password = «{ db = "x" }»\nport = 1',
+    // Command lines and forms.
+    'run --user a --password «x --port 1»\nnext',
+    'run --no-password --token-ttl 3 --password "«x y»" --port 1',
+    '["--password", "«x»", "--port", "1"]',
+    'args:\n- --password\n- «x»\nport: 1',
+    'user[name]=a&user[password]=«x&page=2»',
+    'user%5Bpassword%5D=«x»',
     // .env and similar.
     'A=1\nexport DB_PASSWORD=«a"b c»\nKEYBOARD_LAYOUT=de\ntoken_ttl=30',
     'SECRET="«one\ntwo»"\n# OLD_TOKEN=«x»\nB=2',
+    'PASSWORD="«ab"cd»\nB=2',
     'PASSWORD=«{noop}x»\nSECRET=«[x]y»',
     `MAPS_KEY=«${random}»\nCACHE_KEY=${random}`,
     'PASSWORD=\nTOKEN=$' + '{FROM_VAULT}\nUSE_TOKEN=false',
@@ -107,6 +128,10 @@ test('masks long repetitions of the parts that start a search', () => {
     'eyJ',
     'eyJa.',
     '"a":\n"',
+    '--key ',
+    'value:"\nname:token ',
+    '\n[token]',
+    '\n',
   ];
   for (const part of parts) {
     const text = `x${part.repeat(2 ** 19 / part.length)} ://a:hunter2@b`;

@@ -12,7 +12,7 @@ const binaryRuns = /[\0-\x08\x0e-\x1f\x7f\ufffd]+/g;
 const headLength = 4 * limits.webExcerptLength;
 const lengthBeforeMatch = 10;
 /** Anything before a match can make it a secret, but masking all of a large value would stall the node. */
-const maskedLengthMax = 32 * 1024;
+const maskedLengthMax = 8 * 1024;
 
 /** Also removes the characters that would change the direction of the surrounding text. */
 const toLine = (text: string): string =>
