@@ -42,12 +42,15 @@ export function decodeBody(characters: string): Uint8Array<ArrayBuffer> {
   return bytes;
 }
 
+/** A control character that makes the web view treat a value as binary. */
+export const binaryCharacter = /[\u0000-\u0008\u000e-\u001f\u007f]/;
+
 /** Decodes UTF-8. Returns `null` if it is invalid or contains control characters. */
 export function decodeText(bytes: Uint8Array, isTruncated: boolean): string | null {
   try {
     // A truncated body may end in the middle of a character.
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: isTruncated });
-    return /[\u0000-\u0008\u000e-\u001f\u007f]/.test(text) ? null : text;
+    return binaryCharacter.test(text) ? null : text;
   } catch {
     return null;
   }

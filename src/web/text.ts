@@ -3,7 +3,7 @@
 
 import { diffArrays } from 'diff';
 import { errorMessage } from '../base/index.ts';
-import { decodeText } from './format.ts';
+import { binaryCharacter, decodeText } from './format.ts';
 
 const bom = '\ufeff';
 const lineEnding = /\r\n|\r|\n/g;
@@ -37,6 +37,15 @@ export function describeEncoding(original: string): string {
   ];
   const kept = parts.filter(Boolean).join(' and ');
   return kept && `Saving keeps the ${kept}.`;
+}
+
+/** Returns a warning if saving the editor's text would make the file binary, and otherwise `null`. */
+export function describeControlCharacter(text: string): string | null {
+  const at = text.search(binaryCharacter);
+  if (at === -1) return null;
+  const line = text.slice(0, at).split('\n').length;
+  const code = text.charCodeAt(at).toString(16).toUpperCase().padStart(4, '0');
+  return `Line ${line} contains the control character U+${code}. Remove it, or this page will treat the file as binary and cannot edit it again.`;
 }
 
 /** Encodes the editor's text. Kept and edited lines keep their own ending, and new ones get the usual one. */

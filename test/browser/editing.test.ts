@@ -117,6 +117,18 @@ describe.runIf(hasBrowser)('the console', () => {
     expect(await readText('/basic/app')).toBe(json);
   });
 
+  test('warns before a pasted control character makes a file binary', async () => {
+    await set('/pasted', 'one\n');
+    const page = await open('/pasted/');
+    await append(page, '');
+    await page.keyboard.insertText('\u001b[1mtwo');
+    await page.keyboard.press('Control+Enter');
+    await page.waitForSelector('dialog :text("Line 2 contains the control character U+001B")');
+    await confirm(page, 'Save anyway');
+    await waitForNotice(page, 'Saved /pasted ');
+    expect(await readText('/pasted')).toBe('one\n\u001b[1mtwo');
+  });
+
   test('changes and deletes a file after showing a diff', async () => {
     await set('/changed', `{\n  "url": "${markup}"\n}`);
     const page = await open('/changed/');

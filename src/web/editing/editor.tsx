@@ -7,7 +7,7 @@ import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { formatJson } from '../format.ts';
 import type { CodeEditor } from '../on-demand/code-editor.ts';
 import { isSameBody, readPath } from '../stored.ts';
-import { describeEncoding, fromEditorText } from '../text.ts';
+import { describeControlCharacter, describeEncoding, fromEditorText } from '../text.ts';
 import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts } from './drafts.ts';
 import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
@@ -114,6 +114,8 @@ export class Editor extends Component<EditorProps, EditorState> {
   async confirmSave(bytes: Uint8Array, check: SyntaxCheck): Promise<boolean> {
     const { path, base, replaced } = this.draft;
     const { error } = check;
+    const binaryWarning = describeControlCharacter(this.draft.text);
+    const isDoubtful = error !== null || binaryWarning !== null;
     const overwrites = replaced !== null && base.bytes !== null;
     let isSaved = false;
     await confirmAction({
@@ -121,6 +123,7 @@ export class Editor extends Component<EditorProps, EditorState> {
       body: (
         <>
           {renderSyntaxWarning(check)}
+          {binaryWarning !== null && <p class="message">{binaryWarning}</p>}
           {overwrites && (
             <p class="message">
               Your text replaces {formatRevision(this.draft.path, base.revision)}, which was written
@@ -131,8 +134,8 @@ export class Editor extends Component<EditorProps, EditorState> {
           {base.lease !== 0 && <p class="dim">The file stays attached to its lease.</p>}
         </>
       ),
-      action: overwrites ? 'Overwrite' : error === null ? 'Save' : 'Save anyway',
-      isDestructive: overwrites || error !== null,
+      action: overwrites ? 'Overwrite' : isDoubtful ? 'Save anyway' : 'Save',
+      isDestructive: overwrites || isDoubtful,
       isWide: true,
       run: async () => {
         const notice = await this.save(bytes);
