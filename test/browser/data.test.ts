@@ -70,7 +70,7 @@ async function submitPath(text: string, error?: string): Promise<void> {
 
 describe.runIf(hasBrowser)('in a browser', () => {
   chromium.runForTests({ keepsSharedPage: true });
-  site.runForTests({ etcd: '127.0.0.1:0', secrets: { rw: '', ro: '' } });
+  site.runForTests({ servesEtcd: true });
   beforeAll(async () => {
     page = await chromium.page();
     await page.emulateMedia({ reducedMotion: 'reduce' });
@@ -332,7 +332,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   test('undoes an overwrite, continues after a failure, and keeps the writes of others', async () => {
     await fill('/conf', 70);
     const before = await readAll('/conf');
-    const importer = await site.nodes.client(site.node);
+    const importer = await site.node.connect();
     importer.admin.beginChange();
     for (const name of Object.keys(before)) await importer.set(`/conf/${name}`, 'wrong');
     await set('/conf/order', 'kept');
@@ -350,7 +350,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('keeps a moved file whose old path is blocked', async () => {
-    const mover = await site.nodes.client(site.node);
+    const mover = await site.node.connect();
     await mover.set('/moved/from/a', 'only copy');
     mover.admin.beginChange();
     await mover.set('/moved/to/a', 'only copy');

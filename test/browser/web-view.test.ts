@@ -1,19 +1,14 @@
 // The web view in a real browser: Debian's Chromium, through playwright-core.
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { freePorts } from '../../firedrills/support/processes.ts';
 import { utf8 } from '../../src/base/index.ts';
 import { Alarms } from '../../src/core/health/index.ts';
 import { path } from '../../src/core/paths/index.ts';
-import { startProgram } from '../cli/program.ts';
-import { connected } from '../client/fake-server.ts';
 import { openWeb } from '../server/api/listeners/support/web.ts';
 import { type FakeNode, otherId } from '../server/api/rpc/support/fake-node.ts';
 import { quietHost } from '../server/api/rpc/support/quiet-host.ts';
 import { Chromium, hasBrowser, mustHaveBrowser, seriousFindings } from './support/browser.ts';
+import { NodeProcess } from './support/node-process.ts';
 
 const chromium = new Chromium();
 const item = (at: string) => `.item[data-path="${at}"]`;
@@ -327,28 +322,14 @@ describe.runIf(hasBrowser)('in a browser', () => {
   });
 
   test('shows a banner when the node is killed, and resumes when it restarts', async () => {
-    const directory = mkdtempSync(join(tmpdir(), 'doozer-browser-'));
-    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-    const [address, web] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-    const start = async () => {
-      const args = ['-l', address, '-w', web, '-data', directory];
-      const { child, exit } = startProgram(['doozerd', ...args]);
-      const client = await connected({ addresses: [address], openTimeoutMs: 30_000 });
-      await client.get('/ctl/name');
-      const kill = () => {
-        child.kill('SIGKILL');
-        return exit;
-      };
-      return { client, kill };
-    };
-    const before = await start();
-    for (const name of ['kept', 'deleted', 'changed'])
-      await before.client.set(`/f/${name}`, 'x', -1);
+    const node = await NodeProcess.create();
+    onTestFinished(() => node.end());
+    const before = await node.start();
+    for (const name of ['kept', 'deleted', 'changed']) await before.set(`/f/${name}`, 'x', -1);
     const page = await chromium.page();
-    await page.goto(`http://${web}/f/`);
+    await page.goto(`http://${node.webAddress}/f/`);
     await page.waitForSelector(item('/f/kept'));
-    await before.client.close();
-    await before.kill();
+    await node.kill();
     await page.waitForSelector('.banner.bad:has-text("No connection to this node.")');
     expect(await textAt(page, '.banner .detail')).toMatch(
       /Showing revision \d+, as of .* Reconnecting/,
@@ -357,7 +338,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await pathsShown(page)).toContain('/f/deleted');
     // The page stays offline while the restarted node accepts writes, and then catches up.
     await page.context().setOffline(true);
-    const { client, kill } = await start();
+    const client = await node.start();
     await client.delete('/f/deleted', -1);
     await client.set('/f/changed', 'y', -1);
     const changes = `body:has(${item('/f/changed')}.lit):has(${item('/f/deleted')}.gone)`;
@@ -367,8 +348,6 @@ describe.runIf(hasBrowser)('in a browser', () => {
     ]);
     await page.waitForSelector('.banner.none', { state: 'attached' });
     expect(await pathsShown(page)).toEqual(expect.not.arrayContaining(['/f/deleted']));
-    await client.close();
-    await kill();
   });
 
   test('the tree, cluster and banner have no serious axe-core findings in light or dark mode', async () => {

@@ -1,17 +1,15 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect } from 'vitest';
 import type { Client } from '../../../src/client/connect/index.ts';
-import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
-import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { type Chromium, seriousFindings } from './browser.ts';
+import { type NodeOptions, NodeProcess } from './node-process.ts';
 
 export const secrets = { rw: 'the-operator-secret', ro: 'the-read-only-secret' };
 
 /** A real node with secrets and an editable web view, shared by the tests of a `describe`. */
 export class TestConsole {
-  readonly nodes = new TestNodes();
   readonly #chromium: Chromium;
-  node!: Daemon;
+  node!: NodeProcess;
   /** A client with the operator's secret. */
   client!: Client;
 
@@ -23,17 +21,12 @@ export class TestConsole {
     return `http://${this.node.webAddress}`;
   }
 
-  runForTests(options: Partial<DaemonOptions> = {}): void {
+  runForTests(options: NodeOptions = { secrets }): void {
     beforeAll(async () => {
-      const web = { web: '127.0.0.1:0', isWebAddressExplicit: true, webEdit: true };
-      this.node = await this.nodes.start('0', { ...web, secrets, ...options });
-      const addresses = [this.node.address];
-      this.client = await this.nodes.clientWith({
-        addresses,
-        secret: (options.secrets ?? secrets).rw,
-      });
+      this.node = await NodeProcess.create(options);
+      this.client = await this.node.start();
     });
-    afterAll(() => this.nodes.end());
+    afterAll(() => this.node.end());
   }
 
   /** Opens the shared page as a signed-in user, which is much faster than `open`. */
