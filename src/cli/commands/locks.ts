@@ -1,5 +1,11 @@
-import { decodeUtf8, sanitiseProgramName } from '../../base/index.ts';
+import {
+  ClusterError,
+  decodeUtf8,
+  sanitiseProgramName,
+  truncateForMessage,
+} from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
+import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
 import { formatClient, writtenByField } from '../../protocol/native/index.ts';
 import { findLocks } from '../operators/find-locks.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
@@ -27,8 +33,7 @@ Exit status 1 if no lock is held.
 With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
 "by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, printNotice, print }, [name]) => {
-    const directory =
-      name === undefined ? '/lock' : resolveHoldDirectory(name, '/lock').replace(/(?<=.)\/$/, '');
+    const directory = name === undefined ? '/lock' : parseSelection(name);
     const entries = await findLocks(await connect(), directory);
     const rows: string[][] = [];
     for (const { file, isHeld } of entries) {
@@ -46,6 +51,16 @@ With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a valu
     return status.done;
   },
 };
+
+/** Returns the path or glob that a name selects. @throws ERR_BAD_GLOB */
+function parseSelection(name: string): string {
+  const selection = resolveHoldDirectory(name, '/lock').replace(/(?<=.)\/$/, '');
+  if (compileGlob(selection) !== null) return selection;
+  throw new ClusterError(
+    'ERR_BAD_GLOB',
+    `Invalid lock name ${JSON.stringify(truncateForMessage(name))}: give a name such as "deploy", a path or a glob; ${pathSyntaxHint}`,
+  );
+}
 
 function toRow({ body, by, path }: WalkedFile, isHeld: boolean): string[] {
   return [

@@ -274,6 +274,12 @@ describe('doozer locks', () => {
     (await second.child()).end(0);
     await Promise.all([first.ended, second.ended]);
   });
+
+  it('rejects an invalid name, and says what is allowed', async () => {
+    const query = startCommand('locks', 'my lock');
+    expect(await query.ended).toBe(2);
+    expect(query.terminal.errors).toMatch(/Invalid lock name "my lock": .* letters, digits/);
+  });
 });
 
 describe('doozer elect', () => {
