@@ -111,7 +111,12 @@ async function followDirectories(
  * Takes the lock under which the instances of a service restart one at a time. It is released after
  * `stopMs` at the latest, so that an instance that never recovers does not block the others.
  */
-async function lockRestart(client: Client, name: string, stopMs: number, signal: AbortSignal) {
+export async function lockRestart(
+  client: Client,
+  name: string,
+  stopMs: number,
+  signal: AbortSignal,
+): Promise<() => void> {
   // Without the lock, for example for lack of permission, the instances restart together.
   const lock = await client
     .lock(`/run/${name}/env-restart`, { signal, body: describeThisProcess() })

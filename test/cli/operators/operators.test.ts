@@ -456,7 +456,8 @@ describe('on a real cluster', () => {
       status: 0,
       errors: expect.stringContaining('Two voters cannot tolerate a failure') as string,
     });
-    expect(await json('promote', addressOf(2))).toEqual([
+    // This timeout exceeds the longest delay of a timer.
+    expect(await json('-t', '30d', 'promote', addressOf(2))).toEqual([
       expect.objectContaining({ address: addressOf(2), slot: '2', instead: null, voters: 3 }),
     ]);
     expect(await run('promote', addressOf(2))).toMatchObject({ status: 1, output: '' });

@@ -19,3 +19,16 @@ it('reports the registered failure reason if an instance does not recover in tim
   );
   stop.abort();
 });
+
+it.each([0.5, 1500.5, 400 * 86_400_000])(
+  'restarts with a stop time of %d ms, which no lease can have',
+  async (stopMs) => {
+    const server = await serve(new FakeCluster());
+    const client = await connected({ addresses: [server.address] });
+    const stop = new AbortController();
+    void handleRestartRequests(client, { id: 'a', name: 'web' }, async () => null, stop.signal);
+    const state = { queue: [], instances: [{ id: 'a', address: '10.0.0.1:80' }] };
+    expect(await restartAll(client, 'web', state, stopMs, () => undefined)).toEqual(['a']);
+    stop.abort();
+  },
+);

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { lockRestart } from '../../../src/cli/run/env-from.ts';
 import { put } from '../../../src/client/index.ts';
 import { createTestRun, until } from '../../agent/supervisor/runs.ts';
 import { silentPort } from '../../client/fake-server.ts';
@@ -67,4 +68,16 @@ it('adopts a program without restarting it, and then applies the next change', a
   await node.fill('/d', { A: '2' });
   await until(() => said.output.includes('got 2'), 'the restart');
   expect(said.output.match(/restarting web/g)).toHaveLength(1);
+});
+
+it('keeps the restart lock if the stop time exceeds the longest delay of a timer', async () => {
+  const client = node.client();
+  const countHolders = async () => (await client.walk('/run/slow/env-restart/*').toArray()).length;
+  const unlock = await lockRestart(client, 'slow', 2 ** 32, new AbortController().signal);
+  // A timer that has overflowed fires before this one, and its release precedes the write.
+  await new Promise((resolve) => setTimeout(resolve, 1));
+  await client.set('/after-the-timer', '');
+  expect(await countHolders()).toBe(1);
+  unlock();
+  await until(async () => (await countHolders()) === 0, 'the lock is released');
 });
