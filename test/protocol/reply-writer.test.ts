@@ -50,3 +50,17 @@ test('a page of files has the documented layout in every version, and decodes ag
     }),
   );
 });
+
+test("a file has etcd's create revision from version 13, with or without an author", () => {
+  const file = { path: '/etcd/a', body: new Uint8Array(), revision: 3, created: 2, lease: 1 };
+  const reply = { kind: 'files', tag: 1, at: 4, more: false, ageMs: null } as const;
+  for (const by of [null, { name: 'a', address: 'b', time: 1000 }]) {
+    const sent = { ...reply, files: [{ ...file, by, etcdCreated: 9 }] };
+    const list = ['/etcd/a', file.body, 3, 2, 1, by && ['a', 'b', 1], 9];
+    expect(isSame(encodeReplies([sent], 13), packed([[6, 1, 4, [list], false, null]]))).toBe(true);
+    expect(decodeReplies(encodeReplies([sent], 13))).toEqual([sent]);
+    expect(decodeReplies(encodeReplies([sent], 12))).toEqual([
+      { ...reply, files: [{ ...file, by }] },
+    ]);
+  }
+});

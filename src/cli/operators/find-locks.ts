@@ -22,7 +22,8 @@ export async function findLocks(
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
   const addFiles = async (files: AsyncIterable<WalkedFile>): Promise<void> => {
     for await (const file of files) {
-      const { path, created, revision: changed, lease } = file;
+      const { path, revision: changed, lease } = file;
+      const created = file.etcdCreated ?? file.created;
       const isLeased = lease !== noLease;
       if (isLeased && isInEtcd(path)) etcdLeaseIds ??= await readEtcdLeaseIds(client);
       const etcdLeaseId = etcdLeaseIds?.get(lease);

@@ -81,10 +81,16 @@ export class WalkedFile extends FileContent {
   declare readonly revision: Revision;
   declare readonly created: Revision;
   declare readonly lease: LeaseId;
+  /**
+   * etcd's create revision, which orders the queue of an etcd lock. Only an etcd key with a lease
+   * has it, and only from a node of release 0.5 or later.
+   */
+  declare readonly etcdCreated?: number;
 
   constructor(file: NativeFile) {
     super(file);
     this.path = file.path;
+    if (file.etcdCreated !== undefined) this.etcdCreated = file.etcdCreated;
   }
 }
 

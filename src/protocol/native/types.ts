@@ -138,6 +138,8 @@ export type NativeFile = {
   readonly created: Revision;
   readonly lease: LeaseId;
   readonly by?: WrittenBy | null;
+  /** etcd's create revision, if the file is an etcd key with a lease. */
+  readonly etcdCreated?: number;
 };
 
 /**
@@ -147,7 +149,10 @@ export type NativeFile = {
 export type NativeResult =
   | { readonly kind: 'written'; readonly revision: Revision }
   | { readonly kind: 'counted'; readonly revision: Revision; readonly value: number }
-  | { readonly kind: 'read'; readonly file: Omit<NativeFile, 'path' | 'by'> | null };
+  | {
+      readonly kind: 'read';
+      readonly file: Omit<NativeFile, 'path' | 'by' | 'etcdCreated'> | null;
+    };
 
 /** Whether a node belongs to a cluster. */
 export type NodeHome = {

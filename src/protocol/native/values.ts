@@ -205,23 +205,29 @@ const leaseOfEvent: TrailingMsgpackCodec<LeaseId> = {
 export const file: MsgpackCodec<NativeFile> = {
   write(to, value) {
     const author = to.version < 7 ? null : (value.by ?? null);
-    to.beginList(author === null ? 5 : 6);
+    const etcdCreated = to.version < 13 ? undefined : value.etcdCreated;
+    to.beginList(etcdCreated !== undefined ? 7 : author === null ? 5 : 6);
     to.text(value.path);
     to.binary(value.body);
     to.number(value.revision);
     to.number(value.created);
     to.number(value.lease);
-    if (author !== null) writtenBy.write(to, author);
+    if (author !== null || etcdCreated !== undefined) by.write(to, author);
+    if (etcdCreated !== undefined) to.number(etcdCreated);
   },
   read: (from) =>
-    from.decodeInList(() => ({
-      path: from.text(),
-      body: from.binary(),
-      revision: revision.read(from),
-      created: revision.read(from),
-      lease: leaseId.read(from),
-      by: by.read(from),
-    })),
+    from.decodeInList(() => {
+      const fields = {
+        path: from.text(),
+        body: from.binary(),
+        revision: revision.read(from),
+        created: revision.read(from),
+        lease: leaseId.read(from),
+        by: by.read(from),
+      };
+      if (from.valuesLeftInList === 0) return fields;
+      return { ...fields, etcdCreated: from.unsignedInteger() };
+    }),
 };
 
 const eventKind = enumOf(['nop', 'set', 'delete']);

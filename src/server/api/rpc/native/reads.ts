@@ -22,6 +22,7 @@ import {
   type File,
   type FileMatch,
   fileAt,
+  isEtcdFile,
   type ListingSource,
   leaseKey,
   listMatches,
@@ -240,7 +241,10 @@ function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<O
 
 function toNativeFile({ path, file }: FileMatch): NativeFile {
   const { body, changed, created, lease } = file;
-  return { path, body, revision: changed, created, lease, by: writtenBy(file) };
+  const fields = { path, body, revision: changed, created, lease, by: writtenBy(file) };
+  // etcd's locks are ordered by this revision, which `created` does not reflect after an import.
+  const mayBeEtcdLock = lease !== noLease && isEtcdFile(file);
+  return mayBeEtcdLock ? { ...fields, etcdCreated: file.createRevision } : fields;
 }
 
 /** Reads one page. A slow scan ends it early, so that the client's request does not time out. */
