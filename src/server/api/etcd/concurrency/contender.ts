@@ -119,17 +119,23 @@ class Contender {
     this.#call.runScanInSlices(scanQueue(etcd, name, own.createRevision), (predecessor) => {
       this.#mayRemoveKey = predecessor !== null;
       if (predecessor === null) onAcquired(new EtcdKeyValue(own), etcd.revision);
-      else this.#waitForDeletion([predecessor.key, own.key], etcd.revision + 1);
+      else this.#waitForDeletion([predecessor, own]);
     });
   }
 
-  #waitForDeletion(keys: readonly string[], startRevision: number): void {
+  /** Watches from the latest state on. Each waiter would otherwise search the writes of all later ones. */
+  #waitForDeletion(versions: readonly Pick<EtcdKeyValue, 'key' | 'createRevision'>[]): void {
     const wake = () => {
       this.#watches.clear();
       this.#call.afterReadBarrier(() => this.#acquireOrWaitForPredecessor());
     };
-    const eventOptions = EventOption.noPut;
-    for (const key of keys) {
+    const { keys, revision } = this.#context.etcdState();
+    if (
+      versions.some(({ key, createRevision }) => keys.get(key)?.createRevision !== createRevision)
+    )
+      return wake();
+    const [startRevision, eventOptions] = [revision + 1, EventOption.noPut];
+    for (const { key } of versions) {
       this.#watches.add({
         key,
         rangeEnd: '',
