@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { ImportCommands } from '../../../src/cli/etcd/import-commands.ts';
 import { bytes } from '../../server/api/etcd/support.ts';
-import { enableAuth } from '../../server/api/etcd/users/support.ts';
+import { enableAuth, startNode } from '../../server/api/etcd/users/support.ts';
 import { nodeTls, pemFile } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
 import {
@@ -106,6 +106,7 @@ test('copies users before keys, follows their changes, and needs a secret for th
 
   const { follow, node, run } = await startMirror(source, { secret: 'for-operators' });
   await (await follow(flags)).stop();
+  expect(JSON.parse((await run('status --json')).output).etcdMirror.lagMs).toBeLessThan(3_600_000);
   await expect(node.grpc().get('/app/a')).rejects.toThrow('user name is empty');
   const alice = await node.grpc().logIn('alice', 'alice-pw');
   expect(await alice.get('/app/a')).toBe('1');
@@ -210,4 +211,17 @@ test('refuses bad arguments and a cluster with keys or users', async () => {
   expect((await run('--follow')).errors).toContain('the cluster already has etcd keys');
   env.ETCDCTL_ENDPOINTS = '';
   expect((await run('--follow')).errors).toContain('missing ENDPOINTS');
+});
+
+test('stops if another cluster takes the place of the mirror', async () => {
+  const source = await startSourceNode();
+  const { follow, node } = await startMirror(source);
+  const follower = await follow();
+  await node.stop();
+  await startNode({ listen: node.daemon.address });
+  await source.client.put('/a', '');
+  expect(await follower.ended).toMatchObject({
+    status: 2,
+    errors: expect.stringContaining('restored or replaced'),
+  });
 });

@@ -113,7 +113,7 @@ class CutOver {
     const leases = await retry(retryMs, () => follower.leases.copyAll());
     const plan = await this.#describePlan(leases.size, auth.users.length);
     const answered = new AbortController();
-    const following = follower.follow(answered.signal);
+    const following = follower.follow(AbortSignal.any([answered.signal, this.#signal]));
     // A failure is reported after the answer, because a question cannot be withdrawn.
     following.catch(() => {});
     try {

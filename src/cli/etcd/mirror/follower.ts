@@ -155,6 +155,7 @@ export class Follower {
       } catch (error) {
         needsSnapshot ||= error instanceof SnapshotNeeded;
         if (!(error instanceof SnapshotNeeded || isTransient(error))) throw error;
+        if (signal.aborted) break;
         if (error.message !== problem)
           this.#sides.notify(`cannot follow for now: ${error.message}`);
         problem = error.message;
@@ -171,6 +172,7 @@ export class Follower {
   /** Copies etcd's current users, keys and leases, in this order so that no key is exposed. */
   async copyEverything(): Promise<void> {
     const { context, etcd, target } = this.#sides;
+    await target.checkLineage();
     this.#claimed.checkClaim();
     const authVersion = await readAuthVersion(etcd);
     if (authVersion !== this.record.authVersion) {

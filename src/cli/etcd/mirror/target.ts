@@ -1,5 +1,5 @@
 // The doozer cluster that holds the mirror.
-import { formatEpoch, type Lineage, must } from '../../../base/index.ts';
+import { formatEpoch, type Lineage, must, sameLineage } from '../../../base/index.ts';
 import { parseUri } from '../../../client/connect/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { type MirrorRecord, parseMirrorRecord } from '../../../core/health/index.ts';
@@ -60,11 +60,21 @@ export class MirrorTarget {
     return formatEpoch(this.lineage);
   }
 
+  /** @throws MirrorError if another cluster or epoch now responds. */
+  async checkLineage(): Promise<void> {
+    const { lineage } = await this.client.members();
+    if (lineage !== null && !sameLineage(lineage, this.lineage))
+      throw new MirrorError(
+        'the doozer cluster was restored or replaced; check it, and start the command again',
+      );
+  }
+
   async readState(): Promise<TargetState> {
     for (;;) {
       const before = await this.client.stat(etcdMirrorFile);
       const { alarms, etcdMirror } = await this.client.health();
       const file = await this.client.get(etcdMirrorFile);
+      await this.checkLineage();
       // A health report is not linearizable, so it counts only between two reads that agree.
       if ((before === null) !== (file === null)) continue;
       if (file !== null && etcdMirror)
