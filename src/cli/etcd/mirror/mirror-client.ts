@@ -1,4 +1,5 @@
 // Connects to the etcd API of the mirror, which shows it as its future clients will see it.
+import { setTimeout as delay } from 'node:timers/promises';
 import { nodesDirectory } from '../../../core/paths/index.ts';
 import { rootName } from '../../../core/tree/index.ts';
 import { createClientTlsLoader } from '../../../io/tls/index.ts';
@@ -8,6 +9,8 @@ import { GrpcError } from './errors.ts';
 import { type EtcdAccess, EtcdClient } from './etcd-client.ts';
 import { parseEndpoints } from './options.ts';
 import type { MirrorTarget } from './target.ts';
+
+const publishMsMax = 10_000;
 
 /** Tries the certificates for etcd before those of the URI. The caller must close the result. */
 export async function connectToMirror(
@@ -46,15 +49,15 @@ export async function connectToMirror(
   );
 }
 
+/** Waits briefly for the members of a new cluster to publish theirs. */
 async function listAdvertisedUrls({ client }: MirrorTarget): Promise<string[]> {
-  const urls: string[] = [];
-  for await (const { body } of client.walk(`${nodesDirectory}/*/etcd`))
-    urls.push(
-      ...(Buffer.from(body)
-        .toString()
-        .match(/https?:\/\/[^\s,/]+/g) ?? []),
-    );
-  return urls.filter((url) => URL.canParse(url));
+  const deadlineMs = performance.now() + publishMsMax;
+  for (; ; await delay(100)) {
+    const lists: string[] = [];
+    for await (const file of client.walk(`${nodesDirectory}/*/etcd`)) lists.push(file.text());
+    if (lists.length === 0 && performance.now() < deadlineMs) continue;
+    return (lists.join().match(/https?:\/\/[^\s,/]+/g) ?? []).filter((url) => URL.canParse(url));
+  }
 }
 
 /** The secret is the read-write secret, or the name and password of an etcd user. */
