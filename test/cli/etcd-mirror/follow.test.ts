@@ -1,10 +1,14 @@
-import { expect, test } from 'vitest';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { ImportCommands } from '../../../src/cli/etcd/import-commands.ts';
 import { bytes } from '../../server/api/etcd/support.ts';
 import { enableAuth, startNode } from '../../server/api/etcd/users/support.ts';
 import { nodeTls, pemFile } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
+import { startProgram } from '../program.ts';
 import {
   acceptsWrites,
   allKeys,
@@ -213,15 +217,16 @@ test('refuses bad arguments and a cluster with keys or users', async () => {
   expect((await run('--follow')).errors).toContain('missing ENDPOINTS');
 });
 
-test('stops if another cluster takes the place of the mirror', async () => {
+test('stops when the mirror is restored, and does not overwrite it', async () => {
+  const dataDirectory = mkdtempSync(join(tmpdir(), 'doozer-mirror-'));
+  onTestFinished(() => rmSync(dataDirectory, { recursive: true, force: true }));
   const source = await startSourceNode();
-  const { follow, node } = await startMirror(source);
+  const { follow, node, run } = await startMirror(source, { data: dataDirectory });
   const follower = await follow();
   await node.stop();
-  await startNode({ listen: node.daemon.address });
-  await source.client.put('/a', '');
-  expect(await follower.ended).toMatchObject({
-    status: 2,
-    errors: expect.stringContaining('restored or replaced'),
-  });
+  expect((await startProgram(['doozerd', 'new-epoch', '--yes', dataDirectory]).exit).code).toBe(0);
+  const restored = await startNode({ data: dataDirectory, listen: node.daemon.address });
+  expect((await follower.ended).errors).toContain('was restored or replaced');
+  expect((await run('--follow')).errors).toContain('the mirror was restored');
+  expect(await acceptsWrites(restored.grpc())).toBe(false);
 });

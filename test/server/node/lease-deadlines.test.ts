@@ -126,3 +126,31 @@ test('keep-alives of a short lease write nothing to the log', async () => {
   expect(await leftAt(cluster, 'A', lease, true)).toBe(lengthMs - 1);
   expect(lastIndex(cluster)).toBe(before);
 });
+
+test('the leases of a mirror outlast leader changes, and get their full length when it opens', async () => {
+  const cluster = await start('ABC');
+  let importId = 0;
+  const act = async (action) => {
+    const command = { kind: 'etcd', action: { importId, ...action } };
+    return (await outcomeOf(cluster, cluster.propose('B', command))).outcome;
+  };
+  await act({ kind: 'enable', historyBytesMax: 2 ** 20 });
+  ({ importId } = await act({ kind: 'importBegin' }));
+  const { lease: long } = await act({ kind: 'importLease', id: 1n, ttlSeconds: lengthMs / 1000 });
+  await cluster.run(lengthMs + 1000);
+  await act({ kind: 'mirrorStart', revision: 1, record: '{}' });
+  const { lease: short } = await act({ kind: 'mirrorLease', id: 2n, ttlSeconds: 3 });
+  await leftAt(cluster, 'B', long);
+  await cluster.kill('A');
+  await cluster.newLeader('A');
+  await cluster.run(lengthMs + 2000);
+
+  await act({ kind: 'mirrorOpen', revision: 1 });
+  const listLive = () => [short, long].filter((lease) => stored(cluster, 'B', lease));
+  await cluster.run(2800);
+  expect(listLive()).toEqual([short, long]);
+  await cluster.run(3000);
+  expect(listLive()).toEqual([long]);
+  await cluster.run(1000);
+  expect(listLive()).toEqual([]);
+});

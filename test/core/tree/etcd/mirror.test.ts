@@ -184,3 +184,32 @@ test('has the keys and history of its source after random changes and restarts',
   // The snapshot had no events of revision 1.
   expect(mirror.etcd.compactRevision).toBe(2);
 });
+
+test('stays consistent and loadable under commands in any order', () => {
+  const { below } = createPrng(2);
+  const driver = new EtcdDriver({ version: etcdMirrorVersion, historyBytesMax: 5000 });
+  const kinds = ['importBegin', 'importKeys', 'importLease', 'importFinish', 'compact', 'txn'];
+  const mirrorKinds = ['Claim', 'Start', 'Record', 'Lease', 'Open', ...Array(6).fill('Changes')];
+  const all = [...kinds, ...mirrorKinds.map((kind) => `mirror${kind}`)];
+  let applied = 0;
+  for (let i = 0; i < scale(10_000, 1000); i++) {
+    const { importId, revision: current } = driver.etcd;
+    const revision = current - 1 + below(3);
+    const id = BigInt(below(3));
+    const keys = [key(['/a', '/b'][below(2)], revision, { version: below(2), lease: id })];
+    const fields = {
+      importId,
+      revision,
+      id,
+      keys,
+      ttlSeconds: below(3),
+      record: below(4) ? '' : null,
+    };
+    const kind = all[below(all.length)];
+    const action = kind === 'txn' ? txn(del('\0', '\0')) : { ...fields, kind };
+    driver.act(kind === 'mirrorStart' ? { ...action, record: '' } : action);
+    if (kind === 'mirrorChanges' && driver.etcd.revision > current) applied++;
+    if (below(10) === 0) driver.state = restart(driver);
+  }
+  expect(applied).toBeGreaterThan(0);
+});
