@@ -155,7 +155,7 @@ export const etcdLimits = {
   etcdImportKeysMax: 2000,
   /** How often the command that follows etcd copies leases and users, and reports its lag. */
   etcdMirrorCheckMs: 5000,
-  /** After this time without a report, a waiting command takes over. */
+  /** After this time without a report, a waiting command takes over. A mirror with a known problem raises an alarm. */
   etcdMirrorSilenceMs: 15_000,
   /** A mirror that is older raises an alarm. */
   etcdMirrorLagMsMax: 60_000,

@@ -64,7 +64,8 @@ export const etcd: Subcommand = {
     {
       name: 'force',
       valuePlaceholder: null,
-      description: "with --take-over: proceed even if etcd's endpoints accept connections",
+      description:
+        'proceed even if doozer admits clients that etcd refuses, or with --take-over, if etcd still accepts connections',
     },
   ],
   summary: 'import or follow etcd, or limit the etcd history',
@@ -94,7 +95,7 @@ the cut-over: it then extends the leases that clients still renew in etcd, and e
 --compare checks all keys, leases and users, and exits with status 1 if they differ.
 With --json: {"revision", "etcdRevision", "keys", "leases", "users", "roles", "differenceCount", "differences"}.
 
---cut-over shows its plan and asks. It stops etcd's writes with a CORRUPT alarm, copies the rest, verifies it, and opens
+--cut-over shows its plan and asks. It stops etcd's writes with alarms, copies the rest, verifies it, and opens
 this cluster. If it is interrupted, repeat it or use --abort; the two sides never both accept writes. With --json:
 {"revision", "pauseMs"}. If etcd is lost, --take-over opens the mirror as it is, and raises the revision by 1,000,000,000.
 

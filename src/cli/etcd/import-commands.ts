@@ -14,6 +14,7 @@ import { relayEtcdAction } from './relay-action.ts';
 /** The cluster rejected a step of the import. */
 export class ImportRejected extends Error {
   override readonly name = 'ImportRejected';
+  reason: EtcdReason | null = null;
 }
 
 const notEnabled = 'the cluster does not serve the etcd API; start its nodes with -etcd first';
@@ -134,5 +135,7 @@ export class ImportCommands {
 export function toRejection(outcome: EtcdOutcome): ImportRejected {
   const reason = outcome.kind === 'rejected' ? outcome.reason : null;
   const fallback = `the cluster rejected a command (${reason ?? outcome.kind})`;
-  return new ImportRejected((reason && explanations[reason]) ?? fallback);
+  return Object.assign(new ImportRejected((reason && explanations[reason]) ?? fallback), {
+    reason,
+  });
 }

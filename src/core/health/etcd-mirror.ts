@@ -19,6 +19,10 @@ export type MirrorRecord = {
   readonly completeAtMs: number;
   /** Why the command cannot follow at present, or an empty string. */
   readonly problem: string;
+  /** The command is reading a snapshot, during which it may be unable to report. */
+  readonly isLoading: boolean;
+  /** A comparison has failed, so no snapshot may replace the mirror unasked. */
+  readonly hasDiverged: boolean;
 };
 
 export type MirrorStatus = {
@@ -51,6 +55,8 @@ export function parseMirrorRecord(body: Uint8Array): MirrorRecord {
     etcdRevision: whole('etcdRevision'),
     completeAtMs: whole('completeAtMs'),
     problem: text('problem'),
+    isLoading: fields['isLoading'] === true,
+    hasDiverged: fields['hasDiverged'] === true,
   };
 }
 
@@ -70,8 +76,10 @@ export function evaluateMirror(
 }
 
 export function checkMirror(mirror: MirrorStatus | null): Alarm[] {
-  if (mirror === null || mirror.lagMs < limits.etcdMirrorLagMsMax) return [];
-  const lag = `the mirror of ${mirror.source} is more than ${limits.etcdMirrorLagMsMax / 1000} s old`;
+  if (mirror === null) return [];
+  const lagMsMax = mirror.problem === null ? limits.etcdMirrorLagMsMax : limits.etcdMirrorSilenceMs;
+  if (mirror.lagMs < lagMsMax) return [];
+  const lag = `the mirror of ${mirror.source} is more than ${lagMsMax / 1000} s old`;
   return [
     {
       name: 'etcd-mirror-behind',

@@ -167,6 +167,11 @@ test('names the differences, and replaces a mirror only when asked', async () =>
   expect((await run(`--compare --mirror-endpoints ${source.address}`)).errors).toContain(
     'belongs to cluster',
   );
+  await source.client.call('compact', {
+    revision: (await source.client.put('/f', '')).header.revision,
+  });
+  expect((await run('--follow')).errors).toContain('can no longer be compared');
+  expect((await run('status --json')).output).toContain('the command has stopped');
   expect(await client.get('/d')).toBe('mirror');
 
   // This source has a lower revision, and a watch must still see its next change.
@@ -229,4 +234,55 @@ test('stops when the mirror is restored, and does not overwrite it', async () =>
   expect((await follower.ended).errors).toContain('was restored or replaced');
   expect((await run('--follow')).errors).toContain('the mirror was restored');
   expect(await acceptsWrites(restored.grpc())).toBe(false);
+});
+
+test('does not replace the mirror with a snapshot in which a key has gone back', async () => {
+  const source = await startSourceNode();
+  await source.client.put('/a', 'old');
+  const { client, follow, node, run } = await startMirror(source);
+  await (await follow()).stop();
+  const commands = new ImportCommands(await node.native());
+  const { importId } = (await commands.propose({ kind: 'mirrorClaim' })).outcome;
+  const kv = {
+    key: '/a',
+    value: bytes('new'),
+    createRevision: 2,
+    modRevision: 3,
+    version: 2,
+    lease: 0n,
+  };
+  await commands.propose({ kind: 'mirrorChanges', importId, keys: [kv] });
+  for (const key of ['/b', '/c']) await source.client.put(key, '');
+  await source.client.call('compact', { revision: 4 });
+  expect((await run('--follow')).errors).toContain(
+    'the key "/a" in etcd does not follow from the mirror',
+  );
+  expect(await client.get('/a')).toBe('new');
+});
+
+test('copies no key that was written after authentication was enabled, until it has the users', async () => {
+  const source = await startSourceNode();
+  const { client, follow } = await startMirror(source);
+  const follower = await follow('--etcd-user root:root-pw');
+  await (await enableAuth(source.client)).put('/secret', '1');
+  expect((await follower.ended).errors).toContain('give the nodes a secret');
+  expect(await client.get('/secret')).toBe(null);
+});
+
+test('refuses a mirror that anyone can read if etcd requires a certificate, and warns of a lockout', async () => {
+  const source = await startSourceNode({ tls: nodeTls('node', 'ca', true) });
+  const { caFile, certFile, keyFile } = nodeTls();
+  const flags = `--etcd-cacert ${caFile} --etcd-cert ${certFile} --etcd-key ${keyFile}`;
+  const { follow, run } = await startMirror(source);
+  expect((await run(`--follow ${flags}`)).errors).toContain(
+    'doozer lets them read on its etcd port',
+  );
+  await (await follow(`${flags} --force`)).stop();
+  expect((await run(`--cut-over --yes ${flags}`)).errors).toContain('doozer lets them read');
+
+  const guarded = await startMirror(await startSourceNode(), { secret: 'for-operators' });
+  await (await guarded.follow()).stop();
+  expect((await guarded.run('--cut-over')).errors).toMatch(
+    /Warning: .*unable to write.*user name is empty/,
+  );
 });

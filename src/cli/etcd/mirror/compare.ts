@@ -4,6 +4,7 @@ import { formatCount, limits } from '../../../base/index.ts';
 import { readEtcdAuth } from '../../access/etcd-users.ts';
 import { status } from '../../output/cli-error.ts';
 import { type ProgressReporter, withProgress } from '../../output/progress.ts';
+import { checkNotAhead, checkOrigin } from './continuity.ts';
 import {
   compareKeys,
   compareLeases,
@@ -12,7 +13,6 @@ import {
   readUsers,
 } from './differences.ts';
 import { isCompacted, MirrorError } from './errors.ts';
-import { checkOrigin } from './follower.ts';
 import type { Sides } from './sides.ts';
 import { readLeases } from './source.ts';
 import { requireMirror } from './target.ts';
@@ -69,10 +69,7 @@ async function compareCurrentKeys(sides: Sides, show: ProgressReporter) {
   for (let attempt = 1; ; attempt++) {
     const revision = await mirror.readRevision();
     const etcdRevision = await sides.etcd.readRevision();
-    if (etcdRevision < revision)
-      throw new MirrorError(
-        `etcd is at revision ${etcdRevision}, but the mirror has ${revision}, so etcd has lost writes`,
-      );
+    checkNotAhead(revision, etcdRevision);
     try {
       return { revision, etcdRevision, ...(await compareKeys(sides.etcd, mirror, revision, show)) };
     } catch (error) {

@@ -7,11 +7,13 @@ import { errorMessage, formatCount } from '../../../base/index.ts';
 import { readEtcdAuth } from '../../access/etcd-users.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { withProgress } from '../../output/progress.ts';
+import { checkNotExposed, findLockout } from './access.ts';
 import { confirm } from './confirm.ts';
+import { checkOrigin, Diverged } from './continuity.ts';
 import { compareLeases, compareUsers, listDifferences, readUsers } from './differences.ts';
 import { ClaimLost, MirrorError, retry } from './errors.ts';
-import { checkNoAlarms, describeAlarms, Fence } from './fence.ts';
-import { checkOrigin, Follower } from './follower.ts';
+import { type Alarms, checkNoAlarms, describeAlarms, Fence } from './fence.ts';
+import { Follower } from './follower.ts';
 import type { Sides } from './sides.ts';
 import { orStopped, withStopSignal } from './signals.ts';
 import { readAuthVersion, readLeases } from './source.ts';
@@ -28,7 +30,8 @@ export const cutOver = (sides: Sides): Promise<void> =>
     const { context, etcd, target } = sides;
     const clusterId = await orStopped(signal, sides.identifyEtcd());
     const state = await target.readState();
-    const { claims, others } = await new Fence(sides).list();
+    const fence = new Fence(sides);
+    const { others, own } = await fence.list();
     const report = (revision: number, pauseMs: number | null): Promise<void> => {
       const pause =
         pauseMs === null
@@ -37,10 +40,13 @@ export const cutOver = (sides: Sides): Promise<void> =>
       const text = `doozer accepts writes after revision ${revision}; ${pause}\n${stopEtcd}\n`;
       return context.print(text, { revision, pauseMs });
     };
-    if (state.kind === 'open' && claims.length > 0) return report(await etcd.readRevision(), null);
+    if (state.kind === 'open' && own.length > 0) {
+      if (await fence.rejectsWrites()) return report(await etcd.readRevision(), null);
+      throw new MirrorError('doozer is already open, but etcd accepts writes too; stop etcd now');
+    }
     checkOrigin(requireMirror(state), clusterId, target.epoch);
     checkNoAlarms(others);
-    if (claims.length > 0)
+    if (own.length > 0)
       sides.notify('etcd has rejected writes since an earlier cut-over was interrupted');
     const { revision, pauseMs } = await new CutOver(sides, signal).run();
     await report(revision, pauseMs);
@@ -51,6 +57,7 @@ class CutOver {
   readonly #signal: AbortSignal;
   readonly #follower: Follower;
   readonly #fence: Fence;
+  #divergence: Diverged | null = null;
 
   constructor(sides: Sides, signal: AbortSignal) {
     this.#sides = sides;
@@ -69,7 +76,7 @@ class CutOver {
       const pauseMs = Math.round(performance.now() - fencedAtMs);
       return { revision: this.#follower.revision, pauseMs };
     } finally {
-      await this.#follower.release();
+      await this.#follower.release(this.#divergence);
     }
   }
 
@@ -82,6 +89,7 @@ class CutOver {
     const [sides, follower] = [this.#sides, this.#follower];
     await orStopped(this.#signal, this.#prepare());
     const fencedAtMs = performance.now();
+    follower.isEtcdFenced = true;
     await this.#step('stopping writes to etcd', async () => {
       await this.#fence.raise(this.#claim);
       await this.#fence.verify(this.#claim);
@@ -107,6 +115,7 @@ class CutOver {
       if (follower.comparison === null) await follower.verify();
     });
     await retry(retryMs, () => follower.copyEverything());
+    await checkNotExposed(this.#sides);
     const { authVersion } = follower.record;
     const auth = await withProgress(context.terminal, (show) => readUsers(etcd, show));
     checkEqual(compareUsers(auth, await readEtcdAuth(target.client)));
@@ -130,22 +139,22 @@ class CutOver {
   }
 
   async #describePlan(leaseCount: number, userCount: number): Promise<string[]> {
-    const { endpoints, etcd, target } = this.#sides;
+    const { endpoints, target } = this.#sides;
     const { access } = await this.#sides.connectToMirror();
     const { alarms, clusterName } = await target.client.health();
     const keyCount = this.#follower.comparison?.keyCount ?? 0;
+    const lockout = await findLockout(this.#sides);
     const warnings = [
       ...alarms.map(({ cause }) => cause),
-      ...(access.loadTls === etcd.access.loadTls
+      ...(lockout === null
         ? []
-        : ["doozer did not accept the TLS files for etcd, so etcd's clients may need new ones"]),
-      ...(access.urls[0]?.split(':')[0] === endpoints.split(':')[0]
-        ? []
-        : ['only one of the two clusters uses TLS']),
+        : [
+            `etcd's clients may be unable to write to doozer, as with the credentials given for etcd: ${lockout}`,
+          ]),
     ];
     return [
       `The mirror equals etcd: ${formatCount(keyCount, 'key')}, ${formatCount(leaseCount, 'lease')} and ${formatCount(userCount, 'user')}. The plan:`,
-      `  1. Stop all writes to ${endpoints} with a CORRUPT alarm. Its /health then fails.`,
+      `  1. Stop all writes to ${endpoints} with alarms. Its /health then fails.`,
       '  2. Copy the last revisions and the leases, and verify them.',
       `  3. Open cluster ${clusterName} for writes at ${access.urls.join(',')}. Its /health then passes.`,
       'Clients must then move to doozer, through a proxy that checks /health or by their configuration.',
@@ -203,9 +212,10 @@ class CutOver {
   }
 
   async #rollBack(cause: unknown): Promise<never> {
+    this.#divergence = cause instanceof Diverged ? cause : null;
     const line = `doozer: cannot cut over: ${errorMessage(cause)}`;
     const exitStatus = this.#signal.aborted ? status.interrupted : status.failed;
-    let left: Awaited<ReturnType<Fence['lift']>>;
+    let left: Alarms;
     try {
       left = await retry(retryMs, () => this.#fence.lift(this.#claim));
     } catch (error) {
@@ -214,7 +224,7 @@ class CutOver {
         explanation: `etcd may still reject writes (${errorMessage(error)}). Run the command with --abort.`,
       });
     }
-    const isWritable = left.claims.length + left.others.length === 0;
+    const isWritable = left.own.length + left.others.length === 0;
     throw new CliError(line, exitStatus, {
       explanation: isWritable
         ? 'etcd accepts writes, and this command has not opened the mirror.'
@@ -246,7 +256,7 @@ export async function abortCutOver(sides: Sides): Promise<void> {
     // This only lets a waiting command resume sooner.
     await target.tryApply({ kind: 'mirrorRecord', record }).catch(() => {});
   }
-  if (left.claims.length > 0) throw new MirrorError('another cut-over has started in the meantime');
+  if (left.own.length > 0) throw new MirrorError('another cut-over has started in the meantime');
   if (left.others.length > 0)
     throw new MirrorError(
       `etcd still has an alarm that is not from this mirror (${describeAlarms(left.others)}); if no other cluster has replaced etcd, run "etcdctl alarm disarm"`,

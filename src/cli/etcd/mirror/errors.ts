@@ -11,11 +11,15 @@ export class GrpcError extends Error {
     super(message);
     this.code = code;
   }
+
+  get isUnavailable(): boolean {
+    return this.code === grpcCodes.unavailable;
+  }
 }
 
 /** The operator must act. The message says how. */
 export class MirrorError extends Error {
-  override readonly name = 'MirrorError';
+  override readonly name: string = 'MirrorError';
 }
 
 /** Another command has claimed the mirror, or has opened it for writes. */
@@ -38,6 +42,17 @@ export const isCompacted = (error: unknown): boolean =>
 /** Returns true for a failure of either cluster that may end by itself. */
 export const isTransient = (error: unknown): error is Error =>
   error instanceof GrpcError || error instanceof ClusterError;
+
+/** Returns the message, with advice if that has none. */
+export function explain(error: Error): string {
+  const { message } = error;
+  if (error instanceof ClusterError && error.code === 'ERR_QUOTA_EXCEEDED')
+    return 'the data has reached a quota of doozer; raise it, or delete keys in etcd and add --reload';
+  if (!(error instanceof GrpcError) || message.includes('--mirror-endpoints')) return message;
+  return /permission denied|user name|authentication failed/.test(message)
+    ? `${message}; give a user with the role root, with --etcd-user and ETCDCTL_PASSWORD; until then, the mirror keeps its earlier permissions`
+    : message;
+}
 
 /** Only an operator can end these, so a command with a deadline does not wait for that. */
 const refusalCodes: readonly number[] = [

@@ -1,12 +1,6 @@
 import { must } from '../../../base/index.ts';
 import type { TlsTexts } from '../../../io/interfaces/index.ts';
-import {
-  grpcCodes,
-  type Init,
-  type MethodName,
-  type RequestOf,
-  type ResponseOf,
-} from '../../../protocol/etcd/index.ts';
+import type { Init, MethodName, RequestOf, ResponseOf } from '../../../protocol/etcd/index.ts';
 import { GrpcError, MirrorError } from './errors.ts';
 import { GrpcConnection } from './grpc.ts';
 
@@ -62,7 +56,7 @@ export class EtcdClient {
         return await connection.call(name, request, silenceMs);
       });
     } catch (error) {
-      const isUnusable = error instanceof GrpcError && error.code === grpcCodes.unavailable;
+      const isUnusable = error instanceof GrpcError && error.isUnavailable;
       if (isUnusable && connection === this.#connection) this.disconnect();
       throw error;
     }

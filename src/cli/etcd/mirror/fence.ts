@@ -1,7 +1,9 @@
 // Stops etcd's writes and lease expiry with a CORRUPT alarm, which etcd replicates and persists.
+// In etcd 3.5, the first NOSPACE alarm cancels its effect. The fence therefore begins with one.
 //
 // The alarm's member id names the mirror and the claim of one cut-over. A delayed request to remove
 // an earlier fence therefore never removes a later one, and two mirrors cannot both take over.
+import { compareText } from '../../../base/index.ts';
 import { toEtcdId } from '../../../core/roster/index.ts';
 import { type AlarmMember, grpcCodes } from '../../../protocol/etcd/index.ts';
 import { GrpcError, MirrorError } from './errors.ts';
@@ -9,6 +11,9 @@ import type { EtcdClient } from './etcd-client.ts';
 import type { Sides } from './sides.ts';
 
 const claimBits = 40n;
+
+/** The alarms with which this mirror has fenced etcd, and all others. */
+export type Alarms = Record<'own' | 'others', readonly AlarmMember[]>;
 
 export class Fence {
   readonly #etcd: EtcdClient;
@@ -19,49 +24,53 @@ export class Fence {
     this.#tag = toEtcdId(`${target.epoch} ${target.lineage.clusterId}`) >> claimBits;
   }
 
-  /** Returns the claims under which this mirror has fenced etcd, and all other alarms. */
-  async list(): Promise<{ claims: number[]; others: AlarmMember[] }> {
+  async list(): Promise<Alarms> {
     const { alarms } = await this.#etcd.call('alarm', { action: 'GET' });
-    const isOwn = ({ alarm, memberId }: AlarmMember): boolean =>
-      alarm === 'CORRUPT' && memberId >> claimBits === this.#tag;
-    return {
-      claims: alarms.filter(isOwn).map(({ memberId }) => Number(memberId - this.#toId(0))),
-      others: alarms.filter((alarm) => !isOwn(alarm)),
-    };
+    const isOwn = ({ memberId }: AlarmMember): boolean => memberId >> claimBits === this.#tag;
+    return { own: alarms.filter(isOwn), others: alarms.filter((alarm) => !isOwn(alarm)) };
+  }
+
+  /** Returns why a mirror of this etcd is not current, or `null`. */
+  async describe(): Promise<string | null> {
+    const { others, own } = await this.list();
+    if (own.length > 0)
+      return 'etcd rejects writes since a cut-over was interrupted; run "doozer etcd import" with --cut-over or --abort';
+    const corrupt = others.filter(({ alarm }) => alarm === 'CORRUPT');
+    return corrupt.length === 0
+      ? null
+      : `etcd rejects writes (${describeAlarms(corrupt)}); it is damaged, or another cluster has replaced it`;
   }
 
   async raise(claim: number): Promise<void> {
-    await this.#send('ACTIVATE', claim);
+    for (const alarm of ['NOSPACE', 'CORRUPT'] as const)
+      await this.#etcd.call('alarm', { action: 'ACTIVATE', alarm, memberId: this.#toId(claim) });
   }
 
   /** @throws MirrorError unless etcd has this fence and no other alarm, and rejects a write. */
   async verify(claim: number): Promise<void> {
-    const [{ claims, others }, rejection] = await Promise.all([this.list(), this.#tryWrite()]);
+    const [{ others, own }, isRejecting] = await Promise.all([this.list(), this.rejectsWrites()]);
     checkNoAlarms(others);
-    if (!claims.includes(claim) || rejection !== grpcCodes.dataLoss)
+    if (own.filter(({ memberId }) => memberId === this.#toId(claim)).length < 2 || !isRejecting)
       throw new MirrorError('etcd still accepts writes; make sure that nothing disarms its alarms');
   }
 
   /** Removes the fences of `claim` and earlier ones. Returns the alarms that remain. */
-  async lift(claim: number): Promise<{ claims: number[]; others: AlarmMember[] }> {
-    for (const earlier of (await this.list()).claims)
-      if (earlier <= claim) await this.#send('DEACTIVATE', earlier);
+  async lift(claim: number): Promise<Alarms> {
+    const earlier = (await this.list()).own.filter(({ memberId }) => memberId <= this.#toId(claim));
+    for (const alarm of earlier.toSorted((a, b) => compareText(a.alarm, b.alarm)))
+      await this.#etcd.call('alarm', { action: 'DEACTIVATE', ...alarm });
     return await this.list();
   }
 
-  /** Revoking lease 0 passes through etcd's log, and never changes anything. Returns the status code. */
-  async #tryWrite(): Promise<number> {
+  /** Revoking lease 0 passes through etcd's log, and never changes anything. */
+  async rejectsWrites(): Promise<boolean> {
     try {
       await this.#etcd.call('leaseRevoke', { id: 0n });
-      return 0;
+      return false;
     } catch (error) {
-      if (error instanceof GrpcError && error.code !== grpcCodes.unavailable) return error.code;
-      throw error;
+      if (!(error instanceof GrpcError) || error.isUnavailable) throw error;
+      return error.code === grpcCodes.dataLoss;
     }
-  }
-
-  async #send(action: 'ACTIVATE' | 'DEACTIVATE', claim: number): Promise<void> {
-    await this.#etcd.call('alarm', { action, alarm: 'CORRUPT', memberId: this.#toId(claim) });
   }
 
   #toId(claim: number): bigint {
@@ -72,7 +81,7 @@ export class Fence {
 export const describeAlarms = (alarms: readonly AlarmMember[]): string =>
   alarms.map(({ alarm, memberId }) => `${alarm} of member ${memberId.toString(16)}`).join(', ');
 
-/** Another CORRUPT alarm may be another mirror's fence. In etcd 3.5, any change of a NOSPACE alarm lifts the fence. */
+/** Another CORRUPT alarm may be another mirror's fence. */
 export function checkNoAlarms(others: readonly AlarmMember[]): void {
   if (others.length > 0)
     throw new MirrorError(

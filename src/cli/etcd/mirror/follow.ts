@@ -2,26 +2,33 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { limits } from '../../../base/index.ts';
 import { etcdMirrorFile } from '../../../core/paths/index.ts';
+import { checkNotExposed } from './access.ts';
+import { checkOrigin } from './continuity.ts';
 import { ClaimLost, isTransient, retry } from './errors.ts';
 import { Fence } from './fence.ts';
-import { checkOrigin, Follower } from './follower.ts';
+import { Follower } from './follower.ts';
 import { bridgeLeases } from './lease-bridge.ts';
 import { checkEmpty } from './load.ts';
 import type { Sides } from './sides.ts';
 import { orStopped, withStopSignal } from './signals.ts';
-import { readLeases } from './source.ts';
+import { isAuthEnabled, readAuthVersion, readLeases } from './source.ts';
 import type { TargetState } from './target.ts';
 
 const pollMs = 250;
 const retryMs = 2000;
+const loadingSilenceMs = 10 * 60_000;
 
 export const follow = (sides: Sides, reloads: boolean): Promise<void> =>
   withStopSignal(sides.context.terminal, async (signal) => {
     const { target } = sides;
     const clusterId = await orStopped(signal, sides.identifyEtcd());
     const state = await target.readState();
-    const isCutOver = state.kind === 'open' && (await new Fence(sides).list()).claims.length > 0;
-    if (state.kind === 'open' && !isCutOver) await checkEmpty(target);
+    const isCutOver = state.kind === 'open' && (await new Fence(sides).list()).own.length > 0;
+    if (state.kind === 'open' && !isCutOver) {
+      await checkEmpty(target);
+      // Otherwise etcd's users will protect the keys.
+      if (!isAuthEnabled(await readAuthVersion(sides.etcd))) await checkNotExposed(sides);
+    }
     if (state.kind === 'mirror' && !reloads) checkOrigin(state.record, clusterId, target.epoch);
     if (!isCutOver) await followUntilOpen(sides, state, reloads, signal);
     if (signal.aborted) return;
@@ -43,7 +50,8 @@ async function followUntilOpen(
   void waitUntilOpened(sides, first.kind !== 'open', signal).then(() => ended.abort());
   try {
     let state = first;
-    let mustWait = state.kind === 'mirror' && state.record.command === 'cut-over';
+    let mustWait =
+      state.kind === 'mirror' ? state.record.command === 'cut-over' : state.kind === 'loading';
     for (let isFirst = true; !signal.aborted; [isFirst, mustWait] = [false, true]) {
       if (mustWait) state = await waitForTurn(sides, signal);
       if (signal.aborted || (mustWait && state.kind === 'open')) return;
@@ -79,7 +87,7 @@ async function bridgeIfFenced(sides: Sides, signal: AbortSignal): Promise<void> 
     if (!isTransient(error)) throw error;
     sides.notify(`leases that clients may still renew in etcd are not extended: ${error.message}`);
   });
-  if (found && found[0].claims.length > 0) await bridgeLeases(sides, found[1], signal);
+  if (found && found[0].own.length > 0) await bridgeLeases(sides, found[1], signal);
 }
 
 /** Follows until another command takes the mirror, or `signal` is aborted. */
@@ -91,21 +99,23 @@ async function takeTurn(
   const follower = new Follower(sides, 'follow');
   const run = async (): Promise<void> => {
     if (isMirror) await follower.claim();
-    await (isMirror && !reloads ? follower.resume() : follower.load());
+    await (isMirror && !reloads ? follower.resume() : follower.load('discard'));
     // A restart needs this connection, and its failure must not come as a surprise then.
     await sides.connectToMirror();
     sides.notify(`following ${sides.endpoints} from revision ${follower.revision}`);
     await follower.follow(signal);
   };
+  let cause: unknown = null;
   try {
     await orStopped(signal, run());
   } catch (error) {
     if (signal.aborted) return;
+    cause = error;
     if (!(error instanceof ClaimLost) && (isFirst || !isTransient(error))) throw error;
     sides.notify(error.message);
     if (isTransient(error)) await delay(retryMs);
   } finally {
-    await follower.release();
+    await follower.release(cause);
   }
 }
 
@@ -123,11 +133,14 @@ async function waitForTurn(sides: Sides, signal: AbortSignal): Promise<TargetSta
     const report = await readProgress(sides, state);
     if (report !== lastReport || state === null)
       [lastReport, sinceMs] = [report, performance.now()];
-    else if (performance.now() - sinceMs > limits.etcdMirrorSilenceMs) return state;
+    else if (performance.now() - sinceMs > getSilenceMsMax(state)) return state;
     await delay(pollMs);
   }
   return { kind: 'loading' };
 }
+
+const getSilenceMsMax = (state: TargetState): number =>
+  state.kind === 'mirror' && state.record.isLoading ? loadingSilenceMs : limits.etcdMirrorSilenceMs;
 
 /** Returns a number that changes while another command works. One that is loading writes no reports. */
 async function readProgress({ target }: Sides, state: TargetState | null): Promise<number> {

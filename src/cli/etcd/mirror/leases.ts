@@ -7,12 +7,14 @@ import type { MirrorTarget } from './target.ts';
 
 /** Marks a lease that had ended in etcd before its keys were copied. */
 const unknownTtl = -1;
+const recheckedMax = 200;
 
 /** Copies leases by asking for them, because etcd reports no events for a grant or a revocation. */
 export class LeaseCopier {
   readonly #etcd: EtcdClient;
   readonly #target: MirrorTarget;
   readonly #ttlById: Map<bigint, number>;
+  #recheckedCount = 0;
 
   /** @param ttlById  the leases that the mirror has. */
   constructor(etcd: EtcdClient, target: MirrorTarget, ttlById: Map<bigint, number>) {
@@ -32,11 +34,15 @@ export class LeaseCopier {
   async copyChanges(): Promise<void> {
     const ids = await listLeases(this.#etcd);
     const unknown = ids.filter((id) => (this.#ttlById.get(id) ?? unknownTtl) === unknownTtl);
-    await this.#write(await readTtls(this.#etcd, unknown));
+    // An id may have been granted again with another TTL, so each call also checks some known ones.
+    const at = this.#recheckedCount < ids.length ? this.#recheckedCount : 0;
+    this.#recheckedCount = at + recheckedMax;
+    const checked = new Set([...unknown, ...ids.toSorted().slice(at, this.#recheckedCount)]);
+    await this.#write(await readTtls(this.#etcd, [...checked]));
     await this.#endOthers(new Set(ids));
   }
 
-  /** Also notices an id that was granted again with another TTL. Returns etcd's leases. */
+  /** Checks the TTL of every lease, and returns etcd's. */
   async copyAll(): Promise<Map<bigint, number>> {
     const leases = await readLeases(this.#etcd);
     await this.#write(leases);

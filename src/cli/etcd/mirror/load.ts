@@ -1,14 +1,14 @@
 // Copies etcd's keys or users from a snapshot.
 import { etcdDirectory } from '../../../core/paths/index.ts';
 import type { ImportedAuth } from '../../../core/tree/index.ts';
-import type { SnapshotAuth } from '../../../protocol/etcd/index.ts';
+import type { SnapshotAuth, SnapshotSummary } from '../../../protocol/etcd/index.ts';
 import { readEtcdAuth } from '../../access/etcd-users.ts';
 import type { ProgressReporter } from '../../output/progress.ts';
 import { toImportedAuth } from '../import-auth.ts';
-import { toRejection } from '../import-commands.ts';
+import { ImportRejected, toRejection } from '../import-commands.ts';
 import { checkCluster, checkLimits } from '../snapshot-limits.ts';
 import { toProgress, writeSnapshot } from '../write-snapshot.ts';
-import { MirrorError } from './errors.ts';
+import { ClaimLost, MirrorError } from './errors.ts';
 import type { EtcdClient } from './etcd-client.ts';
 import { withSnapshot } from './source.ts';
 import type { MirrorTarget } from './target.ts';
@@ -20,7 +20,7 @@ export type Loaded = {
 };
 
 /** @throws unless a cluster that accepts writes can become a mirror without losing anything. */
-export async function checkEmpty({ client, commands }: MirrorTarget): Promise<void> {
+export async function checkEmpty({ client }: MirrorTarget): Promise<void> {
   if ((await client.stat(etcdDirectory)) !== null)
     throw toRejection({ kind: 'rejected', reason: 'notEmpty' });
   const { users, roles } = await readEtcdAuth(client);
@@ -28,8 +28,6 @@ export async function checkEmpty({ client, commands }: MirrorTarget): Promise<vo
     throw new MirrorError(
       "the cluster has users or roles, which etcd's would replace; use an empty cluster, or delete them first",
     );
-  // This belongs to no import and changes nothing, but fails if the cluster cannot have mirrors yet.
-  await commands.propose({ kind: 'mirrorRecord', importId: 0, record: null });
 }
 
 /**
@@ -41,7 +39,7 @@ export const loadSnapshot = (
   etcd: EtcdClient,
   target: MirrorTarget,
   show: ProgressReporter,
-  beforeWriting: () => Promise<void>,
+  beforeWriting: (snapshot: SnapshotSummary) => Promise<void>,
 ): Promise<Loaded> =>
   withSnapshot(etcd, show, async (reader) => {
     const progress = toProgress(show);
@@ -53,7 +51,7 @@ export const loadSnapshot = (
     const hasKeys = (await client.stat(etcdDirectory)) !== null;
     await checkCluster(client, size, hasKeys);
     await commands.acceptsUsers(auth);
-    await beforeWriting();
+    await beforeWriting(snapshot);
     await commands.begin();
     if (hasKeys) await checkCluster(client, size, false);
     // The users come first, so that no key is ever readable without them.
@@ -61,6 +59,9 @@ export const loadSnapshot = (
     if ((await writeSnapshot(commands, snapshot, progress)) > 0)
       throw new MirrorError('a lease was revoked while the keys were loaded; repeat the command');
     return { revision, keyCount, ttlByLease: new Map(leases.map(({ id, ttl }) => [id, ttl])) };
+  }).catch((error: unknown) => {
+    const reason = error instanceof ImportRejected ? error.reason : null;
+    throw reason === 'importNotFound' || reason === 'readOnlyMirror' ? new ClaimLost() : error;
   });
 
 /** Only a snapshot has the hashes of the passwords. */
@@ -82,7 +83,7 @@ async function writeUsers(target: MirrorTarget, auth: ImportedAuth): Promise<voi
 function toMirroredAuth(auth: SnapshotAuth, { secret }: MirrorTarget): ImportedAuth {
   if (auth.isEnabled && secret === '')
     throw new MirrorError(
-      'etcd has authentication enabled, and its users would lock this command out of the mirror; give the nodes a secret, and add it to the URI as sk=SECRET',
+      'etcd has authentication enabled, and its users would lock this command out of the mirror; give the nodes a secret, and put it in the URI; until then, a mirror keeps its earlier permissions',
     );
   return toImportedAuth(auth) ?? { revision: 0, tokenKey: null, users: [], roles: [] };
 }

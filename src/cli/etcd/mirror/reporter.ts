@@ -26,7 +26,10 @@ export class MirrorReporter {
   /** The change is written with the next report. */
   update(change: Partial<MirrorRecord>): void {
     const record = { ...this.#record, ...change };
-    this.#record = { ...record, problem: record.problem.slice(0, problemLengthMax) };
+    this.#record = {
+      ...record,
+      problem: record.problem.replaceAll(/\s+/g, ' ').slice(0, problemLengthMax),
+    };
   }
 
   /** @throws ClaimLost if an earlier report was rejected. */
@@ -55,9 +58,9 @@ export class MirrorReporter {
   }
 
   /** Lets a waiting command take over at once. */
-  async release(): Promise<void> {
+  async release(problem: string): Promise<void> {
     await this.stop();
-    this.update({ command: 'none', problem: '' });
+    this.update({ command: 'none', problem });
     await this.#write();
   }
 

@@ -1,12 +1,12 @@
 // The forms of `doozer etcd import` that work with a running etcd. Start at `Follower` and `cutOver`.
-import { grpcCodes, SnapshotFileError } from '../../../protocol/etcd/index.ts';
+import { SnapshotFileError } from '../../../protocol/etcd/index.ts';
 import { isFlagOn } from '../../arguments/flags.ts';
 import { CliError } from '../../output/cli-error.ts';
 import type { CommandContext } from '../../subcommand.ts';
 import { ImportRejected } from '../import-commands.ts';
 import { compare } from './compare.ts';
 import { abortCutOver, cutOver } from './cut-over.ts';
-import { ClaimLost, GrpcError, MirrorError, SnapshotNeeded } from './errors.ts';
+import { ClaimLost, explain, GrpcError, MirrorError, SnapshotNeeded } from './errors.ts';
 import { follow } from './follow.ts';
 import { readEtcdAccess, usageError } from './options.ts';
 import { Sides } from './sides.ts';
@@ -40,7 +40,7 @@ export async function runMirrorCommand(
     if (isFlagOn(context.flags, name)) throw usageError(`--${name} applies only to a file`);
   let sides: Sides | undefined;
   try {
-    if (mode === 'take-over') return void (await takeOver(context));
+    if (mode === 'take-over') return void (await takeOver(context, endpoints));
     sides = await Sides.open(context, readEtcdAccess(context, endpoints));
     if (mode === 'compare') return await compare(sides);
     if (mode === 'follow') await follow(sides, reloads);
@@ -48,19 +48,15 @@ export async function runMirrorCommand(
     return undefined;
   } catch (error) {
     if (!(error instanceof Error) || !ownErrors.some((type) => error instanceof type)) throw error;
-    throw new CliError(
-      `doozer: cannot ${mode.replace('-', ' ')}: ${error.message}${advise(error)}`,
-    );
+    const isUnreachable =
+      error instanceof GrpcError &&
+      error.isUnavailable &&
+      !error.message.includes('--mirror-endpoints');
+    const advice = isUnreachable
+      ? '; check the endpoints, and for TLS use https with --etcd-cacert, --etcd-cert and --etcd-key'
+      : '';
+    throw new CliError(`doozer: cannot ${mode.replace('-', ' ')}: ${explain(error)}${advice}`);
   } finally {
     sides?.close();
   }
-}
-
-function advise(error: Error): string {
-  if (!(error instanceof GrpcError) || error.message.includes('--mirror-endpoints')) return '';
-  if (error.code === grpcCodes.unavailable)
-    return '; check the endpoints, and for TLS use https with --etcd-cacert, --etcd-cert and --etcd-key';
-  return /permission denied|user name|auth/.test(error.message)
-    ? '; give a user with the role root, with --etcd-user and ETCDCTL_PASSWORD'
-    : '';
 }

@@ -17,6 +17,8 @@ const snapshotSilenceMs = 60_000;
 /** The version of a cluster that has never had a user or role. */
 export const noUsers = 'none';
 
+export const isAuthEnabled = (authVersion: string): boolean => authVersion.endsWith(' on');
+
 /** Returns a text that changes whenever the users or roles do. */
 export async function readAuthVersion(etcd: EtcdClient): Promise<string> {
   try {

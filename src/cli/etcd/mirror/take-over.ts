@@ -6,14 +6,19 @@ import { CliError, status } from '../../output/cli-error.ts';
 import type { CommandContext } from '../../subcommand.ts';
 import { confirm } from './confirm.ts';
 import { ClaimLost, isTransient, MirrorError } from './errors.ts';
+import { parseEndpoints } from './options.ts';
 import { MirrorTarget, requireMirror } from './target.ts';
 
 const probeMs = 2000;
 
-export async function takeOver(context: CommandContext): Promise<void> {
+export async function takeOver(context: CommandContext, endpoints: string | null): Promise<void> {
   const target = await MirrorTarget.open(context);
   const { source, completeAtMs, etcdRevision } = requireMirror(await target.readState());
-  const [listening] = (await Promise.all(source.split(',').map(probe))).flat();
+  const urls = [
+    ...source.split(','),
+    ...(endpoints === null ? [] : parseEndpoints(endpoints, false)),
+  ];
+  const [listening] = (await Promise.all(urls.map(probe))).flat();
   if (listening !== undefined && !context.isForced)
     throw new MirrorError(
       `${listening} still accepts connections; use --cut-over if etcd works, or stop it; --force lets both clusters accept writes`,

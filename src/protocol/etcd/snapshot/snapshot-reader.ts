@@ -23,6 +23,8 @@ import {
 export interface SnapshotSummary {
   /** The revision that etcd had when the snapshot was taken. */
   readonly revision: number;
+  /** The last revision to which a restore has jumped, if the history still shows one. Otherwise 0. */
+  readonly bumpedRevision: number;
   readonly keyCount: number;
   readonly leases: readonly SnapshotLease[];
   readonly auth: SnapshotAuth;
@@ -52,14 +54,15 @@ export class EtcdSnapshotReader {
   readSummary(onProgress: (changes: number) => void = () => {}): SnapshotSummary {
     /** The index in the history of each live key's last change. */
     const lastChanges = new Map<string, number>();
-    let revision = 1;
+    let [revision, bumpedRevision] = [1, 0];
     let index = 0;
     for (const change of this.#changes()) {
       revision = Math.max(revision, change.revision);
       const { key } = decodeRecord(keyValue, change.value, takeNothing);
       if (change.isDeletion) lastChanges.delete(key);
       // `etcdutl snapshot restore --bump-revision` adds a record without a key.
-      else if (key !== '') lastChanges.set(key, index);
+      else if (key === '') bumpedRevision = change.revision;
+      else lastChanges.set(key, index);
       onProgress(++index);
     }
     // A compaction may have removed the last change, if that was a deletion.
@@ -72,6 +75,7 @@ export class EtcdSnapshotReader {
     const leases = this.#bolt.bucket('lease') ?? [];
     return {
       revision,
+      bumpedRevision,
       keyCount: lastChanges.size,
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
       auth: this.readAuth(),
