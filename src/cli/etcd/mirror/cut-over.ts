@@ -11,7 +11,7 @@ import { checkNotExposed, findLockout } from './access.ts';
 import { confirm } from './confirm.ts';
 import { checkOrigin, Diverged } from './continuity.ts';
 import { compareLeases, compareUsers, listDifferences, readUsers } from './differences.ts';
-import { ClaimLost, MirrorError, retry } from './errors.ts';
+import { ClaimLost, explain, MirrorError, retry } from './errors.ts';
 import { type Alarms, checkNoAlarms, describeAlarms, Fence } from './fence.ts';
 import { Follower } from './follower.ts';
 import type { Sides } from './sides.ts';
@@ -213,7 +213,7 @@ class CutOver {
 
   async #rollBack(cause: unknown): Promise<never> {
     this.#divergence = cause instanceof Diverged ? cause : null;
-    const line = `doozer: cannot cut over: ${errorMessage(cause)}`;
+    const line = `doozer: cannot cut over: ${explain(cause)}`;
     const exitStatus = this.#signal.aborted ? status.interrupted : status.failed;
     let left: Alarms;
     try {

@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterError } from '../../../base/index.ts';
+import { ClusterError, errorMessage } from '../../../base/index.ts';
 import { grpcCodes } from '../../../protocol/etcd/index.ts';
 
 /** A call to an etcd endpoint has failed. A connection failure has the code `unavailable`. */
@@ -44,8 +44,8 @@ export const isTransient = (error: unknown): error is Error =>
   error instanceof GrpcError || error instanceof ClusterError;
 
 /** Returns the message, with advice if that has none. */
-export function explain(error: Error): string {
-  const { message } = error;
+export function explain(error: unknown): string {
+  const message = errorMessage(error);
   if (error instanceof ClusterError && error.code === 'ERR_QUOTA_EXCEEDED')
     return 'the data has reached a quota of doozer; raise it, or delete keys in etcd and add --reload';
   if (!(error instanceof GrpcError) || message.includes('--mirror-endpoints')) return message;

@@ -1,7 +1,7 @@
 // A gRPC connection to one endpoint of the etcd API.
 import { type ClientHttp2Session, connect, constants, type IncomingHttpHeaders } from 'node:http2';
 import { unescape as decodePercent } from 'node:querystring';
-import { errorMessage } from '../../../base/index.ts';
+import { errorMessage, getErrorCode } from '../../../base/index.ts';
 import type { TlsTexts } from '../../../io/interfaces/index.ts';
 import {
   connectionOptions,
@@ -21,6 +21,7 @@ import {
 } from '../../../protocol/etcd/index.ts';
 import { GrpcError } from './errors.ts';
 
+const closedReason = 'it closed the connection';
 const prefixBytes = 5;
 const windowBytes = 8 * 1024 * 1024;
 /** A larger response fails its call with `resourceExhausted`. */
@@ -60,7 +61,7 @@ export class GrpcConnection {
     { signal, silenceMs }: StreamOptions,
   ): AsyncGenerator<ResponseOf<Name>> {
     const method = methods[name] as Method;
-    let failure: GrpcError | null = this.#toError('it closed the connection');
+    let failure: GrpcError | null = this.#toError(closedReason);
     const onHeaders = (headers: IncomingHttpHeaders): void => {
       const { ':status': http = 200, 'grpc-status': code, 'grpc-message': text = '' } = headers;
       if (code === '0') failure = null;
@@ -106,9 +107,9 @@ export class GrpcConnection {
         stream.close(constants.NGHTTP2_CANCEL);
       }
     } catch (error) {
-      throw error instanceof GrpcError
-        ? error
-        : this.#toError(this.#failure ?? errorMessage(error));
+      if (error instanceof GrpcError) throw error;
+      const isCut = getErrorCode(error) === 'ERR_STREAM_PREMATURE_CLOSE';
+      throw this.#toError(this.#failure ?? (isCut ? closedReason : errorMessage(error)));
     }
     if (failure !== null) throw this.#failure === null ? failure : this.#toError(this.#failure);
   }
