@@ -61,10 +61,8 @@ if (!process.argv.includes('--no-bundles'))
   await updateDirectory('dist/lib', '.bundled', ['dist/src'], bundlePackage);
 
 async function bundlePackage() {
-  const files = await (await import('./bundle.mjs')).bundle();
-  for (const file of filesUnder(webOutput, ''))
-    files.set(`ui/${basename(file)}`, readFileSync(join(top, file)));
-  return files;
+  const read = (file) => [basename(file), readFileSync(join(top, file))];
+  return (await import('./bundle.mjs')).bundle(new Map(filesUnder(webOutput, '').map(read)));
 }
 
 /** Fills `directory` with the files that `create` returns by name, unless its stamp is current. */

@@ -6,7 +6,7 @@
 //   default, ws cannot run in an ES module bundle, and Bun and jsdom replace ws with their own version.
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { dirname, join, relative, sep } from 'node:path';
+import { basename, dirname, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
 import { bundlePrograms } from './bundle-programs.mjs';
 import { top } from './files.mjs';
@@ -22,8 +22,8 @@ const nameInLib = (path) => relative(lib, path).replaceAll(sep, '/');
 const library = { doozer: 'client/connect', node: 'server/embed' };
 const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
 
-/** Returns the contents of the bundles and their types, by path from dist/lib. */
-export async function bundle() {
+/** Returns the contents of the bundles, their types and `webFiles`, by path from dist/lib. */
+export async function bundle(webFiles) {
   const results = await Promise.all([
     bundleModules(),
     bundleClient(),
@@ -45,7 +45,20 @@ export async function bundle() {
     for (const file of collectDeclarations(compiled(`${directory}/index.d.ts`)))
       add(join('types', relative(compiled(''), file)), readFileSync(file));
   }
+  for (const [name, contents] of webFiles) files.set(`ui/${name}`, contents);
+  add('on-demand.json', JSON.stringify(listOnDemandFiles(webFiles, results[0].metafile)));
   return files;
+}
+
+/** Lists the files that a node first reads after its start, for src/server/daemon/installation.ts. */
+function listOnDemandFiles(webFiles, { outputs }) {
+  const copier = new Set(['dist/lib/node-copier.js']);
+  for (const file of copier)
+    for (const { external, path } of outputs[file].imports) if (!external) copier.add(path);
+  return {
+    ui: [...webFiles.keys()].filter((name) => /\.(js|css)$/.test(name)).map((name) => `ui/${name}`),
+    'node-copier.js': [...copier].map((path) => basename(path)),
+  };
 }
 
 const bundleModules = () =>

@@ -41,6 +41,7 @@ import { createSystemEnvironment, type SystemEnvironment } from './environment.t
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
 import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
+import { verifyInstallation } from './installation.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
 import { PeerNetwork } from './peers/peer-network.ts';
@@ -58,6 +59,7 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     const reason = 'Cannot enable editing (--web-edit), because the web view is disabled';
     throw new ClusterError('ERR_BAD_ARGUMENT', `${reason}: give --web an address`);
   }
+  verifyInstallation(options);
   const output = new LogOutput(options.writeLog);
   const logger = pinoLogger(options.logLevel, {}, options.logFormat ?? 'json', output);
   for (const [name, secret] of Object.entries(options.secrets)) {

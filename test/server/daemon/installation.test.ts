@@ -1,0 +1,72 @@
+import { spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { onDemandPackages } from '../../../src/server/daemon/installation.ts';
+import { top } from '../../../tools/files.mjs';
+
+const readJson = (...path: string[]) => JSON.parse(fs.readFileSync(join(top, ...path), 'utf8'));
+
+/** If the check fails to stop a node, the node must still contact nothing outside this machine. */
+const env = {
+  AWS_ACCESS_KEY_ID: 'test',
+  AWS_SECRET_ACCESS_KEY: 'test',
+  AWS_EC2_METADATA_DISABLED: 'true',
+  AWS_ENDPOINT_URL: 'http://127.0.0.1:21999',
+  DOOZERD_WEB: 'false',
+};
+
+/** Copies the build without the files that match `missing`, and runs Node in the copy. */
+function runWithout(missing: RegExp, args: string[]) {
+  const cwd = fs.mkdtempSync(join(tmpdir(), 'doozer-incomplete-'));
+  onTestFinished(() => fs.rmSync(cwd, { recursive: true }));
+  const filter = (path: string) => !missing.test(path) && !/lib\/types$|\.map$/.test(path);
+  const copied = 'node_modules/@bufbuild/protobuf';
+  const protobuf = ['package.json', 'dist/cjs/package.json', 'dist/cjs/wire'];
+  for (const path of ['package.json', 'bin', 'dist/lib', ...protobuf.map((p) => join(copied, p))])
+    fs.cpSync(join(top, path), join(cwd, path), { recursive: true, filter });
+  for (const name of Object.keys(readJson('package.json').dependencies)) {
+    const path = join('node_modules', name);
+    if (name.startsWith('@')) continue;
+    if (filter(path)) fs.symlinkSync(join(top, path), join(cwd, path));
+    // The manifest stays, so that Node does not find another copy in a parent directory.
+    else fs.cpSync(join(top, path, 'package.json'), join(cwd, path, 'package.json'));
+  }
+  return spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8', timeout: 20_000 });
+}
+
+const doozerd = (...flags: string[]) => ['bin/doozerd.js', '--listen', '127.0.0.1:0', ...flags];
+const embedded = `require('./dist/lib/node.cjs').startNode({ listen: '127.0.0.1:0', data: 'data', backup: { store: 'store' } })`;
+
+test.each([
+  ['the package @bufbuild/protobuf/wire', /varint\.js$/, doozerd('--etcd', '127.0.0.1:0')],
+  ['the package bcryptjs', /bcryptjs$/, doozerd()],
+  ['the package undici', /undici$/, doozerd('--backup', 's3://bucket')],
+  ['the web view', /code-editor-\w+\.js$/, doozerd('--web', '127.0.0.1:0')],
+  ['the backup process', /s3-client-\w+\.js$/, ['-e', embedded]],
+])('a node does not start without all of %s', (what, missing, args) => {
+  const { status, stderr } = runWithout(missing, args);
+  expect(stderr).toContain(`Cannot load ${what} (`);
+  expect(status).toBe(1);
+});
+
+test('the check covers every package that the bundle of doozerd can load after the start', () => {
+  const optional = ['bufferutil', 'koffi', 'utf-8-validate'];
+  const usedBeforeStart = [
+    ...['@peculiar/asn1-schema', '@peculiar/asn1-x509'],
+    ...['chrono-node/en', 'commander', 'jsonc-parser', 'yaml'],
+  ];
+  const bundle = fs.readFileSync(join(top, 'dist/lib/doozerd-program.cjs'), 'utf8');
+  const required = [...bundle.matchAll(/require\d*(?:\.resolve)?\("([^"]+)"\)/g)]
+    .map(([, name]) => name)
+    .filter((name) => !isBuiltin(name));
+  const checked = onDemandPackages.map(({ specifier }) => specifier);
+  expect(new Set(required)).toEqual(new Set([...checked, ...optional, ...usedBeforeStart]));
+});
+
+test('a package that is only resolved has no dependencies, which the check would miss', () => {
+  for (const { specifier } of onDemandPackages.filter(({ check }) => check === 'resolve'))
+    expect(readJson('node_modules', specifier, 'package.json').dependencies ?? {}).toEqual({});
+});
