@@ -1,5 +1,6 @@
 // Determines the cluster that `doozer` connects to, from the options and the environment.
-import { ClusterError, trimBlanks } from '../../base/index.ts';
+import { readFileSync } from 'node:fs';
+import { ClusterError, errorMessage, trimBlanks } from '../../base/index.ts';
 import { cleanUri } from '../../client/discovery/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
@@ -10,7 +11,21 @@ import { readEnvVariable } from './variables.ts';
 type Environment = Pick<Terminal, 'env'>;
 
 const givenUri = (flags: ParsedFlags, { env }: Environment): string | undefined =>
-  lastGiven(flags, 'a') ?? readEnvVariable(env, 'DOOZER_URI');
+  lastGiven(flags, 'a') ?? readEnvVariable(env, 'DOOZER_URI') ?? readNodeUri(env);
+
+/** Returns the URI that a local `doozer-etcd` has written, if it has. @throws CliError */
+function readNodeUri(env: Terminal['env']): string | undefined {
+  const path = readEnvVariable(env, 'DOOZER_NODE_URI_FILE');
+  if (path === undefined) return undefined;
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw new CliError(
+      `Error: cannot read DOOZER_NODE_URI_FILE (${errorMessage(error)}); run the command as the node's user, or give --address`,
+    );
+  }
+}
 
 /**
  * Returns the cluster URI in full form, because child programs inherit it and older libraries

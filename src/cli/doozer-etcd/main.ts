@@ -2,6 +2,7 @@ import { getAdvice, isLoopback } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
+import { readEnvVariable } from '../arguments/variables.ts';
 import { loadSettings } from '../doozerd/load-settings.ts';
 import { reportMistakes } from '../doozerd/mistakes.ts';
 import { doozerdFlagTable, settingSpecs } from '../doozerd/names.ts';
@@ -23,6 +24,7 @@ import { extendPeerTls } from './peer-dialling.ts';
 import { notifyReady } from './systemd.ts';
 import { translate } from './translate.ts';
 import { Translation } from './translation.ts';
+import { writeUriFile } from './uri-file.ts';
 
 /** Runs a node until it stops. If `afterStart` fails, so does the process. */
 export type RunNode = (
@@ -103,6 +105,8 @@ export async function doozerEtcd(
     await markInitialised(directory, warn);
   };
   await run(extended, async (daemon) => {
+    const uriFile = readEnvVariable(terminal.env, 'DOOZER_NODE_URI_FILE');
+    if (uriFile) writeUriFile(uriFile, daemon.address, extended.tls, warn);
     await linkFixtures(directory, warn);
     if (!t.isOn('force-new-cluster')) await allowForcingAgain(directory);
     if (!initialEtcdData) await markDirectory();

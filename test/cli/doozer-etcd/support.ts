@@ -22,7 +22,7 @@ export function grpc(daemon, tls?) {
   return clients.at(-1);
 }
 
-export async function start(name: string, flags: Record<string, string> = {}) {
+export async function start(name: string, flags: Record<string, string> = {}, env = {}) {
   const [clientPort, peerPort] = await freePorts(2);
   const all = {
     name,
@@ -33,7 +33,7 @@ export async function start(name: string, flags: Record<string, string> = {}) {
     ...flags,
   };
   const words = Object.entries(all).map(([flag, value]) => `--${flag}=${value}`);
-  const terminal = new FakeTerminal('', {});
+  const terminal = new FakeTerminal('', env);
   let daemon = null;
   const status = await doozerd(['as-etcd', ...words], terminal, async (options, afterStart) => {
     daemon = await nodes.start(name, { ...options, wal: { valueCacheBytes: 10_000 } });
