@@ -1,0 +1,24 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { run } from './run.mjs';
+import { installDirectory } from './targets.mjs';
+
+/**
+ * Installs a package of conda-forge for any architecture into `prefix`, and returns the records of it
+ * and its dependencies. micromamba verifies each download against the SHA-256 in the channel's index.
+ */
+export function installCondaPackage(prefix, { condaPlatform }, spec, glibcVersion) {
+  const args = [
+    ...['create', '--yes', '--quiet', '--prefix', prefix, '--platform', condaPlatform],
+    ...['--override-channels', '--channel', 'conda-forge'],
+    ...['--safety-checks', 'enabled', '--extra-safety-checks'],
+    // OpenSSL reads its configuration below the prefix, which must therefore belong to root.
+    ...['--relocate-prefix', `${installDirectory}/runtime`, spec],
+  ];
+  run('micromamba', args, { env: { CONDA_OVERRIDE_GLIBC: glibcVersion } });
+  const directory = join(prefix, 'conda-meta');
+  return readdirSync(directory)
+    .filter((name) => name.endsWith('.json'))
+    .sort()
+    .map((name) => JSON.parse(readFileSync(join(directory, name), 'utf8')));
+}
