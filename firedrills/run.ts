@@ -36,6 +36,8 @@ const overloadMsMax = 60 * 60_000;
 const runbooksMsMax = 60 * 60_000;
 /** The time allowed for all scenarios of `memory`, each of which fills a cluster. */
 const memoryMsMax = 30 * 60_000;
+/** The time allowed for the drills that first build a release and a Debian system. */
+const releaseMsMax = 40 * 60_000;
 /** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
 const skippedStatus = 77;
 
@@ -49,6 +51,7 @@ const names = readdirSync(directory, { withFileTypes: true })
  * an idle machine.
  */
 const excludedFromAll: ReadonlySet<string> = new Set([
+  'artefacts',
   'containers',
   'embedded',
   'etcd-clients',
@@ -57,6 +60,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'immortal',
   'keys',
   'kill-in-snapshot',
+  'kubeadm',
   'kubernetes',
   'memory',
   'overload',
@@ -96,6 +100,7 @@ function drillTimeoutMs(drill: string, argv: readonly string[]): number {
   };
   if (drill === 'overload') return overloadMsMax * Math.max(1, given('--seconds'));
   if (drill === 'memory') return memoryMsMax;
+  if (drill === 'artefacts' || drill === 'kubeadm') return releaseMsMax;
   if (drill === 'undo') return drillMsMax + Math.max(1, given('--rounds')) * undoRoundMsMax;
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
   if (drill === 'runbooks') return runbooksMsMax + own;

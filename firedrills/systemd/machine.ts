@@ -1,4 +1,4 @@
-// Machines that boot systemd in a container, with this checkout installed as the doozer package.
+// Machines that boot systemd in a container, by default with this checkout as the doozer package.
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,6 +32,8 @@ export type MachineDeps = {
   readonly image: string;
   /** The directory that all machines share as /mnt/nas. */
   readonly nas: string;
+  /** A bare machine has neither Node nor doozer, and may run containers of its own. */
+  readonly isBare?: boolean;
 };
 
 /** Everything that a machine writes outside /mnt/nas is lost when it is destroyed. */
@@ -54,7 +56,7 @@ export class Machine {
 
   /** @throws CannotRun if containers do not work here. */
   async boot(): Promise<void> {
-    const { scratch, image, nas } = this.#deps;
+    const { scratch, image, isBare, nas } = this.#deps;
     const cgroups = cgroupRoots.map((root) => join(root, this.#name));
     const container = new Program(scratch, `machine-${this.#index}`, [
       // Without a cgroup of its own, each systemd would take the others' services for its own.
@@ -64,8 +66,9 @@ export class Machine {
       ...['--quiet', '--boot', '--register=no', '--keep-unit', '--console=pipe'],
       ...[`--directory=${image}`, '--volatile=overlay', `--machine=${this.#name}`],
       `--network-namespace-path=/run/netns/${this.#name}`,
-      `--bind-ro=${process.execPath}:/usr/bin/node`,
-      `--bind-ro=${top}:${packageDirectory}`,
+      ...(isBare
+        ? ['--system-call-filter=@keyring bpf']
+        : [`--bind-ro=${process.execPath}:/usr/bin/node`, `--bind-ro=${top}:${packageDirectory}`]),
       `--bind=${nas}:/mnt/nas`,
     ]);
     this.#container = container;
@@ -73,6 +76,7 @@ export class Machine {
     await until('systemd to boot', 20_000, () => this.#findRunningInit(), 250).catch((error) => {
       throw new CannotRun(`systemd-nspawn does not work: ${error.message} ${container.output}`);
     });
+    if (isBare) return;
     for (const name of ['doozer', 'doozerd'])
       await this.run(`ln -s ${packageDirectory}/bin/${name}.js /usr/bin/${name}`);
   }
@@ -100,13 +104,13 @@ export class Machine {
   }
 
   /** Runs a script as root. It stops at the first command that fails. */
-  try(script: string): Promise<CommandResult> {
+  try(script: string, timeout = commandTimeoutMs): Promise<CommandResult> {
     if (this.#initPid === '') return Promise.resolve({ status: null, stdout: '', stderr: 'off' });
     const nsenter = findProgram('nsenter', 'util-linux');
     const args = ['--all', '--target', this.#initPid, 'bash', '-ec', script];
-    const env = { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root' };
+    const env = { PATH: '/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin', HOME: '/root' };
     return new Promise((resolve) => {
-      const child = execFile(nsenter, args, { env, timeout: commandTimeoutMs }, (_, out, err) =>
+      const child = execFile(nsenter, args, { env, timeout }, (_, out, err) =>
         resolve({ status: child.exitCode, stdout: out, stderr: err }),
       );
       child.stdin?.end();
@@ -114,8 +118,8 @@ export class Machine {
   }
 
   /** As `try`, but returns the output. @throws with the output if the script fails. */
-  async run(script: string): Promise<string> {
-    const { status, stdout, stderr } = await this.try(script);
+  async run(script: string, timeoutMs?: number): Promise<string> {
+    const { status, stdout, stderr } = await this.try(script, timeoutMs);
     if (status === 0) return stdout;
     throw new Error(`${this.host}: "${script}" exited with status ${status}: ${stdout}${stderr}`);
   }
