@@ -31,6 +31,8 @@ Environment:
   DOOZER_TLSCERT     the client certificate file; "tlscert=" takes precedence
   DOOZER_TLSKEY      the key file of the client certificate; "tlskey=" takes precedence
   DOOZER_CODE_CACHE  the absolute path of the directory for compiled code, or "off"; the default is ~/.cache/doozer
+  DOOZER_NODE_URI_FILE
+                     a file to which doozer-etcd writes its URI; --address and DOOZER_URI take precedence
 `;
 
 /** The maximum width of a command's arguments in the command list. */
