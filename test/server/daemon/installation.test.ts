@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { onDemandPackages } from '../../../src/server/daemon/installation.ts';
 import { top } from '../../../tools/files.mjs';
+import { pickColumns } from '../../support/scale.ts';
 
 const readJson = (...path: string[]) => JSON.parse(fs.readFileSync(join(top, ...path), 'utf8'));
 
@@ -40,17 +41,22 @@ function runWithout(missing: RegExp, args: string[]) {
 const doozerd = (...flags: string[]) => ['bin/doozerd.js', '--listen', '127.0.0.1:0', ...flags];
 const embedded = `require('./dist/lib/node.cjs').startNode({ listen: '127.0.0.1:0', data: 'data', backup: { store: 'store' } })`;
 
-test.each([
+const cases = [
   ['the package @bufbuild/protobuf/wire', /varint\.js$/, doozerd('--etcd', '127.0.0.1:0')],
   ['the package bcryptjs', /bcryptjs$/, doozerd()],
   ['the package undici', /undici$/, doozerd('--backup', 's3://bucket')],
   ['the web view', /code-editor-\w+\.js$/, doozerd('--web', '127.0.0.1:0')],
   ['the backup process', /s3-client-\w+\.js$/, ['-e', embedded]],
-])('a node does not start without all of %s', (what, missing, args) => {
-  const { status, stderr } = runWithout(missing, args);
-  expect(stderr).toContain(`Cannot load ${what} (`);
-  expect(status).toBe(1);
-});
+];
+
+test.each(pickColumns(cases, 0))(
+  'a node does not start without all of %s',
+  (what, missing, args) => {
+    const { status, stderr } = runWithout(missing, args);
+    expect(stderr).toContain(`Cannot load ${what} (`);
+    expect(status).toBe(1);
+  },
+);
 
 test('the check covers every package that the bundle of doozerd can load after the start', () => {
   const optional = ['bufferutil', 'koffi', 'utf-8-validate'];
