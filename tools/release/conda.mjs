@@ -9,7 +9,7 @@ import { installDirectory } from './targets.mjs';
  */
 export function installCondaPackage(prefix, { condaPlatform }, spec, glibcVersion) {
   const args = [
-    ...['create', '--yes', '--quiet', '--prefix', prefix, '--platform', condaPlatform],
+    ...['create', '--yes', '--prefix', prefix, '--platform', condaPlatform],
     ...['--override-channels', '--channel', 'conda-forge'],
     ...['--safety-checks', 'enabled', '--extra-safety-checks'],
     // OpenSSL reads its configuration below the prefix, which must therefore belong to root.
