@@ -33,7 +33,7 @@ const cases = {
     create: call('put', { key }),
   },
   'a pending put': { count: 1000, before: [holdNode], create: call('put', { key }) },
-  'an unread response': { count: 1000, create: call('range', { key }) },
+  'an unread response': { count: 3000, create: call('range', { key }) },
   'a get that waits to respond': { count: 1000, before: blocked, create: call('range', { key }) },
   'a transaction that waits to respond': {
     count: 100,
