@@ -44,7 +44,16 @@ export class ControlPlane {
     return this.#servers.every(isRunning);
   }
 
-  async start({ urls, credentials }: Store): Promise<void> {
+  async start(store: Store): Promise<void> {
+    await this.startApiServer(store);
+    this.startControllers();
+  }
+
+  /** `extraArgs` override the other arguments. */
+  async startApiServer(
+    { urls, credentials }: Pick<Store, 'urls' | 'credentials'>,
+    extraArgs: readonly string[] = [],
+  ): Promise<void> {
     const accountKey = this.#file('accounts.pem');
     this.#startServer('kube-apiserver', [
       `--etcd-servers=${urls.join()}`,
@@ -62,9 +71,9 @@ export class ControlPlane {
       `--service-account-key-file=${accountKey}`,
       `--service-account-signing-key-file=${accountKey}`,
       ...drillArgs,
+      ...extraArgs,
     ]);
     await this.waitUntilReady();
-    this.startControllers();
   }
 
   /** With leader election, the controller manager exits by design when the store is down for 10 s. */

@@ -1,3 +1,4 @@
+import type { Drill } from '../run.ts';
 import { Authority, requireOpenssl } from '../support/authority.ts';
 import { Network } from '../support/network.ts';
 import { parseIntegerOptions, UsageError } from '../support/options.ts';
@@ -16,14 +17,33 @@ const nodeCount = 3;
 
 type Options = Readonly<Record<string, number>>;
 type Steps<T extends Options> = (deployed: Deployed, options: T) => Promise<void>;
+type InnerDrill<T extends Options> = (
+  scratch: Scratch,
+  reporter: Reporter,
+  network: Network,
+  options: T,
+) => Promise<void>;
+
+/** Returns a drill whose steps run once Kubernetes is ready on three doozer nodes. */
+export const createKubernetesDrill = <T extends Options>(
+  name: string,
+  steps: Steps<T>,
+  defaults = {} as T,
+): Drill =>
+  createNamespacedDrill(
+    name,
+    (scratch, reporter, network, options) =>
+      runInner(scratch, reporter, network, (deployed) => steps(deployed, options)),
+    defaults,
+  );
 
 /**
  * Returns a drill that runs in two processes. The outer one installs Kubernetes and creates the
- * namespaces. The inner one runs the steps in the namespace of Kubernetes, which refuses to advertise
+ * namespaces. The inner one runs `inner` in the namespace of Kubernetes, which refuses to advertise
  * a loopback address. `defaults` names the drill's options.
  */
-export const createKubernetesDrill =
-  <T extends Options>(name: string, steps: Steps<T>, defaults = {} as T) =>
+export const createNamespacedDrill =
+  <T extends Options>(name: string, inner: InnerDrill<T>, defaults: T): Drill =>
   async (scratch: Scratch, reporter: Reporter, argv: readonly string[]): Promise<void> => {
     if (argv.length > 0 && Object.keys(defaults).length === 0)
       throw new UsageError('this drill has no options');
@@ -31,9 +51,7 @@ export const createKubernetesDrill =
     const inside = process.env[insideVariable];
     if (inside !== undefined) {
       exitWithParent();
-      return await runInner(scratch, reporter, new Network(inside, nodeCount), (deployed) =>
-        steps(deployed, options),
-      );
+      return await inner(scratch, reporter, new Network(inside, nodeCount), options);
     }
     requireOpenssl();
     const network = Network.make(nodeCount);

@@ -1,3 +1,4 @@
+import type { ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,6 +13,14 @@ const clusterName = 'prod';
 /** The access name of Kubernetes, and the common name of its client certificate. */
 const accessName = 'kubernetes';
 
+/** A proxy in front of the nodes. */
+type Proxy = {
+  /** The nodes' certificates name it, because clients verify the address that they dial. */
+  readonly ip: string;
+  /** The port at which each node serves its health checks without TLS. */
+  readonly checkPort: number;
+};
+
 /** Three doozer nodes that serve the etcd API, with mutual TLS, a secret and a backup. */
 export class Store {
   readonly nodeIndexes = [0, 1, 2];
@@ -23,14 +32,18 @@ export class Store {
   readonly #nodeCredentials: readonly Credentials[];
   readonly #gateways: readonly HttpsClient[];
   readonly #uri: string;
+  readonly #proxy: Proxy | undefined;
   readonly #nodes = new Map<number, Doozerd>();
 
-  constructor(scratch: Scratch, network: Network, authority: Authority) {
+  constructor(scratch: Scratch, network: Network, authority: Authority, proxy?: Proxy) {
+    this.#proxy = proxy;
     this.#scratch = scratch;
     this.#network = network;
     const { hosts, addresses } = network;
     this.urls = hosts.map((host) => `https://${host}:${etcdPort}`);
-    this.#nodeCredentials = hosts.map((host) => authority.create(host, `/CN=${host}`, host));
+    this.#nodeCredentials = hosts.map((host) =>
+      authority.create(host, `/CN=${host}`, proxy ? [host, proxy.ip] : host),
+    );
     this.credentials = authority.create('etcd-client', `/CN=${accessName}`, null);
     this.#gateways = this.urls.map(
       (url) => new HttpsClient(url, readCredentials(this.credentials)),
@@ -63,6 +76,8 @@ export class Store {
       ...['--restore-wait', '3s'],
       ...['-tlscert', certFile, '-tlskey', keyFile, '-tlsca', caFile, '-tlsclients'],
     ];
+    if (this.#proxy)
+      argv.push('--etcd-metrics', `http://${hosts[nodeIndex]}:${this.#proxy.checkPort}`);
     this.#nodes.set(nodeIndex, this.#scratch.doozerd(address, argv, this.#network.via(nodeIndex)));
   }
 
@@ -83,6 +98,16 @@ export class Store {
       return voters.length === this.nodeIndexes.length ? true : null;
     };
     await until('three voters', 30_000, hasVoters, 500);
+  }
+
+  /** Returns the index of the leader. */
+  async findLeader(): Promise<number> {
+    const find = async (): Promise<number | null> => {
+      const [row = ''] = /^.*\sleader\s.*$/m.exec((await this.doozer('members')).stdout) ?? [];
+      const nodeIndex = this.#network.addresses.findIndex((address) => row.includes(address));
+      return nodeIndex < 0 ? null : nodeIndex;
+    };
+    return (await until('a leader', 30_000, find, 500)).value;
   }
 
   /** Waits until every node serves a linearizable read to Kubernetes. */
@@ -109,6 +134,11 @@ export class Store {
 
   get #backupDirectory(): string {
     return join(this.#scratch.folder, 'backup');
+  }
+
+  /** Starts `doozer ARGS` and leaves it running. */
+  startDoozer(args: readonly string[], via: readonly string[] = []): ChildProcess {
+    return this.#scratch.client(this.#uri, args, via);
   }
 
   tryDoozer(...args: string[]): Promise<CommandResult> {

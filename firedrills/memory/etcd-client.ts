@@ -6,6 +6,7 @@ import {
   type MessageType,
   methods,
 } from '../../src/protocol/etcd/index.ts';
+import { type Credentials, readCredentials } from '../support/authority.ts';
 
 type GrpcMethod<Request, Response> = {
   readonly path: string;
@@ -19,9 +20,17 @@ const frameHeaderBytes = 5;
 export class EtcdClient {
   readonly #session: ClientHttp2Session;
 
-  constructor(endpoint: string) {
+  constructor(endpoint: string, credentials?: Credentials) {
+    this.#session =
+      credentials === undefined
+        ? connect(`http://${endpoint}`)
+        : connect(`https://${endpoint}`, readCredentials(credentials));
     // Each call reports the errors of the connection.
-    this.#session = connect(`http://${endpoint}`).on('error', () => {});
+    this.#session.on('error', () => {});
+  }
+
+  get isClosed(): boolean {
+    return this.#session.closed || this.#session.destroyed;
   }
 
   close(): void {

@@ -13,6 +13,8 @@ export type Credentials = {
   readonly keyFile: string;
 };
 
+type ServerIps = string | readonly string[];
+
 export const readCredentials = ({ caFile, certFile, keyFile }: Credentials) => ({
   ca: readFileSync(caFile),
   cert: readFileSync(certFile),
@@ -40,14 +42,14 @@ export class Authority {
   }
 
   /**
-   * Issues a certificate for a server at `ip`, or for a client if that is `null`. Replaces the key
+   * Issues a certificate for a server at `ips`, or for a client if that is `null`. Replaces the key
    * file and then the certificate file, each atomically.
    */
   issue(
     certFile: string,
     keyFile: string,
     subject = '/CN=node',
-    ip: string | null = '127.0.0.1',
+    ips: ServerIps | null = '127.0.0.1',
   ): void {
     const base = `${this.file}.${this.#issued++}`;
     const [request, cert, key, extensions] = ['csr', 'pem', 'key', 'ext'].map(
@@ -55,9 +57,9 @@ export class Authority {
     ) as [string, string, string, string];
     writeFileSync(
       extensions,
-      ip === null
+      ips === null
         ? 'extendedKeyUsage=clientAuth\n'
-        : `subjectAltName=IP:${ip}\nextendedKeyUsage=serverAuth,clientAuth\n`,
+        : `subjectAltName=IP:${[ips].flat().join(',IP:')}\nextendedKeyUsage=serverAuth,clientAuth\n`,
     );
     run('openssl', 'req', ...ecKey, '-subj', subject, '-keyout', key, '-out', request);
     const by = ['-CA', this.file, '-CAkey', this.#key, '-days', '365', '-extfile', extensions];
@@ -67,10 +69,10 @@ export class Authority {
   }
 
   /** Issues a certificate into files beside that of the CA. */
-  create(name: string, subject: string, ip: string | null): Credentials {
+  create(name: string, subject: string, ips: ServerIps | null): Credentials {
     const base = join(dirname(this.file), name);
     const [certFile, keyFile] = [`${base}.pem`, `${base}-key.pem`];
-    this.issue(certFile, keyFile, subject, ip);
+    this.issue(certFile, keyFile, subject, ips);
     return { caFile: this.file, certFile, keyFile };
   }
 
