@@ -38,6 +38,8 @@ const runbooksMsMax = 60 * 60_000;
 const memoryMsMax = 30 * 60_000;
 /** The time allowed for the drills that first build a release and a Debian system. */
 const releaseMsMax = 40 * 60_000;
+/** The time allowed for `live-migration`, which compares all keys more than ten times. */
+const liveMigrationMsMax = 30 * 60_000;
 /** The exit status for a drill that cannot run here. GNU test runners use 77 for a skipped test. */
 const skippedStatus = 77;
 
@@ -62,6 +64,7 @@ const excludedFromAll: ReadonlySet<string> = new Set([
   'kill-in-snapshot',
   'kubeadm',
   'kubernetes',
+  'live-migration',
   'memory',
   'overload',
   'patroni',
@@ -101,6 +104,7 @@ function drillTimeoutMs(drill: string, argv: readonly string[]): number {
   if (drill === 'overload') return overloadMsMax * Math.max(1, given('--seconds'));
   if (drill === 'memory') return memoryMsMax;
   if (drill === 'artefacts' || drill === 'kubeadm') return releaseMsMax;
+  if (drill === 'live-migration') return liveMigrationMsMax;
   if (drill === 'undo') return drillMsMax + Math.max(1, given('--rounds')) * undoRoundMsMax;
   const own = given('--rounds') * roundMsMax + given('--kills') * killMsMax;
   if (drill === 'runbooks') return runbooksMsMax + own;
