@@ -111,10 +111,10 @@ export class Store {
   }
 
   /** Waits until every node serves a linearizable read to Kubernetes. */
-  async waitUntilServing(): Promise<void> {
+  async waitUntilServing(withinMs = 30_000): Promise<void> {
     for (const nodeIndex of this.nodeIndexes) {
       const read = () => this.range({ key: btoa('/') }, nodeIndex);
-      await until(`${this.urls[nodeIndex]} to serve reads`, 30_000, read, 200);
+      await until(`${this.urls[nodeIndex]} to serve reads`, withinMs, read, 200);
     }
   }
 

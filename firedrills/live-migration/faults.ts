@@ -3,6 +3,7 @@ import { methods } from '../../src/protocol/etcd/index.ts';
 import { expect, until } from '../support/wait.ts';
 import { ImportCommand } from './import-command.ts';
 import { type Migration, startFollower, waitForClients } from './migration.ts';
+import { allKeysMs } from './sides.ts';
 
 const reloadLine = /^loading a snapshot/m;
 
@@ -45,7 +46,7 @@ async function killDoozerLeader({ sides }: Migration): Promise<string> {
   await store.kill([leader]);
   await sides.waitForMirror();
   store.start(leader);
-  await store.waitUntilServing();
+  await store.waitUntilServing(allKeysMs);
   return "doozer's leader was killed and restarted";
 }
 

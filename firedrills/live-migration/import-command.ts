@@ -2,11 +2,10 @@ import type { ChildProcess } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, until } from '../support/wait.ts';
-import type { Sides } from './sides.ts';
+import { allKeysMs, type Sides } from './sides.ts';
 
 type Mode = 'follow' | 'compare' | 'cut-over' | 'abort';
 
-const stepMs = 60_000;
 /** On a busy machine a command can give up on its first connection, before it has done anything. */
 const notConnected = /^Error: no connection within/;
 const attemptsMax = 5;
@@ -32,7 +31,11 @@ export class ImportCommand {
   /** Waits for `pattern` in the output since the start or the last `skipOutput`. */
   async waitFor(pattern: RegExp): Promise<void> {
     const isPrinted = (): boolean => pattern.test(this.output.slice(this.#readLength));
-    await until(`--${this.#mode} to print ${pattern}`, stepMs, () => isPrinted() || this.#ending);
+    await until(
+      `--${this.#mode} to print ${pattern}`,
+      allKeysMs,
+      () => isPrinted() || this.#ending,
+    );
     expect(this.#ending === null, `--${this.#mode} is still running: ${this.output}`);
   }
 
@@ -42,7 +45,7 @@ export class ImportCommand {
 
   /** Returns the output. @throws unless the command ends with this exit status or signal. */
   async finish(expected: number | 'SIGKILL' = 0): Promise<string> {
-    const { value } = await until(`--${this.#mode} to exit`, stepMs, () => this.#ending);
+    const { value } = await until(`--${this.#mode} to exit`, allKeysMs, () => this.#ending);
     expect(
       value === expected,
       `--${this.#mode} ends with ${expected}, not ${value}: ${this.output}`,

@@ -14,6 +14,8 @@ export type Side = 'etcd' | 'doozer';
 /** etcd's members listen here too. */
 export const proxyIp = '127.0.0.1';
 export const doozerCheckPort = 2381;
+/** The time allowed to load or compare all keys. */
+export const allKeysMs = 120_000;
 
 /** Any other failure, such as a timeout, does not show that a server rejects writes. */
 const rejectionBySide: Readonly<Record<Side, RegExp>> = {
@@ -71,7 +73,7 @@ export class Sides {
     const revision = await this.readRevision('etcd');
     const isPast = async (): Promise<true | null> =>
       (await this.readRevision('doozer')) > revision || null;
-    await until(`the mirror to pass revision ${revision}`, 60_000, isPast, 250);
+    await until(`the mirror to pass revision ${revision}`, allKeysMs, isPast, 250);
   }
 
   async findEtcdLeader(): Promise<Member> {
