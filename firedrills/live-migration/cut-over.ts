@@ -1,6 +1,6 @@
 import { availableParallelism, loadavg } from 'node:os';
 import { must } from '../../src/base/index.ts';
-import { expect, nowMs } from '../support/wait.ts';
+import { expect, nowMs, slowMachineFactor } from '../support/wait.ts';
 import { ImportCommand } from './import-command.ts';
 import { followingLine, type Migration, waitForClients } from './migration.ts';
 import type { Side } from './sides.ts';
@@ -23,7 +23,7 @@ export const steps: readonly Step[] = [
   { line: 'doozer accepts writes', writable: 'doozer' },
 ];
 
-const pauseMsMax = 2000;
+const pauseMsMax = 2000 * slowMachineFactor;
 
 /** Kills the command at each step that can be undone, and alternately aborts and repeats it. */
 export async function interruptEachStep(migration: Migration): Promise<void> {
@@ -52,8 +52,8 @@ export async function cutOver(migration: Migration): Promise<void> {
     `writes paused for ${printedMs} ms according to the command, and for ${longestPauseMs} ms through the proxy; the API server's slowest write took ${objects.longestWriteMs} ms (${writesPerSecond} writes per second, load average ${load.toFixed(1)} on ${cores} cores)`,
   );
   expect(
-    Math.max(printedMs, longestPauseMs) < pauseMsMax || load > cores,
-    `writes pause for less than ${pauseMsMax} ms on a machine that is not overloaded`,
+    Math.max(printedMs, longestPauseMs) < pauseMsMax,
+    `writes pause for less than ${pauseMsMax} ms`,
   );
 }
 

@@ -108,7 +108,7 @@ export class GrpcConnection {
       }
     } catch (error) {
       if (error instanceof GrpcError) throw error;
-      const isCut = getErrorCode(error) === 'ERR_STREAM_PREMATURE_CLOSE';
+      const isCut = getErrorCode(error) === 'ERR_STREAM_PREMATURE_CLOSE' || this.#session.destroyed;
       throw this.#toError(this.#failure ?? (isCut ? closedReason : errorMessage(error)));
     }
     if (failure !== null) throw this.#failure === null ? failure : this.#toError(this.#failure);
