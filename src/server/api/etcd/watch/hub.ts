@@ -31,6 +31,7 @@ type SubscriberGroup = Set<HubSubscriber>;
 
 /** The cost of sending one response, in scan steps. */
 export const responseSteps = 2;
+const skipsPerStep = 32;
 /** The most states that wait for delivery. Each retains history that was compacted since. */
 const statesMax = 4;
 
@@ -189,19 +190,24 @@ export class EtcdWatchHub {
       }
       yield 1 + (groups.length >>> 3);
     }
+    let skippedCount = 0;
     for (const [group, matched] of matches) {
       const byOptions: (EventBatch | undefined)[] = [];
       for (const subscriber of group) {
         const { eventOptions, nextRevision } = subscriber;
-        let batch = nextRevision <= from ? byOptions[eventOptions] : undefined;
-        if (batch === undefined) {
+        byOptions[eventOptions] ??= yield* scanEvents(matched, (it) => it.toEvent(eventOptions));
+        let batch = byOptions[eventOptions];
+        // Thousands of a lock's waiters may filter out the same puts, or have started after them.
+        if (batch.events.length === 0 || nextRevision > through) {
+          if (++skippedCount % skipsPerStep === 0) yield 1;
+          continue;
+        }
+        if (nextRevision > from)
           batch = yield* scanEvents(matched, (change) =>
             change.revision < nextRevision ? null : change.toEvent(eventOptions),
           );
-          if (nextRevision <= from) byOptions[eventOptions] = batch;
-          // The watch may have been cancelled during the scan.
-          if (!group.has(subscriber)) continue;
-        }
+        // The watch may have been cancelled during a scan.
+        if (!group.has(subscriber)) continue;
         this.#roundBytes += batch.bytes;
         if (batch.events.length > 0) subscriber.deliver(batch, from, through);
         yield responseSteps + (Math.min(matched.length, limits.etcdWatchBatchEvents) >>> 3);
