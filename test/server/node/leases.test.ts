@@ -218,7 +218,10 @@ test('thousands of leases that expire together are not checked repeatedly', () =
   const parts = {
     clock: { soon: (then) => later.push(then) },
     applier: {
-      state: { leases: { get, entries: () => all.map((lease) => ['', lease]).values() } },
+      state: {
+        etcd: null,
+        leases: { get, entries: () => all.map((lease) => ['', lease]).values() },
+      },
     },
     leadingTerm: term(2),
     awakeMs: () => nowMs,

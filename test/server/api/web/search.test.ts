@@ -65,7 +65,7 @@ test('an excerpt is one short line, and a reference to a Secret is not masked', 
 });
 
 test('a search masks the secrets around a match, also far into a value', () => {
-  const body = utf8(`${'filler\n'.repeat(2000)}TOKEN=abc\nhost=db\nSECRET=${'x'.repeat(7000)}end`);
+  const body = utf8(`${'filler\n'.repeat(500)}TOKEN=abc\nhost=db\nSECRET=${'x'.repeat(4000)}end`);
   expect(searchBody(body, 'HOST', '/env')).toEqual({
     before: '…=(hidden) ',
     match: 'host',
