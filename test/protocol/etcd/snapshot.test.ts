@@ -74,3 +74,13 @@ test.each([
 ])('rejects a file with "%s"', (cause, bytes) => {
   expect(() => readDatabase(bytes)).toThrow(cause);
 });
+
+test('takes a record without a key for the jump of a restore, but not a final deletion', () => {
+  const keys = createKeys(2);
+  const jump = { ...keys[0], key: '', modRevision: 1000 };
+  expect(readDatabase(writeDatabase({ revision: 1000, keys: [...keys, jump] }))).toMatchObject({
+    bumpedRevision: 1000,
+    keyCount: 2,
+  });
+  expect(readDatabase(writeDatabase({ revision: 1000, keys })).bumpedRevision).toBe(0);
+});
