@@ -117,6 +117,8 @@ With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.
       const line = `doozer: ${problem}; use: doozer etcd import FILE | history-limit [SIZE]`;
       throw new CliError(line, status.usage);
     }
+    if (isFlagOn(context.flags, 'reload'))
+      throw new CliError('doozer: --reload needs --follow', status.usage);
     if (/^https?:\/\//i.test(file)) {
       const line = `doozer: "${file}" is not a file; to copy a running etcd, add --follow`;
       throw new CliError(line, status.usage);

@@ -202,6 +202,7 @@ test('refuses bad arguments and a cluster with keys or users', async () => {
   for (const [line, message] of [
     ['--follow --compare', 'exclude each other'],
     ['--compare --reload', '--reload needs --follow'],
+    ['etcd import etcd.db --reload', '--reload needs --follow'],
     ['--follow --skip-users', 'applies only to a file'],
     ['--follow a:1/path', 'invalid endpoint "a:1/path"'],
     ['--follow a:1,', 'invalid endpoint ""'],
