@@ -17,7 +17,8 @@ export type ServiceDirectory = {
   /** Returns the IP:PORT of an instance in any state, or `null` if the instance does not exist. */
   readonly instanceAddress: (service: string, instance: string) => string | null;
   /**
-   * Returns the route for a host (from `routeHost`) and path (from `routePath`), or `null`.
+   * Returns the route for a host (from `normaliseRouteHost`) and path (from `normaliseRoutePath`),
+   * or `null`.
    * `allowsImplicit` is called only if the host names a service directly, as in NAME.localhost. If
    * it returns false, the result is `null` rather than the default route, which might lead to
    * another gateway that would serve the name.

@@ -160,7 +160,7 @@ export type RaftState = {
   termsToSkip: number;
   /**
    * Whether this node has already reported that it is the only voter and may have lost entries (the
-   * `aloneInDoubt` notice).
+   * `soleVoterSuspect` notice).
    */
   hasReportedSoleSuspect: boolean;
   /**
@@ -169,7 +169,7 @@ export type RaftState = {
    */
   laggingCandidatePreVoteCount: number;
   /**
-   * The position of the latest membership that a peer has reported. See the `toldOfMembership`
+   * The position of the latest membership that a peer has reported. See the `membershipReported`
    * input.
    */
   reportedMembershipAt: Position | null;

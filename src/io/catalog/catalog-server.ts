@@ -222,7 +222,7 @@ export class QueryRoundScheduler {
   #isRunning = false;
   #hasChanged = false;
 
-  /** @param run Runs one round. It must not reject. */
+  /** @param runRound Runs one round. It must not reject. */
   constructor(clock: Clock, runRound: () => Promise<void>, hasWaiters: () => boolean) {
     this.#clock = clock;
     this.#runRound = runRound;

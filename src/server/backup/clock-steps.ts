@@ -32,7 +32,7 @@ export class ClockStepDetector<State extends Candidate> {
   #offsetBeforeForwardStepMs = Number.NaN;
   #backwardStep: BackwardClockStep<State> | null = null;
 
-  /** @param offsetMs  wall time minus cluster time of the initial state; `null` if it is unknown. */
+  /** @param wallClockOffsetMs wall time minus cluster time of the initial state, or `null` if unknown. */
   constructor(targetWallMs: number, wallClockOffsetMs: number | null) {
     this.#targetWallMs = targetWallMs;
     this.#wallMinusClusterTimeMs = wallClockOffsetMs;

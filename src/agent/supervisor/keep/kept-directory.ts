@@ -162,7 +162,7 @@ export class KeptDirectory implements KeptData {
   }
 
   /**
-   * @param processes finds the program's processes; `null` if it is not running or a command has
+   * @param findProcesses finds the program's processes; `null` if it is not running or a command has
    * prepared the directory.
    */
   async save(

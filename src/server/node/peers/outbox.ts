@@ -11,7 +11,7 @@ export class Outbox {
   readonly #getPiggybackMessage: (to: NodeId) => NodeMessage | null;
   #framesByPeer = new Map<NodeId, PendingFrame>();
 
-  /** @param piggyback  returns an extra message to attach to a frame that is being sent anyway. */
+  /** @param getPiggybackMessage returns an extra message for a frame that is being sent anyway. */
   constructor(
     links: PeerLinks,
     getPiggybackMessage: (to: NodeId) => NodeMessage | null = () => null,
