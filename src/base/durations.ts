@@ -35,5 +35,20 @@ export function parseDuration(text: string): number | null {
   return ms < longestMs ? sign * ms : null;
 }
 
+const dayMs = 86_400_000;
+
+/**
+ * Parses a duration like `parseDuration`, but also with leading weeks and days: `7d`, `1d12h`.
+ * Returns `null` if it is invalid or negative.
+ */
+export function parseLongDuration(text: string): number | null {
+  const [, weeks = '0', days = '0', rest = ''] =
+    /^(?:([0-9]+(?:\.[0-9]+)?)w)?(?:([0-9]+(?:\.[0-9]+)?)d)?(.*)$/s.exec(text) ?? [];
+  const ms = rest === '' && text !== '' ? 0 : parseDuration(rest);
+  if (ms === null || rest.startsWith('-')) return null;
+  const spanMs = (Number(weeks) * 7 + Number(days)) * dayMs + ms;
+  return Number.isFinite(spanMs) ? spanMs : null;
+}
+
 /** A timer with a longer delay would fire at once. */
 export const timerMsMax: number = 2 ** 31 - 1;

@@ -33,7 +33,7 @@ export {
   isChangeId,
   type WriteSource,
 } from './change-id.ts';
-export { parseDuration, timerMsMax } from './durations.ts';
+export { parseDuration, parseLongDuration, timerMsMax } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {
   ClusterError,

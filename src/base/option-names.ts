@@ -37,8 +37,9 @@ function misspelledOption(name: string, options: readonly string[]): string | nu
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   signal: ['abort', 'abortsignal', 'abortcontroller'],
   timeoutMs: ['deadline', 'wait', 'maxwait', 'waittimeout', 'acquiretimeout'],
-  lengthMs: ['ttl', 'leasettl', 'leaselength', 'leasetime', 'leaseduration', 'expiresin'],
-  lease: ['leaseid', 'ttl', 'ephemeral', 'expiresin'],
+  lengthMs: ['ttl', 'ttlms', 'leasettl', 'leaselength', 'leasetime', 'leaseduration', 'expiresin'],
+  ttl: ['ttlseconds', 'ex', 'expire', 'expires', 'expiresin', 'expiry'],
+  lease: ['leaseid', 'ttl', 'ttlms', 'ephemeral', 'expiresin'],
   keep: ['keepalive', 'autokeepalive', 'autorenew'],
   ifAbsent: ['ifnotexists', 'ifmissing', 'nx'],
   ifRevision: ['rev', 'revision', 'ifrev', 'ifmatch', 'cas', 'expectedrevision', 'prevrevision'],

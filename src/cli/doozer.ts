@@ -1,5 +1,5 @@
-import type { ConnectOptions, TlsFiles } from '../client/connect/index.ts';
-import { uriWithAddress } from '../client/discovery/index.ts';
+import type { ConnectOptions } from '../client/connect/index.ts';
+import { completeTlsFiles, uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
 import { getBootUri, getUri, withDefaultAddressHint } from './arguments/cluster-address.ts';
 import { ignoredFlags, parseCommandLine, usedFlags } from './arguments/command-line.ts';
@@ -8,7 +8,6 @@ import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/fl
 import { getNumberFlag } from './arguments/numbers.ts';
 import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
 import { suggestName } from './arguments/suggest-name.ts';
-import { tlsVariables } from './arguments/variables.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { errorJson, errorText, exitStatusFor, formatErrorLine } from './output/errors.ts';
@@ -176,13 +175,6 @@ async function withClient(
   }
 }
 
-/** Returns the TLS files named in the URI, with defaults from the environment. */
-function tlsFiles(uriFiles: TlsFiles, { env }: Terminal): TlsFiles {
-  const { caFile, ...certificate } = tlsVariables(env);
-  const own = uriFiles.certFile === undefined && certificate;
-  return { ...(caFile && { caFile }), ...own, ...uriFiles };
-}
-
 async function open(
   program: string,
   flags: ParsedFlags,
@@ -213,7 +205,7 @@ async function createConnectOptions(
   if (uri.kind === 'invalid') throw new CliError(`Error: invalid uri: ${uri.reason}`);
   const options = {
     uri: uriText,
-    ...(uri.tls !== null && { tls: tlsFiles(uri.tls, terminal) }),
+    ...(uri.tls !== null && { tls: completeTlsFiles(uri.tls, terminal.env) }),
   };
   if (bootText === '') {
     if (uri.addresses.length > 0) return options;
@@ -222,7 +214,7 @@ async function createConnectOptions(
   const boot = parseUri(bootText);
   if (boot.kind === 'invalid') throw new CliError(`Error: invalid uri: ${boot.reason}`);
   const isTls = (uri.clusterName !== null && boot.tls !== null) || uri.tls !== null;
-  const tls = isTls && { tls: tlsFiles(uri.tls ?? {}, terminal) };
+  const tls = isTls && { tls: completeTlsFiles(uri.tls ?? {}, terminal.env) };
   return { ...options, ...tls, bootUri: bootText };
 }
 
@@ -239,7 +231,7 @@ async function openAt(
   return connect({
     uri,
     client: program,
-    ...(parsed.kind === 'uri' && parsed.tls && { tls: tlsFiles(parsed.tls, terminal) }),
+    ...(parsed.kind === 'uri' && parsed.tls && { tls: completeTlsFiles(parsed.tls, terminal.env) }),
     onlyThese: true,
     openTimeoutMs: timeoutMs,
     requestTimeoutMs: timeoutMs,

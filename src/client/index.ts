@@ -14,6 +14,7 @@ export { Client } from './client.ts';
 export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
 export type { ListingOrEvent } from './data/changes.ts';
 export { streamChanges } from './data/changes.ts';
+export { adviseOnEtcdNamesakes } from './data/etcd-namesakes.ts';
 export type { FileChange, FollowedFile, FollowedFiles } from './data/follow.ts';
 export type { KeyOf, Keys, KeysOptions } from './data/keys.ts';
 export type { Listing } from './data/listing.ts';

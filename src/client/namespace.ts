@@ -28,6 +28,7 @@ import {
 import type { PathPrefix } from './arguments/path-prefix.ts';
 import {
   type DeleteOptions,
+  parseSetArguments,
   parseWriteArguments,
   type SetOptions,
 } from './arguments/write-arguments.ts';
@@ -50,6 +51,7 @@ import {
 import { deleteTree } from './data/tree-deletion.ts';
 import { type Updater, updateFile } from './data/update.ts';
 import { Watches } from './data/watch.ts';
+import { writeExpiring } from './leases/expiring-write.ts';
 import {
   type Lease,
   type LeaseOptions,
@@ -204,7 +206,8 @@ export class Namespace {
   /**
    * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
    * on disk. The write is unconditional unless you pass `ifAbsent` or `ifRevision`. With a `lease`,
-   * the file is deleted when the lease ends.
+   * the file is deleted when the lease ends, and with a `ttl` after that time. A write with a `ttl`
+   * takes several requests, so await it before you write the file again.
    *
    * A number as the third argument is a guard: the write succeeds only if the file's revision is at
    * most that number. Use 0 to require that the file does not exist, or -1 to write
@@ -234,7 +237,18 @@ export class Namespace {
   ): Promise<number> {
     const action = `Cannot set ${checkString(path, 'path')}`;
     const bytes = copyBody(body);
-    const { guard, ifRevision, options } = parseWriteArguments(terms);
+    const { guard, ifRevision, options, ttlMs } = parseSetArguments(terms);
+    if (ttlMs !== null) {
+      const condition = ifRevision === null ? { guard } : { ifRevision };
+      const request = {
+        path: this.#prefix.prepend(path),
+        ttlMs,
+        stat: ifRevision === null && guard === -1 ? () => this.stat(path, options) : null,
+        write: (lease: number) => this.set(path, bytes, { ...options, ...condition, lease }),
+      };
+      const { deps, pendingWork } = this.#requests;
+      return pendingWork.track(() => writeExpiring(this.#leases, deps.clock, request, options));
+    }
     if (ifRevision !== null) {
       return this.#writeIfRevision(action, ifRevision, put(path, bytes, options), options);
     }

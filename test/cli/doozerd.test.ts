@@ -232,7 +232,7 @@ describe('doozerd', () => {
       '--advertise "a:0": must be HOST or HOST:PORT at which other nodes can reach the node',
     ],
     [
-      ['-b', 'http://h:1'],
+      ['-b', 'ws://h:1'],
       '--boot-uri: invalid uri: it must begin with "doozer:?" or "doozers:?", as in "doozer:?ca=HOST:PORT"',
     ],
     [

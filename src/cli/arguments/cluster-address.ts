@@ -1,12 +1,10 @@
 // Determines the cluster that `doozer` connects to, from the options and the environment.
 import { readFileSync } from 'node:fs';
-import { ClusterError, errorMessage, trimBlanks } from '../../base/index.ts';
-import { cleanUri } from '../../client/discovery/index.ts';
+import { ClusterError, errorMessage } from '../../base/index.ts';
+import { cleanUri, defaultAddress, readEnvVariable } from '../../client/discovery/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
 import { lastGiven, type ParsedFlags } from './flags.ts';
-import { defaultUri } from './shared-flags.ts';
-import { readEnvVariable } from './variables.ts';
 
 type Environment = Pick<Terminal, 'env'>;
 
@@ -32,28 +30,11 @@ function readNodeUri(env: Terminal['env']): string | undefined {
  * reject a bare address.
  */
 export const getUri = (flags: ParsedFlags, terminal: Environment): string =>
-  toFullUri(givenUri(flags, terminal) ?? defaultUri);
+  cleanUri(givenUri(flags, terminal) ?? defaultAddress);
 
 /** Returns the boot cluster's URI in full form, or an empty string if there is none. */
 export const getBootUri = (flags: ParsedFlags, { env }: Environment): string =>
-  toFullUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
-
-/** Like `cleanUri`, but also converts a comma-separated list of `http://` or `https://` URLs. */
-function toFullUri(given: string): string {
-  const text = trimBlanks(given);
-  const scheme = /^https?:\/\//i.exec(text)?.[0].toLowerCase();
-  if (scheme === undefined) return cleanUri(text);
-  const addresses = text.split(',').map((part) => {
-    const [, own = scheme, address] =
-      /^(https?:\/\/)?([\w.:[\]-]+)\/?$/i.exec(trimBlanks(part)) ?? [];
-    if (address !== undefined && own.toLowerCase() === scheme) return `ca=${address}`;
-    // The URL is not shown, because it may contain a password.
-    throw new CliError(
-      `Error: invalid uri: every URL must have the form ${scheme}HOST:PORT; to add a secret, use "doozer:?ca=HOST:PORT&sk=SECRET"`,
-    );
-  });
-  return `${scheme === 'https://' ? 'doozers' : 'doozer'}:?${addresses.join('&')}`;
-}
+  cleanUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
 /** Adds a hint to a connection error if the user gave no address. */
 export function withDefaultAddressHint(

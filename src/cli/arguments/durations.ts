@@ -1,4 +1,10 @@
-import { limits, parseDuration, timerMsMax, truncateForMessage } from '../../base/index.ts';
+import {
+  limits,
+  parseDuration,
+  parseLongDuration,
+  timerMsMax,
+  truncateForMessage,
+} from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { lastGiven, type ParsedFlags } from './flags.ts';
 
@@ -12,21 +18,6 @@ export function durationText(ms: number): string {
 /** Returns a signal that aborts after `ms`, capped at the timer limit of about 24 days. */
 export const signalAfter = (ms: number): AbortSignal =>
   AbortSignal.timeout(Math.min(Math.ceil(ms), timerMsMax));
-
-const dayMs = 86_400_000;
-
-/**
- * Parses a duration like `parseDuration`, but also with leading weeks and days: `7d`, `1d12h`.
- * Returns `null` if it is invalid or negative.
- */
-export function parseLongDuration(text: string): number | null {
-  const [, weeks = '0', days = '0', rest = ''] =
-    /^(?:([0-9]+(?:\.[0-9]+)?)w)?(?:([0-9]+(?:\.[0-9]+)?)d)?(.*)$/s.exec(text) ?? [];
-  const ms = rest === '' && text !== '' ? 0 : parseDuration(rest);
-  if (ms === null || rest.startsWith('-')) return null;
-  const spanMs = (Number(weeks) * 7 + Number(days)) * dayMs + ms;
-  return Number.isFinite(spanMs) ? spanMs : null;
-}
 
 /** Parses any form of duration: with units from `ns` to `w`, or a number of seconds. Returns `null` if it is invalid. */
 export function parseAnyDuration(text: string): number | null {

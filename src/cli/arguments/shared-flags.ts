@@ -3,8 +3,6 @@ import { durationValidator } from './durations.ts';
 import type { Flag } from './flags.ts';
 import { numberValidator } from './numbers.ts';
 
-export const defaultUri = 'doozer:?ca=127.0.0.1:8046';
-
 /** Flags that apply to every command. */
 export const globalFlags: readonly Flag[] = [
   {

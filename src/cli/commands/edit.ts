@@ -2,12 +2,13 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError, formatShellCommand, getErrorCode } from '../../base/index.ts';
+import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { readEnvVariable } from '../arguments/variables.ts';
 import { readLocalFile } from '../files/input.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { decodeExactUtf8 } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -36,6 +37,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
         'Error: there is no terminal for an editor; set EDITOR, or use "doozer put"',
       );
     const file = await (await context.connect()).get(path);
+    if (file === null) await warnIfEtcdKey(context, path);
     const original = file?.body ?? new Uint8Array(0);
     if (original.includes(0) || decodeExactUtf8(original) === null) {
       throw new CliError(

@@ -1,5 +1,4 @@
-import { ClusterError, utf8 } from '../../base/index.ts';
-import type { Client } from '../../client/index.ts';
+import { utf8 } from '../../base/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
@@ -9,7 +8,6 @@ import { leaseFlag } from '../arguments/shared-flags.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
-import { statIfAllowed } from './write.ts';
 
 export const put: Subcommand = {
   name: 'put',
@@ -59,22 +57,15 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
     const ttl = lastGiven(flags, 'ttl');
     if (isAbsent && expected !== null) throw conflict('--if-absent', '--if-revision');
     if (ttl !== null && lease !== null) throw conflict('--ttl', '--lease');
-    const lengthMs = ttl === null ? null : parseLeaseLength(ttl, '--ttl');
+    const ttlMs = ttl === null ? null : parseLeaseLength(ttl, '--ttl');
     const body = await readValue(context, value, valueBytesMaxAt(path));
     const ifRevision = isAbsent ? 0 : expected;
     const client = await context.connect();
-    const write = (id: number | null) =>
-      client.set(path, body, {
-        ...(ifRevision !== null && { ifRevision }),
-        ...(id !== null && { lease: id }),
-      });
-    let revision: number;
-    if (lengthMs === null) revision = await write(lease);
-    else {
-      // A conditional write may fail, and must then not have extended the file's life.
-      const own = ifRevision === null ? await renewOwnLease(client, path, lengthMs) : null;
-      revision = await (own === null ? writeWithNewLease(client, lengthMs, write) : write(own));
-    }
+    const revision = await client.set(path, body, {
+      ...(ifRevision !== null && { ifRevision }),
+      ...(lease !== null && { lease }),
+      ...(ttlMs !== null && { ttlMs }),
+    });
     await context.print(`${revision}\n`, { path, revision });
   },
 };
@@ -104,39 +95,4 @@ async function readValue(
   // Node replaces invalid bytes in arguments with this character, so the original value is lost.
   if (!value.includes('\ufffd')) return utf8(value.replace(/^@/, ''));
   throw new CliError('Error: the value is not valid UTF-8; pass it on standard input or as @FILE');
-}
-
-/**
- * Renews and returns the file's lease if it has this length and no other file, so that a script
- * that refreshes a file does not accumulate leases.
- */
-async function renewOwnLease(
-  client: Client,
-  path: string,
-  lengthMs: number,
-): Promise<number | null> {
-  const file = await statIfAllowed(client, path);
-  if (file?.kind !== 'file' || file.lease === 0) return null;
-  const report = await client.lease(file.lease);
-  if (report?.lengthMs !== lengthMs || report.paths.join('\n') !== path) return null;
-  const sentAt = performance.now();
-  const leftMs = (await client.renew(file.lease)) ?? 0;
-  // A lease from before a restore is not extended. Clocks may differ by a millisecond.
-  return leftMs + (performance.now() - sentAt) >= lengthMs - 1 ? file.lease : null;
-}
-
-async function writeWithNewLease(
-  client: Client,
-  lengthMs: number,
-  write: (lease: number) => Promise<number>,
-): Promise<number> {
-  const { id } = await client.grant(lengthMs, { keep: false });
-  try {
-    return await write(id);
-  } catch (error) {
-    // If revoking fails too, the unused lease simply expires.
-    if (error instanceof ClusterError && error.effect === 'none')
-      await client.revoke(id).catch(() => null);
-    throw error;
-  }
 }

@@ -1,8 +1,8 @@
 import { getAdvice, isLoopback } from '../../base/index.ts';
+import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
-import { readEnvVariable } from '../arguments/variables.ts';
 import { loadSettings } from '../doozerd/load-settings.ts';
 import { reportMistakes } from '../doozerd/mistakes.ts';
 import { doozerdFlagTable, settingSpecs } from '../doozerd/names.ts';

@@ -1,11 +1,11 @@
 // The command line of `check`, `new-epoch` and `restore`, which can take their settings from the
 // variables and the configuration file of the node.
 import { formatShellCommand } from '../../base/index.ts';
+import { tlsVariables } from '../../client/discovery/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
-import { tlsVariables } from '../arguments/variables.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
 import { formatHelp } from './help.ts';

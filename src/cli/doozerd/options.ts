@@ -1,5 +1,5 @@
 // Parses the settings of `doozerd`. The rules that it shares with `startNode` are in daemon/config.
-import { parseByteSize } from '../../base/index.ts';
+import { parseByteSize, parseLongDuration } from '../../base/index.ts';
 import {
   type NumberSpec,
   nodeOptions,
@@ -11,7 +11,7 @@ import {
   resolveConfig,
 } from '../../server/daemon/config/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
-import { parseAnyDuration, parseLongDuration } from '../arguments/durations.ts';
+import { parseAnyDuration } from '../arguments/durations.ts';
 import { parseGoBoolean } from '../arguments/flags.ts';
 import { formatFlagNumber, variableName } from './names.ts';
 import {

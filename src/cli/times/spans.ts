@@ -1,4 +1,4 @@
-import { parseLongDuration } from '../arguments/durations.ts';
+import { parseLongDuration } from '../../base/index.ts';
 
 /** Parses a time ago in units of fixed length, such as `1h30m` or `2 days ago`, into ms. */
 export const parseSpan = (text: string): number | null =>

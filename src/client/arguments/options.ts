@@ -232,6 +232,11 @@ export const writeRules = {
   isStrict: true,
 } as const satisfies OptionRules;
 
+export const setRules = {
+  names: ['ttl', 'ttlMs', ...writeRules.names],
+  isStrict: true,
+} as const satisfies OptionRules;
+
 export const createRules = {
   names: ['lease', ...callOptionNames],
   explainRejected: creationAdvice,

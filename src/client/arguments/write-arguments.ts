@@ -1,7 +1,15 @@
+import { limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
 import type { CallOptions } from '../types.ts';
-import { checkInteger } from './arguments.ts';
-import { captureOptions, createRules, isCondition, writeRules } from './options.ts';
+import { checkInteger, checkLeaseLength } from './arguments.ts';
+import {
+  captureOptions,
+  createRules,
+  isCondition,
+  type OptionRules,
+  setRules,
+  writeRules,
+} from './options.ts';
 
 /** The condition of a write. Pass at most one; by default the write is unconditional. */
 type Condition = {
@@ -21,6 +29,13 @@ export type SetOptions = LeaseOptions &
   Condition & {
     /** Requires that the file does not exist. */
     readonly ifAbsent?: boolean;
+    /**
+     * Deletes the file after this time, such as `'30s'` or `'10m'`, unless it is written again. The
+     * file outlives the client. From 1 s to 24 h.
+     */
+    readonly ttl?: string;
+    /** Like `ttl`, in milliseconds. */
+    readonly ttlMs?: number;
   };
 
 /** The options of `Namespace.delete`. */
@@ -33,6 +48,35 @@ type WriteArguments = {
   readonly options: LeaseOptions;
 };
 
+/** Like `parseWriteArguments`, but also accepts a time to live. */
+export function parseSetArguments(
+  given: readonly [(SetOptions | number)?, LeaseOptions?],
+): WriteArguments & { readonly ttlMs: number | null } {
+  const { guard, ifRevision, options: all } = parseWriteArguments(given, setRules);
+  const { ttl, ttlMs, ...options }: SetOptions = all;
+  const parsed = { guard, ifRevision, options };
+  if (ttl === undefined && ttlMs === undefined) return { ...parsed, ttlMs: null };
+  const named = Object.keys(all).filter((name) => ['ttl', 'ttlMs', 'lease'].includes(name));
+  if (named.length > 1) throw new TypeError(`Pass only one of "${named.join('", "')}"`);
+  return {
+    ...parsed,
+    ttlMs: ttlMs === undefined ? parseTtl(ttl) : checkLeaseLength(ttlMs, 'ttlMs'),
+  };
+}
+
+/** Rejects a number, which means seconds in etcd and milliseconds in most Node libraries. */
+function parseTtl(ttl: unknown): number {
+  const ms = typeof ttl === 'string' ? parseLongDuration(ttl) : null;
+  const shown = typeof ttl === 'string' ? `"${truncateForMessage(ttl)}"` : String(ttl);
+  if (ms === null) {
+    throw new TypeError(
+      `The ttl must be a duration with a unit, such as "30s" or "10m", not ${shown}; for milliseconds, use "ttlMs"`,
+    );
+  }
+  if (ms >= limits.leaseLengthMsMin && ms <= limits.leaseLengthMsMax) return Math.ceil(ms);
+  throw new RangeError(`The ttl must be from "1s" to "24h", not ${shown}`);
+}
+
 /**
  * Parses the arguments after the path and body: options, or a guard and options. Rejects a misspelt
  * condition, and one that is present but `undefined` (such as the revision of a missing file),
@@ -40,19 +84,20 @@ type WriteArguments = {
  */
 export function parseWriteArguments(
   given: readonly [(SetOptions | number)?, LeaseOptions?],
+  rules: OptionRules = writeRules,
 ): WriteArguments {
   const [first, options = {}] = given;
   if (first === undefined) {
     return given[1] === undefined
       ? { guard: -1, ifRevision: null, options }
-      : parseWriteArguments([options]);
+      : parseWriteArguments([options], rules);
   }
   if (typeof first !== 'object' || first === null) {
     const guard = checkInteger(first, 'guard');
     return { guard, ifRevision: null, options: optionsAfterGuard(guard, options) };
   }
-  if (given[1] !== undefined) return parseWriteArguments([{ ...options, ...first }]);
-  const { ifAbsent, ifRevision, guard, ...rest } = captureOptions(first, writeRules);
+  if (given[1] !== undefined) return parseWriteArguments([{ ...options, ...first }], rules);
+  const { ifAbsent, ifRevision, guard, ...rest } = captureOptions(first, rules);
   const named = (['ifAbsent', 'ifRevision', 'guard'] as const).filter((name) => name in first);
   if (named.length > 1) throw new TypeError(`Pass only one of "${named.join('", "')}"`);
   const guarded = (rev: number): WriteArguments => ({

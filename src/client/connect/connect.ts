@@ -15,6 +15,7 @@ import {
   type HeldLock,
   setWarningHandler,
 } from '../index.ts';
+import { explainDefaultCluster, namesNoCluster, withDefaultCluster } from './defaults.ts';
 import { webSocketDial } from './dial.ts';
 import {
   type ConnectOptions,
@@ -38,7 +39,7 @@ type ResolvedOptions = {
 
 /**
  * Connects to a cluster and returns a client. The client keeps the process alive until it is
- * closed.
+ * closed. Without an address, it uses `DOOZER_URI`, or else 127.0.0.1:8046.
  *
  * @throws ERR_UNREACHABLE if no node responds in time, or the boot cluster does not know the
  * cluster name; ERR_ACCESS_DENIED; ERR_WRONG_CLUSTER; ERR_BAD_ARGUMENT if a TLS file is unusable;
@@ -50,14 +51,27 @@ type ResolvedOptions = {
  * await client.close();
  */
 export function connect(uri: string, options?: Omit<ConnectOptions, 'uri'>): Promise<Client>;
+export function connect(): Promise<Client>;
 // This overload is last, so that it is the one that `uris.map(connect)` and `Parameters` use.
 export function connect(where: string | ConnectOptions): Promise<Client>;
-export async function connect(where: string | ConnectOptions, extra?: unknown): Promise<Client> {
+export async function connect(...args: [(string | ConnectOptions)?, unknown?]): Promise<Client> {
+  // `connect(undefined)` is an error, because a variable with the intended address is unset.
+  const [where, extra] = args.length === 0 ? [{}] : args;
   const given = typeof where === 'string' ? { uri: where } : where;
   if (typeof given !== 'object' || given === null) {
-    throw new TypeError(`connect() takes a URI or options, not ${String(given)}`);
+    const advice = given === undefined ? '; for the default cluster, pass no argument' : '';
+    throw new TypeError(`connect() takes a URI or options, not ${String(given)}${advice}`);
   }
   const options = mergeArguments(given, extra);
+  if (!namesNoCluster(given) || !namesNoCluster(options)) return connectWith(options);
+  const completed = withDefaultCluster(options, process.env);
+  return connectWith(completed).catch((error: unknown) => {
+    explainDefaultCluster(error, completed);
+    throw error;
+  });
+}
+
+async function connectWith(options: ConnectOptions): Promise<Client> {
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));

@@ -6,9 +6,9 @@ import {
   type OptionRules,
 } from '../index.ts';
 
-/** The options of `connect`. Specify the cluster with `uri`, `addresses` or both. */
+/** The options of `connect`. Specify the cluster with `uri`, `addresses` or both, or omit both for the default. */
 export type ConnectOptions = Omit<ClientOptions, 'addresses'> & {
-  /** `doozer:?ca=HOST:PORT&cn=NAME&sk=SECRET`, or `doozers:?...` for TLS. */
+  /** `HOST:PORT`, `http://HOST:PORT`, a list of them, or `doozer:?ca=HOST:PORT&cn=NAME&sk=SECRET`. `https:` and `doozers:` use TLS. */
   readonly uri?: string;
   /** Node addresses as host:port, in addition to those in the URI. */
   readonly addresses?: readonly string[];
@@ -28,7 +28,7 @@ export type ConnectOptions = Omit<ClientOptions, 'addresses'> & {
   readonly signal?: AbortSignal;
 };
 
-const names = [
+export const connectOptionNames = [
   'uri',
   'addresses',
   'bootUri',
@@ -51,6 +51,7 @@ const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfie
 /** Validates and copies the options of `connect`. @throws TypeError. */
 function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   const { addresses, uri } = given;
+  const names = connectOptionNames;
   // Objects with application settings often have a `url` or an `address`. These are reported as
   // mistakes only if neither `uri` nor `addresses` is given.
   const hasAddress = uri !== undefined || addresses !== undefined;

@@ -1,4 +1,4 @@
-import { errorMessage, type LeaseId, type Revision } from '../../base/index.ts';
+import { errorMessage, type LeaseId, type Revision, toExportText } from '../../base/index.ts';
 import type { NativeEvent, NativeFile, WrittenBy } from '../../protocol/native/index.ts';
 import type { Added } from '../added.ts';
 
@@ -35,6 +35,28 @@ export abstract class BodyReader {
     return Buffer.from(buffer, byteOffset, byteLength);
   }
 }
+
+const inspectKey = Symbol.for('nodejs.util.inspect.custom');
+
+type Inspect = (value: unknown, options: object) => string;
+
+/** Makes `console.log` show a body that is text as `Uint8Array(5) 'hello'`. */
+function inspectBodies(
+  this: BodyReader,
+  _depth: number,
+  options: object,
+  inspect?: Inspect,
+): object {
+  const shown = Object.create(Object.getPrototypeOf(this), { [inspectKey]: { value: undefined } });
+  for (const [name, value] of Object.entries(this)) {
+    const text = value instanceof Uint8Array && inspect ? toExportText(value) : null;
+    const format = () => `Uint8Array(${value.length}) ${inspect?.(text, options)}`;
+    shown[name] = text === null ? value : { [inspectKey]: format };
+  }
+  return shown;
+}
+
+Object.defineProperty(BodyReader.prototype, inspectKey, { value: inspectBodies, writable: true });
 
 /**
  * The base class of results that have a body. Programs may build such results without the methods.

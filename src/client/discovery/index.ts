@@ -16,3 +16,5 @@ export { readBootRecords } from './boot-records.ts';
 export { locateCluster, NotAnnouncedError } from './locate.ts';
 export type { ClusterUri, InvalidUri } from './uri.ts';
 export { cleanUri, parseUri, uriWithAddress } from './uri.ts';
+export type { Variables } from './variables.ts';
+export { completeTlsFiles, defaultAddress, readEnvVariable, tlsVariables } from './variables.ts';

@@ -39,8 +39,8 @@ const isTlsKey = (key: string): key is keyof typeof tlsKeys => Object.hasOwn(tls
  * Parses `doozer:?ca=HOST:PORT&ca=...&cn=NAME&sk=SECRET`. The scheme `doozers:` enables TLS and
  * also accepts `tlsca=FILE&tlscert=FILE&tlskey=FILE`.
  *
- * A bare `HOST:PORT`, or a comma-separated list of them, is also accepted. `prefer=HOST:PORT` names
- * a preferred node. The parameters are parsed like an HTTP query: pairs are separated by `&` or
+ * `HOST:PORT`, `http://HOST:PORT`, `https://HOST:PORT` and comma-separated lists of them are also
+ * accepted. `prefer=HOST:PORT` names a preferred node. The parameters are parsed like an HTTP query: pairs are separated by `&` or
  * `;`, and percent escapes and plus signs are decoded. Unknown keys are ignored, as is `un`, which
  * the original doozer documented but never read.
  */
@@ -48,6 +48,12 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
   const text = cleanUri(given);
   const isTls = text.startsWith(tlsPrefix);
   if (/^["']/.test(text)) return invalid('it includes quotation marks; remove them');
+  const scheme = findUrlScheme(text);
+  if (scheme !== undefined) {
+    return invalid(
+      `every URL must have the form ${scheme}HOST:PORT; to add a secret, use "doozer:?ca=HOST:PORT&sk=SECRET"`,
+    );
+  }
   if (!isTls && !text.startsWith(prefix)) {
     return invalid(
       `it must begin with "${prefix}" or "${tlsPrefix}", as in "${prefix}ca=HOST:PORT"`,
@@ -106,15 +112,25 @@ export function uriWithAddress(given: string, address: string): string {
 
 /**
  * Strips the whitespace and byte order mark that a URI read from a file may have (a UTF-16 mark
- * decodes to two replacement characters). Converts a bare address, or a comma-separated list, to a
- * URI.
+ * decodes to two replacement characters). Converts an address or URL, or a comma-separated list of
+ * them, to a URI.
  */
 export function cleanUri(given: string): string {
   const text = trimBlanks(given).replace(/^\ufffd\ufffd(?=doozer)/, '');
+  const scheme = findUrlScheme(text);
   const parts = text.split(',').map(trimBlanks);
-  const isPlain = parts.every((part) => /^(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(:[0-9]+)?$/i.test(part));
-  return isPlain ? `${prefix}${parts.map((address) => `ca=${address}`).join('&')}` : text;
+  const addresses =
+    scheme === undefined
+      ? parts
+      : parts.map((url) => url.replace(new RegExp(`^${scheme}|/$`, 'gi'), ''));
+  if (!addresses.every((part) => /^(\[[0-9a-f:.]+\]|[a-z0-9._-]+)(:[0-9]+)?$/i.test(part)))
+    return text;
+  const start = scheme === 'https://' ? tlsPrefix : prefix;
+  return start + addresses.map((address) => `ca=${address}`).join('&');
 }
+
+const findUrlScheme = (text: string): string | undefined =>
+  /^https?:\/\//i.exec(text)?.[0].toLowerCase();
 
 const invalid = (reason: string): InvalidUri => ({ kind: 'invalid', reason });
 

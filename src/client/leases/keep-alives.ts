@@ -72,6 +72,10 @@ export class ClientKeepAlives {
     this.#scheduleRenewal(renewAtMs);
   }
 
+  has(id: LeaseId): boolean {
+    return this.#statesByLease.has(id);
+  }
+
   remove(id: LeaseId): void {
     this.#statesByLease.delete(id);
     if (this.#statesByLease.size === 0) this.#cancelTimer();

@@ -65,15 +65,6 @@ describe('the address of the cluster', () => {
     expect(getUri(flags(['a', text]), { env: {} })).toBe(uri);
   });
 
-  it.each(['https://a:1,http://b:1', 'http://me:secret@a:1', 'http://a:1/v1/tree'])(
-    'may not be %s',
-    (text) => {
-      expect(() => getUri(flags(['a', text]), { env: {} })).toThrow(
-        /must have the form https?:..HOST:PORT/,
-      );
-    },
-  );
-
   it('is called the default in a connection error only if none was given', () => {
     const error = new ClusterError('ERR_UNREACHABLE', 'Cannot reach it');
     expect(withDefaultAddressHint(error, flags(), { env: {} })).toMatchObject({

@@ -99,7 +99,7 @@ describe('connect()', () => {
   });
 
   it('rejects an invalid URI or timeout', async () => {
-    await expect(connect('http://127.0.0.1:8046')).rejects.toThrow('as in "doozer:?ca=HOST:PORT"');
+    await expect(connect('ws://127.0.0.1:8046')).rejects.toThrow('as in "doozer:?ca=HOST:PORT"');
     const infiniteTimeout = { addresses: ['127.0.0.1:1'], openTimeoutMs: Infinity };
     await expect(connect(infiniteTimeout)).rejects.toThrow(/^The openTimeoutMs must be/);
   });

@@ -99,7 +99,7 @@ describe('parseUri()', () => {
   });
 
   it.each([
-    ['http://127.0.0.1:8046', 'must begin'],
+    ['ws://127.0.0.1:8046', 'must begin'],
     ['', 'must begin'],
     ['doozer:', 'must begin'],
     ['doozer?:ca=a:1', 'must begin'],

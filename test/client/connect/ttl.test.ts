@@ -1,0 +1,76 @@
+import { inspect } from 'node:util';
+import { describe, expect, it } from 'vitest';
+import { connect } from '../../../src/client/connect/index.ts';
+import { useRealNode } from '../../cli/real-node.ts';
+
+const node = useRealNode();
+const leaseOf = async (path: string) => (await node.client().get(path)).lease;
+
+describe('set() with a time to live', () => {
+  it('outlives its client, and then expires', async () => {
+    const writer = await connect(node.address());
+    await writer.setJson('/long', 1, { ttl: '1d' });
+    const writing = writer.set('/short', '', { ttlMs: 1000 });
+    await writer.close({ drain: true });
+    expect(await writing).toBeGreaterThan(0);
+    await expect.poll(() => node.client().get('/short')).toBeNull();
+    expect(await node.client().lease(await leaseOf('/long'))).toMatchObject({
+      lengthMs: 86_400_000,
+      paths: ['/long'],
+    });
+  });
+
+  it('renews its own lease, also in a namespace, until the time changes', async () => {
+    const shop = node.client().namespace('/shop');
+    await shop.set('/a', '1', { ttl: '1h' });
+    const lease = await leaseOf('/shop/a');
+    await shop.set('/a', '2', { ttl: '60m' });
+    expect(await leaseOf('/shop/a')).toBe(lease);
+    await shop.set('/a', '3', { ttl: '2h' });
+    expect(await leaseOf('/shop/a')).toBeGreaterThan(lease);
+    await shop.set('/a', '4');
+    expect(await leaseOf('/shop/a')).toBe(0);
+  });
+
+  it('does not adopt a lease that the client keeps alive', async () => {
+    const lease = await node.client().grant(60_000);
+    await node.client().set('/held', '', { lease });
+    await node.client().set('/held', '', { ttl: '1m' });
+    await lease.release();
+    expect(await node.client().get('/held')).not.toBeNull();
+  });
+
+  it('applies a condition', async () => {
+    const client = node.client();
+    const revision = await client.set('/once', 'a', { ifAbsent: true, ttl: '1h' });
+    for (const condition of [{ ifAbsent: true }, { ifRevision: revision - 1 }]) {
+      await expect(client.set('/once', 'b', { ...condition, ttl: '1h' })).rejects.toMatchObject({
+        code: 'ERR_REV_MISMATCH',
+      });
+    }
+    await client.set('/once', 'c', { ifRevision: revision, ttl: '1h' });
+    expect((await client.get('/once')).text()).toBe('c');
+  });
+
+  it.each([
+    [{ ttl: 60 }, 'with a unit'],
+    [{ ttl: '60' }, 'with a unit'],
+    [{ ttl: null }, 'with a unit'],
+    [{ ttl: '25h' }, 'from "1s" to "24h"'],
+    [{ ttlMs: 0 }, 'from 1000'],
+    [{ ttl: '1s', ttlMs: 1000 }, 'only one of'],
+    [{ ttl: '1s', lease: 5 }, 'only one of'],
+    [{ expiresIn: '1s' }, 'did you mean "ttl"?'],
+  ])('rejects %o', async (options, message) => {
+    await expect(node.client().set('/bad', '', options)).rejects.toThrow(message);
+    expect(await node.client().get('/bad')).toBeNull();
+  });
+});
+
+it('console.log shows the text of a file, and the bytes of a binary one', async () => {
+  await node.fill('/shown', { text: 'grün\n\u001b', binary: Uint8Array.of(0, 255) });
+  const [binary, text] = await node.client().walk('/shown/*').toArray();
+  expect(inspect({ text })).toContain("body: Uint8Array(7) 'grün\\n\\x1B',");
+  expect(inspect(text)).toContain("path: '/shown/text'");
+  expect(inspect(binary)).toContain('body: Uint8Array(2) [ 0, 255 ],');
+});
