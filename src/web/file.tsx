@@ -1,4 +1,5 @@
 import { formatByteSize } from '../base/index.ts';
+import { etcdDirectory, etcdKeyToPath, isInEtcd } from '../core/paths/index.ts';
 import type { EtcdFacts } from '../server/api/web/page-types/index.ts';
 import { Body, type BodyFormat, type File, formatBody } from './body.tsx';
 import { drafts } from './editing/drafts.ts';
@@ -7,8 +8,9 @@ import { DirectoryActions, FileActions, focusDetails, type Page } from './editin
 import { formatEtcdKey } from './etcd-keys.ts';
 import { formatCount, formatDuration, formatNumber } from './format.ts';
 import { History } from './history.tsx';
+import { Link } from './link.tsx';
 import type { Model } from './model.ts';
-import { isPath } from './paths.ts';
+import { isPath, toUrl } from './paths.ts';
 import { renderFacts } from './reports/report-parts.tsx';
 import { Breadcrumbs } from './tree.tsx';
 import { explainPath } from './words.ts';
@@ -91,6 +93,14 @@ function renderDirectory(model: Model, path: string, page: Page) {
       <p class="dim">
         {exists ? `A directory with ${formatCount(entries, 'name')}.` : 'No file at this path.'}
       </p>
+      {!exists && isPath(path) && !isInEtcd(path) && model.lineAt(etcdDirectory) !== undefined && (
+        <p class="dim">
+          etcd keys are stored under {etcdDirectory}.{' '}
+          <Link href={toUrl(etcdKeyToPath(path))} onFollow={() => page.go(etcdKeyToPath(path))}>
+            Open the etcd key of this name
+          </Link>
+        </p>
+      )}
       <DirectoryActions path={path} exists={exists} page={page} />
     </>
   );

@@ -44,5 +44,10 @@ describe.runIf(hasBrowser)('in a browser', () => {
 
     await page.fill('#filter', 'lait');
     await page.waitForSelector('.item .name :text-is("/café au lait")');
+
+    served.node.set(toPath('/app/colour'), 'red');
+    await page.goto(`${at}/app/colour/`);
+    await page.click('text=Open the etcd key of this name');
+    await page.waitForSelector('.selected .body:has-text("red")');
   });
 });

@@ -103,9 +103,6 @@ export function parsePrefixArgument(text: string): string {
   return path === text ? path : `${path}/`;
 }
 
-export const missingPathLine = (path: string): string =>
-  `doozer: ${path}: no such file or directory`;
-
 function invalidPathHint(text: string): string {
   const near = guessPath(text);
   // A doubled slash usually means that a variable is empty, and "/" would then be a dangerous guess.

@@ -5,7 +5,7 @@ import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { isFlagOn } from '../arguments/flags.ts';
-import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
+import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClaim } from '../files/claims.ts';
 import {
   directoryPrefix,
@@ -16,6 +16,7 @@ import {
   walkPrefix,
   walkPrefixResuming,
 } from '../files/listing.ts';
+import { describeMissingPath } from '../files/missing-path.ts';
 import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -104,7 +105,7 @@ async function transfer(
   if (isMove) rejectClusterPath(source);
   const client = await context.connect();
   const top = await client.stat(source);
-  if (top === null) throw new CliError(missingPathLine(source), status.not);
+  if (top === null) throw new CliError(await describeMissingPath(context, source), status.not);
   const isDirectory = top.kind === 'directory';
   if (isDirectory && !isMove && !isFlagOn(flags, 'recursive')) {
     throw new CliError(
@@ -161,7 +162,8 @@ async function transfer(
       resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
     }),
   );
-  if (count + omitted === 0) throw new CliError(missingPathLine(source), status.not);
+  if (count + omitted === 0)
+    throw new CliError(await describeMissingPath(context, source), status.not);
   if (omitted > 0)
     printNotice(
       `doozer: warning: omitted ${formatFileCount(omitted)} of locks or service instances`,

@@ -1,8 +1,9 @@
 import { compareText, formatByteSize } from '../../base/index.ts';
 import type { MemoryHealth, UsageEntry } from '../../protocol/native/index.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
-import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
+import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
+import { describeMissingPath } from '../files/missing-path.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
@@ -34,7 +35,8 @@ The node does the counting, in pages that each read the latest state. Exit statu
 
 With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, where "kind" is "file" or "directory".`,
   examples: ['doozer du', 'doozer du /etcd/registry', 'doozer du --depth 3 | head'],
-  run: async ({ connect, flags, isJson, printNotice, terminal }, [given = '/']) => {
+  run: async (context, [given = '/']) => {
+    const { connect, flags, isJson, printNotice, terminal } = context;
     const path = parsePathArgument(given);
     const client = await connect();
     const depth = getNumberFlag(flags, 'depth') ?? 1;
@@ -43,7 +45,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, wher
       .catch(explainOlderNode('get the memory usage'));
     const [total] = found;
     if (total === undefined) {
-      printNotice(missingPathLine(path));
+      printNotice(await describeMissingPath(context, path));
       return status.not;
     }
     const entries = found.toSorted((a, b) => b.bytes - a.bytes || compareText(a.path, b.path));

@@ -1,15 +1,12 @@
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
-import {
-  missingPathLine,
-  parsePathArgument,
-  parsePrefixArgument,
-} from '../arguments/path-argument.ts';
+import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
 import { atFlag, prefixFlag } from '../arguments/shared-flags.ts';
 import type { PastPoint } from '../backup/restore-point.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../files/listing.ts';
+import { describeMissingPath } from '../files/missing-path.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
 import type { DocumentEntry } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -46,7 +43,8 @@ Files with a lease, such as locks, are omitted, because importing them would mak
 "doozer import" rejects such output, because the first and last lines of YAML are markers. In a .env file of over 32 KiB,
 the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
   examples: ['doozer export /config >config.json', 'doozer export /config/web --format env >.env'],
-  run: async ({ connect, flags, printNotice, terminal }, [given = '']) => {
+  run: async (context, [given = '']) => {
+    const { connect, flags, printNotice, terminal } = context;
     const name = parseFormatName(lastGiven(flags, 'format') ?? 'json', printers);
     const isPrefix = isFlagOn(flags, 'prefix');
     if (isPrefix && name !== 'consul')
@@ -58,7 +56,7 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
     const files = await (at === null
       ? selectCurrentFiles(client, path, isPrefix)
       : selectPastFiles(client, path, isPrefix, at));
-    if (files === null) throw new CliError(missingPathLine(path), status.not);
+    if (files === null) throw new CliError(await describeMissingPath(context, path), status.not);
     const nameStart = name === 'consul' ? 1 : directoryPrefix(path).length;
     let leased = 0;
     async function* entries(all: Files): AsyncGenerator<DocumentEntry> {

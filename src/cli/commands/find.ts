@@ -3,6 +3,7 @@ import type { Client } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
 import { isAbsolutePath, slashHint } from '../arguments/path-argument.ts';
 import { revisionFlag } from '../arguments/shared-flags.ts';
+import { adviseOnMissingPath } from '../files/missing-path.ts';
 import { type Json, jsonLine } from '../output/output.ts';
 import { withProgress } from '../output/progress.ts';
 import { byHelp } from '../output/records.ts';
@@ -26,7 +27,8 @@ error. After any other failure the list may be incomplete, and the status is not
 With --json, each line is {"path": PATH, "kind": "directory"} or {"path": PATH, "kind": "file", "revision": REV,
 "size": LEN}.
 ${byHelp}`,
-  run: async ({ connect, isJson, printNotice, revision, terminal }, [path = '']) => {
+  run: async (context, [path = '']) => {
+    const { connect, isJson, printNotice, revision, terminal } = context;
     const client = await connect();
     const at = revision ?? (await client.rev());
     const lines: string[] = [];
@@ -52,6 +54,7 @@ ${byHelp}`,
       if (count > 0) printNotice(`doozer: the list is incomplete: it ends after ${count} lines`);
       // As in the legacy client, a missing path gives an empty list.
       if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
+      error.message += await adviseOnMissingPath(context, path);
       printNotice(error);
     }
   },

@@ -1,8 +1,10 @@
 // `history --at`: reconstructs past files from the changes since then, so it reaches back as far as
 // the change history.
+
 import { ClusterError } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision, type WalkedFile } from '../../client/index.ts';
 import { type PastPoint, parsePoint, warnIfAmbiguousRevision } from '../backup/restore-point.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import { findOldestRevision, findRevisionAtTime, readHistory } from '../retained-history.ts';
@@ -32,6 +34,7 @@ export async function printPastFiles(
   }
   if (files.length > 0) return status.done;
   printNotice(`doozer: ${path} did not exist at revision ${revision}`);
+  await warnIfEtcdKey(context, path);
   return status.not;
 }
 

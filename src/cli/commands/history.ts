@@ -4,6 +4,7 @@ import { allGiven, lastGiven } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { atFlag } from '../arguments/shared-flags.ts';
 import { isClusterPath } from '../files/listing.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -73,6 +74,7 @@ ${byHelp}`,
     }
     if (!isJson) await print(formatTable(rows), null);
     if (count === 0) printNotice(`doozer: no matching changes to ${path} in the retained history`);
+    if (count === 0) await warnIfEtcdKey(context, path);
     if (deletedPaths.size > 0 && !isClusterPath(path))
       printNotice(
         `doozer: to restore deleted files, run: ${formatDoozerCommand(context, 'undo', path)}`,

@@ -1,11 +1,13 @@
 // Commands that list directories: `ls` and `tree`.
+
 import type { Client, FileStat } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
-import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
+import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount } from '../files/listing.ts';
+import { describeMissingPath } from '../files/missing-path.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
 import { byHelp } from '../output/records.ts';
@@ -80,16 +82,17 @@ export const tree: Subcommand = {
 };
 
 async function printListing(
-  { connect, printNotice, terminal }: CommandContext,
+  context: CommandContext,
   given: string,
   format: (snapshot: TreeAtRevision, top: DirectoryEntry) => AsyncIterable<string>,
 ): Promise<number> {
+  const { connect, printNotice, terminal } = context;
   const path = parsePathArgument(given);
   const client = await connect();
   const revision = await client.revision();
   const stat = await client.stat(path, { revision });
   if (stat === null) {
-    printNotice(missingPathLine(path));
+    printNotice(await describeMissingPath(context, path));
     return status.not;
   }
   await writeBuffered(terminal, format({ client, revision }, { name: path, path, stat }));

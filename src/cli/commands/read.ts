@@ -1,4 +1,5 @@
 // Commands that read from the cluster: `cat`, `get`, `stat`, `rev` and `self`.
+
 import type { FileContent } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
 import type { Flag } from '../arguments/flags.ts';
@@ -6,7 +7,6 @@ import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import {
   isAbsolutePath,
-  missingPathLine,
   parsePathArgument,
   parsePrefixArgument,
   slashHint,
@@ -15,6 +15,7 @@ import {
 import { prefixFlag } from '../arguments/shared-flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { walkPrefix } from '../files/listing.ts';
+import { adviseOnMissingPath, describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { withErrorPath } from '../output/errors.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
@@ -49,7 +50,7 @@ ${byHelp}`,
     let exit: number = status.done;
     for await (const [path, file] of readFiles(context, given.map(parsePathArgument))) {
       if (file === null) {
-        printNotice(missingPathLine(path));
+        printNotice(await describeMissingPath(context, path));
         exit = status.not;
         continue;
       }
@@ -98,6 +99,7 @@ ${byHelp}`,
     }
     for (const path of paths) warnIfInvalidPath(context, path);
     for await (const [path, file] of readFiles(context, paths)) {
+      if (file === null) await warnIfEtcdKey(context, path);
       const plain = file && (isFlagOn(flags, 'keys-only') ? `${path}\n` : file.body);
       if (isJson || plain?.length) await print(plain ?? '', fileToJson(path, file));
     }
@@ -125,17 +127,21 @@ async function* readFiles(
 }
 
 async function* formatPrefixes(
-  { connect, flags, isJson }: CommandContext,
+  context: CommandContext,
   prefixes: readonly string[],
 ): AsyncGenerator<string | Uint8Array> {
+  const { connect, flags, isJson } = context;
   const client = await connect();
   const revision = getNumberFlag(flags, 'rev') || (await client.rev());
   for (const prefix of prefixes) {
+    let isEmpty = true;
     for await (const file of walkPrefix(client, prefix, { revision })) {
+      isEmpty = false;
       if (isJson) yield jsonLine(fileToJson(file.path, file));
       if (!isJson && !isFlagOn(flags, 'print-value-only')) yield `${file.path}\n`;
       if (!isJson && !isFlagOn(flags, 'keys-only')) yield* [file.body, newline];
     }
+    if (isEmpty) await warnIfEtcdKey(context, prefix);
   }
 }
 
@@ -165,11 +171,13 @@ With --json, a file is {"path": PATH, "kind": "file", "revision": REV, "size": L
 "created" is the revision that created it and "lease" is 0 if it has none. A directory is {"path": PATH,
 "kind": "directory", "count": COUNT}.
 ${byHelp}`,
-  run: async ({ connect, print, terminal }, [path = '']) => {
+  run: async (context, [path = '']) => {
+    const { connect, print, terminal } = context;
     const client = await connect();
     const entry = isAbsolutePath(path) ? await client.stat(path) : null;
     if (entry === null) {
-      throw new CliError(`No such file or directory: ${path}${slashHint(path)}`);
+      const advice = (await adviseOnMissingPath(context, path)) || slashHint(path);
+      throw new CliError(`No such file or directory: ${path}${advice}`);
     }
     if (entry.kind === 'directory') {
       await print(`d ${entry.count}\n`, { path, ...entry });

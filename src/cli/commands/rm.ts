@@ -2,10 +2,11 @@ import { limits } from '../../base/index.ts';
 import type { ChangeSize } from '../../client/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
-import { missingPathLine, parsePathArgument } from '../arguments/path-argument.ts';
+import { parsePathArgument } from '../arguments/path-argument.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
+import { describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -74,7 +75,9 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
         ? removal.catch(rethrowWithUnknownEffect)
         : removal);
       hasDeleted ||= result !== null;
-      if (result === null && !isForced) context.printNotice(missingPathLine(path));
+      if (result === null && isForced) await warnIfEtcdKey(context, path);
+      if (result === null && !isForced)
+        context.printNotice(await describeMissingPath(context, path));
       worst = Math.max(worst, result ?? (isForced ? status.done : status.not));
     }
     return worst;

@@ -1,6 +1,7 @@
 import { durationText, signalAfter } from '../arguments/durations.ts';
 import { warnIfDirectory, warnIfRelative } from '../arguments/path-argument.ts';
 import { revisionFlag, timeoutFlag } from '../arguments/shared-flags.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError } from '../output/cli-error.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
@@ -19,7 +20,8 @@ If the connected node fails, the command continues on another one.
 ${reconnectHelp}
 
 ${globAndRecordHelp}`,
-  run: async ({ connect, printNotice, print, revision, terminal, timeoutMs }, [glob = '']) => {
+  run: async (context, [glob = '']) => {
+    const { connect, printNotice, print, revision, terminal, timeoutMs } = context;
     warnIfRelative({ printNotice }, glob);
     // The timeout includes connecting, because the user expects it to bound the whole command.
     const deadline = timeoutMs > 0 ? signalAfter(timeoutMs) : null;
@@ -30,6 +32,7 @@ ${globAndRecordHelp}`,
       const from = revision ?? (await client.rev({ signal }));
       isWatched = true;
       await warnIfDirectory({ printNotice }, client, glob, signal);
+      await warnIfEtcdKey(context, glob);
       const wait = () => client.wait(glob, from, { signal });
       const event = await withReachabilityReports({ client, printNotice }, wait);
       await print(formatRecord(event), recordJson(event));

@@ -9,6 +9,7 @@ import {
   warnIfRelative,
 } from '../arguments/path-argument.ts';
 import { prefixFlag, revisionFlag } from '../arguments/shared-flags.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { toText } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
@@ -89,6 +90,7 @@ ${globAndRecordHelp}`,
     // The change at the current revision has already happened. Only the plain form repeats it.
     const from = revision ?? (await client.rev()) + (isPrefix || hasProgram ? 1 : 0);
     if (!hasProgram) await warnIfDirectory(context, client, glob, signal);
+    await warnIfEtcdKey(context, glob);
     let last: number | null = null;
     try {
       return await withReachabilityReports({ client, printNotice }, async () => {

@@ -8,6 +8,7 @@ import { getNumberFlag, parseRevisionArgument } from '../arguments/numbers.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { leaseFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
@@ -133,6 +134,7 @@ With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "ch
     const guard = parseRevisionArgument(rev);
     checkPathArgument(path);
     const client = await context.connect();
+    await warnIfEtcdKey(context, path);
     await client.delete(path, guard);
     return status.done;
   },

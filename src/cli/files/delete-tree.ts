@@ -1,4 +1,5 @@
 // Deletes many files, for `rm --recursive`, `del --recursive` and `del --prefix`.
+
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
@@ -18,6 +19,7 @@ import {
   walkPrefix,
   walkPrefixResuming,
 } from './listing.ts';
+import { warnIfEtcdKey } from './missing-path.ts';
 import { withUndo } from './undo-advice.ts';
 
 /** Runs `del --recursive`, which deletes nothing if a file is newer than the revision `guard`. */
@@ -112,8 +114,9 @@ async function findRemaining(client: Client, path: string, startedAt: number) {
   return { changed, isEmpty };
 }
 
-function reportNoFiles({ printNotice }: CommandContext, shown: string): number {
-  printNotice(`doozer: no files at ${shown}`);
+async function reportNoFiles(context: CommandContext, shown: string): Promise<number> {
+  context.printNotice(`doozer: no files at ${shown}`);
+  await warnIfEtcdKey(context, shown);
   return status.done;
 }
 

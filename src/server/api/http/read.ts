@@ -1,4 +1,5 @@
 import { limits } from '../../../base/index.ts';
+import { adviseOnEtcdNamesakes } from '../../../client/index.ts';
 import { formatWrittenBy, type NativeFile } from '../../../protocol/native/index.ts';
 import type { Exchange } from './exchange.ts';
 import { formatFileJson } from './fields.ts';
@@ -13,7 +14,18 @@ type Freshness = { readonly atRevision: number | null; readonly revisionMin: num
  * Handles GET and HEAD: responds with a file's body, the names in a directory, or all files under
  * it.
  */
-export async function read(exchange: Exchange, path: string): Promise<void> {
+export const read = (exchange: Exchange, path: string): Promise<void> =>
+  respond(exchange, path).catch(async (error: unknown) => {
+    if (!(error instanceof Problem) || error.code !== 'ERR_NO_ENTRY') throw error;
+    const { session } = exchange;
+    error.message += await adviseOnEtcdNamesakes(path, async (other) => {
+      const request = { kind: 'stat', path: other, rev: null, least: 0 } as const;
+      return (await session.read({ ...request, tag: session.nextTag() })).what !== 'missing';
+    });
+    throw error;
+  });
+
+async function respond(exchange: Exchange, path: string): Promise<void> {
   const { parameters } = exchange;
   const atRevision = parameters.revision('revision');
   const freshness: Freshness = { atRevision, revisionMin: parameters.flag('local') ? 0 : null };
