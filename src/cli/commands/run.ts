@@ -40,6 +40,7 @@ import {
   withTemporaryClient,
 } from '../run/cluster-state.ts';
 import { createVariableSource } from '../run/env-from.ts';
+import { parseEnvOption, warnAboutNodeOptions } from '../run/env-option.ts';
 import { createDataSync } from '../run/kept.ts';
 import { forgetRun, printLogs, signalProgram } from '../run/manage.ts';
 import { parseRunAction } from '../run/options.ts';
@@ -111,6 +112,12 @@ export const run: Subcommand = {
       name: 'force',
       valuePlaceholder: null,
       description: 'with --forget, proceed even if data may be unsaved',
+    },
+    {
+      name: 'env',
+      valuePlaceholder: 'name=value',
+      description:
+        'set an environment variable for the program, but not for the supervisor; overrides --env-from, and may be repeated',
     },
     {
       name: 'env-from',
@@ -231,6 +238,10 @@ not respond, the program gets SIGTERM when a third of the lease is left, and SIG
 unhealthy for a minute, or for --start, another machine takes over. If both supervisor and watchdog are killed or
 suspended, two instances may run for a while, so guard their writes with the token (see "doozer help lock").
 
+The program inherits the environment. NODE_OPTIONS would also apply to the supervisor, so pass it with --env:
+
+  doozer run --local --env NODE_OPTIONS=--inspect web -- node server.js
+
 With --env-from, the files below a directory in the cluster become environment variables, also with --local:
 
   doozer run --port 8080 --env-from /config/web web -- node server.js
@@ -341,6 +352,7 @@ async function start(
   const times = parseStopTimes(context);
   const { graceMs: stopGraceMs } = times;
   const stopSignal = parseStopSignal(flags);
+  const programEnv = parseEnvOption(context);
   const cluster = isFlagOn(flags, 'local')
     ? localOnly
     : await createClusterPlan(context, runDirectory, times);
@@ -358,7 +370,7 @@ async function start(
     unitName,
   } = await import('../../agent/supervisor/index.ts');
   if (!isSuccessor()) {
-    checkProgram(file, terminal.env['PATH'], cwd);
+    checkProgram(file, programEnv['PATH'] ?? terminal.env['PATH'], cwd);
     if (isFlagOn(flags, 'unit')) return printUnit(context, runDirectory, cwd, times.stopMs);
     if (isFlagOn(flags, 'one')) await checkCluster(context);
   }
@@ -373,6 +385,7 @@ async function start(
       `doozer: orphaned processes will remain as zombies in this container; ${hint}`,
     );
   }
+  if (!isSuccessor()) warnAboutNodeOptions(context);
   // Not process.stdout, which would block this process on a stopped terminal.
   const print = promisify(write);
   let releaseSignals = (): void => undefined;
@@ -385,7 +398,7 @@ async function start(
       stopGraceMs,
       stopSignal,
       ...checks,
-      env: cluster.env,
+      env: { ...cluster.env, ...programEnv },
       variables,
       connectToCluster: cluster.connectToCluster,
       unhealthyHandoverMs: Math.max(limits.runUnhealthyMs, givenStartMs(flags) ?? 0),
@@ -432,7 +445,7 @@ async function printUnit(
   const text = formatUnit({ name, commandLine, cwd, env, stopTimeoutMs });
   if (containsSecret({ env, commandLine })) {
     context.printNotice(
-      'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move DOOZER_URI to an EnvironmentFile= and headers to --check-header @FILE',
+      'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move the variables to an EnvironmentFile= and headers to --check-header @FILE',
     );
   }
   const stores = [...allGiven(context.flags, 'keep'), ...allGiven(context.flags, 'from')];

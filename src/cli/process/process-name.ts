@@ -19,11 +19,22 @@ export function nameProcess(name: 'doozer' | 'doozerd' | 'etcd'): void {
  */
 export const maskSecrets = (text: string): string => text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
 
-/** Masks the secrets in a command line: those in URIs, and in the values of `--check-header` and `--etcd-user`. */
+/** An assignment whose name suggests a secret, or whose value is a URL with a password. */
+const secretAssignment =
+  /^(?:[^=]*(?:secret|token|pass|key|credential|auth)[^=]*=|[^=]*=.*:\/\/[^/]*@)/is;
+
+/** Masks the secrets in a command line: those in URIs, and in the values of `--check-header`, `--env` and `--etcd-user`. */
 export const maskArguments = (words: readonly string[]): string[] =>
   words.map((word, i) => {
     if (/^--?etcd-user=/.test(word) || /^--?etcd-user$/.test(words[i - 1] ?? ''))
       return word.replace(/:.*/s, ':***');
+    const [envOption = ''] = /^--?env=/.exec(word) ?? [];
+    const assignment = word.slice(envOption.length);
+    if (
+      (envOption !== '' || /^--?env$/.test(words[i - 1] ?? '')) &&
+      secretAssignment.test(assignment)
+    )
+      return envOption + assignment.replace(/=.*/s, '=***');
     const [option = ''] = /^--?check-header=/.exec(word) ?? [];
     const isHeader = option !== '' || /^--?check-header$/.test(words[i - 1] ?? '');
     const header = word.slice(option.length);

@@ -7,6 +7,7 @@ const startOptions = [
   ...[
     'advertise',
     'before-save',
+    'env',
     'env-allow',
     'env-from',
     'exclude',

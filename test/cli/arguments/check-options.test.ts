@@ -187,3 +187,10 @@ it('doozer run uses commands as checks of a program without a port', async () =>
     await run.exit;
   }
 });
+
+it('masks the values of --env that look like secrets', () => {
+  const words = ['--env', 'API_Token=a=b', '--env=DB=pg://me:b@db/x', '--env', 'PORT=80', 'KEY=1'];
+  expect(maskArguments(words).join(' ')).toBe(
+    '--env API_Token=*** --env=DB=*** --env PORT=80 KEY=1',
+  );
+});

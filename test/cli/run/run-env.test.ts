@@ -81,3 +81,26 @@ it('keeps the restart lock if the stop time exceeds the longest delay of a timer
   unlock();
   await until(async () => (await countHolders()) === 0, 'the lock is released');
 });
+
+it('gives --env precedence over --env-from, and warns about NODE_OPTIONS of the supervisor', async () => {
+  await node.fill('/own', { A: 'cluster', 'db/host': 'x' });
+  const NODE_OPTIONS = '--no-warnings -r node:os';
+  const run = createTestRun('web', { DOOZER_URI: node.address(), NODE_OPTIONS });
+  const { said } = run.start(
+    ['sh', '-c', 'echo "got $A $db__host $NODE_OPTIONS."; exec sleep 1000'],
+    ...['--env', 'A=1', '--env', 'A=a=$b', '--env=NODE_OPTIONS=--inspect', '--env-from', '/own'],
+  );
+  await until(() => said.output.includes('got a=$b x --inspect.'), 'the program');
+  expect(said.errors).toContain('-r in NODE_OPTIONS also applies to the supervisor');
+  expect(said.errors).not.toContain('Debugger');
+});
+
+it.each([
+  ['A', 'expected NAME=VALUE'],
+  ['/config/web', 'use --env-from'],
+  ['a b=hunter2', '--env "a b=...": expected'],
+  ['DOOZER_LOCK_TOKEN=1', 'the supervisor sets this variable'],
+])('rejects --env %s', async (value, message) => {
+  const { errors } = await node.run(['run', '--local', '--env', value, 'web', '--', 'true']);
+  expect(errors).toContain(message);
+});
