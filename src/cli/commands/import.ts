@@ -1,4 +1,5 @@
-import { limits } from '../../base/index.ts';
+import { limits, truncateForMessage } from '../../base/index.ts';
+import { parsePath } from '../../core/paths/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
@@ -59,6 +60,12 @@ export const importTree: Subcommand = {
       name: 'nest',
       valuePlaceholder: null,
       description: 'append the keys of a Consul export to <path> even if they all start with it',
+    },
+    {
+      name: 'directory-value',
+      valuePlaceholder: 'name',
+      description:
+        'if a key has both a value and keys below it, store the value in a file of this name in its directory',
     },
     {
       name: 'dry-run',
@@ -183,6 +190,7 @@ async function readInput(
     documentNumber: parseDocumentNumber(lastGiven(flags, 'document')),
     escapesKeys: isFlagOn(flags, 'escape-keys'),
     nestsKeys: isFlagOn(flags, 'nest'),
+    directoryValueName: parseDirectoryValueName(lastGiven(flags, 'directory-value')),
   };
   const { bytes, format, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(
@@ -218,6 +226,15 @@ function parseDocumentNumber(text: string | null): number | null {
   if (/^[1-9][0-9]*$/.test(text)) return Number(text);
   throw new CliError(
     `doozer: invalid value "${text}" for --document: expected a number from 1`,
+    status.usage,
+  );
+}
+
+function parseDirectoryValueName(text: string | null): string | null {
+  if (text === null || (text !== '' && !text.includes('/') && parsePath(`/${text}`) !== null))
+    return text;
+  throw new CliError(
+    `doozer: invalid value "${truncateForMessage(text)}" for --directory-value: expected a file name, such as _value`,
     status.usage,
   );
 }

@@ -1,6 +1,13 @@
 // Receives everything that a parser finds in a document, and turns its keys into paths.
 import { limits, utf8 } from '../../base/index.ts';
-import { findFileAbove, parsePath, valueBytesMaxAt } from '../../core/paths/index.ts';
+import {
+  ancestorPaths,
+  findFileAbove,
+  type Path,
+  parsePath,
+  valueBytesMaxAt,
+} from '../../core/paths/index.ts';
+import { formatNames } from '../output/name-list.ts';
 import { type DocumentEntry, InputError, quoteKey } from './format.ts';
 
 export type DocumentReadOptions = {
@@ -11,6 +18,8 @@ export type DocumentReadOptions = {
   readonly escapesKeys?: boolean;
   /** Appends Consul's keys to `pathPrefix` even if they already start with it. */
   readonly nestsKeys?: boolean;
+  /** The name of the file, inside a directory, that gets the value of the directory's own key. */
+  readonly directoryValueName?: string | null;
 };
 
 /** The result of reading a document. */
@@ -154,14 +163,44 @@ export class DocumentCollector implements DocumentContents {
   /** Runs the checks that need the whole document. @throws InputError */
   validateDocument(): void {
     if (!this.#hasSelectedDocument) this.selectDocument([0], (offset) => offset);
+    const offsetsByDirectory = new Map<string, number>();
     for (const [path, offset] of this.#offsetsByPath) {
-      const above = findFileAbove(path, this.#offsetsByPath);
-      if (above === null) continue;
-      const line = this.lineAt(this.#offsetsByPath.get(above) ?? 0);
-      throw new InputError(
-        offset,
-        `${above} cannot be a directory, because line ${line} gives it a value`,
-      );
+      if (findFileAbove(path, this.files) === null) continue;
+      for (const above of ancestorPaths(path as Path))
+        if (this.files.has(above) && !offsetsByDirectory.has(above))
+          offsetsByDirectory.set(above, offset);
     }
+    if (offsetsByDirectory.size > 0) this.#resolveDirectoryValues(offsetsByDirectory);
+  }
+
+  /** Handles the keys that have both a value and keys below them, as Consul and etcd allow. */
+  #resolveDirectoryValues(offsetsByDirectory: ReadonlyMap<string, number>): void {
+    const { directoryValueName: name = null } = this.#options;
+    const directories = new Set<string>(
+      name === null ? [] : [...this.files.keys()].flatMap((path) => ancestorPaths(path as Path)),
+    );
+    const omitted: string[] = [];
+    for (const [path, childOffset] of offsetsByDirectory) {
+      const body = this.files.get(path) ?? new Uint8Array(0);
+      const offset = this.#offsetsByPath.get(path) ?? 0;
+      this.files.delete(path);
+      if (name !== null) {
+        const file = `${path}/${name}`;
+        if (this.#offsetsByPath.has(file) || directories.has(file))
+          throw new InputError(
+            offset,
+            `the input already has ${file}; choose another --directory-value`,
+          );
+        this.add({ name: file.slice(this.pathPrefix.length), body }, offset);
+      } else if (body.length === 0) omitted.push(path);
+      else {
+        throw new InputError(
+          childOffset,
+          `${path} cannot be a directory, because line ${this.lineAt(offset)} gives it a value; to store that value as ${path}/_value, add --directory-value _value`,
+        );
+      }
+    }
+    if (omitted.length > 0)
+      this.warnings.push(`omitted the empty values of directories: ${formatNames(omitted)}`);
   }
 }

@@ -367,3 +367,41 @@ describe('doozer backup put', () => {
     expect(await read('/utf16')).toEqual({ a: 'x' });
   });
 });
+
+describe('a key that also has keys below it', () => {
+  const consul = (values) =>
+    JSON.stringify(
+      Object.entries(values).map(([key, text]) => ({ key, flags: 0, value: btoa(text) })),
+    );
+
+  it('is omitted with a warning if it is empty', async () => {
+    const input = consul({ 'app/db/host': 'h', 'app/db': '', app: '', other: '' });
+    const { errors, status } = await run('import /empty --nest', input);
+    expect([status, await read('/empty')]).toEqual([0, { 'app/db/host': 'h', other: '' }]);
+    expect(errors).toMatch(
+      /omitted the empty values of directories: \/empty\/app\/db.* \/empty\/app/,
+    );
+  });
+
+  it('is stored under the name that the error suggests', async () => {
+    const input = consul({ app: '', 'app/db': 'main', 'app/db/host': 'h' });
+    const refused = await run('import /full --nest', input);
+    expect([refused.status, await read('/full')]).toEqual([2, {}]);
+    const [option] = /--directory-value \w+/.exec(refused.errors);
+    expect((await run(`import /full --nest ${option}`, input)).status).toBe(0);
+    expect(await read('/full')).toEqual({
+      'app/_value': '',
+      'app/db/_value': 'main',
+      'app/db/host': 'h',
+    });
+  });
+
+  it.each([
+    ['v', { a: '1', 'a/v': '2' }, 'already has /taken/a/v'],
+    ['v', { a: '1', 'a/v/w': '2' }, 'already has /taken/a/v'],
+    ['v/w', { a: '1' }, 'expected a file name'],
+  ])('cannot be stored as %s in %j', async (name, values, message) => {
+    const { errors } = await run(`import /taken --nest --directory-value ${name}`, consul(values));
+    expect([errors, await read('/taken')]).toEqual([expect.stringContaining(message), {}]);
+  });
+});
