@@ -60,7 +60,12 @@ export function usageText(groups: readonly CommandGroup[]): string {
       program.command(verb.name).summary(verb.summary).helpGroup(`${title}:`);
     }
   }
-  return `${program.helpInformation()}\nExamples:\n${doozerExamples}\n${doozerNotes}`;
+  // Commander prints the options first, but a new user needs the commands first.
+  const [usage, description, options, ...commands] = program
+    .helpInformation()
+    .trimEnd()
+    .split('\n\n');
+  return `${[usage, description, ...commands, options].join('\n\n')}\n\nExamples:\n${doozerExamples}\n${doozerNotes}`;
 }
 
 /** Returns the output of `doozer help NAME`, which for an unknown command is only a usage line. */

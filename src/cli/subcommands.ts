@@ -44,18 +44,21 @@ import type { CommandGroup, Subcommand } from './subcommand.ts';
 /** The subcommands of `doozer`, grouped by task, in the order of the help. */
 export const commandGroups: readonly CommandGroup[] = [
   {
-    title: 'Read and write files',
-    commands: [put, cat, ls, tree, rm, cp, mv, edit, get, stat, find, touch, txn],
+    title: 'Main commands',
+    commands: [put, cat, ls, rm, watch, lock, history, undo, clusterStatus, members],
   },
-  { title: 'Follow changes', commands: [watch, wait, history, rev] },
-  { title: 'Coordinate programs', commands: [lock, locks, elect, lease, keys] },
+  {
+    title: 'Read and write files',
+    commands: [tree, cp, mv, edit, get, stat, find, touch, txn, wait, rev],
+  },
+  { title: 'Coordinate programs', commands: [locks, elect, lease, keys] },
   { title: 'Run and find services', commands: [run, register, services, route, gateway] },
-  { title: 'Inspect the cluster', commands: [clusterStatus, members, clients, du, logLevel, self] },
+  { title: 'Inspect the cluster', commands: [clients, du, logLevel, self] },
   {
     title: 'Change the cluster',
     commands: [access, promote, demote, kick, transfer, finishUpgrade, lostKeys],
   },
-  { title: 'Move and recover data', commands: [undo, exportTree, importTree, backup, etcd] },
+  { title: 'Move and recover data', commands: [exportTree, importTree, backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },
   { title: 'Get help', commands: [help, completion] },
 ];

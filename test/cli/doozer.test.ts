@@ -384,7 +384,7 @@ describe('the doozer command line', () => {
       'watch',
       '--address <uri>',
       'DOOZER_URI',
-      '\nFollow changes:\n',
+      'for details.\n\nMain commands:\n',
       '\nExamples:\n',
     ])
       expect(output).toContain(word);

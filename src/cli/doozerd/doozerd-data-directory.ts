@@ -166,7 +166,7 @@ const formatLines = (lines: readonly ReportLine[]): string =>
 const verdicts = {
   sound: 'sound',
   damaged: 'damaged, but a node can start on it',
-  unusable: 'of no use to a node under this id',
+  unusable: 'unusable for a node with this id',
 } as const;
 
 /** Formats the report with one labelled line per item. */
@@ -181,7 +181,7 @@ function formatReport(report: DataDirReport): string {
   if (vows !== null) {
     const { term, votedFor, boot, suspect } = vows;
     const suspectNote = suspect === null ? '' : `, suspect up to ${formatPosition(suspect)}`;
-    lines.push(['vows', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${suspectNote}`]);
+    lines.push(['state', `term ${term}, vote ${votedFor ?? 'none'}, boot ${boot}${suspectNote}`]);
   }
   if (last !== null) lines.push(['log', `through ${formatPosition(last)}`]);
   for (const { path, bytes, from, to } of report.segments) {

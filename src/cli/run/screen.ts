@@ -22,14 +22,14 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
   const last = record?.lastDeath ?? null;
   const rows: (readonly [string, string])[] = [];
   if (record !== null) {
-    rows.push(['folder', record.cwd]);
+    rows.push(['directory', record.cwd]);
     if (record.health !== null) rows.push(['health', formatHealth(record.health)]);
   }
   if (typeof others === 'string') rows.push(['cluster', others]);
   else if (others !== null) rows.push(...clusterRunRows(others));
   if (record?.envProblem && keepers.length > 0) rows.push(['variables', record.envProblem]);
-  rows.push(['died', last === null ? 'never' : formatLastExit(last, record?.deaths ?? 0)]);
-  if (last !== null) rows.push(['because', `it ${last.why}`]);
+  rows.push(['last exit', last === null ? 'none' : formatLastExit(last, record?.deaths ?? 0)]);
+  if (last !== null) rows.push(['reason', `it ${last.why}`]);
   if (run.isDiskFull) {
     rows.push(['disk', `FULL: output may be lost; free up space for ${folder}`]);
   }
@@ -44,7 +44,8 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
     `${wrapText(`${name} on ${host} ${formatRunState(run)}`, 0)}\n`,
     program + formatTitledRows(rows),
   ];
-  if (last !== null && last.lines.length > 0) parts.push(block('before it died', last.lines));
+  if (last !== null && last.lines.length > 0)
+    parts.push(block('output before the last exit', last.lines));
   if (lines.length > 0) parts.push(block(`the end of ${join(folder, 'output')}`, lines));
   return parts.join('\n');
 }
@@ -55,8 +56,10 @@ const block = (title: string, lines: readonly string[]): string =>
 /** Summarises the run's state in a few words. */
 export function formatRunState({ keepers, kept, program, record, stopped }: RunView): string {
   if (program !== null) {
-    const how = stopped.includes(program.pid) ? 'STANDS STILL' : 'runs';
-    const is = `${how} for ${formatElapsed(program.ageMs)}, process ${program.pid}`;
+    const how = stopped.includes(program.pid)
+      ? 'is SUSPENDED'
+      : `runs for ${formatElapsed(program.ageMs)}`;
+    const is = `${how}, process ${program.pid}`;
     if (keepers.length === 0) return `${is}, and has NO SUPERVISOR`;
     return record?.state === 'stopping' ? `is being stopped, process ${program.pid}` : is;
   }
@@ -70,7 +73,7 @@ export function formatRunState({ keepers, kept, program, record, stopped }: RunV
     const inMs = next === null ? 0 : -sinceMs(next);
     return `DOES NOT RUN, and will restart ${inMs < 1000 ? 'now' : `in ${formatElapsed(inMs)}`}`;
   }
-  if (record?.state === 'misconfigured') return 'was GIVEN UP: its configuration is wrong';
+  if (record?.state === 'misconfigured') return 'DOES NOT RUN: its configuration is wrong';
   return record?.state === 'ended' ? 'was stopped' : 'DOES NOT RUN, and has no supervisor';
 }
 
@@ -124,7 +127,7 @@ const formatHealth = ({
 }: NonNullable<NonNullable<RunView['record']>['health']>): string => {
   const span = formatElapsed(sinceMs(since));
   if (state === 'unknown') return `not healthy yet, for ${span}${reason && `: ${reason}`}`;
-  return state === 'passing' ? `well, for ${span}` : `FAILS, for ${span}: ${reason}`;
+  return state === 'passing' ? `passing for ${span}` : `FAILING for ${span}: ${reason}`;
 };
 
 function formatKeptDirectory({

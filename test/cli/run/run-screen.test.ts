@@ -32,7 +32,7 @@ const gone = { ...healthy, program: null, keepers: [] };
 
 it.each<[string, RunStatus, string, string]>([
   ['runs', healthy, 'runs for 5s', 'nothing'],
-  ['is suspended', { ...healthy, stopped: [7, 8] }, 'STANDS STILL', 'kill -CONT 7 8'],
+  ['is suspended', { ...healthy, stopped: [7, 8] }, 'is SUSPENDED', 'kill -CONT 7 8'],
   [
     'has no supervisor',
     { ...healthy, keepers: [] },
@@ -42,7 +42,7 @@ it.each<[string, RunStatus, string, string]>([
   [
     'is misconfigured',
     { ...gone, record: { ...record, state: 'misconfigured' } },
-    'was GIVEN UP',
+    'its configuration is wrong',
     'fix its configuration, then start it again',
   ],
   [
