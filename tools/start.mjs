@@ -8,6 +8,7 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
+  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
@@ -27,6 +28,8 @@ const etcdAddress = '127.0.0.1:2379';
 const etcdMarker = join(top, folder, 'serves-etcd');
 const slots = ['0', '1', '2'];
 const uri = `doozer:?${nodes.map(({ listen }) => `ca=${listen}`).join('&')}`;
+/** Shorter than the default, so that a reader can watch a node being replaced. */
+const memberTimeout = '10s';
 const readyMsMax = 20_000;
 const slotMsMax = 10_000;
 const stopMsMax = 8_000;
@@ -182,6 +185,7 @@ class DemoCluster {
   async #spawn(i, { listen, web }) {
     const data = join(folder, String(i));
     const args = ['--listen', listen, '--web', web, '--web-edit', '--data-dir', data];
+    args.push('--member-timeout', memberTimeout);
     if (i > 0) args.push('--join', nodes[0].listen);
     else if (this.#servesEtcd) args.push('-etcd', etcdAddress);
     for (const address of [listen, web]) await this.#reservations.get(address)();
@@ -199,10 +203,13 @@ class DemoCluster {
       stdio: ['pipe', 'ignore', fd],
     });
     closeSync(fd);
+    const pidFile = join(top, `${data}.pid`);
+    writeFileSync(pidFile, `${child.pid}\n`);
     this.#running.add(child);
     child.gone = new Promise((resolve) => {
       child.once('close', (status, signal) => {
         this.#running.delete(child);
+        rmSync(pidFile, { force: true });
         resolve();
         if (this.stopping) return;
         console.error(`the node at ${listen} exited with ${signal ?? `status ${status}`}`);
@@ -291,7 +298,7 @@ Try, in another terminal:
   node bin/doozer.js watch '/**'
   node bin/doozer.js tree /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
 
-The fire drill (firedrills/node-failure/drill.md): npm run drill -- node-failure
+README.md shows how to replace a node, use the library and undo a deletion.
 Ctrl-C stops all three. The next npm start continues with the same data; remove ./${folder} to start empty.`);
   }
 }

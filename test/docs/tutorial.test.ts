@@ -1,16 +1,12 @@
 // Runs the commands of docs/tutorial.md in one shell, against real nodes on free ports.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { codeCacheEnv } from '../../tools/files.mjs';
-import { until } from '../support/until.ts';
+import { startShell } from './shell.ts';
 
 const tutorialPorts = ['8046', '8047', '8048'];
-const endMarker = '<end of output>';
 /** Read-only commands whose output depends on background processes. The test repeats them. */
 const polledCommand = /^(doozer status|cat )/;
 const pollTimeoutMs = 45_000;
@@ -35,37 +31,6 @@ function outputPattern(lines: readonly string[]): RegExp {
   return new RegExp(`^${patterns.join('')}$`);
 }
 
-/** Starts bash, and returns a function that runs a command in it and resolves with the output. */
-function startShell(directory: string) {
-  const env = Object.entries(process.env).filter(([name]) => !name.startsWith('DOOZER_'));
-  // The shell leads a process group, so that a failed test can kill the background nodes too.
-  const shell = spawn('bash', {
-    detached: true,
-    env: { ...Object.fromEntries(env), ...codeCacheEnv, TMPDIR: directory, no_proxy: '127.0.0.1' },
-    stdio: ['pipe', 'pipe', 'ignore'],
-  });
-  onTestFinished(async () => {
-    if (shell.pid !== undefined && shell.exitCode === null) {
-      process.kill(-shell.pid, 'SIGKILL');
-      await once(shell, 'exit');
-    }
-    rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-  });
-  let received = '';
-  shell.stdout.on('data', (chunk: Buffer) => {
-    received += chunk.toString();
-  });
-  return async (command: string) => {
-    shell.stdin.write(`{ ${command}\n} </dev/null 2>&1; echo '${endMarker}'\n`);
-    await until(() => received.includes(endMarker), command);
-    const [output = ''] = received.split(endMarker);
-    received = '';
-    // bash reports the killed leader during whichever command happens to be running.
-    const text = output.replace(/^bash: .* Killed.*\n/m, '').trim();
-    return text === '' ? '' : `${text}\n`;
-  };
-}
-
 it('prints the output that the tutorial shows for each command', async () => {
   const ports = await freePorts(tutorialPorts.length);
   const page = readFileSync('docs/tutorial.md', 'utf8').replace(
@@ -79,6 +44,10 @@ it('prints the output that the tutorial shows for each command', async () => {
 
   for (const { command, output } of steps) {
     const pattern = outputPattern(output);
+    if (command.includes('visit.mjs')) {
+      const [, program = ''] = /^```js\n(.*?)^```/ms.exec(page) ?? [];
+      writeFileSync(join((await run('pwd')).trim(), 'visit.mjs'), program);
+    }
     if (polledCommand.test(command)) {
       await expect
         .poll(() => run(command), { timeout: pollTimeoutMs, message: command })

@@ -1,0 +1,60 @@
+// Runs the examples of the README against the cluster of `npm start`, on free ports.
+import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { expect, it } from 'vitest';
+import { freePorts } from '../../firedrills/support/processes.ts';
+import { startShell } from './shell.ts';
+
+const writtenPorts = ['8046', '8047', '8048', '8049', '8000', '8001', '8002', '2379'];
+
+/** Creates a built clone whose `npm start` uses other ports. */
+function createClone(withFreePorts: (path: string) => string): string {
+  const clone = mkdtempSync(join(tmpdir(), 'doozer-readme-'));
+  for (const name of ['bin', 'dist', 'node_modules']) symlinkSync(resolve(name), join(clone, name));
+  for (const name of ['package.json', 'tools/files.mjs', 'tools/tether.mjs'])
+    cpSync(name, join(clone, name));
+  writeFileSync(join(clone, 'tools/start.mjs'), withFreePorts('tools/start.mjs'));
+  writeFileSync(join(clone, 'tools/ensure.mjs'), 'export const ensureBuilt = () => {};');
+  return clone;
+}
+
+it('replaces a node, runs the program and undoes a deletion as the README says', async () => {
+  const ports = await freePorts(writtenPorts.length);
+  const withFreePorts = (path: string) =>
+    readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
+      String(ports[writtenPorts.indexOf(port)]),
+    );
+  const [, replace, program, change, undo] = Array.from(
+    withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
+    ([, block]) => block,
+  );
+  const clone = createClone(withFreePorts);
+  const run = startShell(clone);
+  const eventually = (command: string) => expect.poll(() => run(command), { interval: 500 });
+  const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
+
+  await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
+  await eventually('cat start.log').toContain('all three vote');
+
+  expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
+
+  writeFileSync(join(clone, 'greeter.ts'), program);
+  const startGreeter = (log: string) => run(`node --import tsx greeter.ts >${log} 2>&1 & echo $!`);
+  const holder = Number(await startGreeter('first.log'));
+  await eventually('cat first.log').toContain(`hello from process ${holder}`);
+  const waiter = Number(await startGreeter('second.log'));
+  await eventually('cat second.log').toContain('waiting');
+  await run(change);
+  await eventually('cat first.log').toContain('bonjour');
+  expect(await run('cat second.log')).toBe('waiting for the lock\n');
+  process.kill(holder, 'SIGTERM');
+
+  expect(await run(undo)).toMatch(/doozer undo .*\nEUR\n$/s);
+
+  await eventually('cat second.log').toContain(`bonjour from process ${waiter}`);
+  const members = replace.trimEnd().split('\n').at(-1);
+  await eventually(members).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
+  expect(await run(members)).not.toContain(killed);
+  await run('kill $(jobs -pr); wait');
+}, 180_000);
