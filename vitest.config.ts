@@ -8,6 +8,23 @@ const tier = process.env['TEST_TIER'];
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
 const nightlyTests = 'test/**/*.nightly.test.ts';
+/** Expensive tests that `npm test` runs only if it is given a path, so that `.ci/run` stays within 15 minutes. */
+const slowTests = [
+  'server/api/*/estimates',
+  'server/daemon/{catch-up,lost-values}',
+  'server/node/waiting-writes',
+  'browser/{data,locks,services}',
+  'agent/supervisor/{diagnosis,streams,without-proc}',
+  'cli/{process/hold-descendants,undo/interleaving}',
+  'released/{backup-versions,mixed-store}',
+  'sim/{disk-rot,old-copies,total-loss}',
+  'recipes/outage',
+  'architecture/imports',
+].map((name) => `test/${name}.test.ts`);
+const omittedTests = [
+  ...(tier === 'nightly' ? [] : [nightlyTests]),
+  ...(tier === 'quick' ? slowTests : []),
+];
 /**
  * Each of these needs a process without the remains of other tests, which would count in a measurement
  * of the heap, or schedule their work on a fake clock.
@@ -38,7 +55,7 @@ const createProject = (name: string, include: string[], others: string[], test: 
   test: {
     name,
     include,
-    exclude: ['**/node_modules/**', ...others, ...(tier === 'nightly' ? [] : [nightlyTests])],
+    exclude: ['**/node_modules/**', ...others, ...omittedTests],
     isolate: false,
     ...test,
   },
