@@ -207,7 +207,7 @@ export class Namespace {
    * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
    * on disk. The write is unconditional unless you pass `ifAbsent` or `ifRevision`. With a `lease`,
    * the file is deleted when the lease ends, and with a `ttl` after that time. A write with a `ttl`
-   * takes several requests, so await it before you write the file again.
+   * takes several requests, so await it before you write or delete the file.
    *
    * A number as the third argument is a guard: the write succeeds only if the file's revision is at
    * most that number. Use 0 to require that the file does not exist, or -1 to write

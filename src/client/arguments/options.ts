@@ -97,7 +97,14 @@ function findMistake(
   if (value === false && intended !== 'keep' && name !== 'wait') return null;
   if (intended !== null) {
     if (given[intended] !== undefined) return null;
-    return { advice: `did you mean "${intended}"?`, isFatal: protectedOptions.has(intended) };
+    const isTtl = intended === 'lease' && /^ttl/i.test(name);
+    const more = isTtl
+      ? ' The file does not expire; only set(path, value, { ttl }) takes a time.'
+      : '';
+    return {
+      advice: `did you mean "${intended}"?${more}`,
+      isFatal: protectedOptions.has(intended),
+    };
   }
   const rejection = explainRejected?.(name, value);
   const advice = rejection ?? explainIgnored?.(name, value);

@@ -1,6 +1,7 @@
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, truncateForMessage } from '../../base/index.ts';
 import type { Added } from '../added.ts';
-import type { EventOptions } from '../types.ts';
+import type { EventOptions, FileStat, ReadOptions } from '../types.ts';
+import { warn } from '../warnings.ts';
 import type { Event, WalkedFile } from './bodies.ts';
 import { type ChangesClient, streamChanges } from './changes.ts';
 
@@ -26,9 +27,13 @@ export type FollowedFiles = ReadonlyMap<string, FollowedFile> &
     readonly changes: readonly FileChange[];
   }>;
 
+type FollowClient = ChangesClient & {
+  stat(path: string, options: ReadOptions): Promise<FileStat | null>;
+};
+
 /** Implements `Namespace.follow`. */
 export async function* followFiles(
-  client: ChangesClient,
+  client: FollowClient,
   glob: string,
   options: EventOptions,
 ): AsyncGenerator<FollowedFiles, undefined> {
@@ -46,13 +51,31 @@ export async function* followFiles(
         else if (!files.delete(path)) continue;
         latest = [{ path, file, previous }];
       }
+      if (change.kind === 'all' && files.size === 0) await warnIfDirectory(client, glob, options);
       yield result;
     }
   } catch (error) {
+    if (error instanceof ClusterError && error.code === 'ERR_BAD_GLOB' && glob.endsWith('/'))
+      error.message += `; did you mean "${truncateForMessage(glob)}**"?`;
     // End quietly when the client is closed. Such loops run in the background, where nothing would
     // handle the error.
     if (!(error instanceof ClusterError) || error.code !== 'ERR_STOPPED') throw error;
   }
+}
+
+async function warnIfDirectory(
+  client: FollowClient,
+  glob: string,
+  options: EventOptions,
+): Promise<void> {
+  if (/[*?]/.test(glob)) return;
+  // The watch that follows reports an outage.
+  const found = await client.stat(glob, { ...options, local: true }).catch(() => null);
+  if (found?.kind !== 'directory') return;
+  const shown = truncateForMessage(glob);
+  warn(
+    `follow("${shown}") finds no files, because that is a directory; did you mean "${shown.replace(/\/$/, '')}/**"?`,
+  );
 }
 
 /** Replaces the content of `files`, and returns the differences. */

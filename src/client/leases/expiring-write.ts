@@ -1,5 +1,5 @@
 // Implements the `ttl` of `Namespace.set`: the file gets a lease of its own, which is not kept alive.
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { CallOptions, FileStat } from '../types.ts';
 import type { ClientLeases } from './leases.ts';
@@ -13,17 +13,33 @@ export type ExpiringWrite = {
   readonly write: (lease: number) => Promise<number>;
 };
 
+/**
+ * Returns the length of the lease of a file that is being refreshed. Later writes renew that lease
+ * instead of accumulating new ones, even from other processes. The odd millisecond tells it from the
+ * lease of a running program, which would keep the file alive or delete it on exit.
+ */
+const toRefreshedLengthMs = (ttlMs: number): number =>
+  ttlMs < limits.leaseLengthMsMax ? ttlMs + 1 : ttlMs - 1;
+
 export async function writeExpiring(
   leases: ClientLeases,
   clock: Clock,
   request: ExpiringWrite,
   options: CallOptions,
 ): Promise<number> {
-  const own = await renewOwnLease(leases, clock, request, options);
-  if (own !== null) return request.write(own);
-  const { id } = await leases.grant(request.ttlMs, { ...options, keep: false });
+  const { path, stat, ttlMs, write } = request;
+  // A client may have permission to write a file but not to read it.
+  const file = await stat?.().catch((error: unknown) => {
+    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
+    throw error;
+  });
+  const previous = file?.kind === 'file' ? file.lease : 0;
+  const lengthMs = previous === 0 ? ttlMs : toRefreshedLengthMs(ttlMs);
+  if (previous !== 0 && (await tryRenew(leases, clock, { id: previous, lengthMs, path }, options)))
+    return write(previous);
+  const { id } = await leases.grant(lengthMs, { ...options, keep: false });
   try {
-    return await request.write(id);
+    return await write(id);
   } catch (error) {
     // If revoking fails too, the unused lease simply expires.
     if (error instanceof ClusterError && error.effect === 'none')
@@ -32,27 +48,18 @@ export async function writeExpiring(
   }
 }
 
-/**
- * Renews and returns the file's lease if it has this length and no other file, so that a program
- * that refreshes a file does not accumulate leases.
- */
-async function renewOwnLease(
+/** Renews the lease if it has this length and only this file. Returns true if it then has its full length. */
+async function tryRenew(
   leases: ClientLeases,
   clock: Clock,
-  { path, stat, ttlMs }: ExpiringWrite,
+  { id, lengthMs, path }: { readonly id: number; readonly lengthMs: number; readonly path: string },
   options: CallOptions,
-): Promise<number | null> {
-  // A client may have permission to write a file but not to read it.
-  const file = await stat?.().catch((error: unknown) => {
-    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
-    throw error;
-  });
-  if (file?.kind !== 'file' || file.lease === 0 || leases.isKeptAlive(file.lease)) return null;
-  const report = await leases.getReport(file.lease, options);
-  if (report?.lengthMs !== ttlMs || report.paths.join('\n') !== path) return null;
+): Promise<boolean> {
+  const report = await leases.getReport(id, options);
+  if (report?.lengthMs !== lengthMs || report.paths.join('\n') !== path) return false;
   const sentAtMs = clock.now();
   const action = `Cannot renew the lease of ${path}`;
-  const leftMs = (await leases.renewOrQueryRemainingMs(action, file.lease, true, options)) ?? 0;
+  const leftMs = await leases.renewOrQueryRemainingMs(action, id, true, options);
   // A lease from before a restore is not extended. Clocks may differ by a millisecond.
-  return leftMs > 0 && leftMs + (clock.now() - sentAtMs) >= ttlMs - 1 ? file.lease : null;
+  return leftMs !== null && leftMs + (clock.now() - sentAtMs) >= lengthMs - 1;
 }

@@ -72,10 +72,6 @@ export class ClientKeepAlives {
     this.#scheduleRenewal(renewAtMs);
   }
 
-  has(id: LeaseId): boolean {
-    return this.#statesByLease.has(id);
-  }
-
   remove(id: LeaseId): void {
     this.#statesByLease.delete(id);
     if (this.#statesByLease.size === 0) this.#cancelTimer();

@@ -47,10 +47,6 @@ export class ClientLeases {
     return lease;
   }
 
-  isKeptAlive(id: number): boolean {
-    return this.#keepAlives.has(toLeaseId(id));
-  }
-
   async revoke(lease: Lease | number, options: CallOptions): Promise<number> {
     const id = toLeaseId(lease);
     const request = { kind: 'revoke', lease: id } as const;

@@ -51,10 +51,11 @@ describe('doozer put', () => {
 
   it('attaches a lease for --ttl, and reuses it when the file is refreshed', async () => {
     await run('put /ttl/a 1 --ttl 600');
+    await run('put /ttl/a 1 --ttl 600');
     const lease = (await client().get('/ttl/a'))?.lease ?? 0;
     await run('put /ttl/a 2 --ttl 10m');
     await run('mv /ttl/a /ttl/b');
-    expect(await client().lease(lease)).toMatchObject({ lengthMs: 600_000, paths: ['/ttl/b'] });
+    expect(await client().lease(lease)).toMatchObject({ lengthMs: 600_001, paths: ['/ttl/b'] });
   });
 });
 

@@ -1,6 +1,7 @@
 import { inspect } from 'node:util';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/client/connect/index.ts';
+import { setWarningHandler } from '../../../src/client/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
 
 const node = useRealNode();
@@ -22,6 +23,7 @@ describe('set() with a time to live', () => {
 
   it('renews its own lease, also in a namespace, until the time changes', async () => {
     const shop = node.client().namespace('/shop');
+    await shop.set('/a', '0', { ttl: '1h' });
     await shop.set('/a', '1', { ttl: '1h' });
     const lease = await leaseOf('/shop/a');
     await shop.set('/a', '2', { ttl: '60m' });
@@ -32,11 +34,11 @@ describe('set() with a time to live', () => {
     expect(await leaseOf('/shop/a')).toBe(0);
   });
 
-  it('does not adopt a lease that the client keeps alive', async () => {
-    const lease = await node.client().grant(60_000);
-    await node.client().set('/held', '', { lease });
+  it('does not adopt the lease of a running program', async () => {
+    const other = await connect(node.address());
+    await other.set('/held', '', { lease: await other.grant(60_000) });
     await node.client().set('/held', '', { ttl: '1m' });
-    await lease.release();
+    await other.close();
     expect(await node.client().get('/held')).not.toBeNull();
   });
 
@@ -60,6 +62,7 @@ describe('set() with a time to live', () => {
     [{ ttlMs: 0 }, 'from 1000'],
     [{ ttl: '1s', ttlMs: 1000 }, 'only one of'],
     [{ ttl: '1s', lease: 5 }, 'only one of'],
+    [{ TTL: '1s' }, 'did you mean "ttl"?'],
     [{ expiresIn: '1s' }, 'did you mean "ttl"?'],
   ])('rejects %o', async (options, message) => {
     await expect(node.client().set('/bad', '', options)).rejects.toThrow(message);
@@ -73,4 +76,15 @@ it('console.log shows the text of a file, and the bytes of a binary one', async 
   expect(inspect({ text })).toContain("body: Uint8Array(7) 'grün\\n\\x1B',");
   expect(inspect(text)).toContain("path: '/shown/text'");
   expect(inspect(binary)).toContain('body: Uint8Array(2) [ 0, 255 ],');
+});
+
+it('follow() warns about a directory, but not about a missing file', async () => {
+  await node.fill('/followed', { a: '' });
+  const warnings = [];
+  const previous = setWarningHandler((text) => warnings.push(text));
+  onTestFinished(() => void setWarningHandler(previous));
+  for (const path of ['/followed/b', '/followed'])
+    for await (const _ of node.client().follow(path)) break;
+  expect(warnings).toEqual([expect.stringContaining('did you mean "/followed/**"?')]);
+  await expect(node.client().follow('/followed/').next()).rejects.toThrow('"/followed/**"?');
 });
