@@ -23,6 +23,8 @@ const nodes = [
   { listen: '127.0.0.1:8047', web: '127.0.0.1:8001' },
   { listen: '127.0.0.1:8048', web: '127.0.0.1:8002' },
 ];
+/** The README adds this node by hand. It may have become a voter, so later starts include it. */
+const addedNode = { listen: '127.0.0.1:8045', web: '127.0.0.1:8003' };
 /** The first node serves the etcd API here, if the port was free when the cluster was created. */
 const etcdAddress = '127.0.0.1:2379';
 const etcdMarker = join(top, folder, 'serves-etcd');
@@ -143,6 +145,7 @@ class DemoCluster {
       // Start the nodes one at a time, so that slots follow the order of the addresses.
       if (isNew) await this.#waitUntilServing(node.listen);
     }
+    if (existsSync(join(top, folder, String(nodes.length), 'node'))) await this.#resumeAddedNode();
     for (const { listen } of nodes) await this.#waitUntilServing(listen);
     const { stdout } = await this.#runCli('find', '/ctl/cal');
     const made = stdout.split('\n');
@@ -169,6 +172,14 @@ class DemoCluster {
     await Promise.all([...this.#running].map((child) => child.gone));
     clearTimeout(force);
     this.#resolve();
+  }
+
+  async #resumeAddedNode() {
+    // If its port is in use, it is probably still running.
+    const reserved = await reservePorts([addedNode.listen, addedNode.web]).catch(() => null);
+    if (reserved === null) return;
+    for (const [address, release] of reserved) this.#reservations.set(address, release);
+    await this.#spawn(nodes.length, addedNode);
   }
 
   async #offerEtcd() {
@@ -285,7 +296,7 @@ class DemoCluster {
     for (const slot of slots) if (await this.#isHeld(slot)) voters++;
     this.ready = true;
     console.log(`
-Three nodes are up, ${voters === 3 ? 'all three' : voters} vote. Data and logs are in ./${folder}.
+The cluster is up, with ${voters} voters. Data and logs are in ./${folder}.
 
   clients  ${nodes.map(({ listen }) => listen).join('  ')}
   web      ${nodes.map(({ web }) => `http://${web}/`).join('  ')}${this.#servesEtcd ? `\n  etcd     http://${etcdAddress}` : ''}
@@ -299,7 +310,7 @@ Try, in another terminal:
   node bin/doozer.js tree /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
 
 README.md shows how to replace a node, use the library and undo a deletion.
-Ctrl-C stops all three. The next npm start continues with the same data; remove ./${folder} to start empty.`);
+Ctrl-C stops the nodes. The next npm start continues with the same data; remove ./${folder} to start empty.`);
   }
 }
 

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { startShell } from './shell.ts';
 
-const writtenPorts = ['8046', '8047', '8048', '8049', '8000', '8001', '8002', '2379'];
+const writtenPorts = ['8046', '8047', '8048', '8045', '8000', '8001', '8002', '8003', '2379'];
 
 /** Creates a built clone whose `npm start` uses other ports. */
 function createClone(withFreePorts: (path: string) => string): string {
@@ -35,7 +35,7 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
   const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
 
   await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
-  await eventually('cat start.log').toContain('all three vote');
+  await eventually('cat start.log').toContain('with 3 voters');
 
   expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
 
@@ -56,5 +56,10 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
   const members = replace.trimEnd().split('\n').at(-1);
   await eventually(members).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
   expect(await run(members)).not.toContain(killed);
+  await run('kill $(jobs -pr); wait');
+
+  await run('node tools/start.mjs >restart.log 2>&1 &');
+  await eventually('cat restart.log').toContain('with 3 voters');
+  expect(await run(`node bin/doozer.js cat /shop/currency --address ${spare}`)).toBe('EUR\n');
   await run('kill $(jobs -pr); wait');
 }, 180_000);
