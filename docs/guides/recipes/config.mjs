@@ -5,7 +5,7 @@
 //   node config.mjs
 import { connect } from 'doozer';
 
-const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
+const client = await connect();
 
 const defaults = { currency: 'USD', discount: 0 };
 /** Read this where it is needed; a copy would not be updated. */

@@ -9,10 +9,7 @@ import { ClusterError, connect, put } from 'doozer';
 const today = new Date().toISOString().slice(0, 10);
 const patienceMs = 3_600_000;
 const deadline = AbortSignal.timeout(patienceMs);
-const client = await connect({
-  uri: process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046',
-  openTimeoutMs: patienceMs,
-});
+const client = await connect({ openTimeoutMs: patienceMs });
 
 try {
   while (!(await attempt())) await sleep(1000);

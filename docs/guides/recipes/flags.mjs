@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import { connect } from 'doozer';
 
-const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
+const client = await connect();
 const [flag = 'new-cart', user = 'ada'] = process.argv.slice(2);
 
 /** A local copy of the flags, so that a check needs no request. */

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect, put } from 'doozer';
 
 const name = process.argv[2] ?? `process ${process.pid}`;
-const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
+const client = await connect();
 
 await client.lead('/leader/report', name, work, {
   onRetry: (error) => console.error(`${name} retries: ${error.message}`),
@@ -19,10 +19,8 @@ async function work(signal, leadership) {
   try {
     while (!signal.aborted) {
       // The guard rejects the write of a former leader that has not noticed its loss yet.
-      await client.transact({
-        compares: [leadership.guard],
-        ifTrue: [put('/report', `by ${name} at ${new Date().toISOString()}`)],
-      });
+      const report = put('/report', `by ${name} at ${new Date().toISOString()}`);
+      await client.transact({ compares: [leadership.guard], ifTrue: [report] }, { signal });
       await sleep(1000, undefined, { signal });
     }
   } finally {

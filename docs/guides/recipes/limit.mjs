@@ -27,7 +27,7 @@ async function isAllowed(name, limit) {
 }
 
 try {
-  client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
+  client = await connect();
   console.log((await isAllowed(user, Number(max))) ? 'allowed' : 'too many');
 } catch (error) {
   if (!(error instanceof ClusterError)) throw error;

@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, connect, del, put, when } from 'doozer';
 
-const client = await connect(process.env.DOOZER_URI ?? 'doozer:?ca=127.0.0.1:8046');
+const client = await connect();
 const [action, text = ''] = process.argv.slice(2);
 
 const claimPath = (jobPath) => jobPath.replace('/todo/', '/taken/');

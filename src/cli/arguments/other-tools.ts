@@ -36,6 +36,8 @@ const commandAdvice: Readonly<Record<string, string>> = {
   delete: 'use "doozer rm PATH"',
   endpoint: 'use "doozer status"',
   kv: 'use "doozer put", "cat", "ls", "rm", "export" or "import"',
+  leader:
+    'use "doozer elect NAME" for the leader of an election, or "doozer status" for that of the cluster',
   list: 'use "doozer ls PATH"',
   member: 'use "doozer members", "promote" or "kick"',
   'member add':

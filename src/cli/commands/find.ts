@@ -3,7 +3,7 @@ import type { Client } from '../../client/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
 import { isAbsolutePath, slashHint } from '../arguments/path-argument.ts';
 import { revisionFlag } from '../arguments/shared-flags.ts';
-import { adviseOnMissingPath } from '../files/missing-path.ts';
+import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { type Json, jsonLine } from '../output/output.ts';
 import { withProgress } from '../output/progress.ts';
 import { byHelp } from '../output/records.ts';
@@ -54,8 +54,8 @@ ${byHelp}`,
       if (count > 0) printNotice(`doozer: the list is incomplete: it ends after ${count} lines`);
       // As in the legacy client, a missing path gives an empty list.
       if (error.code !== 'ERR_NO_ENTRY' || count > 0) throw error;
-      error.message += await adviseOnMissingPath(context, path);
       printNotice(error);
+      await warnIfEtcdKey(context, path);
     }
   },
 };

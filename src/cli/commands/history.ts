@@ -77,7 +77,7 @@ ${byHelp}`,
     if (count === 0) await warnIfEtcdKey(context, path);
     if (deletedPaths.size > 0 && !isClusterPath(path))
       printNotice(
-        `doozer: to restore deleted files, run: ${formatDoozerCommand(context, 'undo', path)}`,
+        `doozer: to list the deletions that can be undone, run: ${formatDoozerCommand(context, 'undo', path)}`,
       );
     if (from > 1) {
       const sinceMs = await findTimeOfRevision(client, from, to);

@@ -43,7 +43,8 @@ With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a valu
       } else rows.push(toRow(file, isHeld));
     }
     if (entries.length === 0) {
-      printNotice(`doozer: no locks are held below ${directory}`);
+      const advice = directory === '/' ? '' : '; "doozer locks /" lists all locks and elections';
+      printNotice(`doozer: no locks are held below ${directory}${advice}`);
       return status.not;
     }
     if (!isJson)

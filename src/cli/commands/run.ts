@@ -423,7 +423,7 @@ async function start(
   // The watchdog started this supervisor, but another one took over first.
   if (isSuccessor()) return status.done;
   const what = `${runDirectory.name} is already running on this machine`;
-  const usageHint = `"doozer run ${runDirectory.name}" shows it, and "doozer run --stop ${runDirectory.name}" stops it`;
+  const usageHint = `"doozer run ${runDirectory.name}" shows it, and "doozer run --stop ${runDirectory.name}" stops it; a second instance needs its own --state DIR`;
   throw new CliError(`Error: ${what}: ${usageHint}`);
 }
 

@@ -62,6 +62,7 @@ export class DocumentCollector implements DocumentContents {
   readonly keyErrorsByOffset = new Map<number, string>();
   readonly pathPrefix: string;
   readonly nestsKeys: boolean;
+  readonly directoryValueName: string | null;
   readonly #options: DocumentReadOptions;
   readonly #text: string;
   readonly #offsetsByPath = new Map<string, number>();
@@ -74,6 +75,7 @@ export class DocumentCollector implements DocumentContents {
     this.#options = options;
     this.pathPrefix = options.pathPrefix;
     this.nestsKeys = options.nestsKeys ?? false;
+    this.directoryValueName = options.directoryValueName ?? null;
   }
 
   /** Returns the offset at which a line starts. Lines count from 1. */
@@ -175,7 +177,7 @@ export class DocumentCollector implements DocumentContents {
 
   /** Handles the keys that have both a value and keys below them, as Consul and etcd allow. */
   #resolveDirectoryValues(offsetsByDirectory: ReadonlyMap<string, number>): void {
-    const { directoryValueName: name = null } = this.#options;
+    const name = this.directoryValueName;
     const directories = new Set<string>(
       name === null ? [] : [...this.files.keys()].flatMap((path) => ancestorPaths(path as Path)),
     );

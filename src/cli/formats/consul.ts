@@ -21,12 +21,14 @@ export function readConsulExport({ children = [] }: Node, collector: DocumentCol
     hasFlags ||= flags.value !== 0;
     return [{ key: String(key.value), offset: key.offset, value }];
   });
-  const { nestsKeys, pathPrefix, warnings } = collector;
+  const { directoryValueName, nestsKeys, pathPrefix, warnings } = collector;
   const paths = entries.map(({ key }) => key.replace(/^\/?/, '/'));
   const isRestore = !nestsKeys && isExportOf(pathPrefix, paths);
   const outside: string[] = [];
   for (const [index, { key, offset, value }] of entries.entries()) {
-    const path = paths[index] ?? '';
+    const given = paths[index] ?? '';
+    const isOwnValue = isRestore && `${given}/` === pathPrefix && directoryValueName !== null;
+    const path = isOwnValue ? pathPrefix + directoryValueName : given;
     if (isRestore && !path.startsWith(pathPrefix)) {
       outside.push(quoteKey(key));
       continue;

@@ -19,9 +19,8 @@ export function nameProcess(name: 'doozer' | 'doozerd' | 'etcd'): void {
  */
 export const maskSecrets = (text: string): string => text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
 
-/** An assignment whose name suggests a secret, or whose value is a URL with a password. */
-const secretAssignment =
-  /^(?:[^=]*(?:secret|token|pass|key|credential|auth)[^=]*=|[^=]*=.*:\/\/[^/]*@)/is;
+/** An assignment that mentions a secret, or whose value is a URL with a password. */
+const secretAssignment = /secret|token|pass|pwd|key|credential|auth|:\/\/[^@]*@/i;
 
 /** Masks the secrets in a command line: those in URIs, and in the values of `--check-header`, `--env` and `--etcd-user`. */
 export const maskArguments = (words: readonly string[]): string[] =>
@@ -34,7 +33,7 @@ export const maskArguments = (words: readonly string[]): string[] =>
       (envOption !== '' || /^--?env$/.test(words[i - 1] ?? '')) &&
       secretAssignment.test(assignment)
     )
-      return envOption + assignment.replace(/=.*/s, '=***');
+      return envOption + assignment.replace(/^([\w.-]*=?).*/s, '$1***');
     const [option = ''] = /^--?check-header=/.exec(word) ?? [];
     const isHeader = option !== '' || /^--?check-header$/.test(words[i - 1] ?? '');
     const header = word.slice(option.length);

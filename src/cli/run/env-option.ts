@@ -13,7 +13,7 @@ export function parseEnvOption({ flags }: Pick<CommandContext, 'flags'>): Record
     const [, name, value = ''] = /^([\w.-]+)=(.*)$/s.exec(text) ?? [];
     if (name === undefined) {
       // The rest may be a secret.
-      const shown = truncateForMessage(text.replace(/=.*/s, '=...'));
+      const shown = truncateForMessage(text.replace(/([^\w./-]).+/s, '$1...'));
       const advice = text.startsWith('/')
         ? 'for a directory in the cluster, use --env-from'
         : 'as in --env NODE_ENV=production';

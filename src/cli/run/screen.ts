@@ -101,6 +101,10 @@ function formatNextStep({
     if (program === null && record?.lastDeath?.lines.some(isPortTaken) === true) {
       return 'another program is using its port; to find it, run `sudo ss -ltnp`';
     }
+    const [, address] = /^(\S+): connection refused$/.exec(record?.health?.reason ?? '') ?? [];
+    if (program !== null && address !== undefined && record?.health?.state !== 'passing') {
+      return `unless it is still starting, make the program listen on ${address}, or add --advertise 127.0.0.1 if it listens only there; --port does not set PORT`;
+    }
     if (record?.health?.state === 'failing' || program === null) {
       return `check the output below, fix the cause, then run \`doozer run --restart ${name}\``;
     }

@@ -40,7 +40,7 @@ export function parseUndoRequest(
   const unused = ['yes', 'deleted'].find((name) => isFlagOn(flags, name));
   if (unused === undefined) return null;
   throw new CliError(
-    `doozer: --${unused} needs --to or --change; omit it to list the recent changes`,
+    `doozer: --${unused} needs --to or --change, as in --to 1h; omit it to list the recent changes`,
     status.usage,
   );
 }

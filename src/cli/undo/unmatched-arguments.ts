@@ -38,7 +38,7 @@ export async function checkArguments(
     const reason =
       change.kind === 'id'
         ? `change ${change.id} wrote none of these files`
-        : `no change to these files starts at revision ${change.first}`;
+        : `no change to these files starts at revision ${change.first}, and an id includes the part after its colon`;
     throw new CliError(
       `Error: ${reason}; ${problems[0] ?? `to list all changes, run: ${listAll}`}`,
     );

@@ -27,9 +27,11 @@ export function withDefaultCluster(options: ConnectOptions, env: Variables): Con
   const bootUri = options.bootUri ?? readEnvVariable(env, 'DOOZER_BOOT_URI');
   const boot = bootUri === undefined || parsed.clusterName === null ? null : parseUri(bootUri);
   const isTls = parsed.tls !== null || (boot?.kind === 'uri' && boot.tls !== null);
+  const { tls = true } = options;
+  const files = tls === true ? {} : typeof tls === 'object' ? tls : null;
   return {
-    ...(isTls && { tls: completeTlsFiles(parsed.tls ?? {}, env) }),
     ...options,
+    ...(isTls && files !== null && { tls: completeTlsFiles({ ...parsed.tls, ...files }, env) }),
     ...(bootUri !== undefined && { bootUri }),
     uri,
   };

@@ -24,9 +24,10 @@ export async function adviseOnEtcdNamesakes(
   for (const other of listNamesakes(path)) {
     if (!(await isFound(other))) continue;
     const key = displayEtcdKey(other) ?? '';
+    const separator = key.startsWith('-') ? ['--'] : [];
     const [subject, words] = other.endsWith('=')
-      ? ['an etcd key has that name', [key]]
-      : ['etcd keys start with that name', ['--prefix', `${key}/`]];
+      ? ['an etcd key has that name', [...separator, key]]
+      : ['etcd keys start with that name', ['--prefix', ...separator, `${key}/`]];
     const command = truncateForMessage(formatShellCommand(['etcdctl', 'get', ...words]));
     return `; ${subject}, so use the path ${truncateForMessage(other)} or run: ${command}`;
   }

@@ -227,7 +227,7 @@ async function runTask(
 
 function failedWhileStopping({ path }: Leadership, { error }: StopFailure): ClusterError {
   const reason = isRecord(error) && 'message' in error ? error['message'] : error;
-  const message = `The task of "${path}" failed after it was told to stop: ${String(reason)}`;
+  const message = `The task of "${path}" failed after its leadership had ended: ${String(reason)}`;
   return new ClusterError('ERR_LOCK_LOST', message, { cause: error });
 }
 

@@ -189,6 +189,8 @@ it('doozer run uses commands as checks of a program without a port', async () =>
 });
 
 it('masks the values of --env that look like secrets', () => {
+  for (const text of ['DB_PWD=x', 'DSN=host=a password=x', 'DB=pg://me:a/x@db'])
+    expect(maskArguments(['--env', text])[1]).toMatch(/^\w+=\*\*\*$/);
   const words = ['--env', 'API_Token=a=b', '--env=DB=pg://me:b@db/x', '--env', 'PORT=80', 'KEY=1'];
   expect(maskArguments(words).join(' ')).toBe(
     '--env API_Token=*** --env=DB=*** --env PORT=80 KEY=1',

@@ -66,10 +66,10 @@ describe('doozer history', () => {
     for (const path of ['/a/b', '/a/c', '/a/b', '/a/d']) cluster.set(path, `${path} then`);
     for (const path of ['/a/b', '/a/c']) cluster.delete(path);
     expect((await run(['history', '/a/b'])).errors).toBe(
-      'doozer: to restore deleted files, run: doozer undo /a/b\n',
+      'doozer: to list the deletions that can be undone, run: doozer undo /a/b\n',
     );
     expect((await run(['history', '/a'])).errors).toBe(
-      'doozer: to restore deleted files, run: doozer undo /a\n',
+      'doozer: to list the deletions that can be undone, run: doozer undo /a\n',
     );
     expect(await run(['history', '-at', '4', '/a/b'])).toEqual(result(0, '/a/b then'));
     expect(await run(['history', '-at', '4', '/a/*'])).toEqual(result(0, '/a/b\n/a/c\n/a/d\n'));

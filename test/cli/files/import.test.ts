@@ -396,6 +396,11 @@ describe('a key that also has keys below it', () => {
     });
   });
 
+  it('is also stored if it is the directory of the import', async () => {
+    await run('import /top --directory-value v', consul({ top: '1', 'top/b': '2' }));
+    expect(await read('/top')).toEqual({ v: '1', b: '2' });
+  });
+
   it.each([
     ['v', { a: '1', 'a/v': '2' }, 'already has /taken/a/v'],
     ['v', { a: '1', 'a/v/w': '2' }, 'already has /taken/a/v'],

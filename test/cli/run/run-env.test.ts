@@ -98,7 +98,7 @@ it('gives --env precedence over --env-from, and warns about NODE_OPTIONS of the 
 it.each([
   ['A', 'expected NAME=VALUE'],
   ['/config/web', 'use --env-from'],
-  ['a b=hunter2', '--env "a b=...": expected'],
+  ['TOKEN:hunter2', '--env "TOKEN:...": expected'],
   ['DOOZER_LOCK_TOKEN=1', 'the supervisor sets this variable'],
 ])('rejects --env %s', async (value, message) => {
   const { errors } = await node.run(['run', '--local', '--env', value, 'web', '--', 'true']);

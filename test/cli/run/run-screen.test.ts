@@ -34,6 +34,18 @@ it.each<[string, RunStatus, string, string]>([
   ['runs', healthy, 'runs for 5s', 'nothing'],
   ['is suspended', { ...healthy, stopped: [7, 8] }, 'is SUSPENDED', 'kill -CONT 7 8'],
   [
+    'listens elsewhere',
+    {
+      ...healthy,
+      record: {
+        ...record,
+        health: { state: 'unknown', reason: 'h:80: connection refused', since: now },
+      },
+    },
+    'runs for 5s',
+    'make the program listen on h:80',
+  ],
+  [
     'has no supervisor',
     { ...healthy, keepers: [] },
     'NO SUPERVISOR',

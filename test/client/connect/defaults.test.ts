@@ -49,6 +49,8 @@ it('completes the options as the command line does', () => {
     certFile: 'cert',
     keyFile: 'key',
   });
+  const own = withDefaultCluster({ tls: { caFile: 'own' } }, { ...files, DOOZER_URI: 'https://a' });
+  expect(own.tls).toEqual({ caFile: 'own', certFile: 'cert', keyFile: 'key' });
   const named = { ...files, DOOZER_URI: 'doozer:?cn=a', DOOZER_BOOT_URI: 'https://b' };
   expect(withDefaultCluster({}, named)).toMatchObject({
     bootUri: 'https://b',
