@@ -115,13 +115,15 @@ it.runIf(canHideProc)('delivers output and detects a taken port without /proc', 
     ...program,
   ]);
   await until(
-    () => said.errors !== '' && readRecord(folder)?.health?.state === 'failing',
+    () => said.errors.endsWith('error\n') && readRecord(folder)?.health?.state === 'failing',
     'a check',
   );
   expect(readRecord(folder).health.reason).toContain('was in use before the program started');
   child.kill();
   await exit;
-  expect([withoutNotes(said.output) === numbers(300_000), said.errors]).toEqual([true, 'error\n']);
+  expect(withoutNotes(said.output) === numbers(300_000)).toBe(true);
+  // The preload that hides /proc causes a warning.
+  expect(said.errors).toMatch(/^.* NODE_OPTIONS .*\nerror\n$/);
 });
 
 it.runIf(spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()]).status === 0)(

@@ -112,7 +112,7 @@ test.each([
   ],
   ['tlscert=c', { tls: { certFile: 'c' } }, TypeError],
   ['audit=config', { audit: ['config'] }, TypeError],
-  ['b=http://h', { bootUri: 'http://h' }, TypeError],
+  ['b=ws://h', { bootUri: 'ws://h' }, TypeError],
   ['backup=', { backup: {} }, TypeError],
   ['timeout=0.5', { silenceMs: 500 }, RangeError],
   ['min-voters=16', { minVoters: 16 }, RangeError],

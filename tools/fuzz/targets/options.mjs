@@ -4,8 +4,8 @@ import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
 import { mutateBytes, textGenerator } from '../mutate.mjs';
 
-const { parseDuration } = await load('base/index');
-const { parseAnyDuration, parseLongDuration } = await load('cli/arguments/durations');
+const { parseDuration, parseLongDuration } = await load('base/index');
+const { parseAnyDuration } = await load('cli/arguments/durations');
 const { parseTime } = await load('cli/times/parse-time');
 const { TimeError } = await load('cli/times/time-error');
 const { parseConfigFile } = await load('cli/doozerd/config-file');
@@ -58,6 +58,7 @@ export const parsers = [
         'doozer:?ca=10.0.0.1:8046&ca=%5B::1%5D&cn=main;sk=s+e%26&prefer=near',
         'doozers:?ca=node&tlsca=ca.pem&tlscert=c.pem&tlskey=k.pem',
         'a:1, b,[::1]:2',
+        'https://a:1/, https://b',
       ],
       [...'&;=%+?,', 'ca=', 'cn=', 'sk=', 'tlsca=', 'doozer:?', ...addresses],
     ),
