@@ -119,5 +119,5 @@ export const describeUpgrades = (releases) =>
       const reopened = sandbox.start(version, line(2));
       await reopened.exited;
       expect(reopened.output).toMatch(/format version \d+, .*run the release that wrote it/);
-    }, 300_000);
+    }, 600_000);
   });

@@ -273,8 +273,11 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
       const { pending } = await client.admin.lostValues({ recheck: 'none', from: 0 });
       expect(pending.join()).toContain('source cannot be searched');
     });
-    const { output } = await cluster.run('lost-keys', '--drop', '--yes');
-    expect(output).toContain('deleted 1 key, restored 1 from replicas');
+    // The command deletes nothing while a node is slow to respond.
+    await eventually(async () => {
+      const { errors, output } = await cluster.run('lost-keys', '--drop', '--yes');
+      expect(output, errors).toContain('deleted 1 key, restored 1 from replicas');
+    });
     await cluster.expectValues(0, [2]);
     await newReplica;
   });

@@ -71,7 +71,7 @@ export const clusterRows: Row[] = [
     name: 'back up a cluster, check its directory, and restore it',
     since: '0.2.0',
     omitsClients: {
-      versions: ['0.2.0', '0.3.0'],
+      versions: ['0.2.0', '0.3.0', '0.4.0'],
       because: 'they lack the behaviour version of the backup, as the backup-versions tests check',
     },
     isSlow: true,

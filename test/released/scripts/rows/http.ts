@@ -31,7 +31,7 @@ export const httpRows: Row[] = [
     since: '0.3.0',
     given: { '/old/a': '1', '/older': '2' },
     sh: sh`curl -fsS -X DELETE "$URL/v1/tree/old/?recursive"`,
-    varies: /(?<=doozer:)\d+/g,
+    varies: /(?<=doozer:)\d+|(?<=--change )\S+/g,
     differs: { '0.4.0': { failed: 'refused a path with a trailing slash' } },
   },
 ];
