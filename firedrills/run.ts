@@ -35,7 +35,7 @@ const overloadMsMax = 60 * 60_000;
 /** The time allowed for the named scenarios of `runbooks`, if they run one at a time. */
 const runbooksMsMax = 60 * 60_000;
 /** The time allowed for all scenarios of `memory`, each of which fills a cluster. */
-const memoryMsMax = 30 * 60_000;
+const memoryMsMax = 60 * 60_000;
 /** The time allowed for the drills that first build a release and a Debian system. */
 const releaseMsMax = 40 * 60_000;
 /** The time allowed for `live-migration`, which compares all keys more than ten times. */

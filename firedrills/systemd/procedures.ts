@@ -36,6 +36,19 @@ const waitForMember = (cluster: Deployment, machine: Machine, isExpected = (_id:
     500,
   );
 
+/** Chooses the machine with the longest log, as the manual says. Nodes that stop together can differ by an entry. */
+async function stopAndChooseSurvivor(...machines: [Machine, ...Machine[]]) {
+  await systemctl('stop', ...machines);
+  let [survivor] = machines;
+  let end = { term: 0, index: 0 };
+  for (const machine of machines) {
+    const report = await machine.run(`${withSettings} doozerd check --json ${data}`);
+    const { last } = JSON.parse(report) as { last: typeof end };
+    if ((last.term - end.term || last.index - end.index) > 0) [survivor, end] = [machine, last];
+  }
+  return { survivor, others: machines.filter((machine) => machine !== survivor) };
+}
+
 /** Without a backup, the service runs as a user that systemd allocates. */
 export const withoutBackup: Procedures = {
   'first start': (_, [a, b, c]) => systemctl('enable --now', a, b, c),
@@ -110,12 +123,11 @@ export const withoutBackup: Procedures = {
   },
 
   'loss of the quorum': async (_, [a, b, c]) => {
-    await systemctl('stop', a, b, c);
-    await b.run(`${withSettings} doozerd check ${data}
-      ${withSettings} doozerd new-epoch ${data}
+    const { survivor, others } = await stopAndChooseSurvivor(a, b, c);
+    await survivor.run(`${withSettings} doozerd new-epoch ${data}
       ${withSettings} doozerd new-epoch --yes ${data}
       systemctl start doozerd`);
-    await startEmpty(a, c);
+    await startEmpty(...others);
   },
 };
 
@@ -160,18 +172,20 @@ export const withBackup: Procedures = {
   },
 
   'loss of the quorum, with a backup': async (_, [a, b, c]) => {
-    await systemctl('stop', a, b, c);
-    await a.run(`${withSettings} doozerd new-epoch --yes ${key} ${data}; systemctl start doozerd`);
-    await startEmpty(b, c);
+    const { survivor, others } = await stopAndChooseSurvivor(a, b, c);
+    await survivor.run(
+      `${withSettings} doozerd new-epoch --yes ${key} ${data}; systemctl start doozerd`,
+    );
+    await startEmpty(...others);
   },
 
   "the same as the service's user, for a store that root cannot write to": async (_, [a, b, c]) => {
-    await systemctl('stop', a, b, c);
-    await a.run(`${withSettings} -p User=doozerd -p DynamicUser=yes -p StateDirectory=doozer \\
+    const { survivor, others } = await stopAndChooseSurvivor(a, b, c);
+    await survivor.run(`${withSettings} -p User=doozerd -p DynamicUser=yes -p StateDirectory=doozer \\
       -p ReadWritePaths=/mnt/nas -p LoadCredential=key:/etc/doozer/backup.key \\
       doozerd new-epoch --yes --backup-key '\${CREDENTIALS_DIRECTORY}/key' ${data}
       systemctl start doozerd`);
-    await startEmpty(b, c);
+    await startEmpty(...others);
   },
 
   'total loss': async (cluster, [a, b, c]) => {
