@@ -43,9 +43,9 @@ export async function undoOwnerChains(deployed: Deployed, rounds: number): Promi
     const objects = await listObjects(kubernetes, namespace);
     expect(objects.length === objectCount, `${objectCount} objects exist, not ${objects.length}`);
     const lostCount = await overrideAndRecover(deployed, namespace, objects);
-    await restartAndUndo(deployed, namespace, objects);
+    const keptCount = await restartAndUndo(deployed, namespace, objects);
     reporter.result(
-      `round ${round}: the override lost ${lostCount} objects; after a restart, all ${objectCount} kept their UIDs for ${keptMs / 1000} s`,
+      `round ${round}: the override lost ${lostCount} objects; after a restart, ${keptCount} of ${objectCount} kept their UIDs for ${keptMs / 1000} s`,
     );
   }
 }
@@ -73,20 +73,26 @@ async function overrideAndRecover(
   return lostCount;
 }
 
+/** Returns the number of objects that kept their UIDs. */
 async function restartAndUndo(
   deployed: Deployed,
   namespace: string,
   objects: readonly string[],
-): Promise<void> {
+): Promise<number> {
   const { kubernetes } = deployed;
   const undo = await deleteAndExpectRefusal(deployed, namespace);
   await kubernetes.stopControllers();
   await startCollector(kubernetes);
-  expectSuccess(await undo('--yes'), 'has restarted since the deletion');
+  const result = await undo('--yes');
+  // The deployment's controller can create a replica set before the undo has written the old one.
+  const isReplaced = result.status === 1 && /^lost .*\/(replicasets|pods)\//m.test(result.stdout);
+  if (!isReplaced) expectSuccess(result, 'has restarted since the deletion');
+  const kept = objects.filter((object) => !(isReplaced && /\/(replicasets|pods)\//.test(object)));
   for (const startMs = nowMs(); nowMs() - startMs < keptMs; ) {
     await pause(5000);
-    await expectObjects(kubernetes, namespace, objects);
+    await expectObjects(kubernetes, namespace, kept);
   }
+  return kept.length;
 }
 
 /** Returns a function that runs the suggested undo with further options. */
