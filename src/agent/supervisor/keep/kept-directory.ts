@@ -15,6 +15,7 @@ import {
   type DirectoryMark,
   findMountPoint,
   listContents,
+  prepareReplacedDirectory,
   readMark,
   recreateEmpty,
   removeContents,
@@ -135,12 +136,10 @@ export class KeptDirectory implements KeptData {
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
     const holder = await this.#claimHolder(selected.name, latestHolder);
     const next = { store: id, holder, address: store.name };
-    const line = await this.#load(
-      selected,
-      next,
-      matchesLocalMetadata && mark?.state === 'loaded',
-      signal,
-    );
+    // An interrupted load may have left contents that are newer than everything in the store.
+    const isAhead = mark?.state === 'left' && mark.holder > latestHolder;
+    const previous = matchesLocalMetadata && !isAhead ? mark : null;
+    const line = await this.#load(selected, next, previous, signal);
     this.#preparedHolder = { mark: next, isStarted: false };
     return line;
   }
@@ -264,13 +263,13 @@ export class KeptDirectory implements KeptData {
   }
 
   /**
-   * Replaces the directory's contents, and returns a line for the log. `isUnused` means that no
-   * program has changed them.
+   * Replaces the directory's contents, and returns a line for the log. `previous` is their mark, or
+   * `null` if they do not belong to this store.
    */
   async #load(
     { fallback, manifest, name, warning }: SelectedSave,
     mark: Holder,
-    isUnused: boolean,
+    previous: DirectoryMark | null,
     signal: AbortSignal,
   ): Promise<string> {
     const { root, store } = this.#location;
@@ -302,12 +301,13 @@ export class KeptDirectory implements KeptData {
     this.#verifier.markVerified();
     signal.throwIfAborted();
     const permissions = finalPermissions(root, manifest);
-    if (isUnused) removeContents(root);
+    if (previous?.state === 'loaded') removeContents(root);
     const isReplacing = listContents(root).length > 0;
-    if (isReplacing) recreateEmpty(replacedDirectory(root));
+    const retained = isReplacing ? prepareReplacedDirectory(root, previous !== null) : null;
     swapContents(root, { ...mark, state: 'leaving', permissions });
+    const retainedNote = retained === null ? '' : `, and older ones in "${retained}"`;
     const replacedNote = isReplacing
-      ? `; its previous contents are in "${replacedDirectory(root)}"`
+      ? `; its previous contents are in "${replacedDirectory(root)}"${retainedNote}`
       : '';
     return `"${root}" was loaded from ${store.name}${replacedNote}${warning}${permissionsWarning(root, manifest)}`;
   }

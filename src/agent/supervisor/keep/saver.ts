@@ -5,6 +5,7 @@ import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { copiesDirectory, copyWhilePaused } from './copy.ts';
+import { clearNewerStamps, flushMappedFiles } from './memory-maps.ts';
 import { packsPrefix } from './names.ts';
 import { type FilePart, hashPart, type ObjectSealer, PackWriter } from './packs.ts';
 import {
@@ -214,14 +215,24 @@ async function upload(
   };
   let isConsistent = processes === null;
   let copyByPath: ReadonlyMap<string, string> = new Map();
+  const flushMapped = async () => {
+    if (processes !== null)
+      await flushMappedFiles(root, scannedFiles.filter(isWanted), processes());
+  };
   try {
+    await flushMapped();
     for (let tries = 0; processes !== null && tries < pauseAttemptsMax && !isConsistent; tries++) {
       if (estimateCost(scannedFiles.filter(isWanted)) > preUploadCostMin)
         knownFiles = await uploadFiles(scannedFiles, copyByPath);
       const copied = copyWhilePaused(root, excludedPaths, processes, isWanted);
       isConsistent = copied !== null;
-      if (copied !== null) ({ copyByPath, scannedFiles } = copied);
-      else scannedFiles = await scanDirectory(root, excludedPaths);
+      if (copied === null) {
+        scannedFiles = await scanDirectory(root, excludedPaths);
+        await flushMapped();
+      } else {
+        copyByPath = copied.copyByPath;
+        scannedFiles = clearNewerStamps(copied, scannedFiles);
+      }
     }
     knownFiles = await uploadFiles(scannedFiles, copyByPath);
     await packs.end();

@@ -17,10 +17,12 @@ export const sealing = {
   unseal: (name: string, bytes: Uint8Array) => unseal(name, bytes, key, keptObjectBytesMax),
 };
 
+// Prefer an in-memory file system, because syncing a busy disk is slow.
+const defaultParent = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
+
 /** Creates a store, and simulated machines that share a kept directory through it. */
-export function machines(store = memoryStore(), options = {}) {
-  // Prefer an in-memory file system, because syncing a busy disk is slow.
-  const top = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-keep-'));
+export function machines(store = memoryStore(), options = {}, parent = defaultParent) {
+  const top = mkdtempSync(join(parent, 'doozer-keep-'));
   onTestFinished(() => rmSync(top, { recursive: true, force: true }));
   return {
     store,

@@ -1,0 +1,93 @@
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, statfsSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
+import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
+import { until } from '../runs.ts';
+import { machines } from './machines.ts';
+
+const tmpfsType = 0x01021994;
+const script = `
+import mmap, sys
+file = open('db', 'r+b')
+data = mmap.mmap(file.fileno(), 0)
+for line in sys.stdin:
+    data[0:1] = line[0].encode()
+    print(flush=True)
+`;
+
+beforeEach(({ skip }) => {
+  if (statfsSync(tmpdir()).type === tmpfsType) skip('needs a temporary directory on a disk');
+  if (spawnSync('python3', ['-V']).status === 0) return;
+  if (process.env['CI']) throw new Error('needs python3');
+  skip('needs python3');
+});
+
+async function startProgram() {
+  const { folder } = machines(undefined, {}, tmpdir());
+  const { kept, root, start } = folder('here');
+  await start();
+  writeFileSync(join(root, 'db'), '0');
+  const child = spawn('python3', ['-c', script], { cwd: root });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  return {
+    child,
+    kept,
+    findProcesses: () => [readProcess(child.pid)],
+    async write(text) {
+      child.stdin.write(`${text}\n`);
+      await once(child.stdout, 'data');
+      await until(() => [...walkFiles(root)][0].stamp !== '', 'the file to have a stamp');
+    },
+    async loadElsewhere() {
+      const there = folder('there');
+      await there.start();
+      return readFileSync(join(there.root, 'db'), 'utf8');
+    },
+  };
+}
+
+it.each(['runs', 'has stopped'])(
+  'saves a write to a dirty page of a memory map when the program %s',
+  async (state) => {
+    const { child, findProcesses, kept, loadElsewhere, write } = await startProgram();
+    await write('1');
+    await kept.save(findProcesses);
+    await write('2');
+    if (state === 'has stopped') {
+      child.stdin.end();
+      await once(child, 'exit');
+    }
+    await kept.save(state === 'runs' ? findProcesses : null);
+    expect(await loadElsewhere()).toBe('2');
+  },
+);
+
+it('saves a write to a page that became dirty between the flush and the pause', async () => {
+  const { child, findProcesses, kept, loadElsewhere, write } = await startProgram();
+  await write('1');
+  let calls = 0;
+  await kept.save(() => {
+    // The first call precedes the flush, and the second the pause.
+    if (++calls === 2) {
+      child.stdin.write('2\n');
+      while (readFileSync(`/proc/${child.pid}/cwd/db`, 'utf8') !== '2');
+      while ([...walkFiles(`/proc/${child.pid}/cwd`)][0].stamp === '');
+    }
+    return findProcesses();
+  });
+  child.stdin.end('3\n');
+  await once(child, 'exit');
+  await kept.save(null);
+  expect(await loadElsewhere()).toBe('3');
+});
+
+it('does not read an idle mapped file again', async () => {
+  const { findProcesses, kept, write } = await startProgram();
+  await write('1');
+  const first = await kept.save(findProcesses);
+  expect((await kept.save(findProcesses)).known).toBe(first.known);
+});
