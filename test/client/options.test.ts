@@ -33,7 +33,10 @@ describe('an option mistake that would drop a condition', () => {
     [(c) => c.delete('/a', -1, { ifRevision: 1 }), 'the guard -1 is the condition'],
     [(c) => c.count('/a', 1, { gaurd: 0 }), 'did you mean "guard"?'],
     [(c) => c.count('/a', 1, { ifRevision: 1 }), 'use "guard"'],
-    [(c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }), 'token must be a safe integer'],
+    [
+      (c) => c.resumeLock({ path: '/a/1', token: '1', lease: 1 }),
+      'token must be a safe integer, not the string "1"',
+    ],
     [() => put('/a', '', { ifNotExists: true }), 'did you mean "ifAbsent"?'],
     [() => put('/a', '', { ifAbsent: true, guard: 5 }), 'only one of'],
     [() => del('/a', { rev: 1 }), 'did you mean "guard"?'],

@@ -27,9 +27,13 @@ export function checkString(text: string, name: string, max = stringLengthMax): 
   throw tooLargeError(`The ${name} is too long`, `it has ${text.length} characters`);
 }
 
+/** Quotes a string, which would otherwise look like a valid number. */
+const formatNumberArgument = (value: unknown): string =>
+  typeof value === 'string' ? `the string ${JSON.stringify(value)}` : String(value);
+
 export function checkInteger(n: unknown, name: string): number {
   if (Number.isSafeInteger(n)) return n as number;
-  throw new RangeError(`The ${name} must be a safe integer, not ${String(n)}`);
+  throw new RangeError(`The ${name} must be a safe integer, not ${formatNumberArgument(n)}`);
 }
 
 export function checkFunction(value: unknown, name: string): void {
@@ -40,7 +44,9 @@ export function checkFunction(value: unknown, name: string): void {
 /** Returns `ms` if it is a valid timer delay. @throws RangeError. */
 export function checkDuration(ms: number, name: string): number {
   if (typeof ms === 'number' && ms > 0 && ms <= timerMsMax) return ms;
-  throw new RangeError(`The ${name} must be above 0 and at most ${timerMsMax}, not ${String(ms)}`);
+  throw new RangeError(
+    `The ${name} must be above 0 and at most ${timerMsMax}, not ${formatNumberArgument(ms)}`,
+  );
 }
 
 /**
