@@ -1,4 +1,5 @@
 import { beforeAll, expect, it } from 'vitest';
+import { until } from '../../support/until.ts';
 import { useRealNode } from '../real-node.ts';
 
 const node = useRealNode();
@@ -34,10 +35,19 @@ it.each([
   ['del /app/colour -1', 0, keyAdvice],
   ['del --prefix /app/', 0, prefixAdvice],
   ['history --at now /app/colour', 1, keyAdvice],
+  ['edit /app/colour', 0, keyAdvice],
 ])('%s says how to reach the etcd key', async (line, status, advice) => {
   const result = await node.run(line);
   expect(result).toMatchObject({ status, errors: expect.stringContaining(advice) });
   expect(await node.client().get('/etcd/app/colour=')).not.toBeNull();
+});
+
+it.each(['wait', 'watch'])('%s says how to reach the etcd key', async (command) => {
+  const terminal = node.terminal();
+  const watching = node.run(`${command} /app/colour`, terminal);
+  await until(() => terminal.errors !== '', 'the advice');
+  terminal.pressCtrlC();
+  expect((await watching).errors).toContain(keyAdvice);
 });
 
 it.each(['cat /other', 'get /other', 'cat /ap', 'rm -f /other', 'del /both -1'])(
