@@ -78,6 +78,8 @@ export const supervisorLimits = {
    * must choose.
    */
   keptRollbackMsMax: 300_000,
+  /** How many replaced states with unsaved changes are retained besides the latest replaced one. */
+  keptUnsavedCopiesMax: 3,
   /** How long the operator's choice of backup stays valid before the supervisor asks again. */
   keptChoiceMs: 600_000,
   /**

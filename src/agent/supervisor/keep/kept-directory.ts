@@ -15,7 +15,6 @@ import {
   type DirectoryMark,
   findMountPoint,
   listContents,
-  prepareReplacedDirectory,
   readMark,
   recreateEmpty,
   removeContents,
@@ -36,6 +35,7 @@ import {
   startedPrefix,
 } from './names.ts';
 import { finalPermissions, permissionsWarning } from './permissions.ts';
+import { classifyContents, prepareReplacedDirectory } from './replaced.ts';
 import {
   readSaveRecord,
   referencedObjects,
@@ -272,13 +272,14 @@ export class KeptDirectory implements KeptData {
     previous: DirectoryMark | null,
     signal: AbortSignal,
   ): Promise<string> {
-    const { root, store } = this.#location;
+    const { excludedPaths, root, store } = this.#location;
     const mount = findMountPoint(root);
     if (mount !== null) {
       const advice = 'mount it elsewhere and link to it';
       const message = `cannot replace "${root}" because "${mount}" is a mount point: ${advice}`;
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
+    const kind = previous === null ? 'foreign' : await classifyContents(root, excludedPaths);
     const directory = recreateEmpty(stagingDirectory(root));
     const known = await loadSave(this.#location, manifest, directory, signal).catch(
       (error: unknown) => {
@@ -303,11 +304,11 @@ export class KeptDirectory implements KeptData {
     const permissions = finalPermissions(root, manifest);
     if (previous?.state === 'loaded') removeContents(root);
     const isReplacing = listContents(root).length > 0;
-    const retained = isReplacing ? prepareReplacedDirectory(root, previous !== null) : null;
+    const olderNote = isReplacing ? prepareReplacedDirectory(root, kind) : '';
     swapContents(root, { ...mark, state: 'leaving', permissions });
-    const retainedNote = retained === null ? '' : `, and older ones in "${retained}"`;
+    const unsavedNote = kind === 'unsaved' ? ', which have unsaved changes,' : '';
     const replacedNote = isReplacing
-      ? `; its previous contents are in "${replacedDirectory(root)}"${retainedNote}`
+      ? `; its previous contents${unsavedNote} are in "${replacedDirectory(root)}"${olderNote}`
       : '';
     return `"${root}" was loaded from ${store.name}${replacedNote}${warning}${permissionsWarning(root, manifest)}`;
   }

@@ -1,38 +1,25 @@
 // A write through a shared memory map updates the file's times only if its page was clean. A stamp
 // therefore reveals later writes only if the file was flushed between the scan and the read.
-import { open, readFile } from 'node:fs/promises';
+import { open } from 'node:fs/promises';
 import { getErrorCode } from '../../../base/index.ts';
-import type { ProcessInfo } from '../processes.ts';
 import type { DirectorySnapshot } from './copy.ts';
-import { getStampInode, joinRawPath, type ScannedFile } from './scan.ts';
+import { syncDisk } from './metadata.ts';
+import { joinRawPath, type ScannedFile } from './scan.ts';
 
-/** Matches a shared, writable mapping in /proc/PID/maps, and captures its inode. */
-const sharedMapping = /^\S+ .w.s \S+ \S+ (\d+)/gm;
+/** Above this, it is quicker to flush the whole file system. */
+const separateFlushesMax = 256;
 
-/** Flushes those of `files` that one of the processes may write through a memory map. */
-export async function flushMappedFiles(
-  root: string,
-  files: readonly ScannedFile[],
-  processes: readonly ProcessInfo[],
-): Promise<void> {
-  const inodes = new Set<number>();
-  for (const { pid } of processes) {
-    // The process may have exited, and some systems have no /proc.
-    const maps = await readFile(`/proc/${pid}/maps`, 'latin1').catch(() => '');
-    for (const [, inode] of maps.matchAll(sharedMapping)) inodes.add(Number(inode));
-  }
-  if (inodes.size === 0) return;
-  for (const { kind, path, stamp } of files) {
-    if (kind === 'file' && inodes.has(getStampInode(stamp))) await flush(joinRawPath(root, path));
-  }
-}
-
-async function flush(path: string | Buffer): Promise<void> {
-  try {
-    const file = await open(path, 'r');
-    await file.datasync().finally(() => file.close());
-  } catch (error) {
-    if (!['ENOENT', 'ENOTDIR'].includes(getErrorCode(error))) throw error;
+export async function flushFiles(root: string, scanned: readonly ScannedFile[]): Promise<void> {
+  const files = scanned.filter(({ bytes, stamp }) => bytes > 0 && stamp !== '');
+  if (files.length > separateFlushesMax) return syncDisk(root);
+  for (const { path } of files) {
+    try {
+      const file = await open(joinRawPath(root, path), 'r');
+      await file.datasync().finally(() => file.close());
+    } catch (error) {
+      // The read that follows handles a file that is gone or unreadable.
+      if (getErrorCode(error) === 'EIO') throw error;
+    }
   }
 }
 

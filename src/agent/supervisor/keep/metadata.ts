@@ -163,30 +163,6 @@ export function swapContents(root: string, mark: DirectoryMark): DirectoryMark {
   return current;
 }
 
-/** Exists while the replaced contents are only an earlier state of the data in the store. */
-const outdatedMarker = 'replaced.outdated';
-
-/**
- * Empties the directory for replaced contents. What it held is deleted only if it was outdated, and
- * is otherwise renamed, since it may be the only copy. Returns the new path, if there is one.
- *
- * @param isOutdated whether the contents that are about to be replaced may be deleted next time.
- */
-export function prepareReplacedDirectory(root: string, isOutdated: boolean): string | null {
-  const directory = replacedDirectory(root);
-  const mustRetain =
-    readMetadata(root, outdatedMarker) === null &&
-    existsSync(directory) &&
-    readdirSync(directory).length > 0;
-  const time = new Date().toISOString().replace(/[-:]/g, '');
-  const retained = mustRetain ? `${directory}-${time}` : null;
-  if (retained !== null) renameSync(directory, retained);
-  recreateEmpty(directory);
-  if (isOutdated) writeMetadata(root, outdatedMarker, true);
-  else removeMetadata(root, outdatedMarker);
-  return retained;
-}
-
 /** Returns a mount point inside the directory, which could not be moved aside, or `null`. */
 export function findMountPoint(root: string): string | null {
   const lines = hasProcFileSystem ? readFileSync('/proc/self/mounts', 'utf8').split('\n') : [];

@@ -96,8 +96,6 @@ export function* walkFiles(
 export const changeStamp = ({ ctimeMs, ino, mtimeMs, size }: Stats): string =>
   ctimeMs > Date.now() - stampStepMs ? '' : `${ino} ${size} ${ctimeMs} ${mtimeMs}`;
 
-export const getStampInode = (stamp: string): number => Number.parseInt(stamp, 10);
-
 const toScannedFile = (path: string, kind: ScannedFile['kind'], stats: Stats): ScannedFile => ({
   path,
   kind,

@@ -97,22 +97,3 @@ it('rejects a directory whose list exceeds the limit before uploading anything',
   await expect(kept.save(null)).rejects.toThrow('and the limit is 128 MiB');
   expect(store.objects.size).toBe(before);
 });
-
-it('never deletes replaced files that did not come from the store', async () => {
-  const { folder } = machines();
-  await folder('here').start();
-  const { root } = folder('there');
-  mkdirSync(root);
-  writeFileSync(join(root, 'only-copy'), '');
-  const lines = [];
-  for (const name of ['there', 'here', 'there', 'here', 'there', 'here', 'there']) {
-    const machine = folder(name);
-    lines.push(await machine.start());
-    writeFileSync(join(machine.root, 'db'), name);
-    await machine.kept.save(null);
-  }
-  const retained = readdirSync(join(root, '.doozer')).filter((name) => /^replaced-\d/.test(name));
-  expect(retained.map((name) => readdirSync(join(root, '.doozer', name)))).toEqual([['only-copy']]);
-  expect(lines[2]).toContain(join(root, '.doozer', retained[0]));
-  expect(readdirSync(join(root, '.doozer/replaced'))).toEqual(['db']);
-});

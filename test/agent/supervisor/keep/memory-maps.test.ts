@@ -50,12 +50,12 @@ async function startProgram() {
   };
 }
 
-it.each(['runs', 'has stopped'])(
+it.each(['runs', 'is not paused', 'has stopped'])(
   'saves a write to a dirty page of a memory map when the program %s',
   async (state) => {
     const { child, findProcesses, kept, loadElsewhere, write } = await startProgram();
     await write('1');
-    await kept.save(findProcesses);
+    await kept.save(state === 'is not paused' ? null : findProcesses);
     await write('2');
     if (state === 'has stopped') {
       child.stdin.end();
@@ -71,8 +71,8 @@ it('saves a write to a page that became dirty between the flush and the pause', 
   await write('1');
   let calls = 0;
   await kept.save(() => {
-    // The first call precedes the flush, and the second the pause.
-    if (++calls === 2) {
+    // The first call comes after the flush and before the pause.
+    if (++calls === 1) {
       child.stdin.write('2\n');
       while (readFileSync(`/proc/${child.pid}/cwd/db`, 'utf8') !== '2');
       while ([...walkFiles(`/proc/${child.pid}/cwd`)][0].stamp === '');

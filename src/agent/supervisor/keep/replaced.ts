@@ -1,0 +1,98 @@
+// Decides how long the contents that a load replaces are retained.
+import { existsSync, readdirSync, renameSync } from 'node:fs';
+import { open } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { limits } from '../../../base/index.ts';
+import {
+  readMetadata,
+  recreateEmpty,
+  removeMetadata,
+  removeTree,
+  replacedDirectory,
+  writeMetadata,
+} from './metadata.ts';
+import { hashPart } from './packs.ts';
+import type { LocalSaveEntry } from './save-list.ts';
+import { readSaveRecord } from './save-record.ts';
+import { joinRawPath, type ScannedFile, scanDirectory } from './scan.ts';
+
+/**
+ * - `saved`: an earlier state that the store has had.
+ * - `unsaved`: an earlier state with changes that never reached the store.
+ * - `foreign`: anything else, including whatever releases up to 0.4.0 replaced.
+ */
+export type ReplacedKind = 'saved' | 'unsaved' | 'foreign';
+
+const kindFile = 'replaced.kind';
+
+/** Compares a directory that belongs to the store with its latest save. */
+export async function classifyContents(
+  root: string,
+  excludedPaths: readonly string[] | undefined,
+): Promise<ReplacedKind> {
+  try {
+    const record = readSaveRecord(root);
+    if (record?.isConsistent !== true) return 'unsaved';
+    const known = new Map(record.known.map((entry) => [entry.path, entry]));
+    for (const file of await scanDirectory(root, excludedPaths)) {
+      if (!(await isSaved(root, file, known.get(file.path)))) return 'unsaved';
+    }
+    return 'saved';
+  } catch {
+    // Unreadable contents must not prevent the load.
+    return 'unsaved';
+  }
+}
+
+async function isSaved(
+  root: string,
+  { bytes, kind, path, stamp, target }: ScannedFile,
+  entry: LocalSaveEntry | undefined,
+): Promise<boolean> {
+  if (entry?.kind !== kind || entry.target !== target) return false;
+  if (kind !== 'file' || (stamp !== '' && stamp === entry.stamp)) return true;
+  const lengths = entry.parts.map(([, , length]) => length);
+  if (lengths.reduce((sum, length) => sum + length, 0) !== bytes) return false;
+  const file = await open(joinRawPath(root, path), 'r');
+  try {
+    for (const [i, length] of lengths.entries()) {
+      const { buffer } = await file.read(new Uint8Array(length), 0, length, null);
+      if (hashPart(buffer) !== entry.sums[i]) return false;
+    }
+    return true;
+  } finally {
+    await file.close();
+  }
+}
+
+/**
+ * Empties the directory for replaced contents, which are about to be of the given kind. Returns
+ * text for the log about what happened to its earlier contents.
+ */
+export function prepareReplacedDirectory(root: string, kind: ReplacedKind): string {
+  const directory = replacedDirectory(root);
+  const earlier = readMetadata<ReplacedKind>(root, kindFile);
+  let note = '';
+  if (earlier !== 'saved' && existsSync(directory) && readdirSync(directory).length > 0) {
+    const time = new Date().toISOString().replace(/[-:]/g, '');
+    const name = `${earlier === 'unsaved' ? 'unsaved' : 'replaced'}-${time}`;
+    const retained = join(dirname(directory), name);
+    renameSync(directory, retained);
+    note = `, and older ones in "${retained}"${pruneUnsaved(dirname(directory))}`;
+  }
+  // Contents without a kind are retained, so a crash from here on loses nothing.
+  removeMetadata(root, kindFile);
+  recreateEmpty(directory);
+  writeMetadata(root, kindFile, kind);
+  return note;
+}
+
+function pruneUnsaved(parent: string): string {
+  const paths = readdirSync(parent)
+    .filter((name) => /^unsaved-\d{8}T[\d.]+Z$/.test(name))
+    .sort()
+    .slice(0, -limits.keptUnsavedCopiesMax)
+    .map((name) => join(parent, name));
+  for (const path of paths) removeTree(path);
+  return paths.map((path) => `; "${path}" was deleted`).join('');
+}
