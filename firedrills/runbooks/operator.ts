@@ -24,6 +24,8 @@ export class Operator {
   /** Multiplies every wait. */
   readonly #patience: number;
   readonly #newUrls = new Map<Member, string>();
+  /** Members that have a new id, under which they have not yet been seen to vote. */
+  readonly #added = new Set<Member>();
   #snapshot: Snapshot | null = null;
 
   readonly #actions: Record<Action, (member: Member) => unknown> = {
@@ -114,6 +116,7 @@ export class Operator {
     await Promise.allSettled(
       healthy.map(async (member) => {
         member.received = new Set((await this.#cluster.read(member)).keys());
+        if (this.#added.delete(member)) member.voterId = await this.#findId(member, [member]);
       }),
     );
     return `wrote ${key}`;
@@ -124,6 +127,7 @@ export class Operator {
     member.initialFlags = parseInitialFlags(
       await this.#run(args, await this.#findEndpoint(member)),
     );
+    this.#added.add(member);
   }
 
   async #change(member: Member, command: string, ...options: readonly string[]): Promise<void> {
