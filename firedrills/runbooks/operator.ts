@@ -26,6 +26,8 @@ export class Operator {
   readonly #newUrls = new Map<Member, string>();
   /** Members that have a new id, under which they have not yet been seen to vote. */
   readonly #added = new Set<Member>();
+  readonly #paused = new Set<Member>();
+  readonly #postponedRemovals = new Set<Member>();
   #snapshot: Snapshot | null = null;
 
   readonly #actions: Record<Action, (member: Member) => unknown> = {
@@ -34,15 +36,20 @@ export class Operator {
     kill: (member) => member.stop('SIGKILL'),
     pause: async (member) => {
       member.program?.signal('SIGSTOP');
+      this.#paused.add(member);
       await pause(watchMs);
     },
-    resume: (member) => member.program?.signal('SIGCONT'),
+    resume: (member) => this.#resume(member),
     wipe: (member) => member.deleteData(),
     put: (member) => this.#put(member),
     add: (member) => this.#add(member),
     'add-learner': (member) => this.#add(member, '--learner'),
     promote: (member) => this.#change(member, 'promote'),
-    remove: (member) => this.#change(member, 'remove'),
+    remove: (member) =>
+      this.#change(member, 'remove').catch((error: unknown) => {
+        if (this.#paused.size > 0) this.#postponedRemovals.add(member);
+        throw error;
+      }),
     update: async (member) =>
       this.#change(member, 'update', `--peer-urls=${await this.#getNewUrl(member)}`),
     'edit-url': async (member) => {
@@ -103,6 +110,19 @@ export class Operator {
     await settle([member], watchMs * this.#patience);
     if (await member.passesProbe()) return 'healthy';
     return member.program === null ? `exits with ${await program.ended}` : 'not healthy yet';
+  }
+
+  /**
+   * Repeats the removals that failed during the pause. etcd counts a paused member as active, and
+   * so accepts a removal that costs the quorum, whereas doozer refuses it.
+   */
+  async #resume(member: Member): Promise<void> {
+    member.program?.signal('SIGCONT');
+    this.#paused.delete(member);
+    for (const subject of this.#postponedRemovals) {
+      this.#postponedRemovals.delete(subject);
+      await this.#change(subject, 'remove');
+    }
   }
 
   async #put(preferred: Member): Promise<string> {
