@@ -40,7 +40,7 @@ beforeAll(async () => {
   await project.install();
   for (const { code, i } of examples) project.write(source(i), code);
   for (const { code, file } of embedded) project.write(file, code);
-}, 120_000);
+}, 300_000);
 
 afterAll(async () => {
   await testNodes.end();
