@@ -89,10 +89,8 @@ describe('a program that one of several machines runs', () => {
     const pid = one.pid();
     const { path, token } = readStoredLock(one);
     server.node.die();
-    await until(
-      () => !isRunning(pid) && one.now()?.record?.state === 'standby',
-      'the program to stop',
-    );
+    await until(() => !isRunning(pid), 'the program to stop');
+    await until(() => one.now()?.record?.state === 'standby', 'the standby state');
     expect((await one.doozer('shop').exit).code).toBe(1);
     server.node.mood = 'up';
     await until(() => one.pid() > 0, 'a restart');
