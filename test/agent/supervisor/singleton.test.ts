@@ -84,8 +84,9 @@ describe('a program that one of several machines runs', () => {
 
   it('resumes under its old lock after an outage longer than the lease', async () => {
     const one = machine();
-    start(one, program, '-one', '-length', '1s');
-    await until(() => one.pid() > 0, 'the program');
+    const { said } = start(one, program, '-one', '-length', '1s');
+    // While it starts the program, the supervisor itself can be reported as the program.
+    await until(() => said.output.includes('token') && one.pid() > 0, 'the program');
     const pid = one.pid();
     const { path, token } = readStoredLock(one);
     server.node.die();
