@@ -58,7 +58,7 @@ const answerPollMs = 200;
 const retryDelayMs = 1000;
 const describeError = (error: unknown): string => {
   if (getErrorCode(error) === 'ENOSPC') {
-    return 'the disk is full: a save needs space for the changed files, and a load for all files';
+    return 'the disk is full: a save needs space for the changed files, and a load for all files; earlier loads may have left copies in .doozer/replaced* and .doozer/unsaved-*';
   }
   return errorMessage(error);
 };

@@ -22,7 +22,6 @@ import {
   replacedDirectory,
   stagingDirectory,
   swapContents,
-  syncDisk,
   writeMark,
 } from './metadata.ts';
 import {
@@ -288,7 +287,6 @@ export class KeptDirectory implements KeptData {
         throw error;
       },
     );
-    await syncDisk(root);
     const asOf = new Date().toISOString();
     this.#latestSave = {
       name,

@@ -10,6 +10,7 @@ import {
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
+import { flushPaths, isFlushUnsupported } from './flush.ts';
 import { packsPrefix } from './names.ts';
 import { type FilePart, hashPart, type ObjectSealer } from './packs.ts';
 import { setPermissions } from './permissions.ts';
@@ -40,7 +41,10 @@ export async function readSaveManifest(source: SaveSource, name: string): Promis
   return decodeManifest(name, bytes);
 }
 
-/** Loads a save into the empty directory `root`, and resolves with the local state of its files. */
+/**
+ * Loads a save durably into the empty directory `root`, and resolves with the local state of its
+ * files.
+ */
 export async function loadSave(
   source: SaveSource,
   { entries }: SaveManifest,
@@ -96,6 +100,9 @@ export async function loadSave(
     restoreAttributes(root, entry);
     if (i % filesPerSlice === 0) await turn();
   }
+  const paths = entries.filter(({ kind }) => kind !== 'link').map(({ path }) => path);
+  for (const error of (await flushPaths(root, [...paths, ''])).values())
+    if (!isFlushUnsupported(error)) throw error;
   await sleep(stampStepMs + 10);
   const stamps = new Map((await scanDirectory(root)).map(({ path, stamp }) => [path, stamp]));
   return entries.map((entry, i) => ({

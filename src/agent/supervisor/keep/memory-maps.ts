@@ -1,26 +1,27 @@
 // A write through a shared memory map updates the file's times only if its page was clean. A stamp
 // therefore reveals later writes only if the file was flushed between the scan and the read.
-import { open } from 'node:fs/promises';
 import { getErrorCode } from '../../../base/index.ts';
 import type { DirectorySnapshot } from './copy.ts';
-import { syncDisk } from './metadata.ts';
-import { joinRawPath, type ScannedFile } from './scan.ts';
+import { flushPaths } from './flush.ts';
+import type { ScannedFile } from './scan.ts';
 
-/** Above this, it is quicker to flush the whole file system. */
-const separateFlushesMax = 256;
-
-export async function flushFiles(root: string, scanned: readonly ScannedFile[]): Promise<void> {
-  const files = scanned.filter(({ bytes, stamp }) => bytes > 0 && stamp !== '');
-  if (files.length > separateFlushesMax) return syncDisk(root);
-  for (const { path } of files) {
-    try {
-      const file = await open(joinRawPath(root, path), 'r');
-      await file.datasync().finally(() => file.close());
-    } catch (error) {
-      // The read that follows handles a file that is gone or unreadable.
-      if (getErrorCode(error) === 'EIO') throw error;
-    }
-  }
+/**
+ * Flushes the wanted files. Returns `scanned` without the stamps of those that could not be
+ * flushed, so that the next save reads them again.
+ */
+export async function flushOrClearStamps(
+  root: string,
+  scanned: readonly ScannedFile[],
+  isWanted: (file: ScannedFile) => boolean,
+): Promise<readonly ScannedFile[]> {
+  const files = scanned.filter((file) => file.bytes > 0 && file.stamp !== '' && isWanted(file));
+  const errors = await flushPaths(
+    root,
+    files.map(({ path }) => path),
+  );
+  // After an I/O error, a read may return the old contents.
+  for (const error of errors.values()) if (getErrorCode(error) === 'EIO') throw error;
+  return scanned.map((file) => (errors.has(file.path) ? { ...file, stamp: '' } : file));
 }
 
 /**

@@ -1,4 +1,3 @@
-import { execFile } from 'node:child_process';
 import {
   closeSync,
   existsSync,
@@ -13,7 +12,6 @@ import {
 } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { getErrorCode } from '../../../base/index.ts';
 import { createDirectories } from '../../../io/directories/index.ts';
 import { hasProcFileSystem } from '../processes.ts';
@@ -209,10 +207,4 @@ export function recreateEmpty(directory: string): string {
   removeTree(directory);
   createDirectories(directory, 0o700);
   return directory;
-}
-
-/** Flushes the file system to disk, if the system has a `sync` command. */
-export async function syncDisk(root: string): Promise<void> {
-  const run = promisify(execFile);
-  await run('sync', ['-f', root]).catch(() => run('sync').catch(() => undefined));
 }

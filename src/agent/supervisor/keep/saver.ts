@@ -5,7 +5,7 @@ import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { copiesDirectory, copyWhilePaused } from './copy.ts';
-import { clearNewerStamps, flushFiles } from './memory-maps.ts';
+import { clearNewerStamps, flushOrClearStamps } from './memory-maps.ts';
 import { packsPrefix } from './names.ts';
 import { type FilePart, hashPart, type ObjectSealer, PackWriter } from './packs.ts';
 import {
@@ -216,7 +216,7 @@ async function upload(
   let isConsistent = processes === null;
   let copyByPath: ReadonlyMap<string, string> = new Map();
   try {
-    await flushFiles(root, scannedFiles.filter(isWanted));
+    scannedFiles = await flushOrClearStamps(root, scannedFiles, isWanted);
     for (let tries = 0; processes !== null && tries < pauseAttemptsMax && !isConsistent; tries++) {
       if (estimateCost(scannedFiles.filter(isWanted)) > preUploadCostMin)
         knownFiles = await uploadFiles(scannedFiles, copyByPath);
@@ -224,7 +224,7 @@ async function upload(
       isConsistent = copied !== null;
       if (copied === null) {
         scannedFiles = await scanDirectory(root, excludedPaths);
-        await flushFiles(root, scannedFiles.filter(isWanted));
+        scannedFiles = await flushOrClearStamps(root, scannedFiles, isWanted);
       } else {
         copyByPath = copied.copyByPath;
         scannedFiles = clearNewerStamps(copied, scannedFiles);

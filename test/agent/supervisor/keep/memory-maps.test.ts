@@ -1,9 +1,10 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, statfsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { beforeEach, expect, it, onTestFinished } from 'vitest';
+import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
 import { until } from '../runs.ts';
@@ -35,12 +36,17 @@ async function startProgram() {
   onTestFinished(() => void child.kill('SIGKILL'));
   return {
     child,
+    folder,
     kept,
+    root,
     findProcesses: () => [readProcess(child.pid)],
     async write(text) {
       child.stdin.write(`${text}\n`);
       await once(child.stdout, 'data');
-      await until(() => [...walkFiles(root)][0].stamp !== '', 'the file to have a stamp');
+      await until(
+        () => [...walkFiles(root)].every(({ stamp }) => stamp !== ''),
+        'the file to have a stamp',
+      );
     },
     async loadElsewhere() {
       const there = folder('there');
@@ -90,4 +96,74 @@ it('does not read an idle mapped file again', async () => {
   await write('1');
   const first = await kept.save(findProcesses);
   expect((await kept.save(findProcesses)).known).toBe(first.known);
+});
+
+/** Makes flushes through file handles fail with `code`, and returns a function that ends this. */
+async function failFlushes(code, isAffected = async (file) => (await file.stat()).size === 1) {
+  const sample = await open(import.meta.filename);
+  await sample.close();
+  const prototype = Object.getPrototypeOf(sample);
+  const { sync } = prototype;
+  const spy = vi.spyOn(prototype, 'sync').mockImplementation(async function () {
+    if (await isAffected(this)) throw Object.assign(new Error(code), { code });
+    return sync.call(this);
+  });
+  onTestFinished(() => spy.mockRestore());
+  return () => spy.mockRestore();
+}
+
+it.each(['runs', 'is not paused'])(
+  'reads a file again that could not be flushed while the program %s',
+  async (state) => {
+    const { findProcesses, kept, loadElsewhere, write } = await startProgram();
+    await write('1');
+    const restore = await failFlushes('ENOSPC');
+    await kept.save(state === 'runs' ? findProcesses : null);
+    restore();
+    await write('2');
+    await kept.save(null);
+    expect(await loadElsewhere()).toBe('2');
+  },
+);
+
+it('fails a save if a flush reports an I/O error', async () => {
+  const { kept, write } = await startProgram();
+  await write('1');
+  await failFlushes('EIO');
+  await expect(kept.save(null)).rejects.toThrow('EIO');
+});
+
+it.each([
+  ['works', 'exec /bin/sync "$@"'],
+  ['is missing', null],
+  ['fails', 'exit 1'],
+  ['hangs', 'exec /bin/sleep 600'],
+])('saves a mapped write among many changed files if sync %s', async (_, command) => {
+  const { kept, loadElsewhere, root, write } = await startProgram();
+  for (let i = 0; i < 260; i++) writeFileSync(join(root, `a${i}`), 'text');
+  await write('1');
+  const bin = mkdtempSync(join(tmpdir(), 'doozer-bin-'));
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(bin, { recursive: true });
+  });
+  if (command !== null) writeFileSync(join(bin, 'sync'), `#!/bin/sh\n${command}`, { mode: 0o755 });
+  vi.stubEnv('PATH', bin);
+  await kept.save(null);
+  await write('2');
+  await kept.save(null);
+  expect(await loadElsewhere()).toBe('2');
+});
+
+it.each([
+  ['ENOSPC', false],
+  ['EINVAL', true],
+])('if flushing a loaded file gives %s, the load completes: %s', async (code, isLoaded) => {
+  const { folder, kept } = await startProgram();
+  await kept.save(null);
+  await failFlushes(code);
+  const there = folder('there');
+  const outcome = await there.start().catch((error) => error.code);
+  expect(outcome).toMatch(isLoaded ? 'was loaded' : code);
+  expect(existsSync(join(there.root, 'db'))).toBe(isLoaded);
 });
