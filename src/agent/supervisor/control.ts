@@ -48,8 +48,8 @@ export type RunView = {
 export function readRunView(runDirectory: RunDirectory): RunView | null {
   const record = readRecord(runDirectory);
   if (record === null && !runDirectory.readFirstLine('keeper')) return null;
-  const main = findMainProcess(runDirectory.processMarker());
   const supervisors = findSupervisors(runDirectory);
+  const main = findMainProcess(runDirectory.processMarker(), supervisors);
   const all = main === null ? supervisors : [main, ...supervisors];
   return {
     name: runDirectory.name,
@@ -66,14 +66,14 @@ export function readRunView(runDirectory: RunDirectory): RunView | null {
  * Returns the child of the wrapper shell, or a remaining process of the program if the shell is
  * gone.
  */
-function findMainProcess(mark: string): ProcessInfo | null {
+function findMainProcess(mark: string, supervisors: readonly ProcessInfo[]): ProcessInfo | null {
   const shell = findWrapperShell(mark);
   if (shell !== null) return findShellChild(shell) ?? shell;
-  return (
-    (hasProcFileSystem
-      ? findSocketHolders(programClaimName(mark))
-      : findProgramProcesses(mark, null))[0] ?? null
-  );
+  const remaining = hasProcFileSystem
+    ? findSocketHolders(programClaimName(mark))
+    : findProgramProcesses(mark, null);
+  // During a start, the supervisor holds the program's socket.
+  return remaining.find(({ pid }) => !supervisors.some((one) => one.pid === pid)) ?? null;
 }
 
 /**

@@ -361,8 +361,6 @@ export class Supervisor {
     if (dataSync !== null && !(await dataSync.prepare(this.#tenure, this.#log, interrupted)))
       return null;
     await this.#health.probePortBeforeStart();
-    // Start the output relays before taking the program's single-instance lock: while this process
-    // holds that lock, the status command would mistake it for the program.
     return this.#output.startWithRelays((fds) => this.#claimAndStart(fds, interrupted));
   }
 

@@ -1,7 +1,10 @@
+import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { acquireName, programClaimName } from '../../../src/agent/supervisor/claim.ts';
 import { RunDirectory, supervise } from '../../../src/agent/supervisor/index.ts';
+import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { createTestRun, until } from './runs.ts';
 
 it('preallocates all state files', () => {
@@ -67,3 +70,22 @@ it('stops on a signal even if the stop request cannot be written to its state fi
   expect(await ended).toBe(0);
   expect(run.pid()).toBe(0);
 });
+
+it.runIf(process.platform === 'linux')(
+  "does not show a supervisor that holds the program's lock as the program",
+  async () => {
+    const run = createTestRun();
+    run.folder.create();
+    const lock = await acquireName(programClaimName(run.folder.processMarker()));
+    const holder = spawn('sleep', ['600'], { stdio: ['ignore', 'ignore', 'ignore', lock.fd] });
+    lock.release();
+    try {
+      run.folder.writeFirstLine('keeper', '1 0 end');
+      expect(run.pid()).toBe(holder.pid);
+      run.folder.writeFirstLine('keeper', `${holder.pid} ${readProcess(holder.pid).start} 0`);
+      expect(run.now()).toMatchObject({ program: null, keepers: [holder.pid] });
+    } finally {
+      holder.kill('SIGKILL');
+    }
+  },
+);
