@@ -29,6 +29,8 @@ export const webLimits = {
    */
   webTickMs: 50,
   webTickShare: 5,
+  /** The longest pause after an update. An update only seems that slow if the process was stalled. */
+  webPauseMsMax: 5000,
   /** Files that a filter examines before yielding. */
   webScanFiles: 4000,
   /** The characters of a value that a listing shows, and that a search may have. A longer search gets 400. */

@@ -294,7 +294,8 @@ export class LiveView {
     let sent = false;
     for (const viewer of this.#viewers) sent = viewer.flush() || sent;
     const tookMs = clock.now() - startMs;
-    const restMs = Math.max(limits.webTickMs, tookMs * limits.webTickShare);
+    const fairMs = Math.min(tookMs * limits.webTickShare, tookMs + limits.webPauseMsMax);
+    const restMs = Math.max(limits.webTickMs, fairMs);
     if (sent) this.#noImmediatePassBeforeMs = startMs + restMs;
     this.#schedulePass(this.#viewers.size === 0 ? sampleIntervalMs : restMs - tookMs);
   }

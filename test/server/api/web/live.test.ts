@@ -51,6 +51,21 @@ test('sends the first change after an idle period immediately', async () => {
   expect(page.last('changes')).toMatchObject({ set: [{ name: 'b' }] });
 });
 
+test('resumes updates soon after the process stalled during one', async () => {
+  const served = new LiveViewFixture();
+  const page = served.page();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  await served.pass(1000);
+  const { now } = served.clock;
+  const { frames } = page;
+  served.clock.now = () => now() + (page.frames > frames ? 60_000 : 0);
+  served.node.set('/a', '');
+  await served.pass(100);
+  served.node.set('/b', '');
+  await served.pass(limits.webPauseMsMax);
+  expect(page.last('changes')).toMatchObject({ set: [{ name: 'b' }] });
+});
+
 test('a reconnecting page resumes and is sent nothing older than it has seen', async () => {
   const served = new LiveViewFixture();
   served.node.found(2);
