@@ -80,6 +80,10 @@ export const supervisorLimits = {
   keptRollbackMsMax: 300_000,
   /** How many replaced states with unsaved changes are retained besides the latest replaced one. */
   keptUnsavedCopiesMax: 3,
+  /** How often a load starts over because the previous machine has saved again. */
+  keptReloadsMax: 2,
+  /** How long a save flushes files if no program is running. The next save rereads the rest. */
+  keptFlushMs: 5000,
   /** How long the operator's choice of backup stays valid before the supervisor asks again. */
   keptChoiceMs: 600_000,
   /**

@@ -599,13 +599,15 @@ async function sendRunRequest(
       { effect: 'unknown' },
     );
   }
-  for (const { folder: data, problem } of isSaved ? (readRunView(folder)?.kept ?? []) : []) {
-    if (problem !== null) context.printNotice(`NOT SAVED: ${data}: ${problem}`);
-  }
+  const kept = isSaved ? (readRunView(folder)?.kept ?? []) : [];
+  const failed = kept.filter(({ problem }) => problem !== null);
+  for (const { folder: data, problem } of failed)
+    context.printNotice(`NOT SAVED: ${data}: ${problem}`);
   const done = order === 'stop' ? 'is stopped' : 'was restarted';
   await context.print(`${name} ${done}\n`, {
     name,
     [order === 'stop' ? 'stopped' : 'restarted']: true,
+    ...(failed.length > 0 && { notSaved: failed.map((one) => one.folder) }),
   });
   return status.done;
 }

@@ -5,6 +5,7 @@ import {
   claimHolder,
   hasLaterClaim,
   readBaseSave,
+  readLatestState,
   readSaveCount,
   recordStarted,
 } from './holders.ts';
@@ -44,7 +45,7 @@ import {
 } from './save-record.ts';
 import { type KeptLocation, type SaveRequest, saveDirectory } from './saver.ts';
 import { type SelectedSave, selectSave } from './select-save.ts';
-import { assertIdentity, confirmStore, inspectStore } from './store-check.ts';
+import { assertIdentity, assertNotReplaced, confirmStore, inspectStore } from './store-check.ts';
 import { SaveVerifier, unlessCorrupt } from './verify.ts';
 
 type Holder = Omit<DirectoryMark, 'state'>;
@@ -99,6 +100,35 @@ export class KeptDirectory implements KeptData {
     answers: OperatorAnswers = {},
     beforeSave?: () => Promise<void>,
   ): Promise<string | null> {
+    const { store } = this.#location;
+    let lines = '';
+    for (let reloads = 0; ; reloads++) {
+      const { baseSave, line } = await this.#prepareOnce(
+        signal,
+        lastRanElsewhere,
+        answers,
+        beforeSave,
+      );
+      if (baseSave === undefined) return line && lines + line;
+      // The previous machine may have saved again during the load.
+      const { save } = await readLatestState(store);
+      if (save === null || save === baseSave) return lines + line;
+      if (
+        reloads === limits.keptReloadsMax ||
+        !(await readSaveManifest(this.#location, save)).isConsistent
+      )
+        return `${lines}${line}; another machine has saved again since, and those changes were NOT LOADED`;
+      lines += `${line}; another machine saved again meanwhile, so `;
+    }
+  }
+
+  /** `baseSave` is set after a load, to the save that was the newest before it. */
+  async #prepareOnce(
+    signal: AbortSignal,
+    lastRanElsewhere: boolean,
+    answers: OperatorAnswers,
+    beforeSave?: () => Promise<void>,
+  ): Promise<{ readonly line: string | null; readonly baseSave?: string }> {
     const { root, store } = this.#location;
     createMetadataDirectory(root);
     const mark = this.#readMarkAndFinishSwap();
@@ -113,7 +143,7 @@ export class KeptDirectory implements KeptData {
     this.#isStoreConfirmed = true;
     if (isNewest && !(await hasLaterClaim(store, latestHolder))) {
       this.#preparedHolder = { mark, isStarted: true };
-      return null;
+      return { line: null };
     }
     if (isNewest || baseSave === null) {
       if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
@@ -126,10 +156,12 @@ export class KeptDirectory implements KeptData {
       await this.#save(next, { findProcesses: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
       this.#preparedHolder = { mark: next, isStarted: false };
-      if (isNewest) return null;
-      return latestHolder === 0
-        ? `${store.name} was empty, so "${root}" starts with its current contents`
-        : `"${root}" is now the newest save in ${store.name}`;
+      if (isNewest) return { line: null };
+      const line =
+        latestHolder === 0
+          ? `${store.name} was empty, so "${root}" starts with its current contents`
+          : `"${root}" is now the newest save in ${store.name}`;
+      return { line };
     }
     const selected = await selectSave(this.#location, baseSave, answers);
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
@@ -140,7 +172,7 @@ export class KeptDirectory implements KeptData {
     const previous = matchesLocalMetadata && !isAhead ? mark : null;
     const line = await this.#load(selected, next, previous, signal);
     this.#preparedHolder = { mark: next, isStarted: false };
-    return line;
+    return { line, baseSave };
   }
 
   async recordStart(note: string | null): Promise<void> {
@@ -186,7 +218,13 @@ export class KeptDirectory implements KeptData {
     }
     this.#isStoreConfirmed = true;
     if (held.address !== store.name) this.#becomeHolder({ ...held, address: store.name });
+    const wasContested = this.#latestSave?.isContested;
     const saved = await this.#save(held, { findProcesses, log });
+    if (saved.isContested) {
+      await assertNotReplaced(this.#location, { ...held, state: 'held' });
+      if (!wasContested)
+        log?.(`another machine has started to load "${root}", and may miss further changes`);
+    }
     if (performance.now() - this.#prunedAtMs > limits.keptPruneMs) {
       this.#prunedAtMs = performance.now();
       this.#unreferencedObjects = await pruneSaves(
@@ -230,7 +268,7 @@ export class KeptDirectory implements KeptData {
     request: Pick<SaveRequest, 'findProcesses' | 'isForced' | 'log'>,
   ): Promise<SaveRecord> {
     const previousSave = this.#latestSave;
-    const saved = await saveDirectory(this.#location, {
+    let saved = await saveDirectory(this.#location, {
       ...request,
       previousSave,
       damagedObjects: this.#verifier.damagedObjects,
@@ -243,6 +281,8 @@ export class KeptDirectory implements KeptData {
         return saveName(holder, this.#saveCountSinceTakeover);
       },
     });
+    if (saved.name !== previousSave?.name && (await hasLaterClaim(this.#location.store, holder)))
+      saved = { ...saved, isContested: true };
     this.#latestSave = saved;
     if (saved.known !== previousSave?.known) await writeSaveRecord(this.#location.root, saved);
     return saved;
@@ -278,7 +318,6 @@ export class KeptDirectory implements KeptData {
       const message = `cannot replace "${root}" because "${mount}" is a mount point: ${advice}`;
       throw new ClusterError('ERR_BAD_ARGUMENT', message);
     }
-    const kind = previous === null ? 'foreign' : await classifyContents(root, excludedPaths);
     const directory = recreateEmpty(stagingDirectory(root));
     const known = await loadSave(this.#location, manifest, directory, signal).catch(
       (error: unknown) => {
@@ -287,6 +326,8 @@ export class KeptDirectory implements KeptData {
         throw error;
       },
     );
+    const kind = previous === null ? 'foreign' : await classifyContents(root, excludedPaths);
+    signal.throwIfAborted();
     const asOf = new Date().toISOString();
     this.#latestSave = {
       name,
@@ -300,7 +341,7 @@ export class KeptDirectory implements KeptData {
     this.#verifier.markVerified();
     signal.throwIfAborted();
     const permissions = finalPermissions(root, manifest);
-    if (previous?.state === 'loaded') removeContents(root);
+    if (previous?.state === 'loaded' && kind === 'saved') removeContents(root);
     const isReplacing = listContents(root).length > 0;
     const olderNote = isReplacing ? prepareReplacedDirectory(root, kind) : '';
     swapContents(root, { ...mark, state: 'leaving', permissions });

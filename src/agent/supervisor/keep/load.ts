@@ -92,6 +92,8 @@ export async function loadSave(
     await Promise.allSettled(workers);
     throw error;
   });
+  // An entry cannot be flushed once its mode denies access.
+  if (entries.some(deniesOwnerAccess)) await flushEntries(root, entries, signal);
   // Create links last, so that nothing is written through one. Then set attributes, children before
   // their directories.
   for (const entry of entries)
@@ -100,9 +102,7 @@ export async function loadSave(
     restoreAttributes(root, entry);
     if (i % filesPerSlice === 0) await turn();
   }
-  const paths = entries.filter(({ kind }) => kind !== 'link').map(({ path }) => path);
-  for (const error of (await flushPaths(root, [...paths, ''])).values())
-    if (!isFlushUnsupported(error)) throw error;
+  await flushEntries(root, entries, signal);
   await sleep(stampStepMs + 10);
   const stamps = new Map((await scanDirectory(root)).map(({ path, stamp }) => [path, stamp]));
   return entries.map((entry, i) => ({
@@ -110,6 +110,21 @@ export async function loadSave(
     stamp: stamps.get(entry.path) ?? '',
     sums: sums[i] ?? [],
   }));
+}
+
+function deniesOwnerAccess({ kind, mode }: SaveEntry): boolean {
+  const needed = kind === 'folder' ? 0o500 : 0o400;
+  return (mode & needed) !== needed;
+}
+
+async function flushEntries(
+  root: string,
+  entries: readonly SaveEntry[],
+  signal: AbortSignal,
+): Promise<void> {
+  const paths = entries.filter(({ kind }) => kind !== 'link').map(({ path }) => path);
+  for (const error of (await flushPaths(root, [...paths, ''], signal)).values())
+    if (!isFlushUnsupported(error)) throw error;
 }
 
 const latin1 = (text = ''): Buffer => Buffer.from(text, 'latin1');

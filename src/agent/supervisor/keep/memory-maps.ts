@@ -13,11 +13,13 @@ export async function flushOrClearStamps(
   root: string,
   scanned: readonly ScannedFile[],
   isWanted: (file: ScannedFile) => boolean,
+  signal: AbortSignal | null,
 ): Promise<readonly ScannedFile[]> {
   const files = scanned.filter((file) => file.bytes > 0 && file.stamp !== '' && isWanted(file));
   const errors = await flushPaths(
     root,
     files.map(({ path }) => path),
+    signal,
   );
   // After an I/O error, a read may return the old contents.
   for (const error of errors.values()) if (getErrorCode(error) === 'EIO') throw error;

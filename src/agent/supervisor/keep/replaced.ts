@@ -18,7 +18,7 @@ import { joinRawPath, type ScannedFile, scanDirectory } from './scan.ts';
 
 /**
  * - `saved`: an earlier state that the store has had.
- * - `unsaved`: an earlier state with changes that never reached the store.
+ * - `unsaved`: an earlier state with changes that the next machine may not have received.
  * - `foreign`: anything else, including whatever releases up to 0.4.0 replaced.
  */
 export type ReplacedKind = 'saved' | 'unsaved' | 'foreign';
@@ -32,7 +32,7 @@ export async function classifyContents(
 ): Promise<ReplacedKind> {
   try {
     const record = readSaveRecord(root);
-    if (record?.isConsistent !== true) return 'unsaved';
+    if (record?.isConsistent !== true || record.isContested) return 'unsaved';
     const known = new Map(record.known.map((entry) => [entry.path, entry]));
     for (const file of await scanDirectory(root, excludedPaths)) {
       if (!(await isSaved(root, file, known.get(file.path)))) return 'unsaved';
@@ -74,7 +74,7 @@ export function prepareReplacedDirectory(root: string, kind: ReplacedKind): stri
   const earlier = readMetadata<ReplacedKind>(root, kindFile);
   let note = '';
   if (earlier !== 'saved' && existsSync(directory) && readdirSync(directory).length > 0) {
-    const time = new Date().toISOString().replace(/[-:]/g, '');
+    const time = nextTime(dirname(directory));
     const name = `${earlier === 'unsaved' ? 'unsaved' : 'replaced'}-${time}`;
     const retained = join(dirname(directory), name);
     renameSync(directory, retained);
@@ -87,10 +87,20 @@ export function prepareReplacedDirectory(root: string, kind: ReplacedKind): stri
   return note;
 }
 
+const listUnsaved = (parent: string): readonly string[] =>
+  readdirSync(parent)
+    .filter((name) => /^unsaved-\d{8}T\d{6}\.\d{3}Z$/.test(name))
+    .sort();
+
+/** Returns the time for a name that sorts last, even if the clock has gone back. */
+function nextTime(parent: string): string {
+  const latest = listUnsaved(parent).at(-1) ?? '';
+  const latestMs = Date.parse(latest.replace(/^unsaved-(.{4})(..)(.{5})(..)/, '$1-$2-$3:$4:'));
+  return new Date(Math.max(Date.now(), latestMs + 1 || 0)).toISOString().replace(/[-:]/g, '');
+}
+
 function pruneUnsaved(parent: string): string {
-  const paths = readdirSync(parent)
-    .filter((name) => /^unsaved-\d{8}T[\d.]+Z$/.test(name))
-    .sort()
+  const paths = listUnsaved(parent)
     .slice(0, -limits.keptUnsavedCopiesMax)
     .map((name) => join(parent, name));
   for (const path of paths) removeTree(path);

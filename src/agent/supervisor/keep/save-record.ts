@@ -19,6 +19,8 @@ export type SaveRecord = {
   readonly root?: FilePermissions | undefined;
   readonly known: readonly LocalSaveEntry[];
   readonly fallback?: FallbackSave | undefined;
+  /** Another machine was already loading an earlier save, and may continue from that one. */
+  readonly isContested?: boolean;
 };
 
 export function referencedPacks(files: Iterable<Pick<SaveEntry, 'parts'>>): Set<string> {

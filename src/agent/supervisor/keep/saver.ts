@@ -215,8 +215,10 @@ async function upload(
   };
   let isConsistent = processes === null;
   let copyByPath: ReadonlyMap<string, string> = new Map();
+  // Only the save of a running program needs stamps to be consistent.
+  const flushDeadline = processes === null ? AbortSignal.timeout(limits.keptFlushMs) : null;
   try {
-    scannedFiles = await flushOrClearStamps(root, scannedFiles, isWanted);
+    scannedFiles = await flushOrClearStamps(root, scannedFiles, isWanted, flushDeadline);
     for (let tries = 0; processes !== null && tries < pauseAttemptsMax && !isConsistent; tries++) {
       if (estimateCost(scannedFiles.filter(isWanted)) > preUploadCostMin)
         knownFiles = await uploadFiles(scannedFiles, copyByPath);
@@ -224,7 +226,7 @@ async function upload(
       isConsistent = copied !== null;
       if (copied === null) {
         scannedFiles = await scanDirectory(root, excludedPaths);
-        scannedFiles = await flushOrClearStamps(root, scannedFiles, isWanted);
+        scannedFiles = await flushOrClearStamps(root, scannedFiles, isWanted, flushDeadline);
       } else {
         copyByPath = copied.copyByPath;
         scannedFiles = clearNewerStamps(copied, scannedFiles);

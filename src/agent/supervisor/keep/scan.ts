@@ -93,8 +93,9 @@ export function* walkFiles(
   }
 }
 
+/** The prefix invalidates the stamps of releases up to 0.4.0, which could miss mapped writes. */
 export const changeStamp = ({ ctimeMs, ino, mtimeMs, size }: Stats): string =>
-  ctimeMs > Date.now() - stampStepMs ? '' : `${ino} ${size} ${ctimeMs} ${mtimeMs}`;
+  ctimeMs > Date.now() - stampStepMs ? '' : `2 ${ino} ${size} ${ctimeMs} ${mtimeMs}`;
 
 const toScannedFile = (path: string, kind: ScannedFile['kind'], stats: Stats): ScannedFile => ({
   path,

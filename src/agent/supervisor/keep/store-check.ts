@@ -136,16 +136,23 @@ export async function confirmStore(
     new ChoiceNeeded(replacedText(location), question).getChoiceOrThrow(answers);
     return identity;
   }
-  if (await isReplaced(store, mark.holder)) {
-    writeMark(root, { ...mark, state: 'left' });
-    const message = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
-    throw new ClusterError('ERR_SUPERSEDED', message);
-  }
+  await assertNotReplaced(location, mark);
   // Restore the ownership objects before the identity, because a store with an identity and no
   // owner looks new to other machines.
   await restoreHolder(store, mark.holder, latestSave?.name ?? null);
   if (identity === null) await createIdentity(location, run, { id: mark.store });
   return null;
+}
+
+/** @throws ERR_SUPERSEDED if another machine has taken over. */
+export async function assertNotReplaced(
+  { root, store }: KeptLocation,
+  mark: DirectoryMark,
+): Promise<void> {
+  if (!(await isReplaced(store, mark.holder))) return;
+  writeMark(root, { ...mark, state: 'left' });
+  const message = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
+  throw new ClusterError('ERR_SUPERSEDED', message);
 }
 
 /** @throws if the store no longer has the identity `id`. */

@@ -36,6 +36,18 @@ it('the status command exits 1 while the backup store is lost or saves are incon
   expect((await run.doozer('shop').exit).code).toBe(1);
 });
 
+it('-stop reports a final save that failed', async () => {
+  const run = createTestRun('shop');
+  const [data, store] = [join(run.state, 'data'), join(run.state, 'store')];
+  for (const path of [data, store]) mkdirSync(path);
+  run.start(['sleep', '1000'], '-keep', `${data}=${store}`);
+  await until(() => run.pid() > 0 && Boolean(run.now().kept[0]?.savedAt), 'the first save');
+  writeFileSync(join(store, 'started/00000002'), 'another machine');
+  const stop = run.doozer('-json', '-stop', 'shop');
+  expect((await stop.exit).code).toBe(0);
+  expect(JSON.parse(stop.said.output)).toEqual({ name: 'shop', stopped: true, notSaved: [data] });
+});
+
 it('ignores a -choose answer that has expired', () => {
   const { folder } = createTestRun('shop');
   writeAnswer(folder, { id: 'question', options: [] }, 'local');

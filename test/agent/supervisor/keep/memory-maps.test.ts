@@ -1,10 +1,23 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { flushPaths } from '../../../../src/agent/supervisor/keep/flush.ts';
+import {
+  readSaveRecord,
+  writeSaveRecord,
+} from '../../../../src/agent/supervisor/keep/save-record.ts';
 import { walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
 import { until } from '../runs.ts';
@@ -166,4 +179,25 @@ it.each([
   const outcome = await there.start().catch((error) => error.code);
   expect(outcome).toMatch(isLoaded ? 'was loaded' : code);
   expect(existsSync(join(there.root, 'db'))).toBe(isLoaded);
+});
+
+it('saves a write that release 0.4.0 has missed', async () => {
+  const { folder, kept, loadElsewhere, root, write } = await startProgram();
+  await write('1');
+  await kept.save(null);
+  await write('2');
+  const record = readSaveRecord(root);
+  const { ctimeMs, ino, mtimeMs, size } = statSync(join(root, 'db'));
+  const known = [{ ...record.known[0], stamp: `${ino} ${size} ${ctimeMs} ${mtimeMs}` }];
+  await writeSaveRecord(root, { ...record, known });
+  const upgraded = folder('here');
+  await upgraded.start();
+  await upgraded.kept.save(null);
+  expect(await loadElsewhere()).toBe('2');
+});
+
+it('reports the files that were not flushed before an abort', async () => {
+  const { root } = await startProgram();
+  const errors = await flushPaths(root, ['db', ''], AbortSignal.abort('late'));
+  expect(Object.fromEntries(errors)).toEqual({ db: 'late', '': 'late' });
 });

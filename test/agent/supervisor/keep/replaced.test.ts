@@ -1,11 +1,11 @@
 import { mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { removeMetadata } from '../../../../src/agent/supervisor/keep/metadata.ts';
-import { machines } from './machines.ts';
+import { machines, never } from './machines.ts';
 
 function twoMachines() {
-  const { folder } = machines(undefined, { excludedPaths: ['cache'] });
+  const { folder, store } = machines(undefined, { excludedPaths: ['cache'] });
   const { root } = folder('here');
   const run = async (name) => {
     const machine = folder(name);
@@ -16,8 +16,19 @@ function twoMachines() {
     return line;
   };
   return {
+    folder,
     root,
     run,
+    /** Calls `action` before each of the next `times` downloads of file contents. */
+    duringLoad(action, times = 1) {
+      const read = store.read.bind(store);
+      let left = times;
+      store.read = async (name) => {
+        if (name.startsWith('packs/') && left-- > 0) await action();
+        return read(name);
+      };
+    },
+    store,
     /** Moves the program to the other machine and back, and returns the last line of the log. */
     roundTrip: () => run('there').then(() => run('here')),
     retained: () =>
@@ -83,4 +94,79 @@ it('retains only the latest states with unsaved changes, and logs a deletion', a
   expect(line).toContain('was deleted');
   const paths = [...retained(), join(root, '.doozer/replaced')];
   expect(paths.map((path) => readFileSync(join(path, 'db'), 'utf8'))).toEqual(['1', '2', '3', '4']);
+});
+
+it('retains the latest unsaved state if the clock has gone back', async () => {
+  const { retained, root, roundTrip, run } = twoMachines();
+  await run('here');
+  onTestFinished(() => void vi.useRealTimers());
+  for (let i = 0; i < 6; i++) {
+    if (i === 4) vi.setSystemTime(Date.now() - 86_400_000);
+    writeFileSync(join(root, 'db'), String(i));
+    await roundTrip();
+  }
+  expect(retained().map((path) => readFileSync(join(path, 'db'), 'utf8'))).toEqual(['2', '3', '4']);
+});
+
+it('retains a file that was written during the load', async () => {
+  const { duringLoad, retained, root, roundTrip, run } = twoMachines();
+  await run('here');
+  await run('there');
+  duringLoad(() => writeFileSync(join(root, 'upload'), ''));
+  expect(await run('here')).toContain('unsaved changes');
+  await roundTrip();
+  expect(readdirSync(retained()[0])).toContain('upload');
+});
+
+it('retains changes to loaded contents with which no program was started', async () => {
+  const { folder, root, run } = twoMachines();
+  await run('there');
+  await folder('here').kept.prepare(never, false);
+  writeFileSync(join(root, 'db'), 'by hand');
+  expect(await run('here')).toContain('unsaved changes');
+  expect(readFileSync(join(root, '.doozer/replaced/db'), 'utf8')).toBe('by hand');
+});
+
+async function startHere() {
+  const setup = twoMachines();
+  const { kept, root, start } = setup.folder('here');
+  const lines = [];
+  let count = 0;
+  const saveAgain = () => {
+    writeFileSync(join(root, 'db'), `version ${++count}`);
+    return kept.save(null, { log: (line) => lines.push(line) });
+  };
+  await start();
+  await saveAgain();
+  return { ...setup, lines, saveAgain, there: setup.folder('there') };
+}
+
+it('loads again if the previous machine saves during the load', async () => {
+  const { duringLoad, lines, saveAgain, there } = await startHere();
+  writeFileSync(join(mkdirSync(there.root, { recursive: true }), 'own'), '');
+  duringLoad(saveAgain);
+  expect(await there.start()).not.toContain('NOT LOADED');
+  expect(readFileSync(join(there.root, 'db'), 'utf8')).toBe('version 2');
+  expect(readdirSync(join(there.root, '.doozer/replaced'))).toEqual(['own']);
+  expect(lines).toEqual([expect.stringContaining('may miss further changes')]);
+});
+
+it('reports and retains a save that the next machine has missed', async () => {
+  const { duringLoad, retained, roundTrip, run, saveAgain, there } = await startHere();
+  duringLoad(saveAgain, 3);
+  expect(await there.start()).toContain('NOT LOADED');
+  expect(readFileSync(join(there.root, 'db'), 'utf8')).toBe('version 3');
+  expect(await run('here')).toContain('unsaved changes');
+  await roundTrip();
+  expect(readFileSync(join(retained()[0], 'db'), 'utf8')).toBe('version 4');
+});
+
+it('fails a save during which another machine has taken over', async () => {
+  const { saveAgain, store, there } = await startHere();
+  const create = store.createIfAbsent.bind(store);
+  store.createIfAbsent = async (name, body) => {
+    if (name.startsWith('saves/')) await there.start();
+    return create(name, body);
+  };
+  await expect(saveAgain()).rejects.toThrow('another machine has taken over');
 });
