@@ -156,6 +156,10 @@ if (options.check || staleCount > 0) {
   process.exit(staleCount === 0 ? 0 : 1);
 }
 
+/** A patch that uses a renamed identifier crashes the node instead of injecting its bug. */
+const isBroken = ({ message }) =>
+  /ReferenceError|SyntaxError|is not a function/.test(message ?? '');
+
 const table = [];
 for (const mutant of chosen) {
   const result = await runMutant(mutant);
@@ -174,4 +178,8 @@ console.log(
   `\n${taken.length} of ${table.length} caught; seeds: median ${median}, max ${taken.at(-1) ?? 0}`,
 );
 if (options.json !== undefined) writeFileSync(options.json, `${JSON.stringify(table, null, 1)}\n`);
-process.exitCode = taken.length === table.length || options['allow-survivors'] ? 0 : 1;
+const broken = table.filter(isBroken);
+for (const { id } of broken)
+  console.error(`${id} crashes instead of injecting its bug; update its patch`);
+const isComplete = taken.length === table.length || options['allow-survivors'];
+process.exitCode = isComplete && broken.length === 0 ? 0 : 1;

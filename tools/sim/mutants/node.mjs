@@ -156,7 +156,7 @@ export const node = [
     edits: [
       [
         'this.#awaitingBarrier.push({ waiter, deadlineMs });',
-        'const pendingRead = [...this.#barriersInFlight.values()].at(-1);\n        (pendingRead ?? this.#awaitingBarrier).push({ waiter, deadlineMs });',
+        'const pendingRead = this.#barriersInFlight.at(this.#barriersInFlight.endIndex - 1);\n        (pendingRead?.waiting ?? this.#awaitingBarrier).push({ waiter, deadlineMs });',
       ],
     ],
   },

@@ -278,7 +278,7 @@ export const raft = [
         edits: [
           [
             'await saving;',
-            'await saving;\n                const early = this.#inbox;\n                this.#inbox = [];\n                for (const input of early)\n                    core.step(input);',
+            'await saving;\n                const early = this.#inbox;\n                this.#inbox = [];\n                for (const input of early)\n                    raft.step(input);',
           ],
         ],
       },
