@@ -213,8 +213,7 @@ export class DataSync {
     const hasLatestData = ({ keptData }: SyncItem): boolean =>
       last !== null && keptData.matchesStartRecord(last);
     const lastRanElsewhere = last !== null && !all.some(hasLatestData);
-    for (const item of all) {
-      if (hasLatestData(item) && item.keptData.tryResume()) continue;
+    const load = async (item: SyncItem): Promise<void> => {
       const kept: KeptData = item.keptData;
       const beforeSave = () => this.#beforeFirstSave(item, signal);
       const done = await retry(
@@ -223,11 +222,39 @@ export class DataSync {
         (error) => cluster === null && mayBeUnavailable(error) && item.keptData.tryResume(),
       );
       if (typeof done === 'string') this.#log(done);
+    };
+    for (const item of all) {
+      if (!(hasLatestData(item) && item.keptData.tryResume())) await load(item);
     }
+    await this.#loadNewerSaves(load, signal);
     const isRecorded = cluster === null || all.every(hasLatestData);
     const now = isRecorded ? last : ((await retry(all, cluster.write)) ?? null);
     for (const item of all) await retry([item], () => item.keptData.recordStart(now));
     clearAnswers(this.#runDirectory);
+  }
+
+  /** Repeats the load of each directory that the previous machine has saved again meanwhile. */
+  async #loadNewerSaves(
+    load: (item: SyncItem) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (let reloads = 0; ; reloads++) {
+      const outdated: SyncItem[] = [];
+      let canReload = reloads < limits.keptReloadsMax;
+      for (const item of this.#items) {
+        const { keptData } = item;
+        if (!(keptData instanceof KeptDirectory)) continue;
+        const newer = await this.#retry([item], () => keptData.findNewerSave(), signal);
+        if (!newer) continue;
+        outdated.push(item);
+        canReload &&= newer.isConsistent;
+      }
+      const result = canReload ? 'loading again' : 'those changes were NOT LOADED';
+      for (const { view } of outdated)
+        this.#log(`another machine saved "${view.folder}" during the load; ${result}`);
+      if (!canReload || outdated.length === 0) return;
+      for (const item of outdated) await load(item);
+    }
   }
 
   /** Retries `work` until it succeeds or `orElse` returns true. */

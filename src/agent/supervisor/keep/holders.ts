@@ -56,7 +56,7 @@ export async function claimHolder(store: ObjectStore, from: string | null): Prom
   // Once a new claim exists, `lastStarted` can no longer infer that holder from its saves.
   if (started > 0 && !(await objectExists(store, startedName(started))))
     await recordStarted(store, started);
-  const claimed = parseHolder((await lastName(store, holdersPrefix)) ?? holderName(0));
+  const claimed = await readLastClaim(store);
   for (let holder = Math.max(claimed, started) + 1; ; holder++) {
     if (await store.createIfAbsent(holderName(holder), claim)) return holder;
   }
@@ -76,6 +76,10 @@ export async function restoreHolder(
     await store.createIfAbsent(holderName(holder), encodeClaim(from));
   }
 }
+
+/** Returns the highest holder number that has been claimed, or 0. */
+export const readLastClaim = async (store: ObjectStore): Promise<number> =>
+  parseHolder((await lastName(store, holdersPrefix)) ?? holderName(0));
 
 /** Returns the number of the holder that started last, or 0. */
 async function lastStarted(store: ObjectStore): Promise<number> {

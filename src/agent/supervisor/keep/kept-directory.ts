@@ -5,6 +5,7 @@ import {
   claimHolder,
   hasLaterClaim,
   readBaseSave,
+  readLastClaim,
   readLatestState,
   readSaveCount,
   recordStarted,
@@ -76,6 +77,9 @@ export class KeptDirectory implements KeptData {
   #abandonedHolder: number | null;
   /** The holder number and store that `recordStart` will record as owning the directory. */
   #preparedHolder: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #newestSaveAtLoad: string | null = null;
+  /** Claims up to this number predate this start of the program, so their loads were abandoned. */
+  #lastStaleClaim = 0;
   #isStoreConfirmed = false;
   #unreferencedObjects: ReadonlySet<string> = new Set();
   #prunedAtMs = performance.now();
@@ -100,35 +104,7 @@ export class KeptDirectory implements KeptData {
     answers: OperatorAnswers = {},
     beforeSave?: () => Promise<void>,
   ): Promise<string | null> {
-    const { store } = this.#location;
-    let lines = '';
-    for (let reloads = 0; ; reloads++) {
-      const { baseSave, line } = await this.#prepareOnce(
-        signal,
-        lastRanElsewhere,
-        answers,
-        beforeSave,
-      );
-      if (baseSave === undefined) return line && lines + line;
-      // The previous machine may have saved again during the load.
-      const { save } = await readLatestState(store);
-      if (save === null || save === baseSave) return lines + line;
-      if (
-        reloads === limits.keptReloadsMax ||
-        !(await readSaveManifest(this.#location, save)).isConsistent
-      )
-        return `${lines}${line}; another machine has saved again since, and those changes were NOT LOADED`;
-      lines += `${line}; another machine saved again meanwhile, so `;
-    }
-  }
-
-  /** `baseSave` is set after a load, to the save that was the newest before it. */
-  async #prepareOnce(
-    signal: AbortSignal,
-    lastRanElsewhere: boolean,
-    answers: OperatorAnswers,
-    beforeSave?: () => Promise<void>,
-  ): Promise<{ readonly line: string | null; readonly baseSave?: string }> {
+    this.#newestSaveAtLoad = null;
     const { root, store } = this.#location;
     createMetadataDirectory(root);
     const mark = this.#readMarkAndFinishSwap();
@@ -143,7 +119,7 @@ export class KeptDirectory implements KeptData {
     this.#isStoreConfirmed = true;
     if (isNewest && !(await hasLaterClaim(store, latestHolder))) {
       this.#preparedHolder = { mark, isStarted: true };
-      return { line: null };
+      return null;
     }
     if (isNewest || baseSave === null) {
       if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
@@ -156,12 +132,10 @@ export class KeptDirectory implements KeptData {
       await this.#save(next, { findProcesses: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
       this.#preparedHolder = { mark: next, isStarted: false };
-      if (isNewest) return { line: null };
-      const line =
-        latestHolder === 0
-          ? `${store.name} was empty, so "${root}" starts with its current contents`
-          : `"${root}" is now the newest save in ${store.name}`;
-      return { line };
+      if (isNewest) return null;
+      return latestHolder === 0
+        ? `${store.name} was empty, so "${root}" starts with its current contents`
+        : `"${root}" is now the newest save in ${store.name}`;
     }
     const selected = await selectSave(this.#location, baseSave, answers);
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
@@ -172,7 +146,16 @@ export class KeptDirectory implements KeptData {
     const previous = matchesLocalMetadata && !isAhead ? mark : null;
     const line = await this.#load(selected, next, previous, signal);
     this.#preparedHolder = { mark: next, isStarted: false };
-    return { line, baseSave };
+    this.#newestSaveAtLoad = baseSave;
+    return line;
+  }
+
+  /** Returns a save that another machine has made since `prepare` began a load, or `null`. */
+  async findNewerSave(): Promise<{ readonly isConsistent: boolean } | null> {
+    if (this.#newestSaveAtLoad === null) return null;
+    const { save } = await readLatestState(this.#location.store);
+    if (save === null || save === this.#newestSaveAtLoad) return null;
+    return readSaveManifest(this.#location, save);
   }
 
   async recordStart(note: string | null): Promise<void> {
@@ -216,6 +199,7 @@ export class KeptDirectory implements KeptData {
       log?.(`"${root}" is now the newest save in ${store.name}`);
       return saved;
     }
+    if (!this.#isStoreConfirmed) this.#lastStaleClaim = await readLastClaim(store);
     this.#isStoreConfirmed = true;
     if (held.address !== store.name) this.#becomeHolder({ ...held, address: store.name });
     const wasContested = this.#latestSave?.isContested;
@@ -247,6 +231,7 @@ export class KeptDirectory implements KeptData {
   async #claimHolder(baseSave: string | null, started: number): Promise<number> {
     const { store } = this.#location;
     this.#saveCountSinceTakeover = null;
+    this.#lastStaleClaim = 0;
     if (
       this.#pendingClaim === null ||
       this.#pendingClaim.baseSave !== baseSave ||
@@ -281,7 +266,8 @@ export class KeptDirectory implements KeptData {
         return saveName(holder, this.#saveCountSinceTakeover);
       },
     });
-    if (saved.name !== previousSave?.name && (await hasLaterClaim(this.#location.store, holder)))
+    const lastClaim = Math.max(holder, this.#lastStaleClaim);
+    if (saved.name !== previousSave?.name && (await hasLaterClaim(this.#location.store, lastClaim)))
       saved = { ...saved, isContested: true };
     this.#latestSave = saved;
     if (saved.known !== previousSave?.known) await writeSaveRecord(this.#location.root, saved);
@@ -326,7 +312,8 @@ export class KeptDirectory implements KeptData {
         throw error;
       },
     );
-    const kind = previous === null ? 'foreign' : await classifyContents(root, excludedPaths);
+    const kind =
+      previous === null ? 'foreign' : await classifyContents(root, excludedPaths, previous);
     signal.throwIfAborted();
     const asOf = new Date().toISOString();
     this.#latestSave = {

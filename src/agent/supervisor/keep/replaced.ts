@@ -4,6 +4,7 @@ import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { limits } from '../../../base/index.ts';
 import {
+  type DirectoryMark,
   readMetadata,
   recreateEmpty,
   removeMetadata,
@@ -29,10 +30,12 @@ const kindFile = 'replaced.kind';
 export async function classifyContents(
   root: string,
   excludedPaths: readonly string[] | undefined,
+  { state }: DirectoryMark,
 ): Promise<ReplacedKind> {
   try {
     const record = readSaveRecord(root);
-    if (record?.isConsistent !== true || record.isContested) return 'unsaved';
+    if (record === null || record.isContested) return 'unsaved';
+    if (!record.isConsistent && state !== 'loaded') return 'unsaved';
     const known = new Map(record.known.map((entry) => [entry.path, entry]));
     for (const file of await scanDirectory(root, excludedPaths)) {
       if (!(await isSaved(root, file, known.get(file.path)))) return 'unsaved';

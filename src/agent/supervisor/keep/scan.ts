@@ -93,9 +93,11 @@ export function* walkFiles(
   }
 }
 
-/** The prefix invalidates the stamps of releases up to 0.4.0, which could miss mapped writes. */
-export const changeStamp = ({ ctimeMs, ino, mtimeMs, size }: Stats): string =>
-  ctimeMs > Date.now() - stampStepMs ? '' : `2 ${ino} ${size} ${ctimeMs} ${mtimeMs}`;
+export function changeStamp({ ctimeMs, ino, mode, mtimeMs, size }: Stats): string {
+  if (ctimeMs > Date.now() - stampStepMs) return '';
+  // Releases up to 0.4.0 could miss mapped writes, so the prefix makes readable files look changed.
+  return `${mode & 0o400 ? '2 ' : ''}${ino} ${size} ${ctimeMs} ${mtimeMs}`;
+}
 
 const toScannedFile = (path: string, kind: ScannedFile['kind'], stats: Stats): ScannedFile => ({
   path,

@@ -110,3 +110,12 @@ it('makes a consistent save once the program is idle, and does not count idle ti
   store.chooseFault = () => null;
   expect(await folder('there').start()).toContain(' 60 s of changes are LOST');
 });
+
+it('does not retain an inconsistent save that was only loaded', async () => {
+  const { folder } = await withInconsistentSaves(limits.keptRollbackMsMax + 1000);
+  const answers = answer(await expectQuestion(folder('there').start()), 'newest');
+  for (let i = 0; i < 2; i++)
+    expect(await folder('there').kept.prepare(never, false, answers)).not.toContain(
+      'previous contents',
+    );
+});

@@ -18,7 +18,7 @@ import {
   readSaveRecord,
   writeSaveRecord,
 } from '../../../../src/agent/supervisor/keep/save-record.ts';
-import { walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
+import { changeStamp, walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
 import { until } from '../runs.ts';
 import { machines } from './machines.ts';
@@ -200,4 +200,8 @@ it('reports the files that were not flushed before an abort', async () => {
   const { root } = await startProgram();
   const errors = await flushPaths(root, ['db', ''], AbortSignal.abort('late'));
   expect(Object.fromEntries(errors)).toEqual({ db: 'late', '': 'late' });
+});
+
+it("keeps 0.4.0's stamp for a file that its owner cannot read", () => {
+  expect(changeStamp({ ino: 5, size: 6, ctimeMs: 7, mtimeMs: 8, mode: 0o100200 })).toBe('5 6 7 8');
 });

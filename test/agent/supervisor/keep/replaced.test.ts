@@ -19,15 +19,6 @@ function twoMachines() {
     folder,
     root,
     run,
-    /** Calls `action` before each of the next `times` downloads of file contents. */
-    duringLoad(action, times = 1) {
-      const read = store.read.bind(store);
-      let left = times;
-      store.read = async (name) => {
-        if (name.startsWith('packs/') && left-- > 0) await action();
-        return read(name);
-      };
-    },
     store,
     /** Moves the program to the other machine and back, and returns the last line of the log. */
     roundTrip: () => run('there').then(() => run('here')),
@@ -109,11 +100,16 @@ it('retains the latest unsaved state if the clock has gone back', async () => {
 });
 
 it('retains a file that was written during the load', async () => {
-  const { duringLoad, retained, root, roundTrip, run } = twoMachines();
+  const { retained, root, roundTrip, run, store } = twoMachines();
   await run('here');
   await run('there');
-  duringLoad(() => writeFileSync(join(root, 'upload'), ''));
+  const read = store.read.bind(store);
+  const spy = vi.spyOn(store, 'read').mockImplementation((name) => {
+    if (name.startsWith('packs/')) writeFileSync(join(root, 'upload'), '');
+    return read(name);
+  });
   expect(await run('here')).toContain('unsaved changes');
+  spy.mockRestore();
   await roundTrip();
   expect(readdirSync(retained()[0])).toContain('upload');
 });
@@ -125,48 +121,4 @@ it('retains changes to loaded contents with which no program was started', async
   writeFileSync(join(root, 'db'), 'by hand');
   expect(await run('here')).toContain('unsaved changes');
   expect(readFileSync(join(root, '.doozer/replaced/db'), 'utf8')).toBe('by hand');
-});
-
-async function startHere() {
-  const setup = twoMachines();
-  const { kept, root, start } = setup.folder('here');
-  const lines = [];
-  let count = 0;
-  const saveAgain = () => {
-    writeFileSync(join(root, 'db'), `version ${++count}`);
-    return kept.save(null, { log: (line) => lines.push(line) });
-  };
-  await start();
-  await saveAgain();
-  return { ...setup, lines, saveAgain, there: setup.folder('there') };
-}
-
-it('loads again if the previous machine saves during the load', async () => {
-  const { duringLoad, lines, saveAgain, there } = await startHere();
-  writeFileSync(join(mkdirSync(there.root, { recursive: true }), 'own'), '');
-  duringLoad(saveAgain);
-  expect(await there.start()).not.toContain('NOT LOADED');
-  expect(readFileSync(join(there.root, 'db'), 'utf8')).toBe('version 2');
-  expect(readdirSync(join(there.root, '.doozer/replaced'))).toEqual(['own']);
-  expect(lines).toEqual([expect.stringContaining('may miss further changes')]);
-});
-
-it('reports and retains a save that the next machine has missed', async () => {
-  const { duringLoad, retained, roundTrip, run, saveAgain, there } = await startHere();
-  duringLoad(saveAgain, 3);
-  expect(await there.start()).toContain('NOT LOADED');
-  expect(readFileSync(join(there.root, 'db'), 'utf8')).toBe('version 3');
-  expect(await run('here')).toContain('unsaved changes');
-  await roundTrip();
-  expect(readFileSync(join(retained()[0], 'db'), 'utf8')).toBe('version 4');
-});
-
-it('fails a save during which another machine has taken over', async () => {
-  const { saveAgain, store, there } = await startHere();
-  const create = store.createIfAbsent.bind(store);
-  store.createIfAbsent = async (name, body) => {
-    if (name.startsWith('saves/')) await there.start();
-    return create(name, body);
-  };
-  await expect(saveAgain()).rejects.toThrow('another machine has taken over');
 });

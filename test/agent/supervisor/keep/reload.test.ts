@@ -1,0 +1,99 @@
+// The previous machine saves again while the next one loads.
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { RunDirectory } from '../../../../src/agent/supervisor/index.ts';
+import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
+import { machines, never, sealing } from './machines.ts';
+
+const contents = (root) => readFileSync(join(root, 'db'), 'utf8');
+
+/** Starts a directory on the machine `here`, and saves version 1. */
+async function startHere() {
+  const { folder, store } = machines();
+  const { kept, root, start } = folder('here');
+  const lines = [];
+  let version = 0;
+  const saveAgain = (saver = kept) => {
+    writeFileSync(join(root, 'db'), `version ${++version}`);
+    return saver.save(null, { log: (line) => lines.push(line) });
+  };
+  await start();
+  await saveAgain();
+  return { folder, lines, saveAgain, store, thereRoot: folder('there').root };
+}
+
+/** Calls `action` before each of the next `times` downloads of file contents. */
+function duringLoad({ store }, action, times = 1) {
+  const read = store.read.bind(store);
+  let left = times;
+  store.read = async (name) => {
+    if (name.startsWith('packs/') && left-- > 0) await action();
+    return read(name);
+  };
+}
+
+/** Prepares the directories on the machine `there` as a supervisor does, and returns its log. */
+async function startThere(...setups) {
+  const { root: cwd } = setups[0].folder('state');
+  const run = new RunDirectory(cwd, 'shop');
+  run.create();
+  const directories = setups.map(({ store, thereRoot: root }) => ({ root, store, sealing }));
+  const options = { directories, commands: null, beforeSaveCommand: null, cwd, env: {} };
+  const dataSync = new DataSync(run, options);
+  const lines = [];
+  await dataSync.prepare(null, (line) => lines.push(line), never);
+  onTestFinished(() => dataSync.saveFinal(() => undefined, never));
+  return lines.join('\n');
+}
+
+it('loads again if the previous machine saves during the load', async () => {
+  const data = await startHere();
+  mkdirSync(data.thereRoot);
+  writeFileSync(join(data.thereRoot, 'own'), '');
+  duringLoad(data, data.saveAgain);
+  expect(await startThere(data)).toMatch(
+    /previous contents.*\n.*loading again\n.*was loaded[^\n]*$/,
+  );
+  expect(contents(data.thereRoot)).toBe('version 2');
+  expect(readdirSync(join(data.thereRoot, '.doozer/replaced'))).toEqual(['own']);
+  expect(data.lines).toEqual([expect.stringContaining('may miss further changes')]);
+});
+
+it('also loads the first directory again if both are saved during the load of the second', async () => {
+  const both = [await startHere(), await startHere()];
+  duringLoad(both[1], () => Promise.all(both.map(({ saveAgain }) => saveAgain())));
+  await startThere(...both);
+  expect(both.map(({ thereRoot }) => contents(thereRoot))).toEqual(['version 2', 'version 2']);
+});
+
+it('reports and retains a save that the next machine has missed', async () => {
+  const data = await startHere();
+  duringLoad(data, data.saveAgain, 3);
+  expect(await startThere(data)).toContain('NOT LOADED');
+  expect(contents(data.thereRoot)).toBe('version 3');
+  const back = data.folder('here');
+  expect(await back.start()).toContain('unsaved changes');
+  expect(contents(join(back.root, '.doozer/replaced'))).toBe('version 4');
+});
+
+it('fails a save during which another machine has taken over', async () => {
+  const { folder, saveAgain, store } = await startHere();
+  const create = store.createIfAbsent.bind(store);
+  store.createIfAbsent = async (name, body) => {
+    if (name.startsWith('saves/')) await folder('there').start();
+    return create(name, body);
+  };
+  await expect(saveAgain()).rejects.toThrow('another machine has taken over');
+});
+
+it('ignores a load that was abandoned before the program restarted', async () => {
+  const { folder, lines, saveAgain } = await startHere();
+  await folder('there').kept.prepare(never, false);
+  const { kept } = folder('here');
+  expect(kept.tryResume()).toBe(true);
+  await saveAgain(kept);
+  await folder('there').start();
+  expect(await folder('here').start()).not.toContain('unsaved');
+  expect(lines).toEqual([]);
+});
