@@ -82,7 +82,7 @@ export const supervisorLimits = {
   keptUnsavedCopiesMax: 3,
   /** How often a load starts over because the previous machine has saved again. */
   keptReloadsMax: 2,
-  /** How long a save flushes files if no program is running. The next save rereads the rest. */
+  /** How long a save that pauses no program may flush files. The next save rereads the rest. */
   keptFlushMs: 5000,
   /** How long the operator's choice of backup stays valid before the supervisor asks again. */
   keptChoiceMs: 600_000,
