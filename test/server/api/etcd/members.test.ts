@@ -1,7 +1,9 @@
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { etcdErrors } from '../../../../src/protocol/etcd/index.ts';
+import { OperatorCall } from '../../../../src/server/api/etcd/cluster/operator-call.ts';
 import { allocateInitialMembers } from '../../../../src/server/daemon/index.ts';
+import { Node } from '../../../../src/server/node/node.ts';
 import { until } from '../../../support/until.ts';
 import { EtcdNode, type GrpcClient, startEtcdCluster } from './support.ts';
 
@@ -136,6 +138,48 @@ test.each(['the leader', 'itself'])(
     expect((await native.members()).membership.learners).toEqual([]);
   },
 );
+
+describe('a reservation that is removed while its node joins', () => {
+  async function reserve() {
+    const first = await start();
+    const [listen] = (await allocateInitialMembers(1)).values();
+    const client = first.grpc();
+    const { member } = await client.call('memberAdd', { peerUrls: [`http://${listen}`] });
+    const native = await first.native();
+    return {
+      first,
+      listen,
+      remove: () => client.call('memberRemove', { id: member.id }),
+      listLearners: async () => (await native.members()).membership.learners,
+    };
+  }
+
+  function runBefore(prototype, method, action) {
+    const original = prototype[method];
+    const spy = vi.spyOn(prototype, method).mockImplementationOnce(async function (...args) {
+      await action(this);
+      return original.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+  }
+
+  test('keeps the node out if the removal commits first', async () => {
+    const { first, listen, listLearners, remove } = await reserve();
+    runBefore(Node.prototype, 'changeMembership', remove);
+    const joining = start({ listen }, { attach: [first.daemon.address] });
+    await expect(joining).rejects.toThrow('permanently removed');
+    expect(await listLearners()).toEqual([]);
+  });
+
+  test('removes the node if the join commits first', async () => {
+    const { listen, listLearners, remove } = await reserve();
+    runBefore(OperatorCall.prototype, 'tryCommit', ({ context }) =>
+      context.node.changeMembership({ kind: 'add', id: 'A'.repeat(16), address: listen }, null),
+    );
+    await remove();
+    expect(await listLearners()).toEqual([]);
+  });
+});
 
 test('a removed leader exits, and its address stays out until it is added again', async () => {
   const first = await start();

@@ -115,8 +115,22 @@ export async function removeMember(call: OperatorCall, id: bigint): Promise<void
     return createRosterWrite(state, next, slots);
   });
   // Having no vote is not enough, because the leader may just have decided to promote the node.
-  const nodeId = findMember(before, id)?.nodeId;
+  const nodeId = findMember(before, id)?.nodeId ?? (await removeLateJoiner(call, before));
   if (nodeId) await call.waitUntil(() => hasLeft(call, nodeId));
+}
+
+/** Marks a node as removed if it joined while its reservation was being removed, and returns it. */
+async function removeLateJoiner(call: OperatorCall, before: TreeState): Promise<NodeId | null> {
+  const after = await call.readState();
+  const { removedAddresses } = readRoster(after);
+  const joiner = after.membership.learners.find(
+    (id) => !isMember(before.membership, id) && removedAddresses.includes(getAddress(after, id)),
+  );
+  if (joiner === undefined) return null;
+  await changeRoster(call, (state, roster) =>
+    createRosterWrite(state, { ...roster, removedNodeIds: [...roster.removedNodeIds, joiner] }),
+  );
+  return joiner;
 }
 
 async function hasLeft({ context: { node, server } }: OperatorCall, id: NodeId): Promise<boolean> {

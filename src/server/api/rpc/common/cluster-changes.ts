@@ -77,7 +77,8 @@ async function join(node: NodeHandle, request: Join, version: number): Promise<v
   checkCluster(status, request);
   checkAddress(request.address);
   checkIsLeader(status, 'add a node');
-  checkNotRemoved(node.view(), request);
+  const wasMember = isMember(node.view().membership, request.nodeId);
+  if (isRemoved(node.view(), request, wasMember)) throw removedError(request);
   const { membershipAt } = status.raft;
   const seen = request.membershipIndexSeen;
   if (seen !== null && seen !== membershipAt.index) {
@@ -88,6 +89,11 @@ async function join(node: NodeHandle, request: Join, version: number): Promise<v
   }
   const { nodeId: id, address } = request;
   await node.changeMembership({ kind: 'add', id, address }, seen === null ? null : membershipAt);
+  // The node's reservation may have been removed while the change was waiting for a snapshot.
+  if (wasMember || !isRemoved(node.view(), request, wasMember)) return;
+  // If this fails, the learner is removed for being unresponsive.
+  await node.changeMembership({ kind: 'remove', id }, null).catch(() => undefined);
+  throw removedError(request);
 }
 
 /** @throws ERR_NOT_LEADER, ERR_MEMBERSHIP_REFUSED, ERR_OUTCOME_UNKNOWN. */
@@ -174,13 +180,15 @@ function checkCluster(status: NodeStatus, request: Join): void {
 }
 
 /** Checks the address too, because a removed node that has lost its data returns with a new id. */
-function checkNotRemoved(state: TreeState, { address, nodeId }: Join): void {
+function isRemoved(state: TreeState, { address, nodeId }: Join, wasMember: boolean): boolean {
   const { removedAddresses, removedNodeIds } = readRoster(state);
-  const isAtRemovedAddress =
-    removedAddresses.includes(address.toLowerCase()) && !isMember(state.membership, nodeId);
-  if (!isAtRemovedAddress && !removedNodeIds.includes(nodeId)) return;
+  const isAtRemovedAddress = !wasMember && removedAddresses.includes(address.toLowerCase());
+  return isAtRemovedAddress || removedNodeIds.includes(nodeId);
+}
+
+function removedError({ address }: Join): ClusterError {
   const detail = `the member at ${address} was removed through the etcd API`;
-  throw new ClusterError('ERR_MEMBERSHIP_REFUSED', formatMembershipRefusal('removed', detail));
+  return new ClusterError('ERR_MEMBERSHIP_REFUSED', formatMembershipRefusal('removed', detail));
 }
 
 function checkRelease(node: NodeHandle, version: number): void {
