@@ -21,8 +21,11 @@ export async function flushPaths(
   const errors = new Map<string, unknown>();
   for (const path of paths) {
     if (sync?.exitCode === 0) break;
+    if (signal?.aborted) {
+      errors.set(path, signal.reason);
+      continue;
+    }
     try {
-      signal?.throwIfAborted();
       const file = await open(joinRawPath(root, path), 'r');
       await file.sync().finally(() => file.close());
     } catch (error) {
