@@ -7,33 +7,35 @@ import { joinRawPath } from './scan.ts';
 /** Above this, it is usually quicker to flush the whole file system. */
 const separateFlushesMax = 256;
 
-/**
- * Flushes `paths` below `root` to disk, and returns the error of each one that failed or was not
- * reached before `signal` aborted.
- */
+export type FlushResult = {
+  readonly errorByPath: ReadonlyMap<string, unknown>;
+  /** The number of paths, from the first, that were reached before the signal aborted. */
+  readonly reachedCount: number;
+};
+
+/** Flushes `paths` below `root` to disk. */
 export async function flushPaths(
   root: string,
   paths: readonly string[],
   signal: AbortSignal | null,
-): Promise<ReadonlyMap<string, unknown>> {
+): Promise<FlushResult> {
   // `sync` may be missing, fail, or wait for other programs' writes, so it only shortens the loop.
   const sync = paths.length > separateFlushesMax ? startFileSystemSync(root) : null;
-  const errors = new Map<string, unknown>();
+  const errorByPath = new Map<string, unknown>();
+  let reachedCount = 0;
   for (const path of paths) {
-    if (sync?.exitCode === 0) break;
-    if (signal?.aborted) {
-      errors.set(path, signal.reason);
-      continue;
-    }
+    if (sync?.exitCode === 0 || signal?.aborted) break;
+    reachedCount++;
     try {
       const file = await open(joinRawPath(root, path), 'r');
       await file.sync().finally(() => file.close());
     } catch (error) {
-      errors.set(path, error);
+      errorByPath.set(path, error);
     }
   }
+  if (sync?.exitCode === 0) reachedCount = paths.length;
   if (sync?.pid !== undefined) sync.kill('SIGKILL');
-  return errors;
+  return { errorByPath, reachedCount };
 }
 
 function startFileSystemSync(root: string): ChildProcess | null {

@@ -123,8 +123,9 @@ async function flushEntries(
   signal: AbortSignal,
 ): Promise<void> {
   const paths = entries.filter(({ kind }) => kind !== 'link').map(({ path }) => path);
-  for (const error of (await flushPaths(root, [...paths, ''], signal)).values())
-    if (!isFlushUnsupported(error)) throw error;
+  const { errorByPath } = await flushPaths(root, [...paths, ''], signal);
+  signal.throwIfAborted();
+  for (const error of errorByPath.values()) if (!isFlushUnsupported(error)) throw error;
 }
 
 const latin1 = (text = ''): Buffer => Buffer.from(text, 'latin1');

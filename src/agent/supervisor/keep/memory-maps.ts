@@ -16,14 +16,19 @@ export async function flushOrClearStamps(
   signal: AbortSignal | null,
 ): Promise<readonly ScannedFile[]> {
   const files = scanned.filter((file) => file.bytes > 0 && file.stamp !== '' && isWanted(file));
-  const errors = await flushPaths(
+  const { errorByPath, reachedCount } = await flushPaths(
     root,
     files.map(({ path }) => path),
     signal,
   );
   // After an I/O error, a read may return the old contents.
-  for (const error of errors.values()) if (getErrorCode(error) === 'EIO') throw error;
-  return scanned.map((file) => (errors.has(file.path) ? { ...file, stamp: '' } : file));
+  for (const error of errorByPath.values()) if (getErrorCode(error) === 'EIO') throw error;
+  let next = 0;
+  return scanned.map((file) => {
+    if (file !== files[next]) return file;
+    const isFlushed = next++ < reachedCount && !errorByPath.has(file.path);
+    return isFlushed ? file : { ...file, stamp: '' };
+  });
 }
 
 /**

@@ -13,13 +13,14 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
-import { flushPaths } from '../../../../src/agent/supervisor/keep/flush.ts';
+import { flushOrClearStamps } from '../../../../src/agent/supervisor/keep/memory-maps.ts';
 import {
   readSaveRecord,
   writeSaveRecord,
 } from '../../../../src/agent/supervisor/keep/save-record.ts';
 import { changeStamp, walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
+import { limits } from '../../../../src/base/index.ts';
 import { until } from '../runs.ts';
 import { machines } from './machines.ts';
 
@@ -196,10 +197,30 @@ it('saves a write that release 0.4.0 has missed', async () => {
   expect(await loadElsewhere()).toBe('2');
 });
 
-it('reports the files that were not flushed before an abort', async () => {
+it('clears only the stamps of the wanted files that were not flushed before an abort', async () => {
   const { root } = await startProgram();
-  const errors = await flushPaths(root, ['db', ''], AbortSignal.abort('late'));
-  expect(Object.fromEntries(errors)).toEqual({ db: 'late', '': 'late' });
+  const scanned = ['a', 'b', 'c', 'd'].map((path) => ({ path, bytes: 1, stamp: path }));
+  for (const { path } of scanned) writeFileSync(join(root, path), '0');
+  const controller = new AbortController();
+  await failFlushes('', () => controller.abort());
+  const isWanted = ({ path }) => path !== 'c';
+  const files = await flushOrClearStamps(root, scanned, isWanted, controller.signal);
+  expect(files.map(({ stamp }) => stamp)).toEqual(['a', '', 'c', '']);
+});
+
+it('saves a mapped write to a file that the previous save had no time to flush', async () => {
+  const { kept, loadElsewhere, write } = await startProgram();
+  await write('1');
+  const { timeout } = AbortSignal;
+  const spy = vi
+    .spyOn(AbortSignal, 'timeout')
+    .mockImplementation((ms) => (ms === limits.keptFlushMs ? AbortSignal.abort() : timeout(ms)));
+  onTestFinished(() => spy.mockRestore());
+  expect((await kept.save(null)).known).toMatchObject([{ path: 'db', stamp: '' }]);
+  spy.mockRestore();
+  await write('2');
+  await kept.save(null);
+  expect(await loadElsewhere()).toBe('2');
 });
 
 it("keeps 0.4.0's stamp for a file that its owner cannot read", () => {
