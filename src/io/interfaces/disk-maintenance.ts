@@ -34,6 +34,8 @@ export type DiskMaintenance = {
    * can fill the disk between two checks.
    */
   readonly isFull: () => boolean;
+  /** Returns the error of background work, after which the node must stop, or `null`. Does no I/O. */
+  readonly getFailure: () => unknown;
   /**
    * Checks the free space, retries allocations that failed for lack of space, and refills the disk
    * space that is reserved for emergencies. Call it periodically, and before relying on the result.

@@ -14,7 +14,7 @@
 // - The holder rewrites a file that was removed or damaged, unless it was paused for so long that a
 //   contender may have used the directory. Its memory may have the only copy of other removed files.
 import { randomBytes } from 'node:crypto';
-import { readFileSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { link, open, readFile, readlink, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer, type Server } from 'node:net';
 import { hostname } from 'node:os';
@@ -413,7 +413,9 @@ const parseLockScope = (holder: string): string => readField(holder, 'place');
 function lockedError(path: string, holder: string | null): ClusterError {
   const directory = dirname(path);
   if (holder === null) {
-    const reason = 'its lock file was removed, by another process or manually';
+    const reason = existsSync(directory)
+      ? 'its lock file was removed, by another process or manually'
+      : 'it was removed or moved';
     return new ClusterError('ERR_LOCKED', `Cannot use directory "${directory}": ${reason}`);
   }
   const pid = readField(holder, 'pid');

@@ -555,7 +555,7 @@ export class Node {
       const unknown = unconfirmed > 0 ? 1 + prng.below(termsToSkipMax) : 0;
       this.#loop.queueRaftInput({ kind: 'skipTerms', count: known + unknown });
     }
-    if (!rollbackDetector.mayParticipate) return;
+    if (!rollbackDetector.mayParticipate) return diskSpace.stopNodeIfDiskFailed();
     if (digestExchange.runRoundIfDue(nowMs, applier.state)) quarantine.onDigestRound();
     diskSpace.checkSpaceIfDue(nowMs);
     this.#loop.queueTicks(count);

@@ -150,9 +150,10 @@ export class DiskLog implements LogStore {
 
   readonly diskMaintenance: DiskMaintenance = {
     isFull: () => this.#reserve.isFull,
+    getFailure: () => this.#failure ?? this.#preallocator.failure,
     checkSpaceAndRefillReserve: async (awaitedBytes = 0) => {
-      if (this.#failure !== null) throw this.#failure;
-      if (this.#preallocator.failure !== null) throw this.#preallocator.failure;
+      const failure = this.diskMaintenance.getFailure();
+      if (failure !== null) throw failure;
       return this.#reserve.checkAndMaintainSpace(awaitedBytes);
     },
     releaseReservedSpace: () => this.#reserve.releaseReservedSpace(),

@@ -14,6 +14,7 @@ class FakeDisk implements DiskMaintenance {
   rotten: (through: LogIndex) => void = () => {};
 
   readonly isFull = (): boolean => this.room.isFull;
+  readonly getFailure = (): unknown => this.failure;
   readonly checkSpaceAndRefillReserve = async (): Promise<DiskSpace> => {
     if (this.failure !== null) throw this.failure;
     return this.room;

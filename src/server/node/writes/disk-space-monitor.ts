@@ -69,6 +69,12 @@ export class DiskSpaceMonitor {
       });
   }
 
+  /** For a node that does not write yet, and so would not notice that its directory is gone. */
+  stopNodeIfDiskFailed(): void {
+    const failure = this.#deps.log.diskMaintenance?.getFailure() ?? null;
+    if (failure !== null && !this.#isStopped) this.#deps.owner.onFatalError(failure);
+  }
+
   /** Stops polling, and resolves when the running check has finished. */
   async stop(): Promise<void> {
     this.#isStopped = true;
