@@ -5,12 +5,19 @@ import { Cluster } from '../support/etcd/cluster.ts';
 import { doozerEtcd } from '../support/etcd/member.ts';
 import type { Scratch } from '../support/processes.ts';
 import { slowMachineFactor } from '../support/wait.ts';
-import { examine, formatObservation, type Observation } from './examine.ts';
+import { type ChooseVictim, examine, formatObservation, type Observation } from './examine.ts';
 import { Operator } from './operator.ts';
 import { harmfulToEtcd } from './scenarios/index.ts';
 import type { Scenario } from './scenarios/procedures.ts';
 import { formatStep, type Step } from './sequence.ts';
-import { compare, type Defect, harmsMoreData, stages, verdicts } from './verdict.ts';
+import {
+  chooseCommonVictim,
+  compare,
+  type Defect,
+  harmsMoreData,
+  stages,
+  verdicts,
+} from './verdict.ts';
 
 export const results = [...verdicts, 'worse only once', 'not compared'] as const;
 export type Comparison = { readonly result: (typeof results)[number]; readonly transcript: string };
@@ -34,7 +41,8 @@ export async function compareScenario(
     await scenario(cluster, ...cluster.machines);
     await cluster.startAndWait();
     await cluster.write();
-    return examine(cluster, cluster.enabled[1] ?? cluster.machines[0], scenarioSettleMs);
+    const victim = cluster.enabled[1] ?? cluster.machines[0];
+    return examine(cluster, async () => victim.name, scenarioSettleMs);
   });
   const transcript = formatTranscript([], etcd, doozer);
   if (etcd.error !== null) return { result: 'not compared', transcript };
@@ -71,13 +79,13 @@ async function runSequence(
   steps: readonly Step[],
   patience: number,
 ): Promise<Comparison & { isFinal: boolean }> {
-  const [etcd, doozer] = await runOnBoth(scratch, name, async (cluster, outcomes) => {
+  const [etcd, doozer] = await runOnBoth(scratch, name, async (cluster, outcomes, chooseVictim) => {
     await cluster.startAndWait(...cluster.founders);
     await cluster.write();
     for (const member of cluster.founders) member.voterId = await cluster.findId(member);
     const operator = new Operator(cluster, patience);
     for (const step of steps) outcomes.push(await operator.perform(step));
-    return examine(cluster, cluster.machines[1], sequenceSettleMs * patience);
+    return examine(cluster, chooseVictim, sequenceSettleMs * patience);
   });
   const transcript = formatTranscript(steps, etcd, doozer);
   if (etcd.error !== null) return { result: 'not compared', transcript, isFinal: false };
@@ -89,20 +97,35 @@ async function runSequence(
 function runOnBoth(
   scratch: Scratch,
   name: string,
-  act: (cluster: Cluster, outcomes: string[]) => Promise<Observation[]>,
+  act: (cluster: Cluster, outcomes: string[], chooseVictim: ChooseVictim) => Promise<Observation[]>,
 ): Promise<[Run, Run]> {
+  const serving = { etcd: createReport(), doozer: createReport() };
   const runOn = async (server: keyof typeof commands): Promise<Run> => {
     const cluster = await Cluster.plan(scratch, join(name, server), commands[server]);
     const outcomes: string[] = [];
+    const chooseVictim: ChooseVictim = async (names) => {
+      serving[server].resolve(names);
+      return chooseCommonVictim(await serving.etcd.promise, await serving.doozer.promise);
+    };
     try {
-      return { outcomes, observations: await act(cluster, outcomes), error: null };
+      return { outcomes, observations: await act(cluster, outcomes, chooseVictim), error: null };
     } catch (error) {
       return { outcomes, observations: [], error: errorMessage(error) };
     } finally {
+      serving[server].resolve([]);
       await cluster.close();
     }
   };
   return Promise.all([runOn('etcd'), runOn('doozer')]);
+}
+
+/** The members that serve in one run, for which the other run waits. */
+function createReport() {
+  let resolve: (names: readonly string[]) => void = () => {};
+  const promise = new Promise<readonly string[]>((settle) => {
+    resolve = settle;
+  });
+  return { promise, resolve };
 }
 
 function formatTranscript(steps: readonly Step[], etcd: Run, doozer: Run): string {

@@ -7,6 +7,7 @@ import { type Defect, harmsData } from './verdict.ts';
 
 export type Observation = {
   readonly defects: readonly Defect[];
+  readonly serving: readonly string[];
   /** The serving members with their member lists and keys, without ids or ports. */
   readonly state: string;
 };
@@ -21,15 +22,19 @@ type View = {
 const timeout = '--command-timeout=3s';
 const toMarkerKey = ({ name }: Member, marker: string): string => `drill/marker-${name}-${marker}`;
 
-/** Observes the cluster as it is, without `victim`, and after a full restart. */
+/** Returns the name of the member to kill, given the names of those that serve. */
+export type ChooseVictim = (serving: readonly string[]) => Promise<string>;
+
+/** Observes the cluster as it is, without a further member, and after a full restart. */
 export async function examine(
   cluster: Cluster,
-  victim: Member,
+  chooseVictim: ChooseVictim,
   settleMs: number,
 ): Promise<Observation[]> {
   const { enabled } = cluster;
   const first = await observeSettled(cluster, 'after the steps', settleMs);
-  await cluster.kill(victim);
+  const victim = await chooseVictim(first.serving);
+  await cluster.kill(...cluster.machines.filter(({ name }) => name === victim));
   const isDown = first.defects.some(({ kind }) => kind === 'outage');
   const second = await observeSettled(cluster, 'after a further loss', isDown ? 0 : settleMs);
   await cluster.kill(...enabled);
@@ -102,7 +107,11 @@ async function observe(cluster: Cluster, stage: Defect['stage']): Promise<Observ
         if (row.isVoter && !alive.includes(row)) report('dead voter', findOwner(cluster, row));
   }
   for (const subject of await findWrongProbes(cluster, views)) report('wrong probe', subject);
-  return { defects: [...defects.values()], state: describe(cluster, views) };
+  return {
+    defects: [...defects.values()],
+    serving: serving.map(({ name }) => name),
+    state: describe(cluster, views),
+  };
 }
 
 /** Writes through every member before it reads, so members of one cluster see all the markers. */

@@ -1,4 +1,6 @@
 // Performs the single steps of a sequence. Any step may fail, and the operator then continues.
+import { existsSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
 import {
   type Cluster,
@@ -26,6 +28,8 @@ export class Operator {
   readonly #newUrls = new Map<Member, string>();
   /** Members that have a new id, under which they have not yet been seen to vote. */
   readonly #added = new Set<Member>();
+  /** Members that were given `--force-new-cluster` since their last start. */
+  readonly #forced = new Set<Member>();
   readonly #paused = new Set<Member>();
   readonly #postponedRemovals = new Set<Member>();
   #snapshot: Snapshot | null = null;
@@ -40,7 +44,7 @@ export class Operator {
       await pause(watchMs);
     },
     resume: (member) => this.#resume(member),
-    wipe: (member) => member.deleteData(),
+    wipe: (member) => this.#wipe(member),
     put: (member) => this.#put(member),
     add: (member) => this.#add(member),
     'add-learner': (member) => this.#add(member, '--learner'),
@@ -60,9 +64,11 @@ export class Operator {
       member.initialFlags = {};
     },
     force: (member) => {
+      this.#forced.add(member);
       member.flags['force-new-cluster'] = 'true';
     },
     unforce: (member) => {
+      this.#forced.delete(member);
       delete member.flags['force-new-cluster'];
     },
     lead: async (member) => {
@@ -105,11 +111,31 @@ export class Operator {
     if (member.program !== null) return 'already runs';
     if ('force-new-cluster' in member.flags && member.received.size > 0)
       this.#cluster.requireOnly(member.received);
+    const marker = join(member.directory, 'member', 'forced');
+    const isForcedAgain = this.#forced.delete(member) && existsSync(marker);
     const program = member.start();
     await waitUntilLoaded(this.#cluster, member);
     await settle([member], watchMs * this.#patience);
     if (await member.passesProbe()) return 'healthy';
+    if (isForcedAgain) {
+      // doozer cannot tell this from a flag that was left in place, and its log says what to do.
+      await member.stop();
+      rmSync(marker, { force: true });
+      return `${await this.#start(member)}, after deleting member/forced`;
+    }
     return member.program === null ? `exits with ${await program.ended}` : 'not healthy yet';
+  }
+
+  async #wipe(member: Member): Promise<void> {
+    if (this.#added.has(member) && (await member.passesProbe())) {
+      const row = findListed(await this.#cluster.listMembers([member]).catch(() => []), member);
+      if (row?.isVoter) member.voterId = row.id;
+    }
+    // A running server may create a file meanwhile, and the operator then repeats the command.
+    await this.#cluster.waitFor(`the deletion of ${member.directory}`, () => {
+      member.deleteData();
+      return true;
+    });
   }
 
   /**

@@ -70,3 +70,7 @@ export function compare(etcd: readonly Defect[], doozer: readonly Defect[]): Ver
 /** Returns true if doozer is worse in a way that a slow machine cannot explain. */
 export const harmsMoreData = (etcd: readonly Defect[], doozer: readonly Defect[]): boolean =>
   findUnmatched(doozer, etcd).some(harmsData);
+
+/** Killing a member that serves in only one of the clusters would be a further loss only for that one. */
+export const chooseCommonVictim = (etcd: readonly string[], doozer: readonly string[]): string =>
+  ['b', ...etcd].find((name) => etcd.includes(name) && doozer.includes(name)) ?? 'b';

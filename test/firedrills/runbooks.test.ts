@@ -1,7 +1,12 @@
 import { expect, it } from 'vitest';
 import { parseOptions } from '../../firedrills/runbooks/options.ts';
 import { formatStep, generateSequence, parseSteps } from '../../firedrills/runbooks/sequence.ts';
-import { compare, type Defect, type Verdict } from '../../firedrills/runbooks/verdict.ts';
+import {
+  chooseCommonVictim,
+  compare,
+  type Defect,
+  type Verdict,
+} from '../../firedrills/runbooks/verdict.ts';
 
 const defect = (
   kind: Defect['kind'],
@@ -33,6 +38,15 @@ it.each<[string, Verdict, Defect[], Defect[]]>([
   ],
 ])('rates %s as %s', (_, verdict, etcd, doozer) => {
   expect(compare(etcd, doozer)).toBe(verdict);
+});
+
+it.each([
+  ['abc', 'abc', 'b'],
+  ['ac', 'abc', 'a'],
+  ['abc', 'cd', 'c'],
+  ['', 'ac', 'b'],
+])('if %j serve on etcd and %j on doozer, kills %s', (etcd, doozer, victim) => {
+  expect(chooseCommonVictim([...etcd], [...doozer])).toBe(victim);
 });
 
 it('generates distinct sequences that their seed or their list of steps replays', () => {
