@@ -1,6 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  chmodSync,
   existsSync,
   mkdtempSync,
   readFileSync,
@@ -180,6 +181,19 @@ it.each([
   const outcome = await there.start().catch((error) => error.code);
   expect(outcome).toMatch(isLoaded ? 'was loaded' : code);
   expect(existsSync(join(there.root, 'db'))).toBe(isLoaded);
+});
+
+it.runIf(process.getuid() === 0)('flushes a loaded file before its mode denies that', async () => {
+  const { folder, kept, root } = await startProgram();
+  chmodSync(join(root, 'db'), 0o200);
+  await kept.save(null);
+  const modes = [];
+  await failFlushes('', async (file) => {
+    const { mode, size } = await file.stat();
+    if (size === 1) modes.push(mode & 0o600);
+  });
+  await folder('there').start();
+  expect(modes).toEqual([0o600, 0o200]);
 });
 
 it('saves a write that release 0.4.0 has missed', async () => {

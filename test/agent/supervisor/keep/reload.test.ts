@@ -1,9 +1,10 @@
 // The previous machine saves again while the next one loads.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { RunDirectory } from '../../../../src/agent/supervisor/index.ts';
 import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
+import { limits } from '../../../../src/base/index.ts';
 import { machines, never, sealing } from './machines.ts';
 
 const contents = (root) => readFileSync(join(root, 'db'), 'utf8');
@@ -14,9 +15,9 @@ async function startHere() {
   const { kept, root, start } = folder('here');
   const lines = [];
   let version = 0;
-  const saveAgain = (saver = kept) => {
+  const saveAgain = (saver = kept, findProcesses = null) => {
     writeFileSync(join(root, 'db'), `version ${++version}`);
-    return saver.save(null, { log: (line) => lines.push(line) });
+    return saver.save(findProcesses, { log: (line) => lines.push(line) });
   };
   await start();
   await saveAgain();
@@ -75,6 +76,25 @@ it('reports and retains a save that the next machine has missed', async () => {
   const back = data.folder('here');
   expect(await back.start()).toContain('unsaved changes');
   expect(contents(join(back.root, '.doozer/replaced'))).toBe('version 4');
+});
+
+it('keeps the loaded contents if the newer save is inconsistent', async () => {
+  const data = await startHere();
+  // Every pause takes too long, and every file counts as just changed.
+  duringLoad(data, async () => {
+    let ms = performance.now();
+    const spies = [
+      vi.spyOn(performance, 'now').mockImplementation(() => (ms += limits.runPauseMsMax)),
+      vi.spyOn(Date, 'now').mockReturnValue(Date.now() - 60_000),
+    ];
+    await data
+      .saveAgain(undefined, () => [])
+      .finally(() => {
+        for (const spy of spies) spy.mockRestore();
+      });
+  });
+  expect(await startThere(data)).toContain('NOT LOADED');
+  expect(contents(data.thereRoot)).toBe('version 1');
 });
 
 it('fails a save during which another machine has taken over', async () => {
