@@ -414,7 +414,7 @@ function lockedError(path: string, holder: string | null): ClusterError {
   const directory = dirname(path);
   if (holder === null) {
     const reason = existsSync(directory)
-      ? 'its lock file was removed, by another process or manually'
+      ? 'its lock file was removed, or the directory was replaced'
       : 'it was removed or moved';
     return new ClusterError('ERR_LOCKED', `Cannot use directory "${directory}": ${reason}`);
   }

@@ -83,7 +83,8 @@ export class FileMonitor {
       // The path may now lead to the directory of another node.
       lock.verify?.();
       found.set(damage.file, before.get(damage.file) ?? clock.now());
-      const advice = 'check the disk, and any program that changes this directory';
+      const advice =
+        'do not restart this node before the repair is logged; check the disk, and any program that changes this directory';
       if (!before.has(damage.file))
         logger.error({ ...damage, advice }, 'a file was removed or damaged; repairing it');
     };
