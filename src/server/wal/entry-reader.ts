@@ -78,7 +78,7 @@ export class EntryReader {
       (records) => {
         for (const record of records) replay.apply(record, segment.path);
       },
-      isReplay ? replayWindowBytes : windowBytes,
+      isReplay,
     );
     const term = replay.extent.termAt(after.index);
     if (!isIntact || term === null) return compacted;
@@ -115,11 +115,12 @@ export class EntryReader {
   async #scan(
     { segment, startMark, endMark, endOffset }: ReadRange,
     take: (records: readonly ScannedRecord[], mark: SyncMark) => void,
-    readBytes = windowBytes,
+    isReplay = false,
   ): Promise<boolean> {
     try {
       const file = await this.#deps.disk.open(segment.path, 'read');
       if (file === null) return false;
+      const readBytes = isReplay ? replayWindowBytes : windowBytes;
       const scanner = new SegmentScanner(file, endOffset, segment.checksumSeed, readBytes);
       const { lastSyncMark } = await withFile(file, () =>
         scanner.followChecksumChain(startMark, take),
@@ -129,8 +130,9 @@ export class EntryReader {
         lastSyncMark.chainChecksum === endMark.chainChecksum
       );
     } catch (error) {
-      // Corruption is reported by the scrubber, and I/O errors by the writer.
-      if (error instanceof ClusterError) return false;
+      // Corruption is reported by the scrubber, and I/O errors by the writer. A replay has no other
+      // source, so the node stops with the cause.
+      if (error instanceof ClusterError && !isReplay) return false;
       throw error;
     }
   }

@@ -1,7 +1,8 @@
 // Compares reads from the segment files with a plain list of the committed entries.
 
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
 import {
+  ClusterError,
   createPrng,
   type LogIndex,
   logIndex,
@@ -216,6 +217,20 @@ describe('reading the log', () => {
     await fixture.write(texts(61, 61));
     await fixture.compact(61);
     expect(fixture.segments()).not.toContain(corruptPath);
+  });
+
+  test('gives the cause of an I/O error only to a replay, which cannot use a snapshot instead', async () => {
+    const error = new ClusterError('ERR_DISK_FAILED', 'Cannot read: EIO');
+    const { open } = fixture.disk;
+    const spy = vi
+      .spyOn(fixture.disk, 'open')
+      .mockImplementation((path, mode) =>
+        mode === 'read' ? Promise.reject(error) : open(path, mode),
+      );
+    expect(await fixture.readAll(origin)).toBe('compacted');
+    await expect(fixture.wal.log.read(origin, 60, 1000, true)).rejects.toBe(error);
+    spy.mockRestore();
+    expect(await fixture.readAll(origin)).toEqual(texts(1, 60));
   });
 
   test('skips segments whose next-segment marker lacks the lowest index, as in release 0.1.0', async () => {
