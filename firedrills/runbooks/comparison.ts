@@ -85,7 +85,15 @@ async function runSequence(
     for (const member of cluster.founders) member.voterId = await cluster.findId(member);
     const operator = new Operator(cluster, patience);
     for (const step of steps) outcomes.push(await operator.perform(step));
-    return examine(cluster, chooseVictim, sequenceSettleMs * patience);
+    const observations = await examine(cluster, chooseVictim, sequenceSettleMs * patience);
+    // Wrong data counts even if the cluster has recovered since.
+    const lost = Array.from(
+      operator.lostKeys,
+      (subject): Defect => ({ stage: 'after the steps', kind: 'lost', subject }),
+    );
+    return observations.map((each, i) =>
+      i === 0 ? { ...each, defects: [...each.defects, ...lost] } : each,
+    );
   });
   const transcript = formatTranscript(steps, etcd, doozer);
   if (etcd.error !== null) return { result: 'not compared', transcript, isFinal: false };

@@ -22,6 +22,8 @@ const transientError = /unhealthy cluster|in sync with leader|leader changed|no 
 const typingMs = 200;
 
 export class Operator {
+  /** The acknowledged keys that a member lacked when it accepted a later write. */
+  readonly lostKeys = new Set<string>();
   readonly #cluster: Cluster;
   /** Multiplies every wait. */
   readonly #patience: number;
@@ -154,14 +156,14 @@ export class Operator {
   async #put(preferred: Member): Promise<string> {
     const key = this.#cluster.createKey();
     const healthy = await this.#findHealthy();
-    await this.#run(
-      ['put', key, key],
-      healthy.includes(preferred) ? [preferred] : healthy.slice(0, 1),
-    );
+    const at = healthy.includes(preferred) ? [preferred] : healthy.slice(0, 1);
+    await this.#run(['put', key, key], at);
     this.#cluster.requiredKeys.add(key);
     await Promise.allSettled(
       healthy.map(async (member) => {
         member.received = new Set((await this.#cluster.read(member)).keys());
+        for (const required of at.includes(member) ? this.#cluster.requiredKeys : [])
+          if (!member.received.has(required)) this.lostKeys.add(required);
         if (this.#added.delete(member)) member.voterId = await this.#findId(member, [member]);
       }),
     );
