@@ -101,6 +101,12 @@ export const proposalTimeoutError = (sent: boolean, timeoutMs: number): ClusterE
         `No quorum: no leader was found within ${timeoutMs} ms; the write was not applied`,
       );
 
+export const overdueError = (): ClusterError =>
+  new ClusterError(
+    'ERR_TIMEOUT',
+    "The write was not applied: the client's deadline passed before a leader received it",
+  );
+
 /**
  * Returns true if the command can add data to the tree, not just to the log. The voter slots in
  * /ctl/cal and the roster are exempt, so that operators can always change the members.

@@ -18,6 +18,8 @@ export type ProposalWaiter = {
   readonly onApplied: (reply: Reply) => void;
   /** The error's `effect` says whether the command may still take effect. */
   readonly onFailed: (error: ClusterError) => void;
+  /** Once this returns true, a command that no leader has received fails instead of being sent. */
+  readonly isOverdue?: (() => boolean) | undefined;
 };
 
 /** Callbacks for a read. Exactly one of them is called, once. */

@@ -16,13 +16,19 @@ class ProposalsHarness {
     this.proposals = new Proposals({ countMax, bytesMax }, bootNumber(1));
   }
 
+  readonly overdue = new Set<number>();
+
   add(deadlineMs = 5000, bytes = 10): number {
     const n = this.proposals.nextSequenceNumber;
     const reported: string[] = [];
     this.outcomes.set(n, reported);
     this.proposals.add(
       utf8(String(n).padEnd(bytes)),
-      { onApplied: ({ kind }) => reported.push(kind), onFailed: ({ code }) => reported.push(code) },
+      {
+        onApplied: ({ kind }) => reported.push(kind),
+        onFailed: ({ code }) => reported.push(code),
+        isOverdue: () => this.overdue.has(n),
+      },
       deadlineMs,
     );
     return n;
@@ -54,6 +60,30 @@ test('a batch respects the size limit but always has at least one command', () =
   expect(harness.take(1, 70).numbers).toEqual([1]);
   expect(harness.take(1, 70).numbers).toEqual([2, 3]);
   expect(harness.take(1, 70).numbers).toEqual([4]);
+});
+
+test('fails an overdue command instead of sending it, also after its leader has lost it', () => {
+  const harness = new ProposalsHarness();
+  for (let i = 0; i < 3; i++) harness.add();
+  harness.overdue.add(2);
+  expect(harness.take(1).numbers).toEqual([1, 3]);
+  harness.overdue.add(1).add(3);
+  expect(harness.take(1).numbers).toEqual([]);
+  expect(harness.all()).toBe('1: 2:ERR_TIMEOUT 3:');
+  harness.proposals.onApplied(1, applied);
+  harness.proposals.onTermApplied(term(2));
+  expect(harness.take(2).numbers).toEqual([]);
+  expect(harness.all()).toBe('1:applied 2:ERR_TIMEOUT 3:ERR_TIMEOUT');
+  expect(harness.proposals).toMatchObject({ size: 0, hasUnsent: false, unsentBytes: 0 });
+});
+
+test('an overdue command does not overtake others', () => {
+  const proposals = new Proposals({ countMax: 10, bytesMax: 1000 }, bootNumber(1));
+  for (const isOverdue of [true, false]) {
+    const waiter = { onApplied() {}, onFailed() {}, isOverdue: () => isOverdue };
+    proposals.add(utf8(String(isOverdue)), waiter, 5000, 0, 0, 'normal', 'unordered');
+  }
+  expect(proposals.takeSmallBatch(term(1)).commands).toEqual([utf8('false')]);
 });
 
 test('N2: a completed waiter is never called again', () => {

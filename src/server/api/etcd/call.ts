@@ -15,12 +15,7 @@ import type {
   ValueScan,
 } from '../../../core/tree/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
-import {
-  type EtcdError,
-  etcdErrors,
-  grpcCodes,
-  type Method,
-} from '../../../protocol/etcd/index.ts';
+import { type EtcdError, etcdErrors, type Method } from '../../../protocol/etcd/index.ts';
 import type { Lane } from '../../node/index.ts';
 import {
   type ClientConnection,
@@ -29,7 +24,13 @@ import {
   ScanRunner,
   submit,
 } from '../rpc/index.ts';
-import { cancelledError, toEtcdError } from './errors.ts';
+import {
+  cancelledError,
+  deadlineError,
+  isLoginError,
+  isTransientError,
+  toEtcdError,
+} from './errors.ts';
 import { CallMemory } from './flow/call-memory.ts';
 import { etcdEstimates } from './flow/estimates.ts';
 import {
@@ -104,6 +105,8 @@ export class EtcdCall<Response> implements CallInput {
   readonly memory: CallMemory;
   readonly startedAtMs: number;
   deadlineMs: number | null = null;
+  /** True while a lock or campaign waits for its turn. As in etcd, a client may then repeat it. */
+  isQueued = false;
   readonly #stream: MessageStream;
   readonly #stats: MethodStats;
   readonly #owner: CallOwner;
@@ -143,6 +146,9 @@ export class EtcdCall<Response> implements CallInput {
   get hasOnlyResponsesLeft(): boolean {
     return this.#finishesAfterBacklog;
   }
+
+  readonly isPastDeadline = (): boolean =>
+    this.deadlineMs !== null && this.deadlineMs <= this.#owner.context.clock.now();
 
   get requiresLeader(): boolean {
     return this.#stream.requiresLeader;
@@ -256,9 +262,8 @@ export class EtcdCall<Response> implements CallInput {
    * resulting revision. A failure, a refusal or a rejection fails the call instead.
    */
   propose(action: EtcdAction, applied: (outcome: EtcdOutcome, revision: number) => void): void {
-    if (this.#isEnded) return;
+    if (!this.beginWrite()) return;
     this.#pendingNodeRequestCount += 1;
-    this.#possiblyAppliedWriteCount += 1;
     const proposedAtMs = this.#owner.context.clock.now();
     const command = { kind: 'etcd', action } as const;
     submit(this.client, command, {
@@ -266,6 +271,7 @@ export class EtcdCall<Response> implements CallInput {
       onFailed: (error) =>
         this.#onProposalFailed(error, proposedAtMs, () => this.propose(action, applied)),
       onException: (error) => this.onException(error),
+      isOverdue: this.isPastDeadline,
     });
   }
 
@@ -276,14 +282,14 @@ export class EtcdCall<Response> implements CallInput {
     if (!this.#completeNodeRequest()) return;
     try {
       if (reply.kind === 'refused') {
-        this.#possiblyAppliedWriteCount -= 1;
+        this.onWriteWithoutEffect();
         const { code, detail: message } = reply;
         return this.fail(this.#toClientError({ code, message, effect: errorCodes[code].effect }));
       }
       assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
       const { outcome } = reply;
       if (outcome.kind !== 'rejected') return applied(outcome, reply.etcdRevision);
-      this.#possiblyAppliedWriteCount -= 1;
+      this.onWriteWithoutEffect();
       this.reject(outcome.reason);
     } catch (error) {
       this.onException(error);
@@ -292,7 +298,7 @@ export class EtcdCall<Response> implements CallInput {
 
   /** etcd's clients do not retry writes, so the call does if its write has timed out in a queue. */
   #onProposalFailed(error: ClusterError, proposedAtMs: number, retry: () => void): void {
-    if (error.effect === 'none') this.#possiblyAppliedWriteCount -= 1;
+    if (error.effect === 'none') this.onWriteWithoutEffect();
     if (!this.#completeNodeRequest()) return;
     const { clock } = this.#owner.context;
     const nowMs = clock.now();
@@ -305,12 +311,19 @@ export class EtcdCall<Response> implements CallInput {
     else this.runGuarded(() => this.fail(error));
   }
 
-  /** Records a write that bypasses `propose`. Call the result if the write has had no effect. */
-  markPossiblyApplied(): () => void {
-    this.#possiblyAppliedWriteCount += 1;
-    return () => {
-      this.#possiblyAppliedWriteCount -= 1;
-    };
+  /**
+   * Records that a write may take effect from now on, as `propose` does. Returns false if the write
+   * must not start, because the call has ended or now ends at its deadline.
+   */
+  beginWrite(): boolean {
+    // The timer of the deadline may be late.
+    if (this.isPastDeadline()) this.fail(deadlineError);
+    if (!this.#isEnded) this.#possiblyAppliedWriteCount += 1;
+    return !this.#isEnded;
+  }
+
+  onWriteWithoutEffect(): void {
+    this.#possiblyAppliedWriteCount -= 1;
   }
 
   /** Calls `ready` once this node has every write that was acknowledged before now. */
@@ -397,20 +410,11 @@ export class EtcdCall<Response> implements CallInput {
     else if (this.#markEndedAndCleanUp()) this.#releaseAndEndStream(null);
   }
 
-  /**
-   * Ends the call with an error. Once a write may have taken effect, a failure of the node is
-   * reported as `request timed out`, because clients take other errors to mean that it has not.
-   */
   fail(error: EtcdError | ClusterError): void {
     if (!this.#markEndedAndCleanUp()) return;
-    const isNodeError = error instanceof ClusterError;
-    if (
-      this.#possiblyAppliedWriteCount > 0 &&
-      (isNodeError || error.code === grpcCodes.unavailable)
-    ) {
-      return this.#releaseAndEndStream(etcdErrors.timedOut);
-    }
-    this.#releaseAndEndStream(isNodeError ? this.#toClientError(error) : error);
+    if (this.#mustReportUnknownOutcome(error)) this.#releaseAndEndStream(etcdErrors.timedOut);
+    else
+      this.#releaseAndEndStream(error instanceof ClusterError ? this.#toClientError(error) : error);
   }
 
   get requestLimits(): EtcdRequestLimits {
@@ -459,6 +463,16 @@ export class EtcdCall<Response> implements CallInput {
 
   // Ending
 
+  /**
+   * Once a write may have taken effect, the call must not end with an error that denies this or makes
+   * a client repeat the call. Like etcd, it ends with `request timed out` instead.
+   */
+  #mustReportUnknownOutcome(error: EtcdError | ClusterError): boolean {
+    if (this.#possiblyAppliedWriteCount === 0) return false;
+    if (error instanceof ClusterError || isLoginError(error)) return true;
+    return isTransientError(error) && !this.isQueued;
+  }
+
   #toClientError(error: Parameters<typeof toEtcdError>[0]): EtcdError {
     return error.code === 'ERR_ACCESS_DENIED' ? this.permissionError : toEtcdError(error);
   }
@@ -492,6 +506,8 @@ export class EtcdCall<Response> implements CallInput {
     this.#isStreamEnded = true;
     if (this.#hasReservedMemory) this.#owner.admittedCallCount -= 1;
     this.#stats.recordEnd(error, this.#owner.context.clock.now() - this.startedAtMs);
-    this.#stream.end(error);
+    // A cancelled call can still have a client, such as one whose node is stopping.
+    const isUnknown = error === cancelledError && this.#mustReportUnknownOutcome(error);
+    this.#stream.end(isUnknown ? etcdErrors.timedOut : error);
   }
 }

@@ -54,6 +54,19 @@ export const responseTooLargeError: EtcdError = {
   message: `etcdserver: the response would exceed ${limits.etcdResponseBytesMax} bytes; read the range in pages, with a limit`,
 };
 
+/**
+ * etcd's Go client repeats any call that ends with `deadlineExceeded` or `canceled` while its own
+ * context lives. Programs take `unavailable` to mean that they may try another node.
+ */
+export const isTransientError = ({ code }: EtcdError): boolean =>
+  code === grpcCodes.deadlineExceeded ||
+  code === grpcCodes.canceled ||
+  code === grpcCodes.unavailable;
+
+/** After these errors, etcd's clients log in and repeat any call. */
+export const isLoginError = (error: EtcdError): boolean =>
+  error === etcdErrors.invalidToken || error === etcdErrors.userNameEmpty;
+
 /** Returns the etcd error that tells a client the same as `error`. */
 export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effect'>): EtcdError {
   if (error.effect === 'unknown') return etcdErrors.timedOut;

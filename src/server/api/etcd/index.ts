@@ -19,8 +19,8 @@
 // `flow` has the backpressure: a call reserves memory before it allocates, and a response that
 // needs memory, the disk or a slow client waits unencoded in a `ResponseBacklog`.
 //
-// A call that may have taken effect fails only with `request timed out`. An unexpected exception
-// fails one call, never the node.
+// A call that may have taken effect fails with `request timed out`, and never in a way that makes a
+// client repeat it (S4). An unexpected exception fails one call, never the node.
 export { type CallDispatcher, ignoredInput } from './dispatcher.ts';
 export { valueExpiredError } from './errors.ts';
 export { etcdEstimates } from './flow/estimates.ts';

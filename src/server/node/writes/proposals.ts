@@ -9,6 +9,7 @@ import {
 } from '../../../base/index.ts';
 import type { Reply } from '../../../core/tree/index.ts';
 import { Counters } from '../counters.ts';
+import { overdueError } from '../refusals.ts';
 import type { ProposalWaiter } from '../types.ts';
 import type { OrderGroup } from './waiting-writes.ts';
 
@@ -191,6 +192,7 @@ export class Proposals {
 
   /**
    * Takes up to `bytesMax` of unsent commands, oldest first, as a batch for the leader of `term`.
+   * It fails overdue commands instead, so the batch may be empty.
    *
    * Batch numbers are unique across boots, because a stalled leader may reject a batch from an
    * earlier boot only now.
@@ -203,12 +205,18 @@ export class Proposals {
     }
     const batch = this.#batches.endIndex;
     const commands: Uint8Array[] = [];
+    const overdue: PendingProposal[] = [];
     let bytes = 0;
     let [first, last] = [0, 0];
     this.#firstUnsentNumber = Math.max(this.#firstUnsentNumber, this.#pending.firstIndex);
     for (; this.#unsentCount > 0; this.#firstUnsentNumber++) {
       const pending = this.#pending.at(this.#firstUnsentNumber);
       if (pending === null || pending.sentInTerm !== null) continue;
+      if (pending.waiter.isOverdue?.() === true) {
+        this.#remove(pending);
+        overdue.push(pending);
+        continue;
+      }
       if (bytes > 0 && bytes + pending.bytes.length > bytesMax) break;
       this.#markSent(pending, term, batch);
       commands.push(pending.bytes);
@@ -217,6 +225,7 @@ export class Proposals {
       if (first === 0) first = last;
     }
     this.#batches.push({ first, last });
+    this.#fail(overdue, overdueError);
     return { batch, commands, lastSequenceNumber: last };
   }
 
@@ -233,9 +242,9 @@ export class Proposals {
     let [bytes, searchedCount] = [0, 0];
     for (const pending of this.#all()) {
       if (++searchedCount > searchedCountMax) break;
-      const { orderGroup, sentInTerm } = pending;
+      const { orderGroup, sentInTerm, waiter } = pending;
       const fits = bytes + pending.bytes.length <= limits.overtakingWriteBytes;
-      if (fits && sentInTerm === null && !blockedGroups.has(orderGroup)) {
+      if (fits && sentInTerm === null && !blockedGroups.has(orderGroup) && !waiter.isOverdue?.()) {
         small.push(pending);
         bytes += pending.bytes.length;
       } else if (orderGroup !== 'unordered') blockedGroups.add(orderGroup);

@@ -498,6 +498,7 @@ export class Writes {
     nowMs: number,
     isUrgent = false,
   ): void {
+    if (commands.length === 0) return;
     const { id, raft } = this.#deps;
     const { term } = raft;
     if (leader === id) return this.#append(id, { term, batch, commands }, nowMs, isUrgent);

@@ -157,7 +157,7 @@ test('makes calls wait for the memory of a cancelled one until the node has comp
   expect(fake.call('range', { key }, { connection: fake.connect() }).status).toBe('ok');
   fake.node.releaseWrites();
   fake.clock.runAll();
-  expect(write).toMatchObject({ code: 1, responses: [] });
+  expect(write).toMatchObject({ status: 'request timed out', responses: [] });
   expect(read.responses).toMatchObject([{ kvs: [{ version: 1 }] }]);
 });
 
@@ -169,7 +169,7 @@ test('ends unary calls at their deadlines, and never starts one that was still w
   fake.clock.pass(300);
   expect(calls.map(({ code }) => code)).toEqual([0, 4]);
   fake.clock.pass(600);
-  expect(calls.map(({ code }) => code)).toEqual([4, 4]);
+  expect(calls.map(({ code }) => code)).toEqual([14, 4]);
   fake.connection.close();
   expect(fake.server.memory.abandonedRequests.usedBytes).toBeGreaterThan(100_000);
   fake.node.releaseWrites();

@@ -149,12 +149,15 @@ export async function moveLeader(call: OperatorCall, id: bigint): Promise<void> 
   const member = findMember(node.view(), id);
   if (!member?.nodeId || member.isLearner) fail(etcdErrors.badTransferee);
   if (member.nodeId === node.id) return;
-  await node.transferLeadership(member.nodeId).catch((error: unknown) => {
-    if (error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED')
-      fail(etcdErrors.unhealthy);
-    throw error;
-  });
-  await call.waitUntil(() => node.status().raft.leader === member.nodeId);
+  const { nodeId } = member;
+  await call
+    .write(() => node.transferLeadership(nodeId))
+    .catch((error: unknown) => {
+      if (error instanceof ClusterError && error.code === 'ERR_MEMBERSHIP_REFUSED')
+        fail(etcdErrors.unhealthy);
+      throw error;
+    });
+  await call.waitUntil(() => node.status().raft.leader === nodeId);
 }
 
 /**

@@ -10,7 +10,7 @@ import {
 import { submit } from '../../rpc/index.ts';
 import type { EtcdCall, MethodHandler } from '../call.ts';
 import type { ServiceContext } from '../context.ts';
-import { cancelledError } from '../errors.ts';
+import { cancelledError, deadlineError } from '../errors.ts';
 import { unary } from '../handler.ts';
 
 const pollMs = 20;
@@ -45,20 +45,29 @@ export class OperatorCall {
 
   /** Proposes a transaction, and returns true if its comparisons matched. */
   async tryCommit(command: Command): Promise<boolean> {
-    this.#throwIfOver();
-    const clearMark = this.#call.markPossiblyApplied();
-    const reply = await new Promise<Reply>((onApplied, onException) => {
-      const onFailed = (error: ClusterError): void => {
-        if (error.effect === 'none') clearMark();
-        onException(error);
-      };
-      submit(this.#call.client, command, { onApplied, onFailed, onException });
-    });
+    const { client, isPastDeadline: isOverdue } = this.#call;
+    const reply = await this.write(
+      () =>
+        new Promise<Reply>((onApplied, onFailed) =>
+          submit(client, command, { onApplied, onFailed, onException: onFailed, isOverdue }),
+        ),
+    );
     if (reply.kind === 'decided' && reply.succeeded) return true;
-    clearMark();
+    this.#call.onWriteWithoutEffect();
     // A bad slot means that the membership has changed since the caller read it.
     if (reply.kind !== 'refused' || reply.code === 'ERR_BAD_SLOT') return false;
     throw new ClusterError(reply.code, reply.detail);
+  }
+
+  /** Runs a step that changes the cluster, unless it fails with an error that has no effect. */
+  async write<T>(start: () => Promise<T>): Promise<T> {
+    this.#throwIfOver();
+    if (!this.#call.beginWrite()) throw new CallError(deadlineError);
+    return await start().catch((error: unknown) => {
+      if (error instanceof ClusterError && error.effect === 'none')
+        this.#call.onWriteWithoutEffect();
+      throw error;
+    });
   }
 
   async waitUntil(condition: () => boolean | Promise<boolean>): Promise<void> {

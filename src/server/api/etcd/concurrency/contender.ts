@@ -1,4 +1,4 @@
-import { assert, type ClusterError } from '../../../../base/index.ts';
+import { assert, ClusterError } from '../../../../base/index.ts';
 import {
   checkEtcdTxn,
   EtcdKeyValue,
@@ -89,19 +89,32 @@ class Contender {
     const txn: EtcdTxn = { kind: 'txn', compares: [], success: [isNew, write], failure: [] };
     const reason = checkEtcdTxn(txn, this.#call.requestLimits);
     if (reason !== null) return call.reject(reason);
+    if (!call.beginWrite()) return;
     // `call.propose` would not report a key that is created after the call was cancelled.
     this.#submit(
       txn,
       (reply) => this.#onEnqueued(reply),
-      (error) => call.fail(error.code === 'ERR_ACCESS_DENIED' ? call.permissionError : error),
+      (error) => this.#onEnqueueFailed(error),
+      call.isPastDeadline,
     );
+  }
+
+  #onEnqueueFailed(error: ClusterError): void {
+    const call = this.#call;
+    if (error.effect === 'none') call.onWriteWithoutEffect();
+    call.fail(error.code === 'ERR_ACCESS_DENIED' ? call.permissionError : error);
   }
 
   #onEnqueued(reply: Reply): void {
     const call = this.#call;
+    if (reply.kind === 'refused')
+      return this.#onEnqueueFailed(new ClusterError(reply.code, reply.detail));
     assert(reply.kind === 'etcd', 'an etcd command has an etcd reply');
     const { outcome } = reply;
-    if (outcome.kind === 'rejected') return call.reject(outcome.reason);
+    if (outcome.kind === 'rejected') {
+      call.onWriteWithoutEffect();
+      return call.reject(outcome.reason);
+    }
     this.#putRevision = reply.etcdRevision;
     this.#mayRemoveKey = outcome.kind === 'decided' && outcome.branches[1] === true;
     call.onEnd(() => {
@@ -118,6 +131,7 @@ class Contender {
     if (own === undefined) return this.#call.fail(keyLostError);
     this.#call.runScanInSlices(scanQueue(etcd, name, own.createRevision), (predecessor) => {
       this.#mayRemoveKey = predecessor !== null;
+      this.#call.isQueued = predecessor !== null;
       if (predecessor === null) onAcquired(new EtcdKeyValue(own), etcd.revision);
       else this.#waitForDeletion([predecessor, own]);
     });
@@ -161,6 +175,7 @@ class Contender {
     action: EtcdTxn,
     applied: (reply: Reply) => void,
     failed: (error: ClusterError) => void,
+    isOverdue?: () => boolean,
   ): void {
     const { client } = this.#call;
     // The proposal can outlive the call and its memory.
@@ -178,7 +193,12 @@ class Contender {
           onException(error);
         }
       };
-    const waiter = { onApplied: guarded(applied), onFailed: guarded(failed), onException };
+    const waiter = {
+      onApplied: guarded(applied),
+      onFailed: guarded(failed),
+      onException,
+      isOverdue,
+    };
     submit(client, { kind: 'etcd', action }, waiter);
   }
 }

@@ -123,6 +123,7 @@ export const withAudit = (
     waiter.onFailed(error);
   },
   onException: (error) => waiter.onException(error),
+  isOverdue: waiter.isOverdue,
 });
 
 function formatOutcome(reply: Reply): string {

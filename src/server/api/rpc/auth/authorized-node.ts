@@ -145,6 +145,7 @@ export class AuthorizedNode implements ClientNode {
         }
       },
       onFailed: (error) => waiter.onFailed(error),
+      isOverdue: waiter.isOverdue,
     };
     this.#node.propose(command, redactingWaiter, inSession, author, changeTag);
   }
