@@ -6,7 +6,7 @@
 // without copying, and streams take turns frame by frame. Plain HTTP requests may share the
 // connection, and have the same flow control.
 export { GrpcConnection } from './connection.ts';
-export { frameFlags, frameTypes } from './frames.ts';
+export { frameFlags, frameTypes, http2Errors } from './frames.ts';
 export { HpackDecoder } from './hpack.ts';
 export { parseTimeoutMs } from './request.ts';
 export { encodeField } from './responses.ts';

@@ -1,4 +1,4 @@
-// An etcd client: one connection to a random node at a time, and no retries.
+// An etcd client: one connection to a random node at a time, and the retries of etcd's Go client.
 import { ClusterError, type Prng, utf8 } from '../../base/index.ts';
 import {
   type EtcdError,
@@ -19,9 +19,11 @@ import { Violation } from '../witness.ts';
 import { formatDone, formatResponse } from './format.ts';
 import { GrpcClientConnection } from './grpc-connection.ts';
 import type { EtcdRequest, KvRequest, RequestRecord, Txn } from './records.ts';
+import { attemptsMax, backoffMs, isAlwaysRepeated, isRepeated } from './retries.ts';
 
 /** Longer than a node's request timeout, even on a slow clock. */
 const patientMs = 7000;
+const timerDelayMsMax = 500;
 const dialTimeoutMs = 300;
 const redialMs = 20;
 
@@ -32,6 +34,12 @@ const responseFields = {
   deleteRange: 'responseDeleteRange',
   txn: 'responseTxn',
 } as const;
+
+/** The deadline that a call sends, and the time at which the client's own timer fires. */
+type CallContext = { readonly deadlineMs: number; readonly doneAtMs: number };
+
+/** `null` means that the connection failed, or that the client's timer fired. */
+type CallResult<Name extends MethodName> = ResponseOf<Name> | EtcdError | null;
 
 export class EtcdClient {
   readonly cluster: SimCluster;
@@ -77,19 +85,35 @@ export class EtcdClient {
     this.#connection = null;
   }
 
-  /** Sends a request, and records it with its outcome. Returns the response if it succeeded. */
+  /** Sends a request, and records each attempt with its outcome. Returns the response if it succeeded. */
   async request(request: EtcdRequest): Promise<HeaderResponse | null> {
-    const connection = await this.ensureConnection();
-    if (connection === null) return null;
-    const record = this.recordRequest(request);
+    const first = await this.ensureConnection();
+    if (first === null) return null;
     const { kind } = request;
-    const result = await this.call(connection, kind, toMessage(request));
-    record.endedMs = this.cluster.world.nowMs;
-    if (result === null) return null;
+    const result = await this.#withRetries(first, kind, async (connection, context) => {
+      const record = this.recordRequest(request);
+      const attempt = await this.#callOnce(connection, context, kind, toMessage(request));
+      this.#recordResult(record, attempt, context);
+      return attempt;
+    });
+    return result === null || 'code' in result ? null : result;
+  }
+
+  #recordResult(
+    record: RequestRecord,
+    result: CallResult<EtcdRequest['kind']>,
+    { deadlineMs }: CallContext,
+  ): void {
+    const { checkers, world } = this.cluster;
+    const { kind } = record.request;
+    record.endedMs = world.nowMs;
+    if (result === null) return;
     if ('code' in result) {
       record.outcome = classifyError(result);
       record.answer = result.message;
-      return null;
+      if (record.outcome === 'unknown' && world.nowMs >= deadlineMs)
+        checkers.etcdChecker.counts.unknownAtDeadline++;
+      return;
     }
     const revision = result.header?.revision ?? 0;
     const isKv = kind === 'range' || kind === 'put' || kind === 'deleteRange' || kind === 'txn';
@@ -98,7 +122,6 @@ export class EtcdClient {
       ? formatResponse({ [responseFields[kind]]: result })
       : formatDone(revision);
     this.highestSeenRevision = Math.max(this.highestSeenRevision, revision);
-    return result;
   }
 
   /** Records a request whose outcome is not known yet. */
@@ -110,16 +133,58 @@ export class EtcdClient {
     return record;
   }
 
-  /** Makes a call with one request and one response. Returns `null` if the connection failed. */
+  /** Makes a call with one request and one response, and returns the result of its last attempt. */
   call<Name extends MethodName>(
-    connection: GrpcClientConnection,
+    first: GrpcClientConnection,
     name: Name,
     request: Init<RequestOf<Name>>,
     expectedErrorCode?: number,
-  ): Promise<ResponseOf<Name> | EtcdError | null> {
-    const timeoutMs = this.cluster.haveFaultsStopped ? patientMs : this.#timeoutMs;
+  ): Promise<CallResult<Name>> {
+    return this.#withRetries(first, name, (connection, context) =>
+      this.#callOnce(connection, context, name, request, expectedErrorCode),
+    );
+  }
+
+  async #withRetries<Name extends MethodName>(
+    first: GrpcClientConnection,
+    name: Name,
+    attempt: (connection: GrpcClientConnection, context: CallContext) => Promise<CallResult<Name>>,
+  ): Promise<CallResult<Name>> {
+    const { cluster, prng } = this;
+    const deadlineMs =
+      cluster.world.nowMs + (cluster.haveFaultsStopped ? patientMs : this.#timeoutMs);
+    // On a busy machine, the node's response at the deadline arrives before the timer fires.
+    const doneAtMs = deadlineMs + (prng.below(2) === 0 ? 0 : prng.below(timerDelayMsMax));
+    // A repeat after healing would count as a disturbance, such as a new transfer of leadership.
+    const isDone = (): boolean => cluster.haveFaultsStopped || cluster.world.nowMs >= doneAtMs;
+    let result = await attempt(first, { deadlineMs, doneAtMs });
+    for (let count = 1; count < attemptsMax && !isDone(); count++) {
+      if (result !== null && !('code' in result)) break;
+      if (!isRepeated(name, result)) break;
+      await this.process.sleep(backoffMs);
+      const connection = await this.ensureConnection();
+      if (connection === null || isDone()) continue;
+      if (result?.code === grpcCodes.deadlineExceeded)
+        cluster.checkers.etcdChecker.counts.repeatedAtDeadline++;
+      result = await attempt(connection, { deadlineMs, doneAtMs });
+    }
+    return result;
+  }
+
+  #callOnce<Name extends MethodName>(
+    connection: GrpcClientConnection,
+    { deadlineMs, doneAtMs }: CallContext,
+    name: Name,
+    request: Init<RequestOf<Name>>,
+    expectedErrorCode?: number,
+  ): Promise<CallResult<Name>> {
+    const { nowMs } = this.cluster.world;
+    const metadata = {
+      requiresLeader: this.prng.below(4) === 0,
+      timeoutMs: Math.max(0, deadlineMs - nowMs),
+    };
     return new Promise((resolve) => {
-      const timer = this.process.after(timeoutMs, () => connection.close());
+      const timer = this.process.after(doneAtMs - nowMs, () => connection.close());
       let response: ResponseOf<Name> | null = null;
       const onMessage = (received: ResponseOf<Name>): void => {
         response = received;
@@ -131,15 +196,15 @@ export class EtcdClient {
         if (isFailure && status.code !== expectedErrorCode && classifyError(status) !== 'answered')
           this.disconnect();
       };
-      connection
-        .openCall(name, this.prng.below(4) === 0, { onMessage, onEnded })
-        .send(request, true);
+      connection.openCall(name, metadata, { onMessage, onEnded }).send(request, true);
     });
   }
 }
 
 /** @throws Violation for an error that no fault justifies. */
-export function classifyError({ code, message }: EtcdError): RequestRecord['outcome'] {
+export function classifyError(error: EtcdError): RequestRecord['outcome'] {
+  const { code, message } = error;
+  if (isAlwaysRepeated(error)) return 'failed';
   if (message === etcdErrors.timedOut.message) return 'unknown';
   if (code === grpcCodes.unavailable || code === grpcCodes.resourceExhausted) return 'failed';
   if (code === grpcCodes.outOfRange || code === grpcCodes.notFound) return 'answered';

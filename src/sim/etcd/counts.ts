@@ -24,6 +24,10 @@ export const etcdCoverageMinimums = {
   unknownApplied: 2000,
   /** Requests that were reported as having no effect. */
   failed: 2000,
+  /** Calls that the client repeated because the node's deadline passed before its own timer fired. */
+  repeatedAtDeadline: 100,
+  /** Writes that the node reported as unknown while the client's timer was late. */
+  unknownAtDeadline: 100,
   compactions: 500,
   automaticCompactions: 1000,
   events: 15_000,

@@ -5,6 +5,7 @@ import {
   decodeProtobuf,
   type EtcdError,
   encodeProtobuf,
+  grpcCodes,
   type Init,
   type Method,
   type MethodName,
@@ -12,7 +13,13 @@ import {
   type RequestOf,
   type ResponseOf,
 } from '../../protocol/etcd/index.ts';
-import { encodeField, frameFlags, frameTypes, HpackDecoder } from '../../protocol/http2/index.ts';
+import {
+  encodeField,
+  frameFlags,
+  frameTypes,
+  HpackDecoder,
+  http2Errors,
+} from '../../protocol/http2/index.ts';
 import { Violation } from '../witness.ts';
 
 export type CallEvents<Name extends MethodName> = {
@@ -24,6 +31,22 @@ export type CallEvents<Name extends MethodName> = {
 export type ClientCall<Name extends MethodName> = {
   readonly send: (request: Init<RequestOf<Name>>, isLast?: boolean) => void;
 };
+
+export type CallMetadata = { readonly requiresLeader: boolean; readonly timeoutMs?: number };
+
+/** The status of a call that the server has refused, or has excluded in a GOAWAY. */
+export const unprocessedStatus: EtcdError = {
+  code: grpcCodes.unavailable,
+  message: 'the server has not processed the stream',
+};
+
+const statusByResetCode = new Map<number, EtcdError>([
+  [http2Errors.refusedStream, unprocessedStatus],
+  [
+    http2Errors.cancel,
+    { code: grpcCodes.canceled, message: 'the server has cancelled the stream' },
+  ],
+]);
 
 type OpenCall = {
   readonly method: Method;
@@ -64,7 +87,7 @@ export class GrpcClientConnection {
 
   openCall<Name extends MethodName>(
     name: Name,
-    requiresLeader: boolean,
+    { requiresLeader, timeoutMs }: CallMetadata,
     events: CallEvents<Name>,
   ): ClientCall<Name> {
     const method: Method = methods[name];
@@ -74,6 +97,7 @@ export class GrpcClientConnection {
     const fields = Object.entries({
       ...{ ':method': 'POST', ':scheme': 'http', ':path': method.path },
       ...{ 'content-type': 'application/grpc', ...(requiresLeader && { hasleader: 'true' }) },
+      ...(timeoutMs !== undefined && { 'grpc-timeout': `${Math.round(timeoutMs * 1000)}u` }),
     });
     const block = concatBytes(fields.map(([field, value]) => encodeField(field, value)));
     let head = encodeFrame(frameTypes.headers, frameFlags.endHeaders, id, block);
@@ -117,7 +141,7 @@ export class GrpcClientConnection {
       case frameTypes.headers:
         return this.#onHeaders(id, payload);
       case frameTypes.reset:
-        return this.#endCall(id, null);
+        return this.#endCall(id, statusByResetCode.get(readUint32(payload, 0)) ?? null);
       case frameTypes.settings:
       case frameTypes.ping: {
         const echo = type === frameTypes.ping ? payload : noBytes;
@@ -126,6 +150,8 @@ export class GrpcClientConnection {
       }
       case frameTypes.goAway:
         this.isUsable = false;
+        for (const open of this.#calls.keys())
+          if (open > readUint32(payload, 0)) this.#endCall(open, unprocessedStatus);
         if (readUint32(payload, 4) === 0) return;
         throw new Violation(
           'etcdWire',

@@ -58,13 +58,17 @@ class SimWatchStream {
   ) {
     this.#client = client;
     this.#lastResponseAtMs = client.cluster.world.nowMs;
-    this.#call = connection.openCall('watch', client.prng.below(2) === 0, {
-      onMessage: (response) => this.#onResponse(response),
-      onEnded: (status) => {
-        this.#isEnded = true;
-        if (status !== null) classifyError(status);
+    this.#call = connection.openCall(
+      'watch',
+      { requiresLeader: client.prng.below(2) === 0 },
+      {
+        onMessage: (response) => this.#onResponse(response),
+        onEnded: (status) => {
+          this.#isEnded = true;
+          if (status !== null) classifyError(status);
+        },
       },
-    });
+    );
     for (const cursor of cursors) this.#createWatch(cursor);
   }
 
