@@ -27,6 +27,7 @@ import {
 import {
   cancelledError,
   deadlineError,
+  getUnknownOutcomeError,
   isLoginError,
   isTransientError,
   toEtcdError,
@@ -412,9 +413,8 @@ export class EtcdCall<Response> implements CallInput {
 
   fail(error: EtcdError | ClusterError): void {
     if (!this.#markEndedAndCleanUp()) return;
-    if (this.#mustReportUnknownOutcome(error)) this.#releaseAndEndStream(etcdErrors.timedOut);
-    else
-      this.#releaseAndEndStream(error instanceof ClusterError ? this.#toClientError(error) : error);
+    const status = error instanceof ClusterError ? this.#toClientError(error) : error;
+    this.#releaseAndEndStream(this.#toFinalStatus(status, error instanceof ClusterError));
   }
 
   get requestLimits(): EtcdRequestLimits {
@@ -467,10 +467,11 @@ export class EtcdCall<Response> implements CallInput {
    * Once a write may have taken effect, the call must not end with an error that denies this or makes
    * a client repeat the call. Like etcd, it ends with `request timed out` instead.
    */
-  #mustReportUnknownOutcome(error: EtcdError | ClusterError): boolean {
-    if (this.#possiblyAppliedWriteCount === 0) return false;
-    if (error instanceof ClusterError || isLoginError(error)) return true;
-    return isTransientError(error) && !this.isQueued;
+  #toFinalStatus(status: EtcdError, isNodeFailure = false): EtcdError {
+    if (this.#possiblyAppliedWriteCount === 0) return status;
+    const isMisleading =
+      isLoginError(status) || (!this.isQueued && (isNodeFailure || isTransientError(status)));
+    return isMisleading ? getUnknownOutcomeError(this.handler.method.name) : status;
   }
 
   #toClientError(error: Parameters<typeof toEtcdError>[0]): EtcdError {
@@ -507,7 +508,6 @@ export class EtcdCall<Response> implements CallInput {
     if (this.#hasReservedMemory) this.#owner.admittedCallCount -= 1;
     this.#stats.recordEnd(error, this.#owner.context.clock.now() - this.startedAtMs);
     // A cancelled call can still have a client, such as one whose node is stopping.
-    const isUnknown = error === cancelledError && this.#mustReportUnknownOutcome(error);
-    this.#stream.end(isUnknown ? etcdErrors.timedOut : error);
+    this.#stream.end(error === cancelledError ? this.#toFinalStatus(error) : error);
   }
 }

@@ -1,5 +1,10 @@
 import { type ClusterError, limits } from '../../../base/index.ts';
-import { type EtcdError, etcdErrors, grpcCodes } from '../../../protocol/etcd/index.ts';
+import {
+  type EtcdError,
+  etcdErrors,
+  grpcCodes,
+  type MethodName,
+} from '../../../protocol/etcd/index.ts';
 
 /** Creates the error for a call that had no effect and may succeed later or on another node. */
 const unavailable = (reason: string): EtcdError => ({
@@ -66,6 +71,22 @@ export const isTransientError = ({ code }: EtcdError): boolean =>
 /** After these errors, etcd's clients log in and repeat any call. */
 export const isLoginError = (error: EtcdError): boolean =>
   error === etcdErrors.invalidToken || error === etcdErrors.userNameEmpty;
+
+/** jetcd or the Go client repeat these after `unavailable`, but etcd times them out with `unknown`. */
+const unrepeatedMethods: readonly MethodName[] = [
+  'lock',
+  'unlock',
+  'campaign',
+  'proclaim',
+  'resign',
+  'moveLeader',
+];
+
+/** Returns the error for a call whose write may have taken effect. */
+export const getUnknownOutcomeError = (method: MethodName): EtcdError =>
+  unrepeatedMethods.includes(method)
+    ? { ...etcdErrors.timedOut, code: grpcCodes.unknown }
+    : etcdErrors.timedOut;
 
 /** Returns the etcd error that tells a client the same as `error`. */
 export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effect'>): EtcdError {

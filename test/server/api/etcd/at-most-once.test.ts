@@ -38,6 +38,9 @@ const writes = [
   ['memberAdd', { peerUrls: ['http://127.0.0.1:1'] }],
 ];
 
+/** etcd fails these with code 2, and jetcd would repeat them after code 14. */
+const lockAndElectionMethods = ['lock', 'unlock', 'campaign', 'proclaim', 'resign'];
+
 function start(deps = {}) {
   const node = new FakeNode();
   node.found(6);
@@ -65,7 +68,8 @@ describe.each(writes)('%s %o', (method, request) => {
     await setImmediate();
     expect(fake.node.heldWrites).toHaveLength(1);
     endings[ending](fake, call);
-    expect([call.code, call.status]).toEqual([14, 'request timed out']);
+    const code = lockAndElectionMethods.includes(method) ? 2 : 14;
+    expect([call.code, call.status]).toEqual([code, 'request timed out']);
   });
 
   test('is not proposed if its deadline has passed', async () => {
@@ -130,6 +134,13 @@ describe('a lock that waits for its turn', () => {
       expect([call.code, [...fake.state.keys].map((kv) => kv.key)]).toEqual([4, ['l/a']]);
     },
   );
+
+  test('ends with code 14 when the node stops, so that a retry keeps its place', () => {
+    const fake = start();
+    const [, waiter] = [10n, 11n].map((lease) => fake.call('lock', { name: 'l', lease }));
+    fake.etcd.close();
+    expect([waiter.code, waiter.status]).toEqual([14, 'server stopped']);
+  });
 
   test('does not ask the client to log in and repeat it', () => {
     const fake = start({ secrets: { rw: 'operator', ro: '' } });

@@ -4,7 +4,7 @@ import { etcdErrors } from '../../../../src/protocol/etcd/index.ts';
 import { OperatorCall } from '../../../../src/server/api/etcd/cluster/operator-call.ts';
 import { allocateInitialMembers } from '../../../../src/server/daemon/index.ts';
 import { Node } from '../../../../src/server/node/node.ts';
-import { until } from '../../../support/until.ts';
+import { eventually, until } from '../../../support/until.ts';
 import { EtcdNode, type GrpcClient, startEtcdCluster } from './support.ts';
 
 const fails = (call: Promise<unknown>, error: object) => expect(call).rejects.toMatchObject(error);
@@ -197,6 +197,17 @@ test('a removed leader exits, and its address stays out until it is added again'
   const { member } = await client.call('memberAdd', { peerUrls: [`http://${address}`] });
   const again = (await restart()).grpc();
   await until(async () => (await ownId(again)) === member.id);
+});
+
+test('S4: a transfer of leadership that reaches its deadline has an unknown outcome', async () => {
+  const first = await start();
+  const { client, id } = await addNode(first, false);
+  await until(async () => !(await client.call('status')).isLearner);
+  const spy = vi.spyOn(Node.prototype, 'transferLeadership').mockReturnValue(new Promise(() => {}));
+  onTestFinished(() => spy.mockRestore());
+  const move = () => first.grpc().call('moveLeader', { targetId: id }, { 'grpc-timeout': '200m' });
+  // On a slow machine, the deadline can pass before the transfer starts.
+  await eventually(() => fails(move(), { code: 2, message: etcdErrors.timedOut.message }));
 });
 
 test('with one of three voters down, only that one can be removed', async () => {
