@@ -25,9 +25,9 @@ export const etcdCoverageMinimums = {
   /** Requests that were reported as having no effect. */
   failed: 2000,
   /** Calls that the client repeated because the node's deadline passed before its own timer fired. */
-  repeatedAtDeadline: 100,
-  /** Writes that the node reported as unknown while the client's timer was late. */
-  unknownAtDeadline: 100,
+  repeatedAtDeadline: 600,
+  /** Calls that the node reported as unknown while the client's timer was late. */
+  unknownAtDeadline: 600,
   compactions: 500,
   automaticCompactions: 1000,
   events: 15_000,
