@@ -54,6 +54,7 @@ const names = readdirSync(directory, { withFileTypes: true })
  */
 const excludedFromAll: ReadonlySet<string> = new Set([
   'artefacts',
+  'at-most-once',
   'containers',
   'embedded',
   'etcd-clients',

@@ -1,18 +1,15 @@
 import { Resolver } from 'node:dns/promises';
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { CannotRun } from '../support/cannot-run.ts';
 import { EtcdVoters } from '../support/etcd-voters.ts';
-import { freePorts, type Scratch, top } from '../support/processes.ts';
+import { buildGoProgram } from '../support/go.ts';
+import { freePorts, type Scratch } from '../support/processes.ts';
 import { findProgram, Program } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { pause, until } from '../support/wait.ts';
 
-/** Where Debian installs Go libraries. */
-const goPath = '/usr/share/gocode';
-const goPackages = "Debian's golang-go and golang-etcd-server-dev";
 const downMs = 1500;
 
 /** A running program that reads its configuration from etcd keys. */
@@ -25,7 +22,7 @@ type Consumer = {
 export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
   const coredns = findProgram('coredns', "conda-forge's coredns");
   const traefik = findProgram('traefik', "conda-forge's traefik");
-  const concurrency = await buildGoProgram(scratch);
+  const concurrency = await buildGoProgram(scratch, 'firedrills/etcd-clients/concurrency.go');
   const voters = await EtcdVoters.start(scratch, reporter);
   const consumers = [
     await startCoreDns(scratch, voters, coredns),
@@ -55,18 +52,6 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
   );
   await go.stop('SIGTERM');
   reporter.result(`Go client: ${/^done: (.*)$/m.exec(await go.finish())?.[1]}`);
-}
-
-async function buildGoProgram(scratch: Scratch): Promise<string> {
-  const go = findProgram('go', goPackages);
-  if (!existsSync(join(goPath, 'src/go.etcd.io/etcd/clientv3'))) {
-    throw new CannotRun(`needs etcd's Go client: install ${goPackages}`);
-  }
-  const program = join(scratch.folder, 'concurrency');
-  const source = join(top, 'firedrills/etcd-clients/concurrency.go');
-  const env = { ...process.env, GOPATH: goPath, GO111MODULE: 'off', CGO_ENABLED: '0' };
-  await new Program(scratch, 'go-build', [go, 'build', '-o', program, source], { env }).finish();
-  return program;
 }
 
 async function startCoreDns(scratch: Scratch, voters: EtcdVoters, path: string): Promise<Consumer> {
