@@ -30,7 +30,7 @@ import {
   type DeleteOptions,
   parseSetArguments,
   parseWriteArguments,
-  type SetOptions,
+  type SetTerms,
 } from './arguments/write-arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { ClientComponents } from './components.ts';
@@ -219,7 +219,7 @@ export class Namespace {
   set(
     path: string,
     body: Uint8Array | string,
-    terms?: SetOptions | number,
+    terms?: SetTerms | number,
     options?: LeaseOptions,
   ): Promise<number>;
   // This overload also accepts a numeric guard, so that a user's implementation with only this
@@ -233,7 +233,7 @@ export class Namespace {
   async set(
     path: string,
     body: Uint8Array | string,
-    ...terms: [(SetOptions | number)?, LeaseOptions?]
+    ...terms: [(SetTerms | number)?, LeaseOptions?]
   ): Promise<number> {
     const action = `Cannot set ${checkString(path, 'path')}`;
     const bytes = copyBody(body);
@@ -269,7 +269,7 @@ export class Namespace {
    *
    * @throws The same errors as `set`; `TypeError` if the value has no JSON form.
    */
-  async setJson(path: string, value: unknown, options: SetOptions = {}): Promise<number> {
+  async setJson(path: string, value: unknown, options: SetTerms = {}): Promise<number> {
     const text = JSON.stringify(value) as string | undefined;
     if (text !== undefined) return this.set(path, text, options);
     const action = `Cannot set ${checkString(path, 'path')}`;

@@ -31,12 +31,17 @@ export type SetOptions = LeaseOptions &
     readonly ifAbsent?: boolean;
     /**
      * Deletes the file after this time, such as `'30s'` or `'10m'`, unless it is written again. The
-     * file outlives the client. From 1 s to 24 h.
+     * file outlives the client. From 1 s to 24 h. `set` accepts only a string, but your own
+     * options may extend this type with another `ttl`.
      */
-    readonly ttl?: string;
+    // oxlint-disable-next-line typescript/no-explicit-any -- Programs of 0.4.0 intersect it with a number, and those of 0.5.0 read a string.
+    readonly ttl?: any;
     /** Like `ttl`, in milliseconds. */
     readonly ttlMs?: number;
   };
+
+/** `SetOptions` as `set` accepts them. */
+export type SetTerms = Omit<SetOptions, 'ttl'> & { readonly ttl?: string };
 
 /** The options of `Namespace.delete`. */
 export type DeleteOptions = CallOptions & Condition;
