@@ -86,8 +86,8 @@ export const importTree: Subcommand = {
   ],
   summary: 'write the keys of a JSON, YAML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
-become directories, and so do lists, with the names 0, 1 and so on. A list replaces a directory that has only such
-names, without a gap, if 0 is the oldest. In a .env file, DB__HOST stands for DB/HOST.
+become directories, and so do lists, with the names 0, 1 and so on. A list replaces the previous list, but files whose
+numbers may be ids stay, with a warning. In a .env file, DB__HOST stands for DB/HOST.
 The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
 its own paths.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
@@ -129,12 +129,12 @@ another client writes an affected file meanwhile.`,
     });
     if (mergedLists.length > 0) {
       printNotice(
-        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, whose files may not be a list: their names are not 0 to n, or item 0 is newer than others; only --prune deletes the other files there`,
+        `doozer: warning: the input has a list for ${formatNames(mergedLists)}, but the numbers there may be ids rather than the items of an earlier list; only --prune deletes the other files there`,
       );
     }
     if (replacedLists.length > 0) {
       printNotice(
-        `doozer: the input has a list for ${formatNames(replacedLists)}, whose names are 0 to n; it replaces those items, even without --prune`,
+        `doozer: the input has a list for ${formatNames(replacedLists)}, which holds an earlier list; it replaces those items, even without --prune`,
       );
     }
     const steps = changes.map(toStep);

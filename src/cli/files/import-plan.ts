@@ -3,8 +3,9 @@ import type { ChangeSize, Client } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
+import { readListHistory } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
-import { StoredLists } from './stored-lists.ts';
+import { type ListHistory, StoredLists } from './stored-lists.ts';
 
 export type ImportChange = {
   readonly path: string;
@@ -46,20 +47,21 @@ type ImportPlan = {
 export async function planImport(
   client: Client,
   directory: string,
-  { files, listPaths }: DocumentContents,
+  input: DocumentContents,
   { isDryRun, prunes }: { readonly isDryRun: boolean; readonly prunes: boolean },
 ): Promise<ImportPlan> {
   if ((await client.stat(directory))?.kind === 'file')
     throw obstacleError(directory, 'delete it or import elsewhere');
+  const { files } = input;
   const writes = new Map<string, ImportChange>();
   for (const [path, body] of files)
     writes.set(path, { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 });
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
-  const lists = new StoredLists(listPaths);
+  const lists = new StoredLists(input);
   const surplusByList = new Map<string, ImportChange[]>();
   for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
-    const { body: stored, created, lease, path, revision: existingRevision } = file;
+    const { body: stored, lease, path, revision: existingRevision } = file;
     const body = files.get(path) ?? null;
     const change = {
       path,
@@ -68,7 +70,7 @@ export async function planImport(
       previousBody: isDryRun ? stored : null,
       previousBytes: stored.length,
     };
-    const list = lease === 0 && !prunes ? lists.add(path, created) : null;
+    const list = lease === 0 && !prunes ? lists.add(path, file) : null;
     if (body === null) {
       others.add(path);
       if (lease === 0 && prunes) deletions.set(path, change);
@@ -81,9 +83,14 @@ export async function planImport(
   }
   const mergedLists: string[] = [];
   const replacedLists: string[] = [];
+  let history: Promise<ListHistory> | undefined;
+  const readHistory = (): Promise<ListHistory> => {
+    history ??= readListHistory(client, directory, lists);
+    return history;
+  };
   for (const [list, surplus] of surplusByList) {
     const paths = surplus.map(({ path }) => path);
-    if (!lists.isEarlierList(list, paths)) mergedLists.push(list);
+    if (!(await lists.isEarlierList(list, paths, readHistory))) mergedLists.push(list);
     else {
       replacedLists.push(list);
       for (const change of surplus) deletions.set(change.path, change);

@@ -26,8 +26,8 @@ export type DocumentReadOptions = {
 export type DocumentContents = {
   /** The bodies by path. */
   readonly files: ReadonlyMap<string, Uint8Array>;
-  /** The paths of the lists, including empty ones. */
-  readonly listPaths: ReadonlySet<string>;
+  /** The number of items in each list, including empty items and empty lists. */
+  readonly lengthByListPath: ReadonlyMap<string, number>;
   /** The directories that may only repeat the prefix of a Consul export, such as `/copy/app`. */
   readonly nestedDirectories: readonly string[];
   readonly warnings: readonly string[];
@@ -54,7 +54,7 @@ function describeInvalidKey(key: string): string {
 /** Every method that takes an offset in the text throws an InputError for a mistake there. */
 export class DocumentCollector implements DocumentContents {
   readonly files = new Map<string, Uint8Array>();
-  readonly listPaths = new Set<string>();
+  readonly lengthByListPath = new Map<string, number>();
   nestedDirectories: readonly string[] = [];
   readonly warnings: string[] = [];
   likelyMistake: string | null = null;
@@ -139,8 +139,8 @@ export class DocumentCollector implements DocumentContents {
     return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${valueBytesMaxAt(path)}`;
   }
 
-  recordListPath(name: string): void {
-    this.listPaths.add(`${this.pathPrefix}${name}`);
+  recordList(name: string, length: number): void {
+    this.lengthByListPath.set(`${this.pathPrefix}${name}`, length);
   }
 
   /** Returns the only document, or the one that the user chose. The caller omits empty ones. */

@@ -31,7 +31,7 @@ export function parseJson(text: string, collector: DocumentCollector): void {
         node.type === 'string' ? node.value : text.slice(node.offset, node.offset + node.length);
       collector.add({ name, body: encodeText(value, node.offset) }, offset);
     } else {
-      if (node.type === 'array') collector.recordListPath(name);
+      if (node.type === 'array') collector.recordList(name, children.length);
       for (const [index, child] of children.entries()) {
         const [key, value = child] = child.type === 'property' ? (child.children ?? []) : [];
         visit(

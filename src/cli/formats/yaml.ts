@@ -86,7 +86,7 @@ function parse(text: string, collector: DocumentCollector): void {
       const decode = node.tag?.endsWith(':binary') ? decodeBase64 : encodeText;
       return collector.add({ name, body: decode(String(node.value), offset) }, offset);
     }
-    if (isSeq(node)) collector.recordListPath(name);
+    if (isSeq(node)) collector.recordList(name, node.items.length);
     const children = reader.children(node);
     const [only] = children;
     if (children.length === 1 && only?.key === base64Key && isScalar(only.value) && name !== '') {

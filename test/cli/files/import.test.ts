@@ -2,7 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { parseEnv } from 'node:util';
 import { parse as parseDotenv } from 'dotenv';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { ClusterError } from '../../../src/base/index.ts';
 import {
   type FormatName,
   formatOfFile,
@@ -10,6 +11,7 @@ import {
   readDocument,
 } from '../../../src/cli/formats/document.ts';
 import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers.ts';
+import { Admin } from '../../../src/client/admin.ts';
 import { anyText } from '../../support/any-text.ts';
 import { scale } from '../../support/scale.ts';
 import { numbered, useRealNode } from '../real-node.ts';
@@ -270,6 +272,83 @@ describe('doozer export and import', () => {
     for (const repeated of [input, input, 'a: []'])
       expect((await run('import /ids', repeated)).errors).toContain('has a list for /ids/a,');
     expect(await read('/ids')).toMatchObject(records);
+  });
+
+  const [a, b, c] = [{ host: 'a' }, { host: 'b' }, { host: 'c' }];
+  const importList = (servers) => run('import /shorter', JSON.stringify({ servers }));
+
+  /** The last column is true if the files alone show that they are a list. */
+  it.each([
+    [[[{}, a, b]], [{}, a], true],
+    [[[a, [], b]], [c, []], true],
+    [[[{}, a, b]], [c, a], true],
+    [
+      [
+        [{ old: 'x' }, a, b],
+        [c, a, b],
+      ],
+      [c, a],
+      true,
+    ],
+    [
+      [
+        [{}, a],
+        [{}, a, b],
+      ],
+      [{}, a],
+      true,
+    ],
+    [[[{}, a, b]], [{}, c], false],
+    [[[a, {}, b]], [a], false],
+    [
+      [
+        [{ old: 'x' }, b],
+        [a, b],
+      ],
+      [a],
+      false,
+    ],
+  ])('after the imports %j, leaves only %j', async (earlier, servers, needsNoHistory) => {
+    await client().deleteTree('/shorter');
+    for (const list of earlier) await importList(list);
+    if (needsNoHistory) {
+      const error = new ClusterError('ERR_UNKNOWN_VERB', 'no history');
+      const spy = vi.spyOn(Admin.prototype, 'history').mockRejectedValue(error);
+      onTestFinished(() => spy.mockRestore());
+    }
+    expect((await importList(servers)).errors).not.toContain('may be ids');
+    expect(await read('/shorter')).toEqual(await parse(JSON.stringify({ servers }), 'json'));
+  });
+
+  it.each([
+    [
+      [{}, c],
+      ['1/host', '2/host'],
+    ],
+    [[{}], ['1/host', '2/host']],
+    [
+      [a, b],
+      ['1/host', '2/host', '3/host'],
+    ],
+    [[a, b], ['1/email']],
+    [
+      [a, { host: 'record', port: '1' }],
+      ['1/host', '2/host'],
+    ],
+    [[{ host: 'record' }], ['0/host', '1001/host']],
+  ])('keeps the records when %j is imported repeatedly over %j', async (servers, names) => {
+    await client().deleteTree('/shorter');
+    for (const name of names) await run(`put /shorter/servers/${name} record`);
+    for (const _ of [1, 2]) expect((await importList(servers)).errors).toContain('may be ids');
+    expect(Object.keys(await read('/shorter/servers'))).toEqual(expect.arrayContaining(names));
+  });
+
+  it('keeps ids that one command copied', async () => {
+    await client().deleteTree('/shorter');
+    await fill('/records', { '0/host': 'x', '5/host': 'y' });
+    await run('cp -r /records /shorter/servers');
+    await importList([a]);
+    expect(await read('/shorter/servers')).toEqual({ '0/host': 'a', '5/host': 'y' });
   });
 
   it('shortens a long list that was copied or has changed its keys', async () => {
