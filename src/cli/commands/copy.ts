@@ -123,13 +123,18 @@ async function transfer(
       ? `${directoryPrefix(target)}${path.slice(directoryPrefix(source).length)}`
       : target;
   const omitsClaims = isDirectory && !isMove;
-  const { existingRevisionByPath, targetPaths } = await checkTarget(context, source, target, {
-    omitsClaims,
-    toTargetPath,
-  });
+  const { existingRevisionByPath, hasLeases, targetPaths } = await checkTarget(
+    context,
+    source,
+    target,
+    {
+      omitsClaims,
+      toTargetPath,
+    },
+  );
   const change: IntendedChange =
     isMove && existingRevisionByPath.size === 0
-      ? { moved: { source, target } }
+      ? { moved: { source, target, hasLeases } }
       : {
           ...(isMove && { deletedGlob: `${directoryPrefix(source)}**` }),
           overwrittenPaths: targetPaths.filter((path) => existingRevisionByPath.has(path)),
@@ -197,6 +202,8 @@ async function checkTarget(
 ): Promise<{
   readonly targetPaths: readonly string[];
   readonly existingRevisionByPath: ReadonlyMap<string, number>;
+  /** True if a file of the source has a lease. */
+  readonly hasLeases: boolean;
 }> {
   if (directoryPrefix(target).startsWith(directoryPrefix(source))) {
     throw new CliError(
@@ -204,8 +211,9 @@ async function checkTarget(
     );
   }
   const client = await connect();
+  const sourceFiles = await listFiles(terminal, client, source);
   const wanted = new Set(
-    (await listFiles(terminal, client, source))
+    sourceFiles
       .filter((file) => !(omitsClaims && isClaim(file)))
       .map(({ path }) => toTargetPath(path)),
   );
@@ -228,7 +236,8 @@ async function checkTarget(
   }
   const [obstacle] = findBlockingFiles(new Set(existingRevisionByPath.keys()), wanted);
   if (obstacle !== undefined) throw obstacleError(obstacle, 'delete it or choose another target');
-  return { targetPaths: [...wanted], existingRevisionByPath };
+  const hasLeases = sourceFiles.some(({ lease }) => Boolean(lease));
+  return { targetPaths: [...wanted], existingRevisionByPath, hasLeases };
 }
 
 async function* readSource(

@@ -13,7 +13,11 @@ export type IntendedChange = {
   readonly overwrittenPaths?: readonly string[];
   readonly addedPaths?: readonly string[];
   /** A move to a target that did not exist. */
-  readonly moved?: { readonly source: string; readonly target: string };
+  readonly moved?: {
+    readonly source: string;
+    readonly target: string;
+    readonly hasLeases: boolean;
+  };
 };
 
 /** A command names at most this many paths. Beyond that, it names a common directory. */
@@ -33,11 +37,14 @@ export async function withUndo<T>(
     return work(() => undefined);
   const client = await context.connect();
   const revision = await client.revision();
-  const id = client.admin.getChangeId();
+  // An undo would not move back the files with a lease.
+  const id = moved?.hasLeases ? null : client.admin.getChangeId();
+  // Scripts run the hint of a move as it is, because it was a `mv` in release 0.4.0.
+  const confirmation = moved ? ['--yes'] : [];
   const words =
     id === null
       ? listWordsWithoutId(change, revision)
-      : ['undo', ...addScopes(context, change), '--change', id];
+      : ['undo', ...addScopes(context, change), ...confirmation, '--change', id];
   const command = formatDoozerCommand(context, ...words);
   const printUndo = (): void => context.printNotice(`doozer: to undo this, run: ${command}`);
   printUndo();

@@ -1,32 +1,19 @@
 // A plan without changes is a success only if the files already are as the user wants them.
 import { formatFileCount } from '../files/listing.ts';
-import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import type { UndoPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
-/** @throws CliError with advice, if the user probably meant something that the plan does not do. */
-export function checkEmptyPlan(
-  context: CommandContext,
-  { change, selection }: UndoRequest,
-  plan: UndoPlan,
-): void {
+/** @throws CliError with advice, if the plan skips all that the user asked for. */
+export function checkEmptyPlan({ change }: UndoRequest, plan: UndoPlan): void {
   checkNoneBlockedByLease(plan);
-  if (plan.unchangedCount > 0) return;
-  const { changedLater, createdLater } = plan.skippedPaths;
-  const list = formatDoozerCommand(context, 'undo', ...selection.words);
-  const fail = (reason: string): never => {
-    throw new CliError(`Error: nothing was undone, because ${reason}`, status.not);
-  };
-  if (createdLater.length > 0)
-    fail(`the deleted files did not exist yet at that time; choose their deletion from: ${list}`);
-  if (changedLater.length > 0)
-    fail(
-      `the files were changed again later; to discard those changes too, use --to${change === null ? ' without --deleted' : ''}`,
-    );
-  if (change !== null && plan.skippedCount > 0)
-    fail('an undo does not change files with a lease or the records of "doozer run"');
+  // With --to, every file of that state exists, although --deleted may leave it with a later value.
+  if (change === null || plan.unchangedCount > 0 || plan.skippedCount === 0) return;
+  const reason =
+    plan.skippedPaths.changedLater.length > 0
+      ? 'the files were changed again later; to discard those changes too, use --to'
+      : 'an undo does not change files with a lease or the records of "doozer run"';
+  throw new CliError(`Error: nothing was undone, because ${reason}`, status.not);
 }
 
 /** @throws CliError if a permanent file could not return. */

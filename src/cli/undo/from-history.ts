@@ -3,6 +3,7 @@ import { must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { ChangeMatcher, type WriteRecord } from '../../core/undo/index.ts';
 import type { PastChange } from '../../protocol/native/index.ts';
+import type { PastPoint } from '../backup/restore-point.ts';
 import { withProgress } from '../output/progress.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -51,13 +52,17 @@ async function createMatcher(
   { change, selection, target }: UndoRequest,
 ): Promise<((record: WriteRecord) => boolean) | null> {
   if (change === null) return null;
-  const matcher = new ChangeMatcher(change);
-  if (matcher.lastPreviewRevision > 0) {
-    const { changes } = await readHistory(source, selection.enclosingGlob, target, false);
+  const preview = async (start: PastPoint | null): Promise<ChangeMatcher> => {
+    const matcher = new ChangeMatcher(change);
+    if (matcher.lastPreviewRevision === 0) return matcher;
+    const { changes } = await readHistory(source, selection.enclosingGlob, start, false);
     for await (const record of changes) {
       if (record.revision > matcher.lastPreviewRevision) break;
       matcher.preview(record, selection.isListed(record.path));
     }
-  }
+    return matcher;
+  };
+  const ofRange = await preview(target);
+  const matcher = ofRange.needsEarlierRecords ? await preview(null) : ofRange;
   return (record) => matcher.matches(record);
 }

@@ -7,6 +7,7 @@ import {
   formatChangeName,
   formatRange,
   mayPredate,
+  type Span,
 } from '../../core/undo/index.ts';
 import { formatTimestamp, writtenByField } from '../../protocol/native/index.ts';
 import { allGiven } from '../arguments/flags.ts';
@@ -37,7 +38,7 @@ export async function listChanges(
   for await (const record of changes) if (selection.isListed(record.path)) grouper.add(record);
   grouper.finish();
   const shown = isJson ? all : selectNotable(all);
-  if (isJson) await terminal.write(all.map(toJsonLine).join(''));
+  if (isJson) await terminal.write(all.map(toJsonLines).join(''));
   else if (all.length > 0)
     await terminal.write(
       formatTable([['CHANGE', 'TIME', 'WHAT', 'WHERE', 'BY'], ...shown.map(toRow)]),
@@ -108,7 +109,7 @@ function selectNotable(all: readonly Change[]): Change[] {
 function withoutRepeats(changes: readonly Change[]): Change[] {
   const placesByDirectory = new Map<string, Set<string>>();
   const kept = changes.toReversed().filter((change) => {
-    const place = formatPlace(change);
+    const place = formatPlace(change, countFiles(change));
     const places = placesByDirectory.get(toDirectory(place)) ?? new Set();
     if (places.has(place) || places.size === shownPerDirectoryMax) return false;
     placesByDirectory.set(toDirectory(place), places.add(place));
@@ -119,8 +120,8 @@ function withoutRepeats(changes: readonly Change[]): Change[] {
 
 const toDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/') + 1);
 
-const formatPlace = (change: Change): string =>
-  countFiles(change) === 1 ? change.pathPrefix : toDirectory(change.pathPrefix);
+const formatPlace = ({ pathPrefix }: Span, fileCount: number): string =>
+  fileCount === 1 ? pathPrefix : toDirectory(pathPrefix);
 
 const isGuess = ({ id }: Change): boolean => id === null;
 
@@ -135,20 +136,28 @@ function toRow(change: Change): string[] {
     formatChangeName(change),
     by ? formatTimestamp(by.time) : '-',
     describeWrites(change),
-    formatPlace(change),
+    formatPlace(change, countFiles(change)),
     `${formatAuthor(by)}${isGuess(change) ? ' (guess)' : ''}`,
   ];
 }
 
-/** `change` is a range, which scripts for release 0.4.0 expect. */
-const toJsonLine = (change: Change): string =>
-  jsonLine({
-    change: formatRange(change),
-    event: change.writtenCount === 0 ? 'del' : 'set',
-    files: countFiles(change),
-    path: formatPlace(change),
-    ...writtenByField(change.first.by),
+/**
+ * Scripts for release 0.4.0 expect a range in `change`, and the event `del` for every deletion. A change
+ * that also writes therefore has a second line for its deletions.
+ */
+function toJsonLines(change: Change): string {
+  const { deletedCount, deletions, writtenCount } = change;
+  const toFields = (span: Span, event: string, fileCount: number) => ({
+    change: formatRange(span),
+    event,
+    files: fileCount,
+    path: formatPlace(span, fileCount),
+    ...writtenByField(span.first.by),
     id: formatChangeName(change),
     guess: isGuess(change),
-    deleted: change.deletedCount,
+    deleted: deletedCount,
   });
+  const line = jsonLine(toFields(change, writtenCount === 0 ? 'del' : 'set', countFiles(change)));
+  if (writtenCount === 0 || deletions === null) return line;
+  return line + jsonLine({ ...toFields(deletions, 'del', deletedCount), part: true });
+}

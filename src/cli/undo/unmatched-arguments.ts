@@ -23,12 +23,14 @@ export async function checkArguments(
 ): Promise<void> {
   const client = await context.connect();
   const problems: string[] = [];
-  let isEtcdMeant = false;
+  let [emptyCount, isEtcdMeant] = [0, false];
   for (const argument of plan.unchangedArguments) {
     const advice = await adviseOnEtcdKeys(client, argument, target, plan.changedEtcdTwins);
-    isEtcdMeant ||= advice !== null;
+    const isEmpty = change === null && !(await hasFiles(client, argument, target));
+    emptyCount += Number(isEmpty);
+    isEtcdMeant ||= isEmpty && advice !== null;
     if (advice !== null) problems.push(advice);
-    else if (change === null && !(await hasFiles(client, argument, target)))
+    else if (isEmpty)
       problems.push(
         `${formatShellCommand(argument.words)} selects no file, now or since that state; check its spelling, or choose an earlier state`,
       );
@@ -43,7 +45,7 @@ export async function checkArguments(
       `Error: ${reason}; ${problems[0] ?? `to list all changes, run: ${listAll}`}`,
     );
   }
-  const isAllWrong = isEtcdMeant || problems.length === selection.arguments.length;
+  const isAllWrong = isEtcdMeant || emptyCount === selection.arguments.length;
   if (isAllWrong && plan.changes.length + plan.unchangedCount === 0) {
     const explanation = `To list the changes to all files, run: ${listAll}`;
     throw new CliError(`Error: nothing was undone: ${problems.join('; ')}`, status.not, {

@@ -2,7 +2,6 @@
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { findUndoObstacle } from '../../client/index.ts';
 import { isCounterSetBack, isSupervisorRecord, isUndoable } from '../../core/undo/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError } from '../output/cli-error.ts';
@@ -17,7 +16,7 @@ const counterBytesMax = 20;
 /** What the history needs for a change, besides its path and values. */
 const eventBytes = 256;
 
-/** @throws CliError if the plan could lose data because its paths are too wide or too narrow. */
+/** @throws CliError if the plan could lose data because its paths select only a part of a change. */
 export async function warnAboutPlan(
   context: CommandContext,
   request: UndoRequest,
@@ -45,7 +44,7 @@ export async function warnAboutPlan(
   const loss = await describeMassDeletion(context, request, plan);
   if (loss !== null) warn(loss);
   for (const path of request.selection.pathsWithEmptyName)
-    warn(await checkEmptyName(context, path, plan));
+    warn(await describeEmptyName(context, path, plan));
 }
 
 const formatPaths = (paths: readonly string[]): string =>
@@ -128,28 +127,21 @@ async function describeMassDeletion(
   return `this deletes ${kept.size === 0 ? 'all' : 'most'} of the selected files (${deleted.size}), because they did not exist yet; ${advice}`;
 }
 
-async function checkEmptyName(
-  { connect, flags }: CommandContext,
+async function describeEmptyName(
+  { connect }: CommandContext,
   given: string,
   { changes }: UndoPlan,
 ): Promise<string> {
   const suspicion = `"${given}" ends in an empty name, as when a variable is not set`;
   const remedy = `If you mean all of it, write ${formatShellCommand([given.slice(0, -1)])}`;
-  const isUnattended = isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run');
-  if (!isUnattended || changes.every(({ current }) => current === null))
-    return `${suspicion}. ${remedy}`;
+  if (changes.every(({ current }) => current === null)) return `${suspicion}. ${remedy}`;
   const health = await (await connect()).admin.health();
   const bytes = changes.reduce(
     (sum, { current, past, path }) =>
       sum + eventBytes + path.length + (current?.body.length ?? 0) + (past?.body.length ?? 0),
     0,
   );
-  // Release 0.4.0 accepted such a path, and its nodes do not report what their history holds.
-  const obstacle = health.historyCapacity
-    ? await findUndoObstacle(health, async () => ({ files: changes.length, bytes }))
-    : null;
-  if (obstacle === null) return `${suspicion}. ${remedy}`;
-  throw new CliError(
-    `Error: ${suspicion}, and this undo could not be reversed: ${obstacle}; nothing was changed. ${remedy}`,
-  );
+  const obstacle = await findUndoObstacle(health, async () => ({ files: changes.length, bytes }));
+  const risk = obstacle === null ? '' : `, and this undo may not be reversible: ${obstacle}`;
+  return `${suspicion}${risk}. ${remedy}`;
 }

@@ -3,15 +3,21 @@ import { getRevisionBeforeChange } from '../../base/index.ts';
 import { commonPrefixLength } from '../paths/index.ts';
 import type { WriteRecord } from './record.ts';
 
-export type Change = {
-  /** `null` if the client gave none, so that the grouping is a guess. */
-  readonly id: string | null;
+/** Some writes, from the first to the last. */
+export type Span = {
   readonly first: WriteRecord;
   last: WriteRecord;
-  writtenCount: number;
-  deletedCount: number;
   /** The text with which all of its paths start. */
   pathPrefix: string;
+};
+
+export type Change = Span & {
+  /** `null` if the client gave none, so that the grouping is a guess. */
+  readonly id: string | null;
+  writtenCount: number;
+  deletedCount: number;
+  /** `null` if it deletes nothing. */
+  deletions: Span | null;
 };
 
 type Guess = { readonly change: Change; readonly paths: Set<string> };
@@ -19,7 +25,7 @@ type Guess = { readonly change: Change; readonly paths: Set<string> };
 /** A longer pause ends a guess. */
 const pauseMsMax = 2000;
 
-export const formatRange = ({ first, last }: Change): string =>
+export const formatRange = ({ first, last }: Span): string =>
   first.revision === last.revision ? `${first.revision}` : `${first.revision}-${last.revision}`;
 
 /** Returns the value for `doozer undo --change`. */
@@ -82,10 +88,11 @@ export class ChangeGrouper {
     const isId = typeof tag === 'string' && getRevisionBeforeChange(tag) < first.revision;
     const change = isId ? this.#findById(tag, first) : this.#guess(first, records);
     for (const record of records) {
-      change.last = record;
+      extend(change, record);
       change[record.kind === 'set' ? 'writtenCount' : 'deletedCount'] += 1;
-      const { pathPrefix } = change;
-      change.pathPrefix = pathPrefix.slice(0, commonPrefixLength(pathPrefix, record.path));
+      if (record.kind === 'set') continue;
+      change.deletions ??= openSpan(record);
+      extend(change.deletions, record);
     }
   }
 
@@ -108,10 +115,17 @@ export class ChangeGrouper {
 
   #open(id: string | null, first: WriteRecord): Change {
     const counts = { writtenCount: 0, deletedCount: 0 };
-    const change = { id, first, last: first, ...counts, pathPrefix: first.path };
+    const change = { id, ...openSpan(first), ...counts, deletions: null };
     this.#onOpened(change);
     return change;
   }
+}
+
+const openSpan = (first: WriteRecord): Span => ({ first, last: first, pathPrefix: first.path });
+
+function extend(span: Span, record: WriteRecord): void {
+  span.last = record;
+  span.pathPrefix = span.pathPrefix.slice(0, commonPrefixLength(span.pathPrefix, record.path));
 }
 
 /** A guess ends at a pause, at a file that it already has, and where a series of one kind ends. */

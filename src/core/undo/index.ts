@@ -11,6 +11,7 @@ export {
   isInChange,
   isUndoable,
   mayPredate,
+  type Span,
   toSenderKey,
 } from './grouper.ts';
 export {

@@ -212,6 +212,48 @@ describe('changes', () => {
     expect(await read(dir)).toEqual({ 'a/x': '1' });
   });
 
+  it('prints a hint for a move that needs no confirmation, also for files with a lease', async () => {
+    await fill(dir, { 'a/x': '1' });
+    const moveAndReturn = async () => {
+      const { errors } = await run(`mv ${dir}/a ${dir}/b`);
+      expect((await run(/run: doozer (.*)/.exec(errors)[1])).status).toBe(0);
+    };
+    await moveAndReturn();
+    expect(await read(dir)).toEqual({ 'a/x': '1' });
+    await run(`put --ttl 1h ${dir}/a/leased 2`);
+    await moveAndReturn();
+    expect(await read(dir)).toEqual({ 'a/x': '1', 'a/leased': '2' });
+  });
+
+  it.each([
+    ['import DIR --prune', { 'a/x': '1', 'a/y': '2', new: '3' }],
+    ['mv DIR/a DIR/b', { 'a/x': '1', 'a/y': '2', 'b/x': '1', 'b/y': '2' }],
+  ])(
+    'lists the deletions of "%s" too, and undoes only them by their range',
+    async (line, files) => {
+      await fill(dir, { 'a/x': '1', 'a/y': '2' });
+      await run(line.replaceAll('DIR', dir), 'new: 3');
+      const [whole, part] = (await list(dir)).slice(-2);
+      expect(whole).toMatchObject({ event: 'set', deleted: 2 });
+      expect(part).toMatchObject({
+        event: 'del',
+        files: 2,
+        path: `${dir}/a/`,
+        id: whole.id,
+        part: true,
+      });
+      await run(`undo ${dir} --change ${part.change} --yes`);
+      expect(await read(dir)).toEqual(files);
+    },
+  );
+
+  it('undoes the writes too by the range of a change that starts with a deletion', async () => {
+    await fill(dir, { a: '1', c: '1' });
+    await run('txn', `then\ndel ${dir}/a\nset ${dir}/b "2"\ndel ${dir}/c\n`);
+    await run(`undo ${dir} --change ${(await list(dir)).at(-2).change} --yes`);
+    expect(await read(dir)).toEqual({ a: '1', c: '1' });
+  });
+
   it('guesses per connection, and never divides a transaction', async () => {
     const other = await connect(address());
     onTestFinished(() => other.close());
@@ -284,7 +326,7 @@ describe('mistakes', () => {
 
   it('fails for a mistyped path, and for the name of an etcd key', async () => {
     await client().set(`/etcd${dir}/key=`, '1');
-    const undo = await start({ a: '1' });
+    const undo = await start({});
     await client().delete(`/etcd${dir}/key=`);
     expect(await run(`${undo.replace(dir, `${dir}x`)} --yes`)).toMatchObject({
       status: 1,
@@ -295,6 +337,30 @@ describe('mistakes', () => {
       errors: expect.stringContaining(`--etcd-prefix ${dir}`),
     });
   });
+
+  it('only warns about etcd keys that have the name of unchanged files', async () => {
+    const undo = await start({ a: '1' });
+    await client().set(`/etcd${dir}/key=`, '1');
+    expect(await run(`${undo} --yes`)).toMatchObject({
+      status: 0,
+      errors: expect.stringMatching(`warning: .*--etcd-prefix ${dir}`),
+    });
+  });
+
+  it.each([
+    ['temporary', ['put DIR/temporary x', 'rm DIR/temporary'], 'does not restore 1 file'],
+    ['recreated', ['rm DIR/a', 'put DIR/a 2'], '--deleted ignores 1 file'],
+  ])(
+    'succeeds with --deleted and warns, if a %s file leaves nothing missing',
+    async (_, lines, warning) => {
+      const undo = await start({ a: '1' });
+      for (const line of lines) await run(line.replace('DIR', dir));
+      expect(await run(`${undo} --deleted --yes`)).toMatchObject({
+        status: 0,
+        errors: expect.stringContaining(warning),
+      });
+    },
+  );
 
   it('restores a permanent file that a write with a lease replaced', async () => {
     for (const target of ['to', 'change']) {
@@ -363,17 +429,18 @@ describe('mistakes', () => {
     expect(errors).toContain('does not restore 1 file');
   });
 
-  it('refuses a trailing slash if it could not be reversed', async () => {
+  it('warns about a trailing slash, and says if the undo may not be reversible', async () => {
     const undo = (await start({ a: '1' })).replace(dir, `${dir}/`);
     await fill(dir, { a: '2' });
     const { health } = Admin.prototype;
     const spy = vi.spyOn(Admin.prototype, 'health').mockImplementation(async function () {
       return { ...(await health.call(this)), historyCapacity: { bytes: 10, changes: null } };
     });
-    expect((await run(`${undo} --yes`)).errors).toMatch(/empty name.*could not be reversed/);
+    expect((await run(`${undo} --yes`)).errors).toMatch(/empty name.*may not be reversible/);
     spy.mockRestore();
-    expect(await read(dir)).toEqual({ a: '2' });
-    expect((await run(`${undo} --yes`)).errors).toMatch(/warning: .* empty name/);
+    expect(await read(dir)).toEqual({ a: '1' });
+    await fill(dir, { a: '2' });
+    expect((await run(`${undo} --yes`)).errors).toMatch(/warning: .* variable is not set\. If/);
     expect(await read(dir)).toEqual({ a: '1' });
   });
 });
