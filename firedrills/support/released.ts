@@ -18,6 +18,7 @@ export const releases: readonly Release[] = [
   { version: '0.2.0', commit: 'aa046db', behaviourVersion: 3 },
   { version: '0.3.0', commit: '3ff663f', behaviourVersion: 4 },
   { version: '0.4.0', commit: 'b92d714', behaviourVersion: 5 },
+  { version: '0.5.0', commit: 'f467700', behaviourVersion: 6 },
 ];
 
 /**

@@ -44,7 +44,7 @@ it('0.3.0 and 0.4.0 refuse the backup of a new cluster', async () => {
   expect(await node.restore('0.4.0', 'refused-too')).toMatchObject(refused);
 });
 
-it('0.4.0 and this release refuse the next behaviour version, and leave no data directory', async () => {
+it('0.4.0, 0.5.0 and this release refuse the next behaviour version, and leave no data directory', async () => {
   const { copied, fakeCluster, store } = await createBackupFixture();
   fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
   await copied(1);
@@ -58,6 +58,7 @@ it('0.4.0 and this release refuse the next behaviour version, and leave no data 
   }
   for (const [version, reason] of [
     ['0.4.0', 'the restored state differs'],
+    ['0.5.0', 'starts behaviour version 7'],
     ['current', `starts behaviour version ${newestVersion + 1}`],
   ]) {
     const result = await sandbox.run(version, 'doozerd restore data -from store -c prod');

@@ -8,6 +8,9 @@ import type { Sandbox } from './support.ts';
 
 const allKeys = { key: btoa('\0'), range_end: btoa('\0') };
 
+const neverCompacted = ['users'];
+const compactedBeforeFirstEvent = ['successor', 'imported', 'mirror'];
+
 /** Parses the output of `etcdctl` into the gateway's form, in which all numbers are strings. */
 const parseEtcdctl = (json: string) =>
   JSON.parse(json.replace('{"type":1,', '{"type":"DELETE",').replace(/":(\d+)/g, '":"$1"'));
@@ -68,13 +71,28 @@ export class EtcdReader {
     const first = Number(expected[0].kv.mod_revision);
     expect(await this.#readEvents(first, revision)).toEqual(expected);
 
-    // This cluster has never compacted its history.
-    if (name === 'users') return;
-    const compacted = ['successor', 'imported'].includes(name) ? first - 1 : first;
+    if (neverCompacted.includes(name)) return;
+    const compacted = compactedBeforeFirstEvent.includes(name) ? first - 1 : first;
     await this.call('kv/range', { ...allKeys, count_only: true, revision: compacted });
     await expect(this.call('kv/range', { ...allKeys, revision: compacted - 1 })).rejects.toThrow(
       'has been compacted',
     );
+  }
+
+  /** Compares the roster with the output of `etcdctl member list`. */
+  async expectMembers(name: string): Promise<void> {
+    const { members } = await this.call('cluster/member/list', {});
+    const rows = members.map(({ ID, name = '', peerURLs, clientURLs = [], isLearner = false }) =>
+      [
+        BigInt(ID).toString(16),
+        name ? 'started' : 'unstarted',
+        name,
+        peerURLs,
+        clientURLs,
+        isLearner,
+      ].join(', '),
+    );
+    expect(rows.sort()).toEqual(this.#sandbox.lines(`expected-${name}-members.txt`).sort());
   }
 
   async #readEvents(first: number, last: number): Promise<object[]> {

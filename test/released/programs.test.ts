@@ -1,7 +1,7 @@
 // Programs written for a release keep working: they compile, and its library works across releases.
 // The commands are compared in scripts/.
 
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -14,19 +14,27 @@ const success = { code: 0, out: '', err: '' };
 const versions = releases.map(({ version }) => version);
 const sandbox = new Sandbox();
 
+function listSources(version) {
+  const { commit } = releases.find((release) => release.version === version);
+  return readdirSync(join(top, 'test/released', commit)).filter((name) => name.endsWith('.ts'));
+}
+const listCopies = (project, version) =>
+  listSources(version).map((name) => `${project}/${version}-${name}`);
+
 beforeAll(() => {
   for (const project of [...versions, 'current']) {
     sandbox.install(project);
     writeFileSync(sandbox.path(project, 'package.json'), '{ "type": "module" }');
   }
   for (const { commit, version } of releases) {
-    const source = join(top, 'test/released', commit, 'program.ts');
-    const { code } = transformSync(readFileSync(source, 'utf8'), {
+    const directory = join(top, 'test/released', commit);
+    const { code } = transformSync(readFileSync(join(directory, 'program.ts'), 'utf8'), {
       loader: 'ts',
       target: 'es2022',
     });
     for (const project of [version, 'current']) {
-      copyFileSync(source, sandbox.path(project, `${version}.ts`));
+      for (const name of listSources(version))
+        copyFileSync(join(directory, name), sandbox.path(project, `${version}-${name}`));
       writeFileSync(sandbox.path(project, `${version}.mjs`), code);
     }
   }
@@ -43,13 +51,13 @@ describe('the sample programs compile', () => {
       ...files,
     ]);
   const strictest = ['--exactOptionalPropertyTypes', '--noUncheckedIndexedAccess'];
-  const programs = versions.map((version) => `current/${version}.ts`);
+  const programs = versions.flatMap((version) => listCopies('current', version));
 
   // Only a new sample can fail this.
   it.each(isNightly ? versions : versions.slice(-1))(
     'against the types of their own release: %s',
     async (version) => {
-      const files = [`${version}/${version}.ts`];
+      const files = listCopies(version, version);
       expect(await compile('typescript-7', files, ...strictest)).toEqual(success);
     },
   );
@@ -64,7 +72,7 @@ describe('the sample programs compile', () => {
 });
 
 describe.each(
-  versions.flatMap((version) => [
+  (isNightly ? versions : [versions[0], versions.at(-1)]).flatMap((version) => [
     { version, client: version, node: 'current' },
     { version, client: 'current', node: version },
   ]),

@@ -7,18 +7,33 @@ import { releases } from '../../firedrills/support/released.ts';
 import { SampleSandbox } from './sample-support.ts';
 import { checks as earlierChecks } from './samples.ts';
 import { checks as checksOf040 } from './samples-0.4.ts';
+import { checks as checksOf050 } from './samples-0.5.ts';
+import { checks as etcdChecksOf050 } from './samples-0.5-etcd.ts';
 import { Sandbox } from './support.ts';
 
 /** From 0.4.0, these are in `large-folders.tgz`. */
-const large = /^(full|lone|upgraded|large|(first|second|restored)\.etcd|expected-large-etcd.json)$/;
+const large = [
+  ...[
+    'full',
+    'lone',
+    'upgraded',
+    'large',
+    'changes',
+    'rejoined',
+    'lost',
+    'expected-large-etcd.json',
+  ],
+  ...['mirror', 'mirror-source', 'cut-over-source'],
+  ...['first.etcd', 'second.etcd', 'restored.etcd', 'importing.etcd'],
+];
 
 const position = (version) => releases.findIndex((release) => release.version === version);
 const isLatest = (version) => version === releases.at(-1).version;
 const isSplit = (version) => position(version) >= position('0.4.0');
 
-/** The small samples of the latest release, and the snapshot and log of each earlier behaviour version. */
-function isQuick(version, { needs }) {
-  if (isLatest(version)) return !needs.some((name) => large.test(name));
+/** The small samples of the latest release, and the snapshot and log of each release up to 0.3.0. */
+function isQuick(version, { isSlow, needs }) {
+  if (isLatest(version)) return !isSlow && !needs.some((name) => large.includes(name));
   return !isSplit(version) && needs.includes('lone');
 }
 
@@ -35,7 +50,7 @@ function unpack(version, tier) {
 /** @param tier  `quick` or `nightly`. Each check belongs to one of them. */
 export function describeSamples(tier) {
   for (const { version } of releases) {
-    const checks = [...earlierChecks, ...checksOf040].filter(
+    const checks = [...earlierChecks, ...checksOf040, ...checksOf050, ...etcdChecksOf050].filter(
       (check) =>
         position(version) >= position(check.since) &&
         isQuick(version, check) === (tier === 'quick'),
@@ -48,8 +63,8 @@ export function describeSamples(tier) {
       }, 300_000);
       afterAll(() => samples.remove());
 
-      for (const { title, needs, env = {}, run } of checks) {
-        it(title, { timeout: 180_000 }, async () => {
+      for (const { title, needs, env = {}, isSkipped = false, run } of checks) {
+        it.skipIf(isSkipped)(title, { timeout: 180_000 }, async () => {
           const sandbox = new SampleSandbox(version);
           onTestFinished(() => sandbox.remove());
           sandbox.env = env;

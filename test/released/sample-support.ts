@@ -16,6 +16,24 @@ export const survivesRestore = (path) => isStable(path) && !/^\/ctl\/(keys\/|epo
 
 export const formatWriter = (by) => (by ? `${by.name}|${by.address}|${by.time}` : '-');
 
+/** Returns the variable that sets the clock of a process to `wallMs`, from where it runs on. */
+export function setClock(wallMs) {
+  const code = `const { now } = Date; Date.now = () => now() + ${wallMs - Date.now()};`;
+  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(code)}` };
+}
+
+/** Returns all changes in the node's history that match `glob`, with their previous bodies. */
+export async function readChanges(client, glob) {
+  const changes = [];
+  const revision = await client.revision();
+  for (let [unit, after] = ['oldest', 0]; after < revision; unit = 'revision') {
+    const page = await client.admin.history({ glob, unit, after, includesBodies: true });
+    changes.push(...page.changes);
+    after = page.through;
+  }
+  return changes;
+}
+
 export class SampleSandbox extends Sandbox {
   /** The address of the etcd API of each node, by the node's port. */
   etcdAddresses = new Map();
@@ -42,12 +60,23 @@ export class SampleSandbox extends Sandbox {
     return this.client(`127.0.0.1:${port}`);
   }
 
+  /** Runs a command line of the current build, which must succeed, and returns its output. */
+  async output(line) {
+    const { code, err, out } = await this.run('current', line);
+    expect(code, err).toBe(0);
+    return out;
+  }
+
+  /** Starts `doozer-etcd` with the flags in `NAME.flags`. */
+  startMember(name, more = '') {
+    return this.start('current', `doozer-etcd ${this.read(`${name}.flags`).trim()}${more}`);
+  }
+
   /** Restores a backup, and starts a node on the result. */
   async restore(cluster, store, flags = '') {
     const [port] = await freePorts(1);
     const line = `doozerd restore restored -from ${store} -c ${cluster} -l 127.0.0.1:${port}`;
-    const { code, err } = await this.run('current', line + flags);
-    expect(code, err).toBe(0);
+    await this.output(line + flags);
     return { port, client: await this.open(cluster, port, 'restored') };
   }
 

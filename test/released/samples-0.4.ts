@@ -3,18 +3,18 @@
 import { expect } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { eventually } from '../support/until.ts';
-import { formatWriter, isStable, sha256, survivesRestore } from './sample-support.ts';
+import { expectUsers } from './etcd-users.ts';
+import {
+  formatWriter,
+  isStable,
+  readChanges,
+  setClock,
+  sha256,
+  survivesRestore,
+} from './sample-support.ts';
 
 export const checks = [];
 const sample = (title, needs, run) => checks.push({ title, since: '0.4.0', needs, run });
-
-const fromBase64 = (text = '') => Buffer.from(text, 'base64').toString();
-
-/** Returns the variable that sets the clock of a process to `wallMs`, from where it runs on. */
-function setClock(wallMs) {
-  const code = `const { now } = Date; Date.now = () => now() + ${wallMs - Date.now()};`;
-  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(code)}` };
-}
 
 sample(
   'a node has its values on disk and its history, and undoes deletions',
@@ -28,21 +28,12 @@ sample(
     await sandbox.expectFiles(client, 'large');
     await (await sandbox.openEtcd(15162)).expectAll('large');
 
-    const found = [];
-    const revision = await client.revision();
-    for (let [unit, after] = ['oldest', 0]; after < revision; unit = 'revision') {
-      const page = await client.admin.history({
-        glob: '/mistake**',
-        unit,
-        after,
-        includesBodies: true,
-      });
-      for (const { kind, path, revision, isLeased, by, previous } of page.changes) {
+    const found = (await readChanges(client, '/mistake**')).map(
+      ({ kind, path, revision, isLeased, by, previous }) => {
         const body = previous ? Buffer.from(previous.body).toString('base64') : '-';
-        found.push([kind, path, revision, isLeased, formatWriter(by), body].join(' '));
-      }
-      after = page.through;
-    }
+        return [kind, path, revision, isLeased, formatWriter(by), body].join(' ');
+      },
+    );
     expect(found).toEqual(changes);
 
     const doozer = (line) => sandbox.run('current', `doozer -a 127.0.0.1:15162 ${line}`);
@@ -86,40 +77,6 @@ sample('an export of each format is imported', [], async (sandbox) => {
   }
 });
 
-/** Formats a permission as `etcdctl role get` does. */
-function formatRange(permission) {
-  const [key, end] = [permission.key, permission.range_end].map(fromBase64);
-  if (end === '') return `\t${key}`;
-  if (end === '\0') return `\t[${key}, <open ended>`;
-  const isPrefix = key.endsWith('/') && end === `${key.slice(0, -1)}0`;
-  return `\t[${key}, ${end})${isPrefix ? ` (prefix ${key})` : ''}`;
-}
-
-/** Compares the users and roles, and verifies that they are enforced. */
-async function expectUsers(sandbox, port) {
-  const root = await sandbox.openEtcd(port, 'released-root');
-  const lines = [];
-  for (const name of (await root.call('auth/user/list', {})).users) {
-    const { roles } = await root.call('auth/user/get', { name });
-    lines.push(`User: ${name}`, `Roles: ${roles.join(' ')}`);
-  }
-  for (const role of (await root.call('auth/role/list', {})).roles) {
-    const { perm = [] } = await root.call('auth/role/get', { role });
-    // The root role implies its permission, and etcdctl does not list it.
-    const allBut = (type) =>
-      perm.filter(({ permType = 'READ' }) => permType !== type && role !== 'root').map(formatRange);
-    lines.push(`Role ${role}`, 'KV Read:', ...allBut('WRITE'), 'KV Write:', ...allBut('READ'));
-  }
-  expect(lines).toEqual(sandbox.lines('expected-users-auth.txt'));
-  for (const suffix of ['', '-2']) {
-    const alice = await sandbox.openEtcd(port, `password${suffix}`, `alice${suffix}`);
-    const read = (key) => alice.call('kv/range', { key: btoa(key) });
-    expect((await read(`/shared${suffix}`)).count).toBe('1');
-    await expect(read('/before-users')).rejects.toThrow('permission denied');
-  }
-  return root;
-}
-
 sample(
   'two members of doozer-etcd have their users, token and roster',
   ['first.etcd', 'second.etcd', 'removed.etcd'],
@@ -132,18 +89,7 @@ sample(
     for (const port of [15163, 15164]) {
       const root = await expectUsers(sandbox, port);
       await root.expectAll('users');
-      const { members } = await root.call('cluster/member/list', {});
-      const rows = members.map(({ ID, name = '', peerURLs, clientURLs = [], isLearner = false }) =>
-        [
-          BigInt(ID).toString(16),
-          name ? 'started' : 'unstarted',
-          name,
-          peerURLs,
-          clientURLs,
-          isLearner,
-        ].join(', '),
-      );
-      expect(rows.sort()).toEqual(sandbox.lines('expected-users-members.txt').sort());
+      await root.expectMembers('users');
       const response = await fetch(`http://127.0.0.1:${port + 100}/v3/kv/range`, {
         method: 'POST',
         headers: { authorization: sandbox.read('alice.token').trim() },
@@ -173,7 +119,7 @@ sample(
   'a member that started from a snapshot has its users and later writes',
   ['restored.etcd'],
   async (sandbox) => {
-    sandbox.start('current', `doozer-etcd ${sandbox.read('restored.flags').trim()}`);
+    sandbox.startMember('restored');
     await (await expectUsers(sandbox, 15167)).expectAll('restored');
   },
 );

@@ -107,11 +107,19 @@ export class Sandbox {
     return started;
   }
 
-  /** Connects to one node and waits until it serves reads. */
-  client(address, secret = this.env.DOOZER_RWSECRET ?? '') {
+  /** Connects to one node, once it listens. */
+  connect(address, secret = this.env.DOOZER_RWSECRET ?? '', options = {}) {
     return eventually(async () => {
-      const client = await connect({ addresses: [address], onlyThese: true, secret });
+      const client = await connect({ addresses: [address], onlyThese: true, secret, ...options });
       this.#clients.push(client);
+      return client;
+    });
+  }
+
+  /** Connects to one node and waits until it serves reads. */
+  client(address, secret, options) {
+    return eventually(async () => {
+      const client = await this.connect(address, secret, options);
       await client.revision();
       return client;
     });

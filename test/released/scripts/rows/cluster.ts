@@ -32,7 +32,7 @@ export const clusterRows: Row[] = [
   },
   {
     name: 'look for lost keys in an intact cluster',
-    since: 'next',
+    since: '0.5.0',
     given: { '/a': 'x' },
     sh: sh`doozer -json lost-keys && doozer -json lost-keys -drop -yes`,
     warns: /no lost keys were found/,
