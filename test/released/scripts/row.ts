@@ -7,13 +7,17 @@ export type Difference =
   /** The release gave the wrong result that `corrects` describes, in exactly these aspects. */
   | { readonly in: readonly Aspect[]; readonly corrects: string }
   /** The release refused or failed, with a status other than 0, where this build works. */
-  | { readonly failed: string };
+  | { readonly failed: string }
+  /** The release after it broke the row as `conflicts` describes, and that release's programs rely on the change. */
+  | { readonly in: readonly Aspect[]; readonly conflicts: string };
 
 export type Row = {
   readonly name: string;
   /** The first release that has everything that the row uses. */
   readonly since: string;
-  /** Runs only nightly, because it starts servers of its own or waits for seconds. */
+  /** A part of the first cell of each upgrade note that the row covers. */
+  readonly notes?: readonly string[];
+  /** Runs only nightly, because it starts servers of its own, waits for seconds, or covers a rare case. */
   readonly isSlow?: true;
   /** The files in the cluster at the start. */
   readonly given?: Readonly<Record<string, string>>;
@@ -37,6 +41,9 @@ export type Row = {
 
 /** Leaves the backslashes of a script alone. */
 export const sh = String.raw;
+
+export const fromEach = (versions: readonly string[], difference: Difference): Row['differs'] =>
+  Object.fromEntries(versions.map((version) => [version, difference]));
 
 export const unknownHistory = {
   versions: ['0.3.0', '0.4.0'],

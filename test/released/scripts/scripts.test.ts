@@ -1,8 +1,12 @@
 // Scripts and programs behave as they did on the latest release. README.md describes the table.
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { doozerdCommands } from '../../../src/cli/doozerd/commands.ts';
 import { allSubcommands } from '../../../src/cli/subcommands.ts';
-import { findReleases, rows, testAgainst } from './table.ts';
+import { top } from '../support.ts';
+import { notesTestedElsewhere, operatorNotes, readNotes } from './notes.ts';
+import { findReleases, rows, testAgainst, versions } from './table.ts';
 
 describe('the table', () => {
   it('has a row for every command', () => {
@@ -15,6 +19,25 @@ describe('the table', () => {
       ...doozerdCommands.map(({ name }) => `doozerd ${name}`),
     ];
     expect(commands.filter((name) => !used.has(name))).toEqual([]);
+  });
+
+  it('covers every upgrade note, and names only notes and tests that exist', () => {
+    const notes = readNotes();
+    const covered = [
+      ...rows.flatMap((row) => row.notes ?? []),
+      ...notesTestedElsewhere.map(([note]) => note),
+      ...operatorNotes,
+    ];
+    const countNotes = (part) => notes.filter((note) => note.includes(part)).length;
+    expect(notes.filter((note) => !covered.some((part) => note.includes(part)))).toEqual([]);
+    expect(covered.filter((part) => countNotes(part) !== 1)).toEqual([]);
+    const tests = notesTestedElsewhere.map(([, , test]) => `test/${test}.test.ts`);
+    expect(tests.filter((test) => !existsSync(join(top, test)))).toEqual([]);
+  });
+
+  it('allows a conflict only if a later release has the behaviour of this build', () => {
+    const isNewBreak = (row) => 'conflicts' in (row.differs?.[versions.at(-1)] ?? {});
+    expect(rows.filter(isNewBreak).map(({ name }) => name)).toEqual([]);
   });
 
   it('allows differences only from the releases that run the row', () => {

@@ -26,6 +26,15 @@ start_node() {
   node=$!
   eventually doozer -a "doozer:?ca=127.0.0.1:$port&sk=$DOOZER_RWSECRET" nop
 }
+try_node() {
+  port=$1; shift
+  doozerd -l "127.0.0.1:$port" -w false "$@" >>node.log 2>&1 &
+  until curl -fs "http://127.0.0.1:$port/readyz" >/dev/null; do
+    kill -0 $! 2>/dev/null || { echo refused; return; }
+    sleep 0.2
+  done
+  echo started
+}
 stop() { kill "$1"; wait "$1"; }
 `;
 
@@ -60,7 +69,8 @@ export class Stage {
         ? clientPackage
         : this.#install(nodeVersion, join(this.#folder, 'node'));
     symlinkSync(join(clientPackage, 'bin/doozer.js'), join(bin, 'doozer'));
-    symlinkSync(join(nodePackage, 'bin/doozerd.js'), join(bin, 'doozerd'));
+    for (const name of ['doozerd', 'doozer-etcd'])
+      symlinkSync(join(nodePackage, `bin/${name}.js`), join(bin, name));
     const address = `127.0.0.1:${(await freePorts(1))[0]}`;
     this.#env = {
       PATH: [bin, dirname(process.execPath), process.env.PATH].join(':'),
@@ -92,7 +102,7 @@ export class Stage {
     await Promise.all((await this.#readFiles()).map(({ path }) => client.delete(path, -1)));
     for (const [path, body] of Object.entries(row.given ?? {})) await client.set(path, body, -1);
     const cwd = mkdtempSync(join(this.#folder, 'row-'));
-    const ports = await freePorts(3);
+    const ports = await freePorts(4);
     const variables = Object.fromEntries(ports.map((port, i) => [`PORT${i + 1}`, String(port)]));
     if (row.program) writeFileSync(join(cwd, 'program.mjs'), wrapProgram(row.program));
     // Files instead of pipes, which a background process would keep open.

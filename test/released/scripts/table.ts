@@ -4,19 +4,29 @@ import { checkAgainst, checkOutcome, findDifferences, formatOutcomes } from './c
 import type { Row } from './row.ts';
 import { clusterRows } from './rows/cluster.ts';
 import { coordinationRows } from './rows/coordination.ts';
+import { doozerEtcdRows } from './rows/doozer-etcd.ts';
 import { fileRows } from './rows/files.ts';
 import { httpRows } from './rows/http.ts';
 import { importRows } from './rows/import-export.ts';
 import { libraryRows } from './rows/library.ts';
+import { nodeRows } from './rows/nodes.ts';
+import { outputRows } from './rows/output.ts';
 import { serviceRows } from './rows/services.ts';
+import { supervisionRows } from './rows/supervision.ts';
+import { undoRows } from './rows/undo.ts';
 import { Stage, scriptTimeoutMs } from './stage.ts';
 
 export const rows: readonly Row[] = [
   ...fileRows,
   ...importRows,
+  ...undoRows,
+  ...outputRows,
   ...coordinationRows,
   ...serviceRows,
+  ...supervisionRows,
   ...clusterRows,
+  ...nodeRows,
+  ...doozerEtcdRows,
   ...httpRows,
   ...libraryRows,
 ];

@@ -76,4 +76,17 @@ END
       for n in $(doozer keys -form short -start 1001 -n 2 invoices); do echo "invoice $n"; done
       doozer -json keys invoices`,
   },
+  {
+    name: 'run a program for the changes of a directory',
+    since: '0.3.0',
+    notes: ['also runs the program for files below'],
+    isSlow: true,
+    sh: sh`
+      rev=$(doozer put /reload/dir/a below)
+      doozer rm /reload/dir/a
+      doozer put /reload/dir itself >/dev/null
+      doozer watch /reload/dir -r "$rev" -- sh -c 'echo "$DOOZER_WATCH_VALUE"' >runs &
+      eventually grep itself runs
+      tail -n 1 runs`,
+  },
 ];

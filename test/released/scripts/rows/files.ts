@@ -96,6 +96,7 @@ END
   {
     name: 'rm -r of a directory with a trailing slash',
     since: '0.3.0',
+    notes: ['A deletion of a path that ends in a slash'],
     given: old,
     sh: sh`doozer rm -r /old/`,
     warns: /doozer undo/,
@@ -142,6 +143,7 @@ END
   {
     name: 'cp -r omits a lock',
     since: '0.3.0',
+    notes: ['`cp -r` omits locks'],
     given: old,
     sh: sh`doozer lock /old/lock -- doozer cp -r /old /new`,
     varies: /(?<=lock\/)\d+ .*/g,
@@ -159,15 +161,6 @@ END
       doozer -json history /past`,
   },
   {
-    name: 'undo a deletion',
-    since: '0.4.0',
-    given: { '/undone/a': '1', '/undone/b': '2' },
-    sh: sh`
-      rev=$(doozer rev)
-      doozer rm -r /undone
-      doozer undo /undone --to "$rev" --yes --json`,
-  },
-  {
     name: 'help, version and shell completion',
     since: '0.1.0',
     sh: sh`
@@ -177,5 +170,15 @@ END
       complete -p doozer >/dev/null
       doozer no-such-command 2>/dev/null || echo "status $?"`,
     varies: /\d+\.\d+\.\d+/g,
+  },
+  {
+    name: 'rm -r of a path that ends in two slashes',
+    since: '0.3.0',
+    isSlow: true,
+    given: old,
+    sh: sh`doozer rm -r "/old/$UNSET/" || true`,
+    differs: {
+      '0.3.0': { in: ['tree'], corrects: 'an empty variable deleted the parent directory' },
+    },
   },
 ];

@@ -6,6 +6,10 @@ const large = Object.fromEntries(
   Array.from({ length: 40 }, (_, i) => [`/large/KEY_${i}`, 'x'.repeat(1000)]),
 );
 
+const keptItem = {
+  '0.5.0': { in: ['output', 'tree'], corrects: 'the removed item stayed' },
+} as const;
+
 export const importRows: Row[] = [
   {
     name: 'export a directory in each format',
@@ -49,6 +53,7 @@ export const importRows: Row[] = [
   {
     name: 'import a shorter list',
     since: '0.3.0',
+    notes: ['replaces a list whose names are 0 to n'],
     given: { '/app/hosts/0': 'a', '/app/hosts/1': 'b', '/app/hosts/2': 'c' },
     sh: sh`echo '{"hosts": ["x"]}' | doozer import /app`,
     differs: {
@@ -58,6 +63,7 @@ export const importRows: Row[] = [
   {
     name: 'kv export, then import into the same directory',
     since: '0.3.0',
+    notes: ['imported into its own directory'],
     given: app,
     sh: sh`
       doozer kv export app >app.json
@@ -81,6 +87,7 @@ export const importRows: Row[] = [
   {
     name: 'a while read loop over a .env export above 32 KiB',
     since: '0.3.0',
+    notes: ['`DOOZER_EXPORT_START`'],
     given: large,
     sh: sh`
       doozer export /large --format env >.env
@@ -114,5 +121,80 @@ export const importRows: Row[] = [
         corrects: 'a .properties file was read as .env, which gives other values than Java reads',
       },
     },
+  },
+  {
+    name: 'import a shorter list whose first item is empty',
+    since: '0.4.0',
+    notes: ['`import` shortens a list only', 'recognises more [earlier lists]'],
+    sh: sh`
+      echo '{"servers": [{}, {"host": "a"}, {"host": "b"}]}' | doozer import /app
+      echo '{"servers": [{}, {"host": "a"}]}' | doozer import /app`,
+    differs: keptItem,
+  },
+  {
+    name: 'import a shorter list whose first item has got other keys',
+    since: '0.4.0',
+    isSlow: true,
+    sh: sh`
+      echo '{"servers": [{"ip": "x"}, {"host": "a"}, {"host": "b"}]}' | doozer import /app
+      echo '{"servers": [{"name": "x"}, {"host": "a"}, {"host": "b"}]}' | doozer import /app
+      echo '{"servers": [{"name": "x"}, {"host": "a"}]}' | doozer import /app`,
+    differs: keptItem,
+  },
+  {
+    name: 'import a list twice over records with the ids 1 and 2',
+    since: '0.3.0',
+    isSlow: true,
+    given: { '/app/users/1/name': 'Ada', '/app/users/2/name': 'Bo' },
+    sh: sh`for round in 1 2; do echo '{"users": [{"name": "admin"}]}' | doozer import /app; done`,
+    warns: /warning.*users/,
+    differs: {
+      '0.4.0': { in: ['output', 'tree'], corrects: 'the records were deleted without --prune' },
+    },
+  },
+  {
+    name: 'kv export, then import into another directory',
+    since: '0.3.0',
+    notes: ['`kv export` writes full keys'],
+    isSlow: true,
+    given: app,
+    sh: sh`doozer kv export app | doozer import /copy`,
+    warns: /warning.*full keys/,
+    differs: {
+      '0.3.0': { in: ['output', 'tree'], conflicts: '0.4.0 exports full keys, as Consul does' },
+    },
+  },
+  {
+    name: 'kv export, then import --prune over a copy with relative keys',
+    since: '0.3.0',
+    notes: ['`import --prune` of a Consul export refuses'],
+    isSlow: true,
+    given: { '/app/db': 'new', '/copy/db': 'old' },
+    sh: sh`doozer kv export app | doozer import /copy --prune || echo "status $?"`,
+    differs: {
+      '0.3.0': { in: ['output', 'tree'], conflicts: '0.4.0 exports full keys, as Consul does' },
+      '0.4.0': { in: ['output', 'tree'], corrects: 'the copy was deleted instead of updated' },
+    },
+  },
+  {
+    name: 'import --prune of what a failed download or an empty variable gives',
+    since: '0.3.0',
+    notes: ['refuses the root, `[]` and error responses'],
+    isSlow: true,
+    given: app,
+    sh: sh`
+      for input in '[]' '{"message": "Not Found"}'; do echo "$input" | doozer import /app --prune >/dev/null || true; done
+      echo '{"db": "x"}' | doozer import "/$UNSET" --prune >/dev/null || true`,
+    differs: {
+      '0.3.0': { in: ['tree'], corrects: 'the files were replaced with the mistaken input' },
+    },
+  },
+  {
+    name: 'copy values that need quotes through a .env export',
+    since: '0.3.0',
+    notes: ['quotes values for a shell'],
+    isSlow: true,
+    given: { '/app/TEXT': 'it\'s "$HOME"\nand `more`' },
+    sh: sh`doozer export /app --format env | doozer import /copy --format env`,
   },
 ];

@@ -1,4 +1,4 @@
-import { type Row, unknownHistory } from '../row.ts';
+import { fromEach, type Row, sh, unknownHistory } from '../row.ts';
 
 const refusedNesting = { '0.4.0': { failed: 'rejected the second call as a deadlock' } };
 const tenants = { '/tenants/a/x': '1', '/tenants/b/x': '2', '/other': '3' };
@@ -57,6 +57,7 @@ export const libraryRows: Row[] = [
   {
     name: 'library: withLock that awaits the same lock',
     since: '0.3.0',
+    notes: ['that awaits the same lock fails'],
     isSlow: true,
     program: (client) =>
       client
@@ -103,6 +104,7 @@ export const libraryRows: Row[] = [
   {
     name: 'library: a drain lets a task of lead save its work',
     since: '0.3.0',
+    notes: ['stops the task of `lead`'],
     program: async (client) => {
       let leading;
       await new Promise((onElected) => {
@@ -131,5 +133,109 @@ export const libraryRows: Row[] = [
     warns: /doozer undo/,
     differs: { '0.4.0': { failed: 'refused both' } },
     refusesNodes: unknownHistory,
+  },
+  {
+    name: 'library: serialise and copy a file',
+    since: '0.1.0',
+    notes: ['`console.log` of a file or event'],
+    isSlow: true,
+    given: { '/a': 'text' },
+    program: async (client) => {
+      const file = await client.get('/a');
+      return [
+        [...{ ...file }.body],
+        [...structuredClone(file).body],
+        file.body instanceof Uint8Array,
+      ];
+    },
+  },
+  {
+    name: 'library: a number as the ttl of set',
+    since: '0.2.0',
+    isSlow: true,
+    program: (client) => client.set('/a', 'x', { ttl: 30 }).catch(({ name }) => name),
+  },
+  {
+    name: 'library: a transaction with a mistaken name for its conditions',
+    since: '0.1.0',
+    notes: ['a mistaken condition, credential or TLS option'],
+    isSlow: true,
+    given: { '/a': 'taken' },
+    program: async (client, { put, when }) => {
+      try {
+        await client.transact({ compare: [when.absent('/a')], ifTrue: [put('/a', 'overwritten')] });
+      } catch {}
+      return 'done';
+    },
+    differs: fromEach(['0.1.0', '0.2.0'], {
+      in: ['tree'],
+      corrects: 'the write ran without its condition',
+    }),
+  },
+  {
+    name: 'library: list with a limit',
+    since: '0.2.0',
+    notes: ['validate and apply `limit` and `after`'],
+    isSlow: true,
+    given: tenants,
+    program: (client) => client.list('/tenants', { limit: 1 }).toArray(),
+    differs: { '0.2.0': { in: ['output'], corrects: 'the limit was ignored' } },
+  },
+  {
+    name: 'library: set and delete with undefined as their options',
+    since: '0.2.0',
+    notes: ['accept `undefined` in place of the options'],
+    isSlow: true,
+    given: { '/old': 'x' },
+    program: async (client) => {
+      await client.set('/new', 'x', undefined);
+      await client.delete('/old', undefined);
+      return 'done';
+    },
+    differs: { '0.2.0': { failed: 'rejected what its types allowed' } },
+  },
+  {
+    name: 'library: copy the log feed without decoding it',
+    since: '0.2.0',
+    notes: ['the [log feed](log-feed.md) contains'],
+    isSlow: true,
+    program: async (client) => {
+      const { lineage } = await client.members();
+      const { pieces } = await client.admin.state();
+      let stateBytes = 0;
+      for await (const piece of pieces) stateBytes += piece.length;
+      const after = { epochId: lineage.epochId, index: 0, term: 0 };
+      const { entries, outcome } = await client.admin.entries(after, { waitMs: 10_000 });
+      return [stateBytes > 0, outcome, entries.length > 0];
+    },
+  },
+  {
+    name: 'library: a request after its embedded cluster has stopped',
+    since: '0.2.0',
+    notes: ['`cluster.stop()` closes the clients'],
+    isSlow: true,
+    sh: sh`node --input-type=module -e '
+      import { startCluster } from "doozer/node";
+      const cluster = await startCluster(1);
+      const client = await cluster.connect();
+      await cluster.stop();
+      console.log(await client.get("/a", { timeoutMs: 500 }).catch(({ code }) => code));
+      await client.close();'`,
+    differs: {
+      '0.2.0': { in: ['output'], conflicts: '0.3.0 closes the clients, so that a test can exit' },
+    },
+  },
+  {
+    name: 'library: an embedded node whose old secret is its read-only secret',
+    since: '0.2.0',
+    notes: ['`startNode` rejects an `oldSecret`'],
+    isSlow: true,
+    sh: sh`node --input-type=module -e '
+      import { startNode } from "doozer/node";
+      const secrets = { secret: "new-secret-for-this-test", oldSecret: "reader-secret-for-this-test", readOnlySecret: "reader-secret-for-this-test" };
+      const node = await startNode({ listen: "127.0.0.1:" + process.env.PORT1, ...secrets }).catch(() => null);
+      console.log(node === null ? "refused" : "started");
+      await node?.stop();'`,
+    differs: { '0.2.0': { in: ['output'], corrects: 'readers could write' } },
   },
 ];

@@ -1,0 +1,53 @@
+// Connects the upgrade notes with the table, so that no change to programs is merely listed.
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { top } from '../support.ts';
+
+/** Returns the first cell of each row in the tables of the upgrade notes. */
+export const readNotes = (): string[] =>
+  readFileSync(join(top, 'docs/reference/upgrade-notes.md'), 'utf8')
+    .split('\n')
+    .filter((line) => line.startsWith('| ') && !line.startsWith('| Change |'))
+    .map((line) => line.slice(2).split(' | ')[0]);
+
+/** A part of each note that concerns an operator's work or a node's resources, but no program. */
+export const operatorNotes: readonly string[] = [
+  'too new for them',
+  'A node deletes [redundant copies]',
+  'A member of 0.4.0 cannot join such a cluster',
+  'A restart replays the log from disk',
+  'The shipped `doozerd.env`',
+  'existing large values move to `values/`',
+  'Watches count at their measured size',
+  'the last writes through a memory map',
+  'The web view shows the [history]',
+  "Files in the package's `docs` directory have moved",
+];
+
+/** The notes that a row cannot reproduce, with what it would need and the test that has it. */
+export const notesTestedElsewhere: readonly (readonly [
+  note: string,
+  needs: string,
+  test: string,
+])[] = [
+  ['A stop that leaves [damaged files]', 'a full disk', 'server/data-directory/full-disk-exit'],
+  ["neither a member's nor an operator's", 'a CA and several members', 'cli/doozer-etcd/peer-port'],
+  ['serves anonymous clients only', 'another machine', 'server/api/listeners/local-clients'],
+  ['refuses replicas and unlisted nodes', 'another machine', 'server/api/listeners/local-clients'],
+  ['A gRPC client whose required certificate', 'a gRPC client', 'cli/doozer-etcd/node'],
+  ['An empty `doozer-etcd` node exits', 'a timeout', 'cli/doozer-etcd/recovery'],
+  ['to restore Kubernetes owners', 'a controller manager', 'cli/undo/kubernetes'],
+  ['An automatic restore [waits a minute]', 'a minute', 'server/lifecycle/auto-restore'],
+  ['large values count towards a new [disk quota]', 'a full disk quota', 'server/daemon/quota'],
+  ['unencrypted objects are rejected', 'a store of two releases', 'released/mixed-store'],
+  ['The [S3 client]', 'an S3 server and a proxy', 'io/object-store/s3-settings'],
+  ['On a terminal, a program under `doozer lock`', 'a terminal', 'cli/process/hold-terminal'],
+  [
+    'exits with 1 while the saves of a [kept directory]',
+    'a slow save',
+    'agent/supervisor/keep/inconsistent',
+  ],
+  ['A gateway serves [implicit names]', 'a public address', 'agent/gateway/proxy/implicit'],
+  ['A value annotated as `Lease`', 'a compiler', 'released/programs'],
+  ['are optional in a result that a program builds', 'a compiler', 'released/programs'],
+];
