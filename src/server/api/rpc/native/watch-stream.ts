@@ -113,7 +113,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
   }
 
   #sendProgress(latest: Revision, revisionsMin: number): void {
-    if (this.#liveSubscription === null || latest - this.#reportedRevision < revisionsMin) return;
+    if (latest - this.#reportedRevision < revisionsMin) return;
     if (!this.#deps.responseGate.canSend(estimates.responseItem)) return;
     assert(latest >= this.#reportedRevision, 'W2: the progress revision must not decrease');
     this.#nextRevision = revision(latest + 1);
