@@ -64,6 +64,32 @@ describe('a lease', () => {
     expect(lease.leftMs()).toBe(3000 + 9000 - 5000);
   });
 
+  it('is timed from the first attempt to grant it, which may have succeeded', async () => {
+    const world = new World();
+    const client = world.client();
+    world.fates('grant', 'answer', 'mute');
+    const granting = client.grant(9000, { keep: false });
+    await world.clock.advance(1000);
+    world.nodes[0]?.cut();
+    await world.clock.advance(1000);
+    expect(world.of('grant').filter(({ window }) => window === 0)).toHaveLength(2);
+    expect((await granting).leftMs()).toBe(9000 - 2000);
+  });
+
+  it('is extended by a manual renewal from the time of its request, not of its response', async () => {
+    const world = new World();
+    const client = world.client();
+    const lease = await client.grant(9000, { keep: false });
+    await world.clock.advance(2000);
+    world.fates('keepAlive', 'slow');
+    const renewing = client.renew(lease);
+    await world.clock.advance(500);
+    for (const node of world.nodes) node.sendDelayedResponses();
+    expect(await renewing).toBe(9000 - 500);
+    expect(lease.leftMs()).toBe(9000 - 500);
+    expect(world.of('keepAlive')).toMatchObject([{ leases: [lease.id], renew: true }]);
+  });
+
   it('is reported as lost on access, even if its timer is late', async () => {
     const world = new World(2);
     const lease = await world.client().grant(9000);

@@ -40,6 +40,14 @@ describe('a read', () => {
     expect(world.of('get').every(({ rev }) => rev === null)).toBe(true);
   });
 
+  it('of the revision never returns a lower one than the client has seen', async () => {
+    const { client, here } = await opened();
+    await client.set('/a', 'x');
+    const seen = await client.set('/a', 'y');
+    here.appliedThrough = seen - 1;
+    expect(await client.revision()).toBe(seen);
+  });
+
   it('rejects conflicting or invalid revision options', async () => {
     const { client, world } = begin(2);
     await expect(client.get('/a', { local: true, revision: 1 })).rejects.toThrow(TypeError);

@@ -74,6 +74,17 @@ describe('Log', () => {
     expect(log.lastTime).toBe(0);
   });
 
+  test('a limited slice has consecutive entries, and at least one', () => {
+    const log = createLog(1, 1, 1, 1, 1, 1);
+    const bytes = entryBytes(command(1, 1));
+    const slice = (countMax: number, bytesMax: number) =>
+      log.sliceLimited(logIndex(2), logIndex(5), countMax, bytesMax).map(({ index }) => index);
+    expect(slice(9, 9 * bytes)).toEqual([2, 3, 4, 5]);
+    expect(slice(3, 9 * bytes)).toEqual([2, 3, 4]);
+    expect(slice(9, 3 * bytes)).toEqual([2, 3, 4]);
+    expect(slice(9, 1)).toEqual([2]);
+  });
+
   // Finds where a follower's log may match a log that has `ofTerm` at `index`.
   test.each([
     { terms: [1, 1, 1, 4, 4, 5, 5, 6, 6], index: 9, ofTerm: 6, found: 9 },

@@ -333,6 +333,21 @@ describe('7 log compaction', () => {
     expect(ofKind(output.sendAfterPersist, 'appendReply')).toMatchObject([{ matched: 5 }]);
   });
 
+  test('adopts the membership of the snapshot even if the discarded log had a later one', () => {
+    const membership = createMembership([1, 2, 3], [5]);
+    const uncommitted: Entry = {
+      ...at(6, 1),
+      time: clusterTime(0),
+      kind: 'membership',
+      membership,
+    };
+    const entries = [...createEntries([1, 1, 1, 1, 1]), uncommitted];
+    const core = new Core({ term: 1, more: { entries } });
+    expect(core.view.membership.learners).toEqual(['5']);
+    core.receive(2, snapshot);
+    expect(core.view).toMatchObject({ membership: meta.membership, membershipAt: at(4, 2) });
+  });
+
   test('keeps the entries that follow the last entry of the snapshot', () => {
     const core = new Core({ terms: [1, 1, 2, 2, 2, 2] });
     core.receive(2, snapshot);
@@ -560,6 +575,15 @@ describe('thesis 4.2.3, 9.6 disruption and pre-votes', () => {
     expect(ofKind(core.take().sendNow, 'preVoteReply')).toMatchObject([{ granted: true }]);
   });
 
+  test('a granted pre-vote does not release the vote of the current term', () => {
+    const core = new Core({ term: 1, votedFor: 2 });
+    core.receive(3, voteRequest('preVoteRequest', 2, zeroPosition));
+    core.receive(3, voteRequest('voteRequest', 1, zeroPosition));
+    const sent = allSent(core.take());
+    expect(ofKind(sent, 'preVoteReply')).toMatchObject([{ granted: true }]);
+    expect(ofKind(sent, 'voteReply')).toMatchObject([{ granted: false }]);
+  });
+
   test('a granted pre-vote counts neither as a vote nor for another term', () => {
     const core = new Core();
     for (let i = 0; core.view.role === 'follower' && i < 200; i++) core.tick(1);
@@ -615,6 +639,41 @@ describe('thesis 6.2 a leader without a quorum', () => {
     expect(core.view.role).toBe('leader');
     core.tick(1);
     expect(core.view).toMatchObject({ role: 'follower', leader: null, term: 1 });
+  });
+});
+
+describe('a slow message that is still in transit', () => {
+  const waitWithProgress = (core: Core, direction: 'inbound' | 'outbound') => {
+    for (let i = 0; i < 20; i++) {
+      core.step({ kind: 'linkProgress', peer: id(2), direction });
+      core.tick(10);
+    }
+    return core.view.role;
+  };
+
+  test('keeps a follower from campaigning only if it comes from the leader', () => {
+    const core = new Core();
+    core.receive(2, heartbeat(1));
+    expect(waitWithProgress(core, 'inbound')).toBe('follower');
+    expect(waitWithProgress(core, 'outbound')).toBe('preCandidate');
+  });
+
+  test('counts towards the quorum of a leader', () => {
+    const core = new Core();
+    core.establish(2);
+    expect(waitWithProgress(core, 'outbound')).toBe('leader');
+  });
+});
+
+describe('a node with a diverged state', () => {
+  test('does not campaign until it has recovered', () => {
+    const core = new Core();
+    core.step({ kind: 'diverged', isDiverged: true });
+    core.tick(200);
+    expect(ofKind(allSent(core.iterate()), 'preVoteRequest')).toEqual([]);
+    core.step({ kind: 'diverged', isDiverged: false });
+    core.tick(200);
+    expect(core.view.role).toBe('preCandidate');
   });
 });
 
@@ -903,6 +962,16 @@ describe('thesis 6.4 reads', () => {
     expect(core.iterate().reads).toEqual([{ requestId: 1, index: 1 }]);
   });
 
+  test('a restarted sole voter serves no read until it has committed its log again', () => {
+    const core = new Core({ voters: [1], terms: [1, 1] });
+    core.tick(1);
+    core.iterate();
+    expect(core.view).toMatchObject({ role: 'leader', commitIndex: 0 });
+    core.step({ kind: 'read', requestId: 1 });
+    expect(core.iterate().reads).toEqual([]);
+    expect(core.iterate().reads).toEqual([{ requestId: 1, index: 3 }]);
+  });
+
   test('pending reads complete when the voter that they wait for is removed', () => {
     const core = new Core({ voters: [1, 2] });
     core.establish(2);
@@ -1131,6 +1200,29 @@ describe('thesis 4.3 membership', () => {
     core.change(change);
     const [receipt] = core.iterate().receipts;
     expect(receipt?.kind === 'refused' ? receipt.reason : receipt?.kind).toBe(kind);
+  });
+
+  test('promotes a learner only once it has caught up, even if the voters form a quorum without it', () => {
+    const core = new Core({ learners: [4] });
+    core.establish(2, 3);
+    const promote = () => {
+      core.change({ kind: 'promote', id: id(4) });
+      return core.iterate().receipts;
+    };
+    expect(promote(), 'unresponsive').toMatchObject([{ reason: 'notCaughtUp' }]);
+    core.receive(4, heartbeatReply(1));
+    expect(promote(), 'lagging').toMatchObject([{ reason: 'notCaughtUp' }]);
+    core.receive(4, appendReply(1, 1));
+    expect(promote()).toMatchObject([{ kind: 'appended' }]);
+  });
+
+  test('removes a voter only if a majority of the remaining voters responds', () => {
+    const core = new Core({ voters: [1, 2, 3, 4, 5] });
+    core.establish(2, 3);
+    core.change({ kind: 'remove', id: id(2) });
+    expect(core.iterate().receipts).toMatchObject([{ reason: 'notCaughtUp' }]);
+    core.change({ kind: 'remove', id: id(5) });
+    expect(core.iterate().receipts).toMatchObject([{ kind: 'appended' }]);
   });
 
   test('rejects a change as stale if its condition names another membership', () => {

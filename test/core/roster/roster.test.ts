@@ -1,10 +1,11 @@
 import { expect, test } from 'vitest';
 import { limits, soleMembership, utf8 } from '../../../src/base/index.ts';
 import { createRosterWrite, listEtcdMembers, readRoster } from '../../../src/core/roster/index.ts';
-import { emptyTree } from '../../../src/core/tree/index.ts';
+import { emptyTree, newestVersion } from '../../../src/core/tree/index.ts';
 import { decideRosterStep } from '../../../src/server/autopilot/roster-policy.ts';
 import { canGrowTree } from '../../../src/server/node/refusals.ts';
 import { idOf } from '../../support/cluster.ts';
+import { Driver } from '../tree/driver.ts';
 
 const [a, b] = [idOf('A'), idOf('B')];
 const reservation = { memberId: 'ff', peerUrls: ['http://B:1'], addedAs: 'learner', nodeId: null };
@@ -66,6 +67,29 @@ test('dials an updated URL once the member is unresponsive, and lists it until t
     (at) => listEtcdMembers(stateWith({ entries }, at))[0].peerUrls,
   );
   expect(urls).toEqual(['http://new:1', 'http://other:1']);
+});
+
+test('parks a node that was added as a learner, so that it is not promoted automatically', () => {
+  const otherMembers = new Map([[b, { silentMs: 0, caughtUpForMs: 1000 }]]);
+  const decide = (parked) =>
+    decideRosterStep(
+      { voters: [a], learners: [b], parked, otherMembers, sinceChangeMs: 0 },
+      stateWith({ entries: [{ ...reservation, nodeId: b }] }),
+    );
+  expect(decide([])?.change).toEqual({ kind: 'demote', id: b, park: true });
+  expect(decide([b])).toBeNull();
+});
+
+test('a write of the roster fails if another one came first', () => {
+  const driver = new Driver();
+  driver.found({}, {}, newestVersion);
+  const roster = readRoster(driver.state);
+  const [first, second] = [a, b].map((id) =>
+    createRosterWrite(driver.state, { ...roster, removedNodeIds: [id] }),
+  );
+  expect(driver.command(first).reply).toMatchObject({ succeeded: true });
+  expect(driver.command(second).reply).toMatchObject({ succeeded: false });
+  expect(readRoster(driver.state).removedNodeIds).toEqual([a]);
 });
 
 test.each(['', 'null', { entries: 7 }, { entries: [null, { ...reservation, memberId: 'x' }] }])(

@@ -62,6 +62,8 @@ export function membershipOf(names: MembershipNames): Membership {
 /** Applies entries to a tree one at a time, and checks the invariants after each. */
 export class Driver {
   state: TreeState;
+  /** The term of subsequent entries. */
+  term = term(1);
   readonly #checked: boolean;
 
   constructor(state: TreeState = emptyTree(), checked = true) {
@@ -73,7 +75,7 @@ export class Driver {
     const before = this.state;
     const applied = apply(before, {
       index: logIndex(before.appliedIndex + 1),
-      term: term(1),
+      term: this.term,
       time: clusterTime(time),
       body,
     });

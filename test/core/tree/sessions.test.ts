@@ -238,6 +238,16 @@ describe('a lease', () => {
     expect(events.map(({ path: at }) => at)).toEqual(['/a']);
   });
 
+  test('is not expired by an entry that a deposed leader proposed and a later leader appended', () => {
+    const driver = bootstrapped();
+    const lease = grant(driver);
+    driver.command(set('/a', 'x', lease));
+    driver.term = term(2);
+    const { reply } = driver.command({ kind: 'expire', leases: [leaseId(lease)], term: term(1) });
+    expect(reply).toMatchObject({ kind: 'refused' });
+    expect(fileAt(driver.state, path('/a'))).not.toBeNull();
+  });
+
   test('is subject to the limits on length, lease count and file count', () => {
     const driver = new Driver();
     driver.found({}, { leaseFilesMax: 1, leasesMax: 1 }, 2);

@@ -2,22 +2,49 @@ import { expect, test } from 'vitest';
 import { systemClock, systemRandom } from '../../../src/io/system/index.ts';
 import { openStore } from '../../../src/server/lifecycle/node-store.ts';
 import { idOf } from '../../support/cluster.ts';
-import { memoryDisk } from '../../support/memory-disk.ts';
+import { allKept, memoryDisk } from '../../support/memory-disk.ts';
+import { small } from '../wal/support.ts';
+
+function open(disk) {
+  const logger = { debug() {}, info() {}, warn() {}, error() {} };
+  const env = { openDisk: async () => disk, random: systemRandom(), clock: systemClock() };
+  const options = { clusterName: 'c', dataDirectory: 'data', attach: [], wal: small };
+  return openStore({ env, options, logger } as never);
+}
 
 /** Opens the store and closes it again. */
 async function start(disk, rejoinNote = null) {
-  const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const env = { openDisk: async () => disk, random: systemRandom(), clock: systemClock() };
-  const options = { clusterName: 'c', dataDirectory: 'data' };
-  const store = await openStore({ env, options, logger } as never);
+  const store = await open(disk);
   if (rejoinNote !== null) await store.setAsideForRejoin(rejoinNote);
   await store.stop();
   return { id: store.nodeId, boot: store.recovered.bootNumber };
 }
 
+const lineage = { clusterId: idOf('C'), epoch: 0, epochId: '' };
+const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: idOf('N') };
+
+// With neither its data nor the note, the node would bootstrap a second cluster.
+test('a node that is killed while it sets its data aside restarts with its old id or that of the note', async () => {
+  const outcomes = new Set<string>();
+  for (let killAt = 0, isDone = false; !isDone; killAt++) {
+    const disk = memoryDisk();
+    const store = await open(disk);
+    let count = 0;
+    disk.watch = () => {
+      if (count++ >= killAt) throw new Error('killed');
+    };
+    await store.setAsideForRejoin(note).catch(() => {});
+    isDone = count <= killAt;
+    await store.stop().catch(() => {});
+    disk.crash(allKept);
+    disk.watch = () => {};
+    const { id } = await start(disk);
+    outcomes.add(id === store.nodeId ? 'old id' : id);
+  }
+  expect([...outcomes]).toEqual(['old id', note.nodeId]);
+});
+
 test('a removed node that then loses its identity file generates a fresh id instead of reusing the id in its rejoin note', async () => {
-  const lineage = { clusterId: idOf('C'), epoch: 0, epochId: '' };
-  const note = { lineage, clusterName: 'c', addresses: ['a:1'], nodeId: idOf('N') };
   const disk = memoryDisk();
   await start(disk, note);
   expect(await start(disk)).toEqual({ id: note.nodeId, boot: 1 });

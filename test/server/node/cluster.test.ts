@@ -149,3 +149,20 @@ test('a leadership transfer resolves when another node leads, and times out if n
   expect(await refused).toMatchObject({ code: 'ERR_TIMEOUT' });
   expect(cluster.status(next).raft.role).toBe('leader');
 });
+
+test('a restarted follower reports no age for its state until it has caught up', async () => {
+  const cluster = await Cluster.of('ABC', noController);
+  await cluster.kill('C');
+  await cluster.write('A', '/missed', 'x');
+  cluster.board.rules.push((_, to, { messages }) =>
+    to === idOf('C') && messages.some(({ kind }) => kind === 'appendRequest')
+      ? { copies: 0, delayRounds: 0 }
+      : null,
+  );
+  const node = cluster.start('C');
+  await cluster.until(() => cluster.status('C').raft.leader !== null, 'C hears from the leader');
+  expect(node.stateAgeMs()).toBeNull();
+  cluster.board.rules.length = 0;
+  await cluster.converge();
+  expect(node.stateAgeMs()).toBeLessThan(1000);
+});

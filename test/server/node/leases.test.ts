@@ -1,5 +1,5 @@
 // Tests lease expiry across elections, stalls and partitions.
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { fileLeaseWindow, leaseId, term, utf8 } from '../../../src/base/index.ts';
 import { fileAt } from '../../../src/core/tree/index.ts';
 import { LeaderLeases, LeaseQueue } from '../../../src/server/node/leases/leases.ts';
@@ -108,6 +108,33 @@ describe('a lease', () => {
     await cluster.until(() => renewal.calls > 0, 'the old leader gives up');
     expect(renewal.error?.code).toBe('ERR_NO_LEADER');
     await cluster.until(() => !fileExists(cluster, next), 'it expires on the majority side', 9000);
+  });
+
+  test('is reported as gone as soon as its expiry is proposed', async () => {
+    const cluster = await Cluster.found({ controller: null });
+    const lease = await grant(cluster, 'A');
+    const node = cluster.node('A');
+    const propose = node.propose.bind(node);
+    let isExpiryInFlight = false;
+    node.propose = (command, ...rest) => {
+      if (command.kind === 'expire') isExpiryInFlight = true;
+      else propose(command, ...rest);
+    };
+    await cluster.until(() => isExpiryInFlight, 'the expiry is proposed');
+    expect(await keepAlive(cluster, 'A', lease)).toBe(0);
+    expect(fileExists(cluster, 'A')).toBe(true);
+  });
+
+  test('does not have its expiry proposed by a former leader', async () => {
+    const cluster = await Cluster.of('AB', { controller: null });
+    const lease = await grant(cluster, 'A');
+    const propose = vi.spyOn(cluster.node('A'), 'propose');
+    void cluster.node('A').transferLeadership(idOf('B'));
+    await cluster.run(lengthMs / 2);
+    expect(await keepAlive(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 200);
+    await cluster.run(lengthMs - 500);
+    expect(cluster.leader()).toBe('B');
+    expect(propose.mock.calls.map(([{ kind }]) => kind)).not.toContain('expire');
   });
 
   test('is extended by the time its leader stalls', async () => {

@@ -32,8 +32,17 @@ function createWriter({
   const lines: string[] = [];
   const compacted: number[] = [];
   const snapshotReceiver = { isReceivingOrAwaitingInstall: false };
+  const logCompactions: number[] = [];
+  const begun: number[] = [];
+  const applier = {
+    state,
+    snapshotMeta: () => metaAt(100, 2),
+    applied: { index: 100 },
+    isFrozen: false,
+  };
   let left = failures;
   const begin = async (meta) => {
+    begun.push(meta.index);
     if (stalls) await new Promise(() => {});
     const sink = await store.snapshots.begin(meta);
     const write = async (bytes) => {
@@ -50,15 +59,10 @@ function createWriter({
       logger: lineLogger(lines),
       raft: { followerProgress: [], commitIndex: 200, lastPosition: { index: lastIndex } },
       log: {
-        compact: async () => {},
+        compact: async (through) => logCompactions.push(through),
         diskMaintenance: { releaseReservedSpace: async () => reserve-- > 0 },
       },
-      applier: {
-        state,
-        snapshotMeta: () => metaAt(100, 2),
-        applied: { index: 100 },
-        isFrozen: false,
-      },
+      applier,
       snapshotStore: { begin },
       snapshotSender: {
         logRetentionForFollowers: () => pin && { index: pin, bytes: fedEntries * bytesEach },
@@ -75,7 +79,7 @@ function createWriter({
     await clock.quiet();
     return compacted[0];
   };
-  return { clock, writer, written, lines, snapshotReceiver };
+  return { clock, writer, written, lines, snapshotReceiver, applier, begun, logCompactions };
 }
 
 test('entries committed after a snapshot count towards the next one', async () => {
@@ -95,6 +99,22 @@ test('no snapshot is due while one from the leader is arriving or waiting to be 
   const { writer, snapshotReceiver } = createWriter();
   snapshotReceiver.isReceivingOrAwaitingInstall = true;
   expect(writer.isDue).toBe(false);
+});
+
+test('no snapshot is due or starts while the previous one is being written', async () => {
+  const { clock, writer, applier, begun } = createWriter({ stalls: true });
+  writer.startWrite();
+  Object.assign(applier, { snapshotMeta: () => metaAt(200, 2), applied: { index: 200 } });
+  expect(writer.isDue).toBe(false);
+  writer.startWrite();
+  await clock.quiet();
+  expect(begun).toEqual([100]);
+});
+
+test('does not compact the log before the snapshot is durable', async () => {
+  const { written, logCompactions } = createWriter({ stalls: true });
+  expect(await written()).toBeUndefined();
+  expect(logCompactions).toEqual([]);
 });
 
 test('no snapshot is due while the log is replayed', () => {

@@ -39,7 +39,7 @@ class WritesHarness {
   };
   readonly writes: Writes;
 
-  constructor(id: typeof leader, boot: number) {
+  constructor(id: typeof leader, boot: number, bootTerm = 1) {
     this.boot = bootNumber(boot);
     const parts = componentsWith({
       id,
@@ -55,7 +55,7 @@ class WritesHarness {
       quota: { admit: () => 0, refresh: () => {}, rejectsForwarded: () => false },
       snapshotWriter: { isLogFull: false },
     });
-    this.writes = new Writes(parts, term(1));
+    this.writes = new Writes(parts, term(bootTerm));
   }
 
   /** `inFlight` is the number of appended but uncommitted entries. */
@@ -114,6 +114,8 @@ test('the rejection of a batch from an earlier boot does not fail a batch of the
     }
   };
   deliver(lead.sent.splice(0));
+  after.submit('follower', 0, 1000);
+  expect(after.sent, 'the appended write is not forwarded again').toEqual([forward]);
   expect(after.outcomes).toEqual([]);
   // Resending the batch does not fail it either.
   lead.writes.onForward(follower, after.boot, forward);
@@ -121,6 +123,27 @@ test('the rejection of a batch from an earlier boot does not fail a batch of the
   deliver(lead.sent.splice(0));
   expect(after.outcomes).toEqual([]);
   expect(lead.proposed.length).toBe(2);
+});
+
+test('a leader proposes a batch only for the term that it was forwarded in', () => {
+  const forward = new WritesHarness(follower, 1).forward('x');
+  const lead = new WritesHarness(leader, 1);
+  lead.writes.onForward(follower, bootNumber(1), { ...forward, term: term(inTerm + 1) });
+  lead.submit('leader');
+  expect(lead.proposed).toMatchObject([{ onlyInTerm: inTerm + 1 }]);
+});
+
+// A rejection would make the sender forward the write again, although it may be in the log.
+test.each([
+  { name: 'of an earlier term', forwardTerm: inTerm - 1, bootTerm: 1 },
+  { name: 'that its previous boot may have appended', forwardTerm: inTerm, bootTerm: inTerm },
+])('a node neither proposes nor rejects a batch $name', ({ forwardTerm, bootTerm }) => {
+  const forward = new WritesHarness(follower, 1).forward('x');
+  const lead = new WritesHarness(leader, 2, bootTerm);
+  lead.writes.onForward(follower, bootNumber(1), { ...forward, term: term(forwardTerm) });
+  lead.submit('leader');
+  expect(lead.proposed).toEqual([]);
+  expect(lead.sent).toEqual([]);
 });
 
 test('batches forwarded to a stalled leader are resent with backoff, and its queue is bounded', () => {

@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
 import { encodeSnapshot } from '../../../src/core/tree/index.ts';
-import { IncomingSnapshot, toPortableSnapshot } from '../../../src/server/values/index.ts';
+import {
+  findIncompleteFiles,
+  IncomingSnapshot,
+  toPortableSnapshot,
+} from '../../../src/server/values/index.ts';
 import { scale } from '../../support/scale.ts';
 import { StoreBench, toSource } from './support.ts';
 
@@ -177,6 +181,15 @@ test('V2: a value is read only through a load, which verifies it', async () => {
   expect(() => file.body).toThrow('V2: ');
   bench.sim.directoryTree.find(file.source.path).flipBit(2, 1);
   await expect(bench.done(bench.read(file))).rejects.toMatchObject({ code: 'ERR_DISK_CORRUPT' });
+});
+
+test('reports a value file that has disappeared, once', async () => {
+  const { bench, file } = await withEvictedValue();
+  const check = () => bench.done(findIncompleteFiles(bench.values.files));
+  expect(await check()).toEqual([]);
+  await bench.done(bench.disk.remove(file.source.path));
+  expect((await check()).map(({ path }) => path)).toEqual([file.source.path]);
+  expect(await check()).toEqual([]);
 });
 
 test('V3: a file that is still being written must not be deleted', async () => {

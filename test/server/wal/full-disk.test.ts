@@ -285,6 +285,17 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
+  test('fails a snapshot that does not fit, and retains the previous one', async () => {
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
+    await append(wal, 1, 3);
+    await writeSnapshot(wal.snapshots, metaAt(2, 1), utf8('old'));
+    fillable.fill();
+    await expect(writeSnapshot(wal.snapshots, metaAt(3, 1), utf8('new'))).rejects.toThrow('ENOSPC');
+    expect((await wal.snapshots.openLatest())?.meta).toEqual(metaAt(2, 1));
+    await wal.stop();
+  });
+
   test('starts without copying damaged files if there is no space for them', async () => {
     const fillable = new FillableDisk();
     const wal = await openOn(fillable.disk);

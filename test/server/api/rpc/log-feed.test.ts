@@ -60,6 +60,17 @@ test('completes a long poll with the next committed entry, or with none on timeo
   expect(cluster.clock.now() - startMs).toBeGreaterThanOrEqual(700);
 });
 
+test('does not return an entry that the leader has appended but not committed', async () => {
+  const cluster = await Cluster.of('ABC', { controller: null });
+  const node = new ServedNode(cluster);
+  const committed = cluster.status('A').appliedIndex;
+  cluster.isolate('A');
+  cluster.set('A', '/uncommitted', 'x');
+  await cluster.until(() => cluster.status('A').raft.lastPosition.index > committed, 'the append');
+  const { found } = await readAll(node, node.client());
+  expect(found.at(-1)?.index).toBe(committed);
+});
+
 test('limits a response to bytesMax but always returns at least one entry', async () => {
   const { node, client } = await startCluster(0);
   const { entries } = await node.settle(client.admin.entries(beginning, { bytesMax: 1 }));
