@@ -4,6 +4,8 @@ import { defineConfig } from 'vitest/config';
 import { codeCacheEnv, filesUnder } from './tools/files.mjs';
 
 const tier = process.env['TEST_TIER'];
+/** `npm run sim:mutants` points this at a copy of the build with a known bug. */
+const build = process.env['TEST_BUILD'] ?? `${import.meta.dirname}/dist`;
 
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
@@ -85,11 +87,11 @@ export default defineConfig({
     alias: [
       {
         find: /^(?:\.\.\/)+(src|firedrills)\/(?!web\/)(.+)\.ts$/,
-        replacement: `${import.meta.dirname}/dist/$1/$2.js`,
+        replacement: `${build}/$1/$2.js`,
       },
       {
         find: /^(?:\.\.\/)+(base|core\/[\w-]+)\/index\.ts$/,
-        replacement: `${import.meta.dirname}/dist/src/$1/index.js`,
+        replacement: `${build}/src/$1/index.js`,
       },
     ],
   },

@@ -4,6 +4,7 @@ export const client = [
     id: 'watch-resumes-one-late',
     bug: 'the client resumes a watch one revision too late',
     file: 'src/client/data/watch.js',
+    test: 'test/client/watch.test.ts',
     edits: [
       [
         'from: this.#nextRevision,\n            credits',
@@ -15,6 +16,7 @@ export const client = [
     id: 'watch-repeats',
     bug: 'the client delivers duplicate events from a node',
     file: 'src/client/data/watch.js',
+    test: 'test/client/watch.test.ts',
     edits: [
       ['if (sent.revision < this.#nextRevision)\n            return;', ''],
       [
@@ -28,6 +30,7 @@ export const client = [
     bug: 'a progress mark overtakes earlier events',
     source: 'etcd#15220',
     file: 'src/client/data/watch.js',
+    test: 'test/client/resume.test.ts',
     edits: [
       [
         'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + 1);',
@@ -40,6 +43,7 @@ export const client = [
     bug: 'the client retries a write without a session after losing the response',
     source: 'etcd#14890, #18424',
     file: 'src/client/transport/call.js',
+    test: 'test/client/fail-over.test.ts',
     edits: [
       [
         `if (this.#requestNumber === null) {\n                this.#fail(this.#createUnknownOutcomeError(\`\${failure.message}; it may have taken effect\`, failure));\n                return;\n            }`,
@@ -51,6 +55,7 @@ export const client = [
     id: 'floor-forgotten',
     bug: 'after failing over, a client reads an older revision than it has already seen',
     file: 'src/client/transport/requests.js',
+    test: 'test/client/reads.test.ts',
     edits: [
       [
         'this.#highestSeenRevision = revision;\n        return this.#highestSeenRevision;',
@@ -63,6 +68,7 @@ export const client = [
     bug: 'a write whose connection closed before the response is reported as not applied',
     source: 'etcd#14890',
     file: 'src/client/transport/call.js',
+    test: 'test/client/fail-over.test.ts',
     edits: [
       [
         `this.#fail(this.#createUnknownOutcomeError(\`\${failure.message}; it may have taken effect\`, failure));`,

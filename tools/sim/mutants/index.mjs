@@ -1,6 +1,5 @@
 import { client } from './client.mjs';
 import { etcd } from './etcd.mjs';
-import { laterMutants } from './later.mjs';
 import { life } from './life.mjs';
 import { node } from './node.mjs';
 import { raft } from './raft.mjs';
@@ -12,7 +11,9 @@ import { values } from './values.mjs';
 import { wal } from './wal.mjs';
 import { watch } from './watch.mjs';
 
-/** Known bugs that can be injected into a build. `source` is an optional public citation. */
+/**
+ * Known bugs that can be injected into a build. docs/internals/simulator.md describes their fields.
+ */
 export const mutants = [
   ...raft,
   ...node,
@@ -27,6 +28,3 @@ export const mutants = [
   ...slowLinks,
   ...etcd,
 ];
-
-/** Bugs that the simulator cannot catch yet. */
-export const later = laterMutants;

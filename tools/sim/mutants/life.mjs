@@ -5,6 +5,7 @@ export const life = [
     bug: 'unresponsive voters are removed until only one is left',
     source: 'consul#5922, #8118',
     file: 'src/server/autopilot/policy.js',
+    test: 'test/server/autopilot/scenarios.test.ts',
     edits: [
       [
         'const isAtFloor = view.voters.length - 1 < options.minVoters;',
@@ -17,6 +18,7 @@ export const life = [
     bug: 'a node that should rejoin bootstraps a new cluster',
     source: 'etcd#12578',
     file: 'src/server/lifecycle/start-plan.js',
+    test: 'test/server/lifecycle/rejoin.test.ts',
     edits: [
       [
         'if (deps.isRejoining || store.rejoinNote !== null)',
@@ -28,6 +30,7 @@ export const life = [
     id: 'stall-counts-against-others',
     bug: 'a leader that was stalled treats the other nodes as unresponsive',
     file: 'src/server/node/peers/liveness.js',
+    test: 'test/server/node/components.test.ts',
     edits: [['return this.#ownStallTotalMs + (lateMs >= stallMsMin ? lateMs : 0);', 'return 0;']],
   },
   {
@@ -35,6 +38,7 @@ export const life = [
     bug: 'a removed node rejoins with its old id',
     source: 'nats-server#7774',
     file: 'src/server/lifecycle/node-instance.js',
+    test: 'test/server/lifecycle/rejoin.test.ts',
     edits: [
       [
         'setAsideForRejoin(createRejoinNote(this.#deps, this.#lineage, joinAddresses),',
@@ -46,6 +50,7 @@ export const life = [
     id: 'retire-without-note',
     bug: 'the data is set aside before the rejoin note is durable',
     file: 'src/server/lifecycle/node-store.js',
+    test: 'test/server/lifecycle/node-store.test.ts',
     edits: [
       [
         'await wal.writeRejoinNote(rejoin);\n            await wal.moveDataAside(isContinued);',
@@ -58,6 +63,7 @@ export const life = [
     bug: 'an unresponsive voter is removed although some remaining voters are unavailable',
     source: 'consul#5922, #8118',
     file: 'src/server/autopilot/policy.js',
+    test: 'test/server/autopilot/scenarios.test.ts',
     edits: [
       [
         'return allAcknowledge && remaining.length >= majority(view.voters.length);',
@@ -67,6 +73,7 @@ export const life = [
     also: [
       {
         file: 'src/core/raft/membership.js',
+        test: 'test/core/raft/paper.test.ts',
         edits: [['if (id !== raft.id && !isReady(raft, leader, id)) {', 'if (false) {']],
       },
     ],
@@ -75,10 +82,12 @@ export const life = [
     id: 'replica-starts-from-snapshot',
     bug: 'a restarted replica serves its snapshot until it learns the commit index from a source',
     file: 'src/server/node/replica.js',
+    test: 'test/server/lifecycle/replica.test.ts',
     edits: [['isLogCommitted: true', 'isLogCommitted: false']],
     also: [
       {
         file: 'src/server/lifecycle/replica-instance.js',
+        test: 'test/server/lifecycle/replica.test.ts',
         edits: [['const replayed = this.#waitForReplay();', 'const replayed = null;']],
       },
     ],
@@ -88,6 +97,7 @@ export const life = [
     bug: 'empty nodes try again to restore a cluster that has objected',
     wanted: { backup: true },
     file: 'src/server/backup/objections.js',
+    test: 'test/server/lifecycle/auto-restore.test.ts',
     edits: [['if (results.includes(true))', 'if (false)']],
   },
   {
@@ -95,6 +105,14 @@ export const life = [
     bug: 'the node that restores a cluster acknowledges writes before its seeds have joined',
     wanted: { backup: true },
     file: 'src/server/node/writes/first-voters.js',
+    test: 'test/server/node/first-voters.test.ts',
     edits: [['if (missing <= 0)', 'if (true)']],
+  },
+  {
+    id: 'set-aside-unconfirmed',
+    bug: 'a node sets its data aside after a single unconfirmed removal notice',
+    file: 'src/server/lifecycle/node-instance.js',
+    test: 'test/server/lifecycle/rejoin.test.ts',
+    edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
   },
 ];

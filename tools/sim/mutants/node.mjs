@@ -5,6 +5,7 @@ export const node = [
     bug: 'the log feed returns uncommitted entries',
     source: 'Raft 5.3',
     file: 'src/server/node/reads/feed.js',
+    test: 'test/server/api/rpc/log-feed.test.ts',
     edits: [
       ['const committed = applier.applied.index;', 'const committed = raft.lastPosition.index;'],
     ],
@@ -14,6 +15,7 @@ export const node = [
     bug: 'a duplicated forwarded write is appended twice',
     source: 'etcd#14890',
     file: 'src/server/node/writes/writes.js',
+    test: 'test/server/node/writes.test.ts',
     edits: [
       [
         "if (result === 'new')\n                this.#append(",
@@ -25,6 +27,7 @@ export const node = [
     id: 'forward-any-term',
     bug: 'a leader appends a write that was forwarded in an earlier term',
     file: 'src/server/node/writes/writes.js',
+    test: 'test/server/node/writes.test.ts',
     edits: [
       [
         'return (targetTerm < raft.term || targetTerm <= this.#bootTerm || !isMember(raft.membership, from));',
@@ -38,6 +41,7 @@ export const node = [
     bug: 'a write with an unknown outcome is forwarded again',
     source: 'etcd#18424',
     file: 'src/server/node/writes/proposals.js',
+    test: 'test/server/node/proposals.test.ts',
     edits: [
       [
         'filter(({ sentInTerm }) => sentInTerm !== null);\n        this.#fail(failed, () => error);',
@@ -49,6 +53,7 @@ export const node = [
     id: 'late-is-not-done',
     bug: 'a write that timed out is reported as not applied',
     file: 'src/server/node/writes/proposals.js',
+    test: 'test/server/node/proposals.test.ts',
     edits: [
       [
         'pending.waiter.onFailed(errorFor(pending.sentInTerm !== null));',
@@ -61,6 +66,7 @@ export const node = [
     bug: 'a read is served before its read index is applied',
     source: 'Raft dissertation 6.4, step 4',
     file: 'src/server/node/reads/reads.js',
+    test: 'test/server/node/reads.test.ts',
     edits: [
       [
         'while ((this.#confirmedBarriers[done]?.index ?? Infinity) <= index)',
@@ -73,6 +79,7 @@ export const node = [
     bug: 'a read without a revision is served from local state',
     source: 'Jepsen etcd 2014',
     file: 'src/server/api/rpc/common/pending-requests.js',
+    test: 'test/server/api/rpc/native.test.ts',
     edits: [['client.node.read(pending);', 'pending.onReady(client.node.view());']],
   },
   {
@@ -92,29 +99,24 @@ export const node = [
     bug: 'a write whose entry is covered by an installed snapshot is treated as lost and forwarded again',
     source: 'etcd#14890',
     file: 'src/server/node/loop.js',
+    test: 'test/server/node/loop.test.ts',
     edits: [['writes.onSnapshotInstalled();', '']],
   },
   {
     id: 'snapshot-of-older-state',
     bug: 'a snapshot contains a state older than its index',
     source: 'etcd 3.5 postmortem; ZOOKEEPER-3127',
-    file: 'src/server/node/loop.js',
+    file: 'src/server/node/snapshots/writer.js',
+    test: 'test/server/node/snapshots.test.ts',
     edits: [
       [
-        'if (snapshotWriter.isDue)\n            snapshotWriter.startWrite();',
-        'if (snapshotWriter.isDue)\n            snapshotWriter.startWrite();\n        snapshotWriter.before = state;',
+        'onApplied() {',
+        'onApplied() {\n        this.before = this.latest;\n        this.latest = this.#deps.applier.state;',
       ],
-    ],
-    also: [
-      {
-        file: 'src/server/node/snapshots/writer.js',
-        edits: [
-          [
-            'this.#writeAndCompactLog(applier.state, ',
-            'this.#writeAndCompactLog(this.before ?? applier.state, ',
-          ],
-        ],
-      },
+      [
+        'this.#writeAndCompactLog(applier.state, ',
+        'this.#writeAndCompactLog(this.before ?? applier.state, ',
+      ],
     ],
   },
   {
@@ -122,6 +124,7 @@ export const node = [
     bug: 'a snapshot starts while the previous one is still being written',
     source: 'etcd#18055',
     file: 'src/server/node/snapshots/writer.js',
+    test: 'test/server/node/snapshot-writer.test.ts',
     edits: [
       ['return (!this.isBusy &&', 'return ('],
       ['if (this.isBusy || (meta.index', 'if ((meta.index'],
@@ -131,6 +134,7 @@ export const node = [
     id: 'batch-of-any-boot',
     bug: 'a rejection meant for a previous boot is accepted, so an appended write is forwarded again',
     file: 'src/server/node/writes/proposals.js',
+    test: 'test/server/node/writes.test.ts',
     edits: [['const before = boot * batchesPerBoot;', 'const before = 0 * boot;']],
   },
   {
@@ -138,12 +142,14 @@ export const node = [
     bug: 'a read response meant for a previous boot is accepted',
     source: 'etcd#20418',
     file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['const requestNumber = options.bootNumber * readsPerBoot;', 'const requestNumber = 0;'],
     ],
     also: [
       {
         file: 'src/core/raft/reads.js',
+        test: 'test/core/raft/paper.test.ts',
         edits: [['if (m.index !== null && m.term !== raft.term)\n        return;', '']],
       },
     ],
@@ -153,11 +159,52 @@ export const node = [
     bug: 'a read uses a read index that was requested before the read arrived',
     source: 'etcd#20418',
     file: 'src/server/node/reads/reads.js',
+    test: 'test/server/node/reads.test.ts',
     edits: [
       [
         'this.#awaitingBarrier.push({ waiter, deadlineMs });',
         'const pendingRead = this.#barriersInFlight.at(this.#barriersInFlight.endIndex - 1);\n        (pendingRead?.waiting ?? this.#awaitingBarrier).push({ waiter, deadlineMs });',
       ],
     ],
+  },
+  {
+    id: 'digest-trust-leader',
+    bug: "a node is marked as diverged based on the leader's digest alone",
+    file: 'src/server/node/integrity/digest-exchange.js',
+    test: 'test/server/node/digest-exchange.test.ts',
+    edits: [
+      [
+        'this.#comparison = compareDigests(this.#deps.id, membership, claims);',
+        'const { leader } = this.#deps.raft;\n        const sole = leader === null ? membership : { ...membership, voters: [leader], outgoing: null };\n        this.#comparison = compareDigests(this.#deps.id, sole, claims);',
+      ],
+    ],
+  },
+  {
+    id: 'digest-majority-of-heard',
+    bug: 'a majority of the responding voters, not of all voters, marks a node as diverged',
+    file: 'src/server/node/integrity/digest-comparison.js',
+    test: 'test/server/node/digest-comparison.test.ts',
+    edits: [
+      [
+        'hasQuorum(membership, (id) => holders.includes(id))',
+        'holders.some((id) => membership.voters.includes(id))',
+      ],
+    ],
+  },
+  {
+    id: 'digest-any-index',
+    bug: 'digests taken at different indexes are compared',
+    file: 'src/server/node/integrity/digest-comparison.js',
+    test: 'test/server/node/digest-comparison.test.ts',
+    edits: [
+      [`const key = \`\${index} \${behaviourVersion}\``, `const key = \`\${behaviourVersion}\``],
+    ],
+  },
+  {
+    id: 'condemned-serves',
+    bug: 'a diverged node serves clients',
+    file: 'src/server/node/node.js',
+    test: 'test/server/node/digest-exchange.test.ts',
+    edits: [['this.#components.quarantine.divergence === null &&', '']],
   },
 ];

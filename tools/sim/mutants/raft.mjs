@@ -5,6 +5,7 @@ export const raft = [
     bug: 'a leader commits entries from earlier terms by counting replicas',
     source: 'logcabin#44; Raft 5.4.2, figure 8',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/scenarios.test.ts',
     edits: [['raft.log.termAt(index) !== raft.term', 'false']],
     // Limit the append size, or entries of earlier terms are always sent together with the no-op.
     also: [
@@ -19,6 +20,7 @@ export const raft = [
     bug: 'a leader changes the membership before committing an entry in its own term',
     source: 'raft-dev 2015, dissertation erratum',
     file: 'src/core/raft/membership.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "if (!isEstablishedLeader(raft))\n        return refused('notReady'",
@@ -35,6 +37,7 @@ export const raft = [
     bug: 'a membership takes effect on commit instead of on append',
     source: 'etcd#11284, etcd#7625',
     file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "export const effectiveMembership = (raft) => must(raft.memberships.at(-1), 'there must be an effective membership');",
@@ -47,6 +50,7 @@ export const raft = [
     bug: 'installing a snapshot keeps the membership of the old log',
     source: 'openraft#1808',
     file: 'src/core/raft/snapshots.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'raft.memberships.length = 0;',
@@ -59,6 +63,7 @@ export const raft = [
     bug: 'the final membership is appended before the joint one is committed',
     source: 'camunda#60086',
     file: 'src/core/raft/membership.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'if (at.index > raft.commitIndex)\n        return;',
@@ -75,6 +80,7 @@ export const raft = [
     bug: 'a restart ignores membership entries after the snapshot',
     source: 'camunda#58304',
     file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ["if (entry.kind === 'membership')", "if (entry.kind === 'membership' && entry.index === 1)"],
     ],
@@ -84,6 +90,7 @@ export const raft = [
     bug: 'a membership stays in effect after its entry is truncated',
     source: 'openraft#1809; Raft 6',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/scenarios.test.ts',
     edits: [
       [
         'while (effectiveMembership(raft).at.index >= index && raft.memberships.length > 1)',
@@ -96,6 +103,7 @@ export const raft = [
     bug: 'a removed leader does not step down',
     source: 'etcd#11038, raft-rs#584',
     file: 'src/core/raft/membership.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'else if (isEstablishedLeader(raft) && !isVoter(committedMembership(raft).membership, raft.id)) {',
@@ -108,6 +116,7 @@ export const raft = [
     bug: 'joint consensus requires only a majority of the new voters',
     source: 'Raft dissertation 4.3',
     file: 'src/core/raft/quorum.js',
+    test: 'test/core/raft/quorum.test.ts',
     edits: [
       [
         'return hasMajority(m.voters, agrees) && (m.outgoing === null || hasMajority(m.outgoing, agrees));',
@@ -124,6 +133,7 @@ export const raft = [
     bug: 'joint consensus requires only a majority of the old voters',
     source: 'Raft dissertation 4.3',
     file: 'src/core/raft/quorum.js',
+    test: 'test/core/raft/quorum.test.ts',
     edits: [
       [
         'return hasMajority(m.voters, agrees) && (m.outgoing === null || hasMajority(m.outgoing, agrees));',
@@ -140,6 +150,7 @@ export const raft = [
     bug: 'half of the voters count as a majority',
     source: 'Raft 5.2',
     file: 'src/base/membership.js',
+    test: 'test/core/raft/quorum.test.ts',
     edits: [
       [
         'const majority = (count) => Math.floor(count / 2) + 1;',
@@ -152,6 +163,7 @@ export const raft = [
     bug: 'granting a pre-vote records a real vote',
     source: 'canonical/raft#196',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });",
@@ -164,6 +176,7 @@ export const raft = [
     bug: "a pre-vote rejection omits the responder's term",
     source: 'canonical/raft#279',
     file: 'src/core/raft/step.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'if (!m.granted)\n                followIfMember(raft, from, m.term);',
@@ -176,6 +189,7 @@ export const raft = [
     bug: 'a rejected vote counts as granted',
     source: 'databend#16175 (openraft#1220)',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['recordVote(raft, from, m);', 'recordVote(raft, from, { granted: true, doubt: null });'],
     ],
@@ -185,6 +199,7 @@ export const raft = [
     bug: "a node votes without checking the candidate's log",
     source: 'Raft 5.4.1',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['if (comparePositions(last, log.last) < 0)\n        return rejectedVote;', '']],
   },
   {
@@ -192,6 +207,7 @@ export const raft = [
     bug: 'logs are compared by last index only, ignoring the term',
     source: 'Raft 5.4.1',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['if (comparePositions(last, log.last) < 0)', 'if (last.index < log.last.index)']],
   },
   {
@@ -199,6 +215,7 @@ export const raft = [
     bug: 'a node votes twice in one term',
     source: 'Raft 5.2',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'const isFree = raft.votedFor === null && getLeader(raft) === null;',
@@ -211,6 +228,7 @@ export const raft = [
     bug: 'a vote is not persisted',
     source: 'nats-server#5939; Raft figure 2',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'raft.votedFor = from;\n        raft.outbox.hardStateChanged = true;',
@@ -223,6 +241,7 @@ export const raft = [
     bug: 'a new term is not persisted',
     source: 'Raft figure 2',
     file: 'src/core/raft/roles.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'raft.votedFor = votedFor;\n    raft.outbox.hardStateChanged = true;',
@@ -235,6 +254,7 @@ export const raft = [
     bug: 'a vote is sent before it is durable',
     source: 'Raft figure 2; etcd#14370',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "queueAfterPersist(raft, from, { kind: 'voteReply', term, ...answer });",
@@ -247,6 +267,7 @@ export const raft = [
     bug: 'a follower acknowledges entries before they are durable',
     source: 'ZOOKEEPER-4785',
     file: 'src/core/raft/output.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "queueAfterPersist(raft, to, { kind: 'appendReply', term, matched });",
@@ -259,6 +280,7 @@ export const raft = [
     bug: 'a leader counts itself towards the quorum before the entry is on its disk',
     source: 'etcd#14370',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['return raft.durableIndex;', 'return raft.log.lastIndex;']],
   },
   {
@@ -266,6 +288,7 @@ export const raft = [
     bug: 'a completed save marks replacement entries at the same indexes as durable',
     source: 'etcd async_storage_writes_append_aba_race',
     file: 'src/core/raft/output.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'const durable = minIndex(through.index, previousIndex(outbox.firstUnsavedIndex));',
@@ -288,6 +311,7 @@ export const raft = [
     id: 'stale-matched',
     bug: "acknowledgements from a follower's previous boot still count",
     file: 'src/core/raft/progress.js',
+    test: 'test/core/raft/progress.test.ts',
     edits: [['if (p.boot !== noBoot)\n            resetProgress(p);', '']],
   },
   {
@@ -295,6 +319,7 @@ export const raft = [
     bug: 'a follower appends entries without checking the preceding entry',
     source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'if (index >= log.base.index && log.termAt(index) !== term) {',
@@ -307,6 +332,7 @@ export const raft = [
     bug: 'a delayed, shorter append truncates the entries after it',
     source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['if (held === entry.term)\n        return;', ''],
       ["assert(index > raft.commitIndex, 'R7: committed entries must not be truncated');", ''],
@@ -317,6 +343,7 @@ export const raft = [
     bug: 'a follower acknowledges its whole log, including entries not matched with the leader',
     source: 'Raft 5.3',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['const matched = maxIndex(through, raft.commitIndex);', 'const matched = log.lastIndex;'],
     ],
@@ -333,6 +360,7 @@ export const raft = [
     bug: "a heartbeat commits entries beyond the follower's match index",
     source: 'Raft 5.3; etcd MsgHeartbeat',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/scenarios.test.ts',
     edits: [
       ['const commit = minIndex(matched, raft.commitIndex);', 'const commit = raft.commitIndex;'],
     ],
@@ -342,6 +370,7 @@ export const raft = [
     bug: 'an append advances the commit index beyond its last entry',
     source: 'Raft figure 2',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'commitThrough(raft, minIndex(m.commit, through));',
@@ -361,6 +390,7 @@ export const raft = [
     bug: 'an append skips an entry when it is limited by size',
     source: 'logcabin#160',
     file: 'src/core/raft/log.js',
+    test: 'test/core/raft/log.test.ts',
     edits: [
       [
         'entries.push(entry);',
@@ -373,6 +403,7 @@ export const raft = [
     bug: 'a leader serves reads before committing an entry in its own term',
     source: 'etcd#7331',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['if (!isEstablishedLeader(raft))\n        return false;', '']],
   },
   {
@@ -380,6 +411,7 @@ export const raft = [
     bug: 'a read joins a confirmation round that was already sent',
     source: 'etcd#20418, etcd#21399',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "raft.reads.nextRoundReaders.push({ kind: 'local', requestId });",
@@ -392,6 +424,7 @@ export const raft = [
     bug: 'a leader serves reads without confirming its leadership',
     source: 'Raft 8',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['if (!isSoleVoter(raft))\n        return true;', ''],
       ['if (!hasQuorum(membership, hasAcknowledgedRound))\n            break;', ''],
@@ -402,6 +435,7 @@ export const raft = [
     bug: "a leader takes any follower's read request as confirmation by a quorum",
     source: 'Raft 8',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['hasQuorum(membership, (id) => id === raft.id || id === from)', 'true']],
   },
   {
@@ -409,6 +443,7 @@ export const raft = [
     bug: "a leader answers a follower's read request before committing an entry in its own term",
     source: 'etcd#7331',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['return isEstablishedLeader(raft) && hasQuorum(', 'return hasQuorum(']],
   },
   {
@@ -416,6 +451,7 @@ export const raft = [
     bug: 'an acknowledgement of an earlier read round counts for a later one',
     source: 'etcd#20418',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         '(leader.progressById.get(id)?.ackedReadRound ?? 0) >= round',
@@ -427,6 +463,7 @@ export const raft = [
     id: 'removed-on-unknown',
     bug: 'a node reports an unknown peer as removed, and the peer accepts this unconfirmed',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'if (at.index < m.memberIndex && at.term <= getSenderTermBound(m))\n        return false;',
@@ -436,6 +473,7 @@ export const raft = [
     also: [
       {
         file: 'src/server/lifecycle/node-instance.js',
+        test: 'test/server/lifecycle/rejoin.test.ts',
         edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
       },
     ],
@@ -445,6 +483,7 @@ export const raft = [
     bug: 'an unresponsive or lagging learner is promoted',
     source: 'etcd learner design',
     file: 'src/core/raft/membership.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['if (id !== raft.id && !isReady(raft, leader, id)) {', 'if (false) {']],
   },
   {
@@ -452,6 +491,7 @@ export const raft = [
     bug: 'a suspect node votes based only on the readable part of its log',
     source: 'Alagappan et al., FAST 2018',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'const isInDoubt = suspect !== null && comparePositions(last, suspect) < 0;',
@@ -464,6 +504,7 @@ export const raft = [
     bug: "a suspect node's doubtful vote counts as a normal vote",
     source: 'Alagappan et al., FAST 2018',
     file: 'src/core/raft/quorum.js',
+    test: 'test/core/raft/quorum.test.ts',
     edits: [
       [
         'return answer?.granted === true && answer.doubt === null;',
@@ -475,6 +516,7 @@ export const raft = [
     id: 'suspect-heartbeat-commits',
     bug: 'a heartbeat makes a suspect node commit entries that it may have lost',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['if (raft.suspect === null)\n        commitThrough', 'commitThrough']],
   },
   {
@@ -482,6 +524,7 @@ export const raft = [
     bug: 'an old snapshot is installed again, discarding later entries',
     source: 'etcd#15271; Raft 7, figure 13',
     file: 'src/core/raft/snapshots.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['if (meta.index > raft.commitIndex) {', 'if (meta.index >= raft.snapshot.index) {'],
       [
@@ -495,6 +538,7 @@ export const raft = [
     bug: 'a restarted node treats its whole log as committed and applied',
     source: 'openraft#1246',
     file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['options.isLogCommitted === true ? log.lastIndex : base.index', 'log.lastIndex'],
       ['lastEmittedCommitIndex: base.index,', 'lastEmittedCommitIndex: log.lastIndex,'],
@@ -505,6 +549,7 @@ export const raft = [
     bug: 'a leader commits entries from earlier terms by counting replicas, with the assertion removed',
     source: 'Raft 5.4.2, figure 8',
     file: 'src/core/raft/replication.js',
+    test: 'test/core/raft/scenarios.test.ts',
     edits: [['raft.log.termAt(index) !== raft.term', 'false']],
     also: [
       {
@@ -527,6 +572,7 @@ export const raft = [
     bug: 'a late pre-vote response counts as a vote',
     source: 'canonical/raft#196',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "if (raft.role.kind !== 'preCandidate')\n        return;\n    if (m.granted && m.term",
@@ -539,6 +585,7 @@ export const raft = [
     bug: 'responding to a pre-vote clears the vote of the current term',
     source: 'canonical/raft#196',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         "queueReply(raft, from, { kind: 'preVoteReply', term, ...answer });",
@@ -562,6 +609,7 @@ export const raft = [
     bug: 'the node with the latest log cannot campaign because an uncommitted entry removes it',
     source: 'openraft#2091, scylladb#10618',
     file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [[' ||\n        isVoter(committedMembership(raft).membership, raft.id));', ');']],
   },
   {
@@ -569,6 +617,7 @@ export const raft = [
     bug: 'a node that receives no messages keeps raising its term and disrupts the cluster',
     source: 'hashicorp/raft#524, etcd#9333, Cloudflare 2020-11-02',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'skipTerms(raft);\n        requestPreVotes(raft);',
@@ -582,6 +631,7 @@ export const raft = [
     bug: 'a leader keeps sending heartbeats without responses from a quorum',
     source: 'Raft dissertation 6.2; Cloudflare 2020-11-02',
     file: 'src/core/raft/step.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['if (!hasQuorum(effectiveMembership(raft).membership, isResponsive)) {', 'if (false) {'],
     ],
@@ -591,6 +641,7 @@ export const raft = [
     bug: 'a restarted sole voter serves reads before recommitting acknowledged writes',
     source: 'etcd-io/raft#105',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'if (!isEstablishedLeader(raft))\n        return false;',
@@ -603,6 +654,7 @@ export const raft = [
     bug: 'the leader waits forever for a snapshot that the follower has already installed',
     source: 'openraft#1706, dgraph#9793',
     file: 'src/core/raft/progress.js',
+    test: 'test/core/raft/progress.test.ts',
     edits: [
       [
         'if (p.matched >= p.flow.snapshotIndex || p.matched + 1 >= firstIndex)\n                toReplicate(p);',
@@ -612,6 +664,7 @@ export const raft = [
     also: [
       {
         file: 'src/core/raft/snapshots.js',
+        test: 'test/core/raft/paper.test.ts',
         edits: [
           [
             'if (flow.ticksSinceDelivery >= raft.options.electionTimeoutTicks)\n            probeAgain(progress);',
@@ -626,6 +679,7 @@ export const raft = [
     bug: 'a learner that is unaware of its promotion refuses to vote',
     source: 'etcd campaign_learner_must_vote',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       [
         'const answer = isFree || raft.votedFor === from ? evaluateCandidateLog(raft, m.last) : rejectedVote;',
@@ -638,18 +692,21 @@ export const raft = [
     bug: 'a candidate requests votes before its term is durable',
     source: 'Raft figure 2',
     file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['queueAfterPersist(raft, id, message);', 'queueRequest(raft, id, message);']],
   },
   {
     id: 'transfer-without-log',
     bug: 'leadership is transferred to a node that lacks entries, and the others vote for it',
     file: 'src/core/raft/transfer.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [
       ['if (role.progressById.get(transfer.to)?.matched !== last.index)\n        return;', ''],
     ],
     also: [
       {
         file: 'src/core/raft/election.js',
+        test: 'test/core/raft/paper.test.ts',
         edits: [
           ['if (m.last.index !== last.index || m.last.term !== last.term)\n        return;', ''],
           [
@@ -659,5 +716,56 @@ export const raft = [
         ],
       },
     ],
+  },
+  {
+    id: 'condemned-campaigns',
+    bug: 'a diverged node campaigns',
+    file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
+    edits: [['if (raft.isDiverged || isSoleSuspectVoter(raft))', 'if (isSoleSuspectVoter(raft))']],
+  },
+  {
+    id: 'prevote-refuses-own-leader',
+    bug: 'a node rejects a pre-vote from its own leader, and counts it as contact with that leader',
+    source: 'hashicorp/raft#606, #609',
+    file: 'src/core/raft/election.js',
+    test: 'test/core/raft/paper.test.ts',
+    edits: [
+      ['if (leader === null || leader === from || !raft.isLeaderSticky)', 'if (leader === null)'],
+      [
+        'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);',
+        'const isOpen = m.term > raft.term && !hasLiveLeader(raft, from);\n    raft.electionElapsedTicks = 0;',
+      ],
+    ],
+  },
+  {
+    id: 'suspect-alone-campaigns',
+    bug: 'a node that lost log entries campaigns when it appears to be the only voter',
+    source: 'Jepsen NATS 2.12.1',
+    file: 'src/core/raft/state.js',
+    test: 'test/core/raft/paper.test.ts',
+    edits: [['if (raft.isDiverged || isSoleSuspectVoter(raft))', 'if (raft.isDiverged)']],
+    also: [
+      {
+        file: 'src/core/raft/quorum.js',
+        test: 'test/core/raft/quorum.test.ts',
+        edits: [['voters.length > 1 && voters.every(agrees)', '[...voters].every(agrees)']],
+      },
+      {
+        file: 'src/server/wal/recovery/start-rules.js',
+        test: 'test/server/wal/start-rules.test.ts',
+        edits: [
+          ['if (suspect === null || suspect.index === anyIndex)', 'if (suspect !== undefined)'],
+        ],
+      },
+    ],
+  },
+  {
+    id: 'no-noop',
+    bug: 'a new leader does not append a no-op entry',
+    source: 'Raft 8',
+    file: 'src/core/raft/roles.js',
+    test: 'test/core/raft/paper.test.ts',
+    edits: [["appendAsLeader(raft, { kind: 'noop' }, log.lastTime);", '']],
   },
 ];

@@ -5,6 +5,7 @@ export const recipes = [
     bug: "a watch is sent the tree's latest revision as progress while events are still pending",
     source: 'etcd#15220; etcd robustness tests (bookmarkable)',
     file: 'src/server/api/rpc/native/watch-stream.js',
+    test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
         'this.#deps.sink.onEvents(events, last.revision);',
@@ -17,6 +18,7 @@ export const recipes = [
     bug: 'a stalled watch is sent its last event again, which the client library hides',
     source: 'etcd robustness tests (unique)',
     file: 'src/server/api/rpc/native/watch-stream.js',
+    test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
         'this.#send([event]);\n        this.#nextRevision = revisionAfter(event);',
@@ -32,6 +34,7 @@ export const recipes = [
     id: 'renew-only-asks',
     bug: 'a manual renewal only queries the remaining time of the lease',
     file: 'src/client/leases/leases.js',
+    test: 'test/client/leases.test.ts',
     edits: [['leases: [toLeaseId(lease)], renew }', 'leases: [toLeaseId(lease)], renew: false }']],
   },
   {
@@ -39,6 +42,7 @@ export const recipes = [
     bug: 'the client times a manual renewal from the response instead of the request',
     source: 'etcd#9395',
     file: 'src/client/leases/leases.js',
+    test: 'test/client/leases.test.ts',
     edits: [
       [
         'const goodUntilMs = call.sentAt.lastMs + leftMs;',
@@ -52,6 +56,7 @@ export const recipes = [
     // An expiry with an unknown outcome is not such a bug: a leader loses no appended entry within its term, so
     // a proposed expiry is eventually applied. It is rejected only when 64 MiB are already in flight.
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/leases.test.ts',
     edits: [
       [
         'leadership.queue.add(id, endMs);\n            if (this.#needsFirstLoggedDeadline(lease))',
@@ -63,18 +68,21 @@ export const recipes = [
     id: 'age-of-what-waited',
     bug: 'a stalled node treats messages queued during the stall as fresh',
     file: 'src/server/node/loop.js',
+    test: 'test/server/lifecycle/age.test.ts',
     edits: [['nowMs, liveness.messagesReadThroughMs', 'nowMs, nowMs']],
   },
   {
     id: 'age-of-a-leader-is-none',
     bug: 'a partitioned leader reports its state as fresh until it steps down',
     file: 'src/server/node/node.js',
+    test: 'test/server/lifecycle/age.test.ts',
     edits: [['stateAge.leaderAgeMs(this.id, raft, reached, nowMs)', '0']],
   },
   {
     id: 'age-before-caught-up',
     bug: 'a newly started node reports the time since the last heartbeat as the age of its state',
     file: 'src/server/node/node.js',
+    test: 'test/server/node/cluster.test.ts',
     edits: [
       [
         'stateAge.followerAgeMs(term, applied, nowMs)',
@@ -86,12 +94,14 @@ export const recipes = [
     id: 'rounds-wait-for-answers',
     bug: 'read rounds are checked only on a later acknowledgement, even after the voters change',
     file: 'src/core/raft/reads.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['if (reads.pendingRounds.length > 0)\n        finishReadRounds(raft, leader);', '']],
   },
   {
     id: 'age-of-silence-alone',
     bug: 'a lagging node reports the time since it last heard from the leader as the age of its state',
     file: 'src/server/node/reads/state-age.js',
+    test: 'test/server/node/components.test.ts',
     edits: [['this.#reports.findIndex(({ index }) => index > applied.index)', '-1']],
   },
   {
@@ -99,6 +109,7 @@ export const recipes = [
     bug: 'the guard given to a lock holder always passes',
     source: 'etcd#22082, #11457; Kleppmann 2016',
     file: 'src/client/locks/queue.js',
+    test: 'test/client/lock.test.ts',
     edits: [
       [
         "return when.created(this.path, '=', this.token);",
@@ -111,6 +122,7 @@ export const recipes = [
     bug: 'a waiter assumes that it holds the lock when its predecessor leaves the queue',
     source: 'ZooKeeper recipes, locks: step 4 goes back to step 2',
     file: 'src/client/locks/queue.js',
+    test: 'test/client/lock.test.ts',
     edits: [
       [
         'await waitForBlocker(this.#client, blocker, ',

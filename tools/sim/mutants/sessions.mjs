@@ -5,6 +5,7 @@ export const sessions = [
     bug: 'a leader acknowledges a keep-alive without confirming its leadership',
     source: 'etcd#15247',
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/leases.test.ts',
     edits: [
       [
         'this.#deps.owner.read({\n            onReady: () => {',
@@ -17,10 +18,12 @@ export const sessions = [
     bug: 'a lease expiry from a deposed leader takes effect in a later term',
     source: 'etcd#15247',
     file: 'src/core/tree/apply.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [['if (change.term !== term) {', 'if (change.term < term) {']],
     also: [
       {
         file: 'src/server/node/leases/leases.js',
+        test: 'test/server/node/leases.test.ts',
         edits: [
           [
             '        const leadership = this.#currentLeadership();\n        if (leadership === null)\n            return;\n        const nowMs',
@@ -35,6 +38,7 @@ export const sessions = [
     bug: "a keep-alive is acknowledged after the lease's expiry was proposed",
     source: 'etcd#9395',
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/leases.test.ts',
     edits: [[' || leadership.expiringLeases.has(id))', ')']],
   },
   {
@@ -42,6 +46,7 @@ export const sessions = [
     bug: 'a new leader does not extend leases by their full length',
     source: 'etcd#9395',
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/leases.test.ts',
     edits: [
       [
         'expiryMsByLease.get(id) ?? startedAtMs + inheritedMs',
@@ -53,6 +58,7 @@ export const sessions = [
     id: 'renewal-beyond-deadline',
     bug: 'a keep-alive of a long lease is acknowledged without raising its deadline',
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/lease-deadlines.test.ts',
     edits: [
       ['deadline === null || deadline - time < lengthMs + marginMs', 'deadline === null'],
       ['Math.min(leftMs, recordedMs)', 'leftMs'],
@@ -62,6 +68,7 @@ export const sessions = [
     id: 'new-leader-ignores-deadlines',
     bug: 'a new leader grants long leases their full length again',
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/lease-deadlines.test.ts',
     edits: [['Math.min(lengthMs, deadline - startClusterTime)', 'lengthMs']],
   },
   {
@@ -69,6 +76,7 @@ export const sessions = [
     bug: 'a keep-alive is acknowledged but does not extend the lease',
     source: 'etcd#9395',
     file: 'src/server/node/leases/leases.js',
+    test: 'test/server/node/leases.test.ts',
     edits: [['leadership.expiryMsByLease.set(id, renewedMs);', '']],
   },
   {
@@ -76,10 +84,11 @@ export const sessions = [
     bug: 'a snapshot omits the cached responses of sessions',
     source: 'etcd#14890',
     file: 'src/core/tree/snapshot/leases-reader.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
         'for (const { lease, files } of this.#decoded.values()) {',
-        'for (const { lease: whole, files } of this.#decoded.values()) {\n            const { session } = whole;\n            const lease = session === null ? whole : { ...whole, session: { ...session, replies: [], replyBytes: 0 } };',
+        'for (const { lease: whole, files } of this.#decoded.values()) {\n            const { session } = whole;\n            const lease = session === null ? whole : { ...whole, session: { ...session, replies: SavedReplies.of(), replyBytes: 0 } };',
       ],
     ],
   },
@@ -88,6 +97,7 @@ export const sessions = [
     bug: 'a session does not cache the response to a rejected request',
     source: 'etcd#18424; Raft 8',
     file: 'src/core/tree/apply.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
         "const reply = { kind: 'refused', code, detail, revision: draft.revision };\n    return finishRejected(draft, state, change, envelope, reply);",
@@ -100,6 +110,7 @@ export const sessions = [
     bug: 'a request is executed although its response was already acknowledged',
     source: 'etcd#14890',
     file: 'src/core/tree/commands/sessions.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
         'if (ackedBelow <= seq && seq >= session.ackedBelow && seq < from + window)',
@@ -115,6 +126,7 @@ export const sessions = [
     id: 'window-unchecked',
     bug: "a request beyond its session's window is executed",
     file: 'src/core/tree/commands/sessions.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       ['&& seq < from + window)', ')'],
       [
@@ -127,6 +139,7 @@ export const sessions = [
     id: 'session-lost-runs-new',
     bug: 'a request from an expired session is executed as a new one',
     file: 'src/core/tree/commands/sessions.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       ["return { kind: 'refused', code: 'ERR_SESSION_LOST', detail, revision };", 'return null;'],
     ],
@@ -136,6 +149,7 @@ export const sessions = [
     bug: 'the client retries a write with a new sequence number after losing the response',
     source: 'etcd#14890, #18424',
     file: 'src/client/transport/call.js',
+    test: 'test/client/sessions.test.ts',
     edits: [
       [
         '                return;\n            }\n        }\n        this.#submit();\n    }\n    onRefused(failure) {',
@@ -148,6 +162,7 @@ export const sessions = [
     bug: 'the client retries a write in a new session although an earlier attempt may have been applied',
     source: 'etcd#18424',
     file: 'src/client/transport/retry.js',
+    test: 'test/client/retry.test.ts',
     edits: [["return mayHaveRun ? 'fail' : 'newSession';", "return 'newSession';"]],
   },
   {
@@ -155,6 +170,7 @@ export const sessions = [
     bug: 'a transaction is not rolled back when one of its writes is rejected',
     source: 'etcd robustness tests (atomic)',
     file: 'src/core/tree/commands/transaction.js',
+    test: 'test/core/tree/transactions.test.ts',
     edits: [
       [
         'return { ...outcome, detail: `Operation \x24{i + 1} of the transaction: \x24{outcome.detail}` };',
@@ -166,6 +182,7 @@ export const sessions = [
     id: 'txn-compares-after-ops',
     bug: 'a transaction chooses its branch after the first write',
     file: 'src/core/tree/commands/transaction.js',
+    test: 'test/core/tree/transactions.test.ts',
     edits: [
       [
         'const succeeded = yield* evaluateCompares(draft, command.compares);',
@@ -177,6 +194,7 @@ export const sessions = [
     id: 'txn-reads-state-before',
     bug: "a read in a transaction does not see that transaction's writes",
     file: 'src/core/tree/commands/transaction.js',
+    test: 'test/core/tree/transactions.test.ts',
     edits: [
       ['const file = needed ?? null;', 'const file = state.files.get(operation.path) ?? null;'],
     ],
@@ -186,6 +204,7 @@ export const sessions = [
     bug: 'a comparison of the created revision uses the changed revision',
     source: 'etcd#11457',
     file: 'src/core/tree/commands/transaction.js',
+    test: 'test/core/tree/transactions.test.ts',
     edits: [
       [
         'return matchesRelation((file?.created ?? 0) - compare.revision, compare.relation);',
@@ -197,6 +216,7 @@ export const sessions = [
     id: 'sequence-by-count',
     bug: 'a sequence name is derived from the number of files in its directory',
     file: 'src/core/tree/commands/operations.js',
+    test: 'test/core/tree/enqueue.test.ts',
     edits: [
       [
         'const path = parsePath(sequencePath(prefix, draft.revision + 1));',
@@ -209,6 +229,7 @@ export const sessions = [
     bug: 'the client retries a counter update without a session after getting no response',
     source: 'etcd#14890',
     file: 'src/client/transport/call.js',
+    test: 'test/client/sessions.test.ts',
     edits: [
       [
         '        this.#submit();\n    }\n    onRefused(failure) {',
@@ -221,6 +242,7 @@ export const sessions = [
     bug: 'the client times a lease from the keep-alive response instead of the request',
     source: 'etcd#9395',
     file: 'src/client/leases/keep-alives.js',
+    test: 'test/client/leases.test.ts',
     edits: [
       [
         'state.goodUntilMs = Math.max(state.goodUntilMs, sentAtMs + Math.min(leftMs, lengthMs));',
@@ -232,6 +254,7 @@ export const sessions = [
     id: 'grant-counted-from-last-copy',
     bug: 'the client times a new lease from its last retry, although an earlier attempt may have granted it',
     file: 'src/client/leases/leases.js',
+    test: 'test/client/leases.test.ts',
     edits: [['call.sentAt.firstMs', 'call.sentAt.lastMs']],
   },
   {
@@ -239,6 +262,7 @@ export const sessions = [
     bug: 'the client resumes a watch after a transaction whose events it received only in part',
     source: 'etcd#15271',
     file: 'src/client/data/watch.js',
+    test: 'test/client/watch.test.ts',
     edits: [
       [
         'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + 1);',
@@ -251,6 +275,7 @@ export const sessions = [
     bug: 'the last file of a lease survives its expiry',
     source: 'etcd#11456',
     file: 'src/core/tree/draft.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
         'for (const [path] of lease.files.entries())',
@@ -262,6 +287,7 @@ export const sessions = [
     id: 'lease-of-others',
     bug: 'any client that knows a lease id can revoke the lease',
     file: 'src/core/tree/lease.js',
+    test: 'test/core/tree/authors.test.ts',
     edits: [["by === null || by.name === ''", "true || by.name === ''"]],
   },
   {
@@ -269,6 +295,7 @@ export const sessions = [
     bug: 'a file can be attached to a lease that does not exist',
     source: 'etcd#11456',
     file: 'src/core/tree/commands/operations.js',
+    test: 'test/core/tree/sessions.test.ts',
     edits: [
       [
         'if (lease === undefined)\n        return noSuchLease(id);',
@@ -284,6 +311,7 @@ export const sessions = [
     id: 'local-read-goes-back',
     bug: 'a local read returns an older state than its client has already seen',
     file: 'src/client/transport/requests.js',
+    test: 'test/client/reads.test.ts',
     edits: [['least: Math.max(least, this.#highestSeenRevision) }', 'least: Math.max(least, 0) }']],
   },
 ];

@@ -5,6 +5,7 @@ export const slowLinks = [
     id: 'link-ignores-progress',
     bug: 'only complete messages keep a link open',
     file: 'src/server/peer/peer-link.js',
+    test: 'test/sim/slow-links.test.ts',
     edits: [
       [
         'onProgress(direction) {\n        this.#hasReceivedSinceCheck = true;',
@@ -16,6 +17,7 @@ export const slowLinks = [
     id: 'raft-ignores-progress',
     bug: 'only complete messages restart the election and quorum timeouts',
     file: 'src/core/raft/step.js',
+    test: 'test/core/raft/paper.test.ts',
     edits: [['return onLinkProgress(raft, input);', 'return;']],
   },
 ];

@@ -4,6 +4,7 @@ export const tree = [
     id: 'guard-off-by-one',
     bug: 'a guard passes for a file that is one revision newer',
     file: 'src/core/tree/commands/guards.js',
+    test: 'test/core/tree/scenarios.test.ts',
     edits: [
       [
         'guard !== unconditional && guard < current',
@@ -15,6 +16,7 @@ export const tree = [
     id: 'slot-unchecked',
     bug: 'writes to a slot are not validated',
     file: 'src/core/tree/slots.js',
+    test: 'test/core/tree/scenarios.test.ts',
     edits: [['isInSlots(path) ? checkInSlots(files, state, path, body) : null', 'null']],
   },
   {
@@ -22,12 +24,14 @@ export const tree = [
     bug: 'slots are not updated when the membership changes',
     source: 'etcd#20967',
     file: 'src/core/tree/commands/members.js',
+    test: 'test/core/tree/scenarios.test.ts',
     edits: [['reconcileSlots(draft, state.membership, membership);', '']],
   },
   {
     id: 'refusal-takes-none',
     bug: 'a rejected operation does not consume a revision',
     file: 'src/core/tree/apply.js',
+    test: 'test/core/tree/scenarios.test.ts',
     edits: [['    noteRefusal(draft, refusal);\n', '']],
   },
   {
@@ -35,6 +39,7 @@ export const tree = [
     bug: 'the digest is not updated together with the files',
     source: 'etcd 3.5 postmortem',
     file: 'src/core/tree/apply.js',
+    test: 'test/core/tree/scenarios.test.ts',
     edits: [['filesDigest: draft.filesDigest,', 'filesDigest: before.filesDigest,']],
   },
   {
@@ -42,6 +47,7 @@ export const tree = [
     bug: 'keys taken from a key space are not recorded',
     source: 'oxia#1223',
     file: 'src/core/tree/commands/take-keys.js',
+    test: 'test/core/tree/keys.test.ts',
     edits: [['next: space.next + count', 'next: space.next']],
   },
   {
@@ -49,8 +55,22 @@ export const tree = [
     bug: 'a restore rolls back the counter of a key space',
     wanted: { backup: true },
     file: 'src/core/tree/keys.js',
+    test: 'test/core/tree/keys.test.ts',
     edits: [
       ['return { ...space, epoch: Math.max(epoch, space.epoch + 1), next: 1 };', 'return space;'],
+    ],
+  },
+  {
+    id: 'last-words-stay',
+    bug: "a node's published files are written after its removal and never deleted",
+    source: 'etcd#20967',
+    file: 'src/core/tree/apply.js',
+    test: 'test/core/tree/apply.test.ts',
+    edits: [
+      [
+        'if (!isMember(state.membership, node) && !isMember(state.membershipInForce, node))\n        return;',
+        '',
+      ],
     ],
   },
 ];

@@ -5,6 +5,7 @@ export const wal = [
     bug: 'entries are acknowledged without a sync',
     source: 'Jepsen NATS 2.12.1',
     file: 'src/server/wal/log.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [['[ringEntry]);\n        await this.#activeFile.sync();', '[ringEntry]);']],
   },
   {
@@ -12,6 +13,7 @@ export const wal = [
     bug: 'recovery cannot distinguish a torn record from a corrupt one',
     source: 'etcd#11488; Alagappan et al., FAST 2018',
     file: 'src/server/wal/log.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       ['if (!this.#isSoleVoter)\n            await this.#activeFile.write(slot, [ringEntry]);', ''],
     ],
@@ -21,6 +23,7 @@ export const wal = [
     bug: 'a corrupt tail is truncated as if it were torn',
     source: 'etcd#6515, #11488',
     file: 'src/server/wal/recovery/examine.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'const evidence = findMostUpToDate([\n        state.suspect,\n        scannedLog.suspect,\n        findSnapshotConflict(snapshot, scannedLog),\n    ]);',
@@ -33,6 +36,7 @@ export const wal = [
     bug: 'recovery ranks a log end that a later leader overwrote above its replacement, and reports it as lost',
     source: 'Raft 5.3',
     file: 'src/server/wal/recovery/recovery.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       ['suspect: { index: nextIndex(lastPosition.index), term: lastPosition.term }', 'suspect'],
     ],
@@ -41,6 +45,7 @@ export const wal = [
     id: 'one-slot-of-hard-state',
     bug: 'the term and vote are stored in one slot instead of two',
     file: 'src/server/wal/hard-state.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'for (const slot of [1 - this.#latestSlotIndex, this.#latestSlotIndex]) {',
@@ -53,6 +58,7 @@ export const wal = [
     bug: 'the term and vote are acknowledged without a sync',
     source: 'Raft figure 2',
     file: 'src/server/wal/hard-state.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'await this.#file.write(slot * slotBytes, [bytes]);\n            await this.#file.sync();',
@@ -64,6 +70,7 @@ export const wal = [
     id: 'segment-name-not-synced',
     bug: 'the directory is not synced after a segment is created',
     file: 'src/server/wal/segments.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'await disk.rename(preparedSegmentPath, path);\n    await disk.syncDirectory(dataDirNames.log);',
@@ -76,6 +83,7 @@ export const wal = [
     bug: 'a snapshot is renamed before its contents are synced',
     source: 'ZOOKEEPER-2325',
     file: 'src/server/wal/snapshots.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'await this.#appendToFile(trailer);\n        await this.#file.sync();',
@@ -88,6 +96,7 @@ export const wal = [
     bug: 'the log is compacted before the covering snapshot is durable',
     source: 'etcd#17780, #4220',
     file: 'src/server/wal/log.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'const upTo = logIndex(Math.min(through, covered));',
@@ -97,6 +106,7 @@ export const wal = [
     also: [
       {
         file: 'src/server/node/snapshots/writer.js',
+        test: 'test/server/node/snapshot-writer.test.ts',
         edits: [
           [
             'const stats = await this.#writeWithRetry(snapshot, meta);',
@@ -111,6 +121,7 @@ export const wal = [
     bug: 'a failed sync is retried and its success is trusted',
     source: 'fsyncgate; Rebello et al., ATC 2020',
     file: 'src/server/wal/log.js',
+    test: 'test/server/wal/fail-stop.test.ts',
     edits: [
       [
         '[ringEntry]);\n        await this.#activeFile.sync();',
@@ -122,6 +133,7 @@ export const wal = [
     id: 'boot-not-raised',
     bug: 'a restart does not increment the boot number',
     file: 'src/server/wal/wal.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'const boot = bootNumber(hardState.state.boot + 1);',
@@ -134,6 +146,7 @@ export const wal = [
     bug: 'record checksums are not verified',
     source: 'etcd#14098; Jepsen NATS',
     file: 'src/server/wal/recovery/segment-scanner.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'if (crc32(this.#window.subarray(i + 4, bodyEnd), this.#checksumSeed) !== checksum)\n            return null;',
@@ -146,6 +159,7 @@ export const wal = [
     bug: 'the identity file is written before the data directory is complete',
     source: 'etcd#12578, #16596',
     file: 'src/server/wal/wal.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [['await this.#clearInterruptedFirstStart();', 'await this.#writeIdentity(identity);']],
   },
   {
@@ -153,6 +167,7 @@ export const wal = [
     bug: 'a node starts from a snapshot whose term is above the persisted term',
     source: 'ZOOKEEPER-2354',
     file: 'src/server/wal/wal.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [['const raised = snapshot.term > hardState.state.term;', 'const raised = false;']],
   },
   {
@@ -160,6 +175,7 @@ export const wal = [
     bug: 'a snapshot is read without verifying its checksums and digest',
     source: 'etcd 3.5 postmortem',
     file: 'src/server/wal/format/snapshot-format.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       [
         'if (found === crc32(bytes, chunkSeed(layout.checksumSeed, number)))',
@@ -169,6 +185,7 @@ export const wal = [
     also: [
       {
         file: 'src/core/tree/snapshot/decoder.js',
+        test: 'test/core/tree/snapshot.test.ts',
         edits: [['if (!sameBytes(encodeDigest(digest), this.#expectedDigest)) {', 'if (false) {']],
       },
     ],
@@ -178,6 +195,7 @@ export const wal = [
     bug: 'a missing or damaged snapshot is treated as if none had been written',
     source: 'ZOOKEEPER-2325',
     file: 'src/server/wal/recovery/recovery.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [
       ["throw dataLostError(damaged ?? damage, 'some data of this node is lost');", 'return [];'],
     ],
@@ -187,6 +205,7 @@ export const wal = [
     bug: 'a snapshot cut short by a full disk still replaces the log',
     source: 'etcd#3591, #5518',
     file: 'src/server/wal/snapshots.js',
+    test: 'test/server/wal/full-disk.test.ts',
     edits: [
       [
         'await this.#file.write(this.#writeOffset, parts);',
@@ -199,6 +218,7 @@ export const wal = [
     bug: 'stale bytes after the end of the log are not cleared',
     source: 'etcd#6515',
     file: 'src/server/wal/recovery/repair.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [['await fillZero(file, lastSyncMark.offset, nonZeroEndOffset);', '']],
   },
   {
@@ -206,12 +226,14 @@ export const wal = [
     bug: 'a restarted node treats data from the page cache as durable',
     source: 'Rebello et al., ATC 2020',
     file: 'src/server/wal/wal.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [['await rewriteTail(disk, scannedLog);', '']],
   },
   {
     id: 'written-again-in-place',
     bug: 'recovery rewrites records in place, so a power failure can tear them',
     file: 'src/server/wal/recovery/rewrite-tail.js',
+    test: 'test/server/wal/scenarios.test.ts',
     edits: [['writeWrapped(disk, tailCopyPath, format, encode(tailCopy))', 'Promise.resolve()']],
   },
 ];

@@ -5,6 +5,7 @@ export const watch = [
     bug: 'watches continue after a snapshot is installed, silently skipping events',
     source: 'etcd#15271, #19487',
     file: 'src/core/watch/watch-hub.js',
+    test: 'test/core/watch/scenarios.test.ts',
     edits: [
       [
         'const lost = [...this.#allSubscriptions()].filter(({ startRevision }) => Math.max(startRevision, next) < oldestRevision);',
@@ -17,6 +18,7 @@ export const watch = [
     bug: 'a watch loses an event when it switches from history to live events',
     source: 'etcd#18089',
     file: 'src/core/watch/watch-hub.js',
+    test: 'test/core/watch/scenarios.test.ts',
     edits: [
       [
         'const next = Math.max(from, this.#history.current.revision + 1);',
@@ -29,6 +31,7 @@ export const watch = [
     bug: 'a watch from a future revision receives earlier events',
     source: 'etcd#20221',
     file: 'src/core/watch/watch-group.js',
+    test: 'test/core/watch/scenarios.test.ts',
     edits: [['if (event.revision >= startRevision)', 'if (true)']],
   },
   {
@@ -36,6 +39,7 @@ export const watch = [
     bug: 'a watch skips compacted history without an error',
     source: 'etcd#18089, #19179',
     file: 'src/core/watch/watch-hub.js',
+    test: 'test/core/watch/scenarios.test.ts',
     edits: [
       [
         "if (this.#history.eventAt(start) === 'compacted')\n            return 'compacted';",
@@ -47,6 +51,7 @@ export const watch = [
     id: 'siblings-lost',
     bug: 'only the last of several events of one change is delivered',
     file: 'src/core/watch/watch-hub.js',
+    test: 'test/core/watch/scenarios.test.ts',
     edits: [
       [
         'for (const event of events) {\n            budget.matchCostLeft',
@@ -59,6 +64,7 @@ export const watch = [
     bug: 'a watch misses a file that was created and deleted while the client was disconnected',
     source: 'ZooKeeper documentation, watches',
     file: 'src/core/watch/watch-hub.js',
+    test: 'test/core/watch/watch-hub.test.ts',
     edits: [
       ['file?.changed ?? this.#history.lastDeleteRevision(glob.exactPath);', 'file?.changed ?? 0;'],
     ],
@@ -68,6 +74,7 @@ export const watch = [
     bug: 'an event is dropped while a watch is out of credits',
     source: 'etcd#17529',
     file: 'src/server/api/rpc/native/watch-stream.js',
+    test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
         'this.#nextRevision = event.revision;\n        if (this.#eventCredits',
@@ -79,6 +86,7 @@ export const watch = [
     id: 'wait-twice',
     bug: 'a watch repeats historical events when it becomes live',
     file: 'src/server/api/rpc/native/watch-stream.js',
+    test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
         'this.#liveSubscription.start(this.#deps.node, this.#deps.glob, this.#nextRevision);',
@@ -92,8 +100,22 @@ export const watch = [
     also: [
       {
         file: 'src/client/data/watch.js',
+        test: 'test/client/watch.test.ts',
         edits: [['if (sent.revision < this.#nextRevision)\n            return;', '']],
       },
+    ],
+  },
+  {
+    id: 'mark-while-behind',
+    bug: 'a watch that is out of credits gets a progress mark for events it has not received',
+    source: 'etcd robustness tests (bookmarkable); etcd#15220',
+    file: 'src/server/api/rpc/native/watch-stream.js',
+    test: 'test/server/api/rpc/native-progress.test.ts',
+    edits: [
+      [
+        'this.#liveSubscription?.mayHaveUndeliveredEvents === false',
+        'this.#liveSubscription?.mayHaveUndeliveredEvents !== true',
+      ],
     ],
   },
 ];

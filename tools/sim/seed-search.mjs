@@ -1,0 +1,33 @@
+// Searches for a seed whose run fails because of a mutant.
+import { batch } from './batch.mjs';
+
+/** Returns the failure with the lowest seed in [from, end), or `null`. */
+async function findFirstFailure({ from, end, ...options }) {
+  let lowest = null;
+  await batch({
+    ...options,
+    from,
+    chunkSize: 10,
+    stopAtFirst: true,
+    runsLeft: (next) => (lowest === null ? end - next : 0),
+    onResult: ({ failures: [first] }) => {
+      if (first !== undefined && (lowest === null || first.seed < lowest.seed)) lowest = first;
+    },
+  });
+  return lowest;
+}
+
+/**
+ * Returns the first failure of the build in `mutated` with a seed in [from, end), or `null`. A seed
+ * that also fails on the build in `original` does not count.
+ */
+export async function findCatchingSeed({ original, mutated, wanted, from, end, workers }) {
+  for (let next = from; next < end; ) {
+    const failure = await findFirstFailure({ dist: mutated, wanted, from: next, end, workers });
+    if (failure === null) break;
+    next = failure.seed + 1;
+    const again = { dist: original, wanted, from: failure.seed, end: next, workers: 1 };
+    if ((await findFirstFailure(again)) === null) return failure;
+  }
+  return null;
+}
