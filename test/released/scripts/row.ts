@@ -49,3 +49,8 @@ export const unknownHistory = {
   versions: ['0.3.0', '0.4.0'],
   because: 'the node does not report whether its history could undo the deletion',
 };
+
+export const laterBackup = {
+  versions: ['0.2.0', '0.3.0', '0.4.0'],
+  because: 'they lack the behaviour version of the backup, as the backup-versions tests check',
+};

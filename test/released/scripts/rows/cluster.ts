@@ -1,4 +1,4 @@
-import { type Row, sh } from '../row.ts';
+import { laterBackup, type Row, sh } from '../row.ts';
 
 const nodeIds = /\b[A-Z2-7]{16}\b/g;
 
@@ -70,10 +70,7 @@ export const clusterRows: Row[] = [
   {
     name: 'back up a cluster, check its directory, and restore it',
     since: '0.2.0',
-    omitsClients: {
-      versions: ['0.2.0', '0.3.0', '0.4.0'],
-      because: 'they lack the behaviour version of the backup, as the backup-versions tests check',
-    },
+    omitsClients: laterBackup,
     isSlow: true,
     sh: sh`
       export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1"

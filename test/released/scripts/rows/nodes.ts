@@ -1,4 +1,4 @@
-import { fromEach, type Row, sh } from '../row.ts';
+import { fromEach, laterBackup, type Row, sh } from '../row.ts';
 
 const code = sh`code() { curl -sS -o /dev/null -w '%{http_code}\n' "$@"; }`;
 const useFirst = sh`export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1"`;
@@ -8,6 +8,7 @@ const rows: Row[] = [
     name: 'start a node after a restore that found its store damaged',
     since: '0.2.0',
     notes: ['No node starts after an [interrupted]'],
+    omitsClients: laterBackup,
     sh: sh`
       mkdir store
       doozer backup init "$HOME/store" >/dev/null

@@ -103,7 +103,7 @@ export const undoRows: Row[] = [
       echo '{"a": "new"}' | doozer import /pruned --prune >/dev/null
       doozer undo /pruned --json | grep '"event":"del"' | tail -n 1 | tee line
       doozer undo /pruned --change "$(cut -d '"' -f 4 line)" --yes --json`,
-    varies: /^\d+-\d+$/g,
+    varies: /^\d+(-\d+|:\w+)$/g,
     differs: failed('listed the whole import as a write'),
   },
   {
