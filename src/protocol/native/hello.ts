@@ -38,7 +38,7 @@ import { memberAddress } from './values.ts';
  * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
  *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
  */
-export const nativeProtocol = { newest: 13, oldest: 4 } as const;
+export const nativeProtocol = { newest: 14, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;

@@ -8,7 +8,7 @@ import type { InstanceDeps } from './types.ts';
 export const createServer = (
   { address, logger, options, env, shutdownSignal }: InstanceDeps,
   node: Node,
-  getBootstrapState: NonNullable<NodeInfo['getBootstrapState']>,
+  discovery: Pick<NodeInfo, 'getBootstrapState' | 'onSeedAnnounced'>,
   links?: Pick<PeerLinks, 'listOldSecretPeers'>,
 ): Server =>
   new Server({
@@ -33,7 +33,7 @@ export const createServer = (
     nodeInfo: {
       address: () => address,
       version: options.version,
-      getBootstrapState,
+      ...discovery,
       queryLeaderHealth: (leader) =>
         queryLeaderHealth({ env, options }, node.id, leader, shutdownSignal),
       oldSecretPeers: () => links?.listOldSecretPeers?.() ?? [],

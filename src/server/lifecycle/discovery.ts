@@ -34,6 +34,8 @@ export type DiscoveryContext = {
   readonly belongsToCluster: () => boolean;
   readonly mayBootstrap: () => boolean;
   readonly seedVote: SeedVote | undefined;
+  /** The addresses outside the seed list at which seeds say that they run. */
+  readonly announced: { readonly all: readonly string[] };
   /** Both methods resolve to `null` if the backup store has no record of the cluster. */
   readonly backup: {
     readonly restore: () => Promise<TreeState | DiscoveryDecision | null>;
@@ -54,6 +56,7 @@ export type DiscoveryResponse =
       readonly etcdSnapshot?: string;
       readonly etcdDigest?: string;
       readonly seedVote?: string;
+      readonly formerSeed?: string;
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
@@ -170,11 +173,15 @@ export function throwIfAborted(signal: AbortSignal): void {
   });
 }
 
-/** Asks the nodes at all `addresses`, in parallel, which cluster they belong to. */
+/**
+ * Asks the nodes at all `addresses`, in parallel, which cluster they belong to. With `announce`, they
+ * also learn that a seed runs at that address.
+ */
 export async function probeNodes(
   { deps, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,
   signal: AbortSignal,
+  announce?: string,
 ): Promise<ReadonlyMap<string, DiscoveryResponse>> {
   const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
   const queries = [...new Set(addresses)].map(
@@ -186,7 +193,7 @@ export async function probeNodes(
           address,
           timeoutMs,
           signal,
-          (client) => client.home({ timeoutMs, signal }),
+          (client) => client.home({ timeoutMs, signal, ...(announce && { announce }) }),
         );
         return [address, { kind: 'responded', ...identity, belongsToCluster: belongs }];
       } catch (error) {

@@ -5,6 +5,7 @@ import { concatBytes, utf8 } from '../../../src/base/index.ts';
 import type { Client } from '../../../src/client/index.ts';
 import { slotPath } from '../../../src/core/paths/index.ts';
 import type { Disk } from '../../../src/io/interfaces/index.ts';
+import { Reader } from '../../../src/protocol/index.ts';
 import { initStore } from '../../../src/server/backup/index.ts';
 import {
   type EpochPlan,
@@ -28,6 +29,7 @@ import { type FileKind, faults, selectFiles } from './file-kinds.ts';
 const noop = (): void => {};
 const logger = { error: noop, info: noop, debug: noop, child: () => logger };
 
+const envelopeHeadBytes = 24;
 export const reserveBytes = 20_480;
 export const scrubIntervalMs = 6000;
 
@@ -203,6 +205,15 @@ export class Site extends Stage {
     const files = new Map<string, Uint8Array>();
     forEachFile(disk.directoryTree.root, (path, file) => files.set(path, file.read(0, file.size)));
     return files;
+  }
+
+  /** Returns true if the seed has stored its choice of the seed that may bootstrap. */
+  hasVoted({ disk }: Machine): boolean {
+    const file = disk.directoryTree.find('seed-vote');
+    if (file === null) return false;
+    const reader = new Reader(file.read(0, file.size).subarray(envelopeHeadBytes), 'seed-vote');
+    const [, candidate] = [reader.text(), reader.text()];
+    return candidate !== '';
   }
 
   /** Creates a new file, which a descriptor of an earlier one does not refer to. */

@@ -30,7 +30,9 @@ export function evaluateSeeds(
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): SeedDecision {
   const { seeds } = plan;
-  const members = seeds.filter((address) => isOtherMember(responses.get(address), plan.nodeId));
+  const members = [...responses.keys()].filter((at) =>
+    isOtherMember(responses.get(at), plan.nodeId),
+  );
   if (members.length > 0) return { kind: 'attach', addresses: members };
   const problems = seeds.map((address) =>
     findMisconfiguration(plan, address, responses.get(address)),
