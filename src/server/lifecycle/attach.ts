@@ -27,8 +27,8 @@ export type AttachPlan = {
    * name.
    */
   readonly lineage: Lineage | null;
-  /** Addresses (host:port) of any nodes of the cluster. */
-  readonly addresses: readonly string[];
+  /** Returns addresses (host:port) of any nodes of the cluster, which may move between attempts. */
+  readonly listAddresses: () => readonly string[];
   /**
    * How long to keep retrying. A cluster that starts at the same time as this node is not ready
    * immediately.
@@ -67,13 +67,13 @@ export async function attach(
   signal: AbortSignal,
 ): Promise<Members> {
   const { env, options, logger } = deps;
-  const { addresses } = plan;
   const retryForMs = scaleTimeout(deps, plan.retryForMs);
   const { clock } = env;
-  const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${addresses.join(', ')}`;
   const deadlineMs = clock.now() + retryForMs;
   let isLogged = false;
   for (let attempt = 0; ; attempt++) {
+    const addresses = plan.listAddresses();
+    const errorPrefix = `Cannot attach to cluster "${options.clusterName}" through ${addresses.join(', ')}`;
     const pauseMs = backoffMs(attempt, backoffMsMin, backoffMsMax);
     try {
       if (plan.isDataDirectoryOutdated())
@@ -83,7 +83,7 @@ export async function attach(
         attemptTimeoutMsMin,
         Math.min(scaleTimeout(deps, attemptTimeoutMsMax), leftMs),
       );
-      return await join(deps, plan, timeoutMs, signal);
+      return await join(deps, plan, addresses, timeoutMs, signal);
     } catch (cause) {
       if (cause instanceof OccupiedAddressError) throw cause;
       const lastError = errorMessage(cause);
@@ -115,7 +115,8 @@ export async function attach(
 
 const join = (
   deps: InstanceDeps,
-  { nodeId, lineage, addresses }: AttachPlan,
+  { nodeId, lineage }: AttachPlan,
+  addresses: readonly string[],
   timeoutMs: number,
   signal: AbortSignal,
 ): Promise<Members> => {

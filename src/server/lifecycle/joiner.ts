@@ -131,7 +131,7 @@ export class Joiner {
     return run({
       deps,
       nodeId: node.id,
-      attach: (addresses) => this.#attach(attachAttemptMs, addresses),
+      attach: (addresses) => this.#attach(attachAttemptMs, () => addresses),
       belongsToCluster,
       // Any other term means that another node treats this one as a member and will replicate to it.
       mayBootstrap: () => node.status().raft.term === ownTerm,
@@ -165,7 +165,7 @@ export class Joiner {
 
   async #attach(
     retryForMs: number,
-    addresses: readonly string[] = this.#listAttachAddresses(),
+    listAddresses: () => readonly string[] = () => this.#listAttachAddresses(),
   ): Promise<void> {
     const { instanceDeps: deps, node, store, onAttached, signal } = this.#deps;
     const known = store.lineage ?? store.rejoinNote?.lineage ?? null;
@@ -175,7 +175,7 @@ export class Joiner {
       const plan = {
         nodeId: node.id,
         lineage: known,
-        addresses,
+        listAddresses,
         retryForMs,
         isDataDirectoryOutdated: isOlderCopy,
       };

@@ -9,7 +9,7 @@ import { lineLogger } from '../../support/line-logger.ts';
 const plan = {
   nodeId: nodeId('AAAAAAAAAAAAAAAA'),
   lineage: null,
-  addresses: ['127.0.0.1:1'],
+  listAddresses: () => ['127.0.0.1:1'],
   retryForMs: 300,
   isDataDirectoryOutdated: () => false,
 };

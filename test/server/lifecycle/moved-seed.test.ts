@@ -101,6 +101,18 @@ test.each([
   await site.until(() => listHolders().join() === moved.nodeId);
 });
 
+test('a seed that has joined but received nothing finds the moved member after a restart', async () => {
+  const site = new Site();
+  const [moved, joiner] = [site.addMachine(empty), site.addMachine(empty)];
+  for (const machine of site.machines) site.launch(machine);
+  await site.until(() => joiner.isUp);
+  expect(joiner.node.status().raft.lastPosition.index).toBe(0);
+  for (const machine of site.machines) machine.kill();
+  moved.address = elsewhere;
+  for (const machine of site.machines) site.launch(machine);
+  await expectServing(site);
+});
+
 test('a directory that has never run as a seed does not use the votes for one', async () => {
   const { site, moved } = await interrupt(restored, 0, 'after the vote');
   moved.loseDataDirectory();
