@@ -1,14 +1,19 @@
 // Decides which directories an import replaces with a list. Numeric names may also be ids, as in
 // /customers/1001, and an import without --prune must not delete those. A file does not record that an
 // import wrote it, so this looks for evidence in the names, the ages and the history.
+import type { ChangeTag } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 
+export type DeletedFile = { readonly created: number; readonly deleted: number };
+
 export type ListHistory = {
-  /** The id of the change that created a file at each revision. */
-  readonly creatorByRevision: ReadonlyMap<number, string>;
+  /** The change or connection that created a file at each revision. */
+  readonly creatorByRevision: ReadonlyMap<number, ChangeTag>;
   /** The changes that created files in each item, even if those are deleted now. */
-  readonly idsByItemPath: ReadonlyMap<string, ReadonlySet<string>>;
+  readonly idsByItemPath: ReadonlyMap<string, ReadonlySet<ChangeTag>>;
+  /** The files that were deleted from item 0 of each list. */
+  readonly deletedFilesByList: ReadonlyMap<string, readonly DeletedFile[]>;
 };
 
 /** A name in a directory for which the input has a list. */
@@ -21,6 +26,8 @@ type Item = {
   created: number;
   /** The revision of its latest write. */
   changed: number;
+  /** The address and the second of that write. */
+  writer: string;
 };
 
 type List = { readonly length: number; readonly items: ReadonlyMap<string, Item> };
@@ -49,13 +56,14 @@ export class StoredLists {
   }
 
   /** Records an existing file, and returns the innermost list in which it has a numeric name. */
-  add(path: string, { body, created, revision }: FileContent): string | null {
+  add(path: string, { body, by, created, revision }: FileContent): string | null {
     const inputBody = this.#input.files.get(path);
     let innermost: string | null = null;
     for (const [list, name] of this.findItems(path)) {
       const item = this.#getItem(list, name);
       item.storedFileCount++;
       item.created = Math.min(item.created, created);
+      if (revision > item.changed) item.writer = `${by?.address} ${by?.time}`;
       item.changed = Math.max(item.changed, revision);
       if (inputBody !== undefined && Buffer.compare(inputBody, body) === 0)
         item.unchangedFileCount++;
@@ -78,18 +86,25 @@ export class StoredLists {
     const list = { length: this.#input.lengthByListPath.get(path) ?? 0, items };
     const names = new Set(surplusPaths.map((file) => file.slice(path.length + 1).split('/', 1)[0]));
     const surplus = [...items].filter(([name]) => names.has(name));
-    if (startsWithOldestItem(list, surplus) || repeatsOlderItem(list, surplus)) return true;
+    if (startsWithOldestItem(list, surplus, items.get('0')?.created)) return true;
     // Ids with gaps may have been copied or restored by one command too.
     if (hasGapAfterEnd(list) && ![...items.values()].some(isRepeated)) return false;
     const [first] = [...items].find(([, item]) => item.inputFileCount > 0) ?? [];
     if (first === undefined) return false;
-    const { creatorByRevision, idsByItemPath } = await readHistory();
+    const { creatorByRevision, deletedFilesByList, idsByItemPath } = await readHistory();
+    const created = findFormerCreation(deletedFilesByList.get(path) ?? [], surplus);
+    if (startsWithOldestItem(list, surplus, created)) return true;
     // A list is created from its first item on, whereas an import adds that item to ids later.
     const writersOfFirst = idsByItemPath.get(`${path}/${first}`);
-    return surplus.every(
-      ([name, { created }]) =>
-        name === '0' || writersOfFirst?.has(creatorByRevision.get(created) ?? '') === true,
-    );
+    const repeatedAtByWriter = hasGapAfterEnd(list)
+      ? new Map<string, number>()
+      : findRepeatedWrites(list);
+    return surplus.every(([name, item]) => {
+      if (name === '0') return true;
+      const creator = creatorByRevision.get(item.created);
+      if (creator !== undefined) return writersOfFirst?.has(creator) === true;
+      return item.created > (repeatedAtByWriter.get(item.writer) ?? Number.POSITIVE_INFINITY);
+    });
   }
 
   #getItem(list: string, name: string): Item {
@@ -100,6 +115,7 @@ export class StoredLists {
       unchangedFileCount: 0,
       created: Number.POSITIVE_INFINITY,
       changed: 0,
+      writer: '',
     };
     this.#itemsByList.set(list, items.set(name, item));
     return item;
@@ -117,13 +133,17 @@ function hasGapAfterEnd({ items, length }: List): boolean {
 }
 
 /**
- * Returns true if only the input's empty items are missing from the names 0 to n, and item 0 is the
- * oldest. Otherwise, an import that added 0 to the ids 1 and 2 would delete those when it is repeated.
+ * Returns true if only the input's empty items are missing from the names 0 to n, and item 0, which
+ * dates from revision `created`, is the oldest. Otherwise, an import that added 0 to the ids 1 and 2 would
+ * delete those when it is repeated.
  */
-function startsWithOldestItem(list: List, surplus: NamedItems): boolean {
+function startsWithOldestItem(
+  list: List,
+  surplus: NamedItems,
+  created = Number.POSITIVE_INFINITY,
+): boolean {
   const stored = [...list.items].filter(([, item]) => item.storedFileCount > 0);
   const last = stored.reduce((max, [name]) => Math.max(max, Number(name)), 0);
-  const created = list.items.get('0')?.created ?? Number.POSITIVE_INFINITY;
   return (
     !hasGapAfterEnd(list) &&
     [...list.items].every(([name, item]) => item.storedFileCount > 0 || Number(name) > last) &&
@@ -131,14 +151,22 @@ function startsWithOldestItem(list: List, surplus: NamedItems): boolean {
   );
 }
 
-/** Returns true if the input repeats a whole item that was last written before the surplus ones. */
-function repeatsOlderItem(list: List, surplus: NamedItems): boolean {
-  const changed = [...list.items.values()]
-    .filter(isRepeated)
-    .reduce((min, item) => Math.min(min, item.changed), Number.POSITIVE_INFINITY);
-  return (
-    Number.isFinite(changed) &&
-    !hasGapAfterEnd(list) &&
-    surplus.every(([name, item]) => name === '0' || item.created > changed)
+/** Returns the revision that created the oldest file that was deleted after the surplus items existed. */
+function findFormerCreation(files: readonly DeletedFile[], surplus: NamedItems): number {
+  const latest = surplus.reduce(
+    (max, [name, { created }]) => (name === '0' ? max : Math.max(max, created)),
+    0,
   );
+  return files
+    .filter(({ deleted }) => deleted > latest)
+    .reduce((min, { created }) => Math.min(min, created), Number.POSITIVE_INFINITY);
+}
+
+/**
+ * Returns the first revision at which each writer wrote an item that the input repeats. Without a history,
+ * later items of the same writer count as written by the same import.
+ */
+function findRepeatedWrites({ items }: List): Map<string, number> {
+  const repeated = [...items.values()].filter(isRepeated).sort((a, b) => b.changed - a.changed);
+  return new Map(repeated.map(({ changed, writer }) => [writer, changed]));
 }

@@ -14,6 +14,7 @@ import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers
 import { Admin } from '../../../src/client/admin.ts';
 import { anyText } from '../../support/any-text.ts';
 import { scale } from '../../support/scale.ts';
+import { until } from '../../support/until.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
 const { client, fill, read, run } = useRealNode();
@@ -277,6 +278,12 @@ describe('doozer export and import', () => {
   const [a, b, c] = [{ host: 'a' }, { host: 'b' }, { host: 'c' }];
   const importList = (servers) => run('import /shorter', JSON.stringify({ servers }));
 
+  function hideHistory() {
+    const error = new ClusterError('ERR_UNKNOWN_VERB', 'no history');
+    const spy = vi.spyOn(Admin.prototype, 'history').mockRejectedValue(error);
+    onTestFinished(() => spy.mockRestore());
+  }
+
   /** The last column is true if the files alone show that they are a list. */
   it.each([
     [[[{}, a, b]], [{}, a], true],
@@ -292,11 +299,12 @@ describe('doozer export and import', () => {
     ],
     [
       [
-        [{}, a],
-        [{}, a, b],
+        [{ old: 'x' }, a],
+        [{ old: 'x' }, a, b],
+        [c, a, b],
       ],
-      [{}, a],
-      true,
+      [c, a],
+      false,
     ],
     [[[{}, a, b]], [{}, c], false],
     [[[a, {}, b]], [a], false],
@@ -311,11 +319,7 @@ describe('doozer export and import', () => {
   ])('after the imports %j, leaves only %j', async (earlier, servers, needsNoHistory) => {
     await client().deleteTree('/shorter');
     for (const list of earlier) await importList(list);
-    if (needsNoHistory) {
-      const error = new ClusterError('ERR_UNKNOWN_VERB', 'no history');
-      const spy = vi.spyOn(Admin.prototype, 'history').mockRejectedValue(error);
-      onTestFinished(() => spy.mockRestore());
-    }
+    if (needsNoHistory) hideHistory();
     expect((await importList(servers)).errors).not.toContain('may be ids');
     expect(await read('/shorter')).toEqual(await parse(JSON.stringify({ servers }), 'json'));
   });
@@ -341,6 +345,31 @@ describe('doozer export and import', () => {
     for (const name of names) await run(`put /shorter/servers/${name} record`);
     for (const _ of [1, 2]) expect((await importList(servers)).errors).toContain('may be ids');
     expect(Object.keys(await read('/shorter/servers'))).toEqual(expect.arrayContaining(names));
+  });
+
+  it.each([
+    ['a command each', (path, body) => run(`put ${path} ${body}`)],
+    ['one connection', (path, body) => client().set(path, body)],
+  ])('keeps records that were written by %s, although the input repeats one', async (_, write) => {
+    await client().deleteTree('/shorter');
+    for (const [i, host] of ['a', 'b'].entries())
+      await write(`/shorter/servers/${i + 1}/host`, host);
+    for (const first of [{}, c, c])
+      expect((await importList([first, a])).errors).toContain('may be ids');
+    expect(await read('/shorter/servers')).toMatchObject({ '1/host': 'a', '2/host': 'b' });
+  });
+
+  it('keeps records of different times without a history, although the input repeats one', async () => {
+    await client().deleteTree('/shorter');
+    const write = async (id, host) => {
+      await client().set(`/shorter/servers/${id}/host`, host);
+      return (await client().get(`/shorter/servers/${id}/host`)).by.time;
+    };
+    const time = await write(1, 'a');
+    await until(async () => (await write(2, 'b')) > time);
+    hideHistory();
+    expect((await importList([{}, a])).errors).toContain('may be ids');
+    expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
   });
 
   it('keeps ids that one command copied', async () => {
