@@ -67,7 +67,7 @@ objects again.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",
-"event", "files", "path", "by", "id", "guess", "deleted"}. A change that both writes and deletes has a second line, with
+"event", "files", "path", "by", "id", "guess", "deleted"}. A change that both writes and deletes is preceded by a line, with
 "part": true, for its deletions.`,
   examples: [
     'doozer undo /config',

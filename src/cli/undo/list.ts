@@ -143,7 +143,8 @@ function toRow(change: Change): string[] {
 
 /**
  * Scripts for release 0.4.0 expect a range in `change`, and the event `del` for every deletion. A change
- * that also writes therefore has a second line for its deletions.
+ * that also writes therefore has another line for its deletions. It comes first and has `deleted: 0`,
+ * because scripts for 0.5.0 take the last line for the last change, and select or add up by `deleted`.
  */
 function toJsonLines(change: Change): string {
   const { deletedCount, deletions, writtenCount } = change;
@@ -159,5 +160,5 @@ function toJsonLines(change: Change): string {
   });
   const line = jsonLine(toFields(change, writtenCount === 0 ? 'del' : 'set', countFiles(change)));
   if (writtenCount === 0 || deletions === null) return line;
-  return line + jsonLine({ ...toFields(deletions, 'del', deletedCount), part: true });
+  return jsonLine({ ...toFields(deletions, 'del', deletedCount), deleted: 0, part: true }) + line;
 }

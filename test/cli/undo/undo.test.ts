@@ -233,13 +233,14 @@ describe('changes', () => {
     async (line, files) => {
       await fill(dir, { 'a/x': '1', 'a/y': '2' });
       await run(line.replaceAll('DIR', dir), 'new: 3');
-      const [whole, part] = (await list(dir)).slice(-2);
+      const [part, whole] = (await list(dir)).slice(-2);
       expect(whole).toMatchObject({ event: 'set', deleted: 2 });
       expect(part).toMatchObject({
         event: 'del',
         files: 2,
         path: `${dir}/a/`,
         id: whole.id,
+        deleted: 0,
         part: true,
       });
       await run(`undo ${dir} --change ${part.change} --yes`);

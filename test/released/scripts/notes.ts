@@ -30,6 +30,7 @@ export const notesTestedElsewhere: readonly (readonly [
   needs: string,
   test: string,
 ])[] = [
+  ['An etcd call that may have written', 'a write that stalls', 'server/api/etcd/at-most-once'],
   ['A stop that leaves [damaged files]', 'a full disk', 'server/data-directory/full-disk-exit'],
   ["neither a member's nor an operator's", 'a CA and several members', 'cli/doozer-etcd/peer-port'],
   ['serves anonymous clients only', 'another machine', 'server/api/listeners/local-clients'],

@@ -109,13 +109,22 @@ export const undoRows: Row[] = [
   {
     name: 'undo the latest change of the list by its id',
     since: '0.5.0',
-    notes: ['[a second line]'],
+    notes: ['[another line]'],
     isSlow: true,
     given: { '/latest/a': '1', '/latest/b': '2' },
     sh: sh`
       echo '{"a": "new"}' | doozer import /latest --prune >/dev/null
       id=$(doozer undo /latest --json | tail -n 1 | sed 's/.*"id":"\([^"]*\)".*/\1/')
       doozer undo --change "$id" --yes --json`,
+  },
+  {
+    name: 'undo the latest change of the list by its range',
+    since: '0.5.0',
+    isSlow: true,
+    given: { '/range/a': '1', '/range/b': '2' },
+    sh: sh`
+      echo '{"a": "new"}' | doozer import /range --prune >/dev/null
+      doozer undo /range --change "$(doozer undo /range --json | tail -n 1 | cut -d '"' -f 4)" --yes --json`,
   },
   {
     name: 'run the hint of mv as it is',
