@@ -3,6 +3,20 @@ const api = 'src/server/api/etcd';
 
 const bugs = [
   {
+    id: 'etcd-deadline-is-repeated',
+    bug: "a write that may still commit ends with a status that etcd's Go client repeats",
+    file: `${api}/errors.js`,
+    test: 'test/server/api/etcd/at-most-once.test.ts',
+    edits: [['code === grpcCodes.deadlineExceeded ||', '']],
+  },
+  {
+    id: 'etcd-proposes-after-deadline',
+    bug: 'a write is proposed although its deadline has passed',
+    file: `${api}/call.js`,
+    test: 'test/server/api/etcd/at-most-once.test.ts',
+    edits: [['if (this.isPastDeadline())', 'if (false)']],
+  },
+  {
     id: 'etcd-range-is-local',
     bug: 'a linearizable range skips the read barrier',
     file: `${api}/kv/range.js`,
