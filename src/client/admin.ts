@@ -209,16 +209,18 @@ export class Admin {
 
   /**
    * Reports whether the connected node belongs to a cluster, or is empty and waiting to bootstrap
-   * one with other nodes. The node responds immediately in any state. A seed that runs outside the
-   * seed list passes its address as `announce`.
+   * one with other nodes. The node responds immediately in any state.
    *
    * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too
    * old.
    */
-  async home(options: CallOptions & { readonly announce?: string } = {}): Promise<NodeHome> {
+  async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
-    const { belongs, etcdDigest, etcdSnapshot, formerSeed, nodeId, seeds, seedVote } =
-      await this.#send(action, { kind: 'home', announce: options.announce }, options);
+    const { belongs, etcdDigest, etcdSnapshot, nodeId, seeds, seedVote } = await this.#send(
+      action,
+      { kind: 'home' },
+      options,
+    );
     return {
       nodeId,
       belongs,
@@ -226,7 +228,6 @@ export class Admin {
       ...(etcdSnapshot && { etcdSnapshot }),
       ...(etcdDigest && { etcdDigest }),
       ...(seedVote !== null && { seedVote }),
-      ...(formerSeed && { formerSeed }),
     };
   }
 

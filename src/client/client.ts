@@ -223,7 +223,7 @@ export class Client extends Namespace {
   }
 
   /** An alias of `admin.home`. */
-  async home(options: CallOptions & { readonly announce?: string } = {}): Promise<NodeHome> {
+  async home(options: CallOptions = {}): Promise<NodeHome> {
     return this.admin.home(options);
   }
 

@@ -62,15 +62,13 @@ function findJoiner(
 ): NodeId | undefined {
   const reserved = listPeerAddresses(peerUrls);
   const { learners, voters } = state.membership;
-  const listAddresses = (id: NodeId): string[] => [
-    getAddress(state, id),
-    ...listPeerAddresses(readPublishedLines(state, id, 'etcd-peer-urls')),
-  ];
   // A late seed can be promoted before the cluster accepts the write that records its arrival.
-  const seeds = voters.filter((id) => listAddresses(id).includes(addressWhenListed));
-  return [...seeds, ...learners].findLast(
-    (id) => !excluded.has(id) && listAddresses(id).some((address) => reserved.includes(address)),
-  );
+  const seeds = voters.filter((id) => getAddress(state, id) === addressWhenListed);
+  return [...seeds, ...learners].findLast((id) => {
+    if (excluded.has(id)) return false;
+    const published = listPeerAddresses(readPublishedLines(state, id, 'etcd-peer-urls'));
+    return [getAddress(state, id), ...published].some((address) => reserved.includes(address));
+  });
 }
 
 export const getAddress = ({ membership }: TreeState, id: NodeId): string =>

@@ -37,9 +37,8 @@ import { memberAddress } from './values.ts';
  * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
  * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
  *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
- * - 14: `home` carries the address and the former place of a seed that has moved.
  */
-export const nativeProtocol = { newest: 14, oldest: 4 } as const;
+export const nativeProtocol = { newest: 13, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;

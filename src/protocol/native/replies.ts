@@ -9,7 +9,6 @@ import {
   list,
   nodeId,
   oneOf,
-  optionalSince,
   orNull,
   revision,
   signed,
@@ -186,7 +185,6 @@ const kinds = {
     etcdSnapshot: sinceVersion(12, text),
     seedVote: sinceVersion(13, text),
     etcdDigest: sinceVersion(13, text),
-    formerSeed: optionalSince(14, text),
   }),
   /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {

@@ -181,7 +181,7 @@ const requests = {
   /** Sets the node's log level, or only returns it if `level` is `null`. */
   logLevel: kind(28, { tag, level: orNull(level) }),
   /** Returns whether this node belongs to a cluster yet. The node replies immediately. */
-  home: kind(29, { tag, announce: optionalSince(14, text) }),
+  home: kind(29, { tag }),
   /**
    * Returns the committed entries after a position in the log of epoch `epochId`: up to `bytesMax`
    * bytes, or a single larger entry. It waits up to `waitMs` for entries. A replica passes its

@@ -170,8 +170,6 @@ export type NodeHome = {
   readonly etcdDigest?: string;
   /** The seed that it has chosen to bootstrap. Empty if it has not voted, and absent if it does not vote. */
   readonly seedVote?: string;
-  /** The seed that it was, if it has moved to an address outside the list before it has joined. */
-  readonly formerSeed?: string;
 };
 
 /** A node's lifecycle state and Raft status, for operators and tools. */

@@ -8,7 +8,7 @@ import type { InstanceDeps } from './types.ts';
 export const createServer = (
   { address, logger, options, env, shutdownSignal }: InstanceDeps,
   node: Node,
-  discovery: Pick<NodeInfo, 'getBootstrapState' | 'onSeedAnnounced'>,
+  getBootstrapState: NonNullable<NodeInfo['getBootstrapState']>,
   links?: Pick<PeerLinks, 'listOldSecretPeers'>,
 ): Server =>
   new Server({
@@ -33,7 +33,7 @@ export const createServer = (
     nodeInfo: {
       address: () => address,
       version: options.version,
-      ...discovery,
+      getBootstrapState,
       queryLeaderHealth: (leader) =>
         queryLeaderHealth({ env, options }, node.id, leader, shutdownSignal),
       oldSecretPeers: () => links?.listOldSecretPeers?.() ?? [],

@@ -34,8 +34,6 @@ export type DiscoveryContext = {
   readonly belongsToCluster: () => boolean;
   readonly mayBootstrap: () => boolean;
   readonly seedVote: SeedVote | undefined;
-  /** The addresses outside the seed list at which seeds say that they run. */
-  readonly announced: { readonly all: readonly string[] };
   /** Both methods resolve to `null` if the backup store has no record of the cluster. */
   readonly backup: {
     readonly restore: () => Promise<TreeState | DiscoveryDecision | null>;
@@ -56,7 +54,6 @@ export type DiscoveryResponse =
       readonly etcdSnapshot?: string;
       readonly etcdDigest?: string;
       readonly seedVote?: string;
-      readonly formerSeed?: string;
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
@@ -173,15 +170,11 @@ export function throwIfAborted(signal: AbortSignal): void {
   });
 }
 
-/**
- * Asks the nodes at all `addresses`, in parallel, which cluster they belong to. With `announce`, they
- * also learn that a seed runs at that address.
- */
+/** Asks the nodes at all `addresses`, in parallel, which cluster they belong to. */
 export async function probeNodes(
   { deps, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,
   signal: AbortSignal,
-  announce?: string,
 ): Promise<ReadonlyMap<string, DiscoveryResponse>> {
   const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
   const queries = [...new Set(addresses)].map(
@@ -193,7 +186,7 @@ export async function probeNodes(
           address,
           timeoutMs,
           signal,
-          (client) => client.home({ timeoutMs, signal, ...(announce && { announce }) }),
+          (client) => client.home({ timeoutMs, signal }),
         );
         return [address, { kind: 'responded', ...identity, belongsToCluster: belongs }];
       } catch (error) {

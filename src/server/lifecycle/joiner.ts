@@ -7,7 +7,6 @@ import { type BootstrapPermission, type DiscoveryContext, tryAttach } from './di
 import type { NodeStore } from './node-store.ts';
 import { PermanentRemovalError } from './removal.ts';
 import { discoverBySeeds } from './seeds/discover.ts';
-import { AnnouncedAddresses } from './seeds/moved.ts';
 import type { JoinPlan } from './start-plan.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
@@ -44,7 +43,6 @@ export type JoinerDeps = {
  */
 export class Joiner {
   readonly #deps: JoinerDeps;
-  readonly announced = new AnnouncedAddresses();
   #isAttaching = false;
 
   constructor(deps: JoinerDeps) {
@@ -136,7 +134,6 @@ export class Joiner {
       // Any other term means that another node treats this one as a member and will replicate to it.
       mayBootstrap: () => node.status().raft.term === ownTerm,
       seedVote: store.seedVote,
-      announced: this.announced,
       backup,
     }).finally(() => backup.close());
   }

@@ -37,7 +37,6 @@ import {
   mayClusterLackEntry,
   PermanentRemovalError,
 } from './removal.ts';
-import { announceUnlistedAddress } from './seeds/moved.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,
@@ -120,15 +119,7 @@ export class NodeInstance {
     const node = this.#createNode(loaded, log, store.recovered);
     this.#node = node;
     this.#joiner = this.#createJoiner();
-    this.server = createServer(
-      this.#deps,
-      node,
-      {
-        getBootstrapState: () => this.#describeForDiscovery(),
-        onSeedAnnounced: (at) => this.#joiner.announced.add(at),
-      },
-      this.#links,
-    );
+    this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
     this.#listener = env.createListener({ server: this.server, logger });
     node.onAuthChange(() => {
       const { leader, membership } = node.status().raft;
@@ -150,7 +141,6 @@ export class NodeInstance {
       onFatalError: (error) => this.#halt(error),
     });
     this.#alarmMonitor = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
-    const formerUrl = options.seedUrls?.get(store.seedVote?.getFormerSeed(address) ?? '');
     this.#nodeFilePublisher = new NodeFilePublisher({
       node,
       clock,
@@ -159,8 +149,7 @@ export class NodeInstance {
       hostname: env.hostname,
       version,
       memory,
-      // A moved seed finds the place that the cluster has reserved for it by its former URL.
-      etcdListing: formerUrl ? { ...options, etcdPeerUrls: [formerUrl] } : options,
+      etcdListing: options,
     });
     this.#etcdEnabler = options.etcdAdvertisedUrls?.length
       ? new EtcdEnabler({ node, clock, logger, memory })
@@ -360,9 +349,11 @@ export class NodeInstance {
     const cluster = { cluster: options.clusterName, clusterId };
     logger.info({ address, ...cluster, data, voters, learners }, 'listening');
     const isOver = () => this.#isClosed || this.#lifetime.signal.aborted;
-    const deps = { ...this.#deps, shutdownSignal: this.#lifetime.signal };
-    void keepAddressCurrent(this.#node, deps, isOver);
-    this.#haltIfRejected(announceUnlistedAddress(this.#node, deps, isOver));
+    void keepAddressCurrent(
+      this.#node,
+      { ...this.#deps, shutdownSignal: this.#lifetime.signal },
+      isOver,
+    );
     return membership;
   }
 
@@ -398,7 +389,6 @@ export class NodeInstance {
       seeds,
       etcdSnapshot,
       seedVote,
-      formerSeed: this.#store.seedVote?.getFormerSeed(this.#deps.address) ?? undefined,
       etcdDigest: initialEtcdData?.digest ?? null,
     };
   }

@@ -137,8 +137,7 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
     // A restore from the backup would replace a silent seed that may have later writes.
     const mayVote =
       options.seedUrls && !env.backup && store.lineage === null && isLogEmpty(store.recovered);
-    if (!mayVote) return store;
-    return { ...store, seedVote: await wal.openSeedVote(options.seeds ?? [], deps.address) };
+    return mayVote ? { ...store, seedVote: await wal.openSeedVote(options.seeds ?? []) } : store;
   } catch (error) {
     await wal?.stop();
     if (!(error instanceof ClusterError)) throw error;

@@ -121,7 +121,7 @@ export class ReplicaInstance {
     this.node.onDiverged(() =>
       this.#setDataAsideAndRestart("its state differs from the majority's", true),
     );
-    this.server = createServer(deps, this.node, {});
+    this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
     this.#listener = env.createListener({ server: this.server, logger });
     this.#leftoverPruner = new LeftoverPruner({
       node: this.node,

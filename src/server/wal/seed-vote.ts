@@ -7,7 +7,7 @@ import { dataDirNames } from './format/layout.ts';
 import { SmallFiles } from './monitor/small-files.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 
-/** Version 1: the seeds, joined by commas; the chosen one; one that was a member; and, optionally, this node. */
+/** Version 1: the seeds, joined by commas; the chosen one; and one that was a member. */
 const format = { magic: 'dzr-vote', version: 1 };
 const file = dataDirNames.seedVote;
 
@@ -15,7 +15,6 @@ type StoredVote = {
   readonly seeds: string;
   readonly candidate: string;
   readonly seenMember: string;
-  readonly ownSeed: string;
 };
 
 /** @throws ERR_DISK_CORRUPT */
@@ -32,7 +31,6 @@ export async function readSeedVote(disk: Disk): Promise<StoredVote | null> {
     seeds: reader.text(),
     candidate: reader.text(),
     seenMember: reader.text(),
-    ownSeed: reader.remainingBytes > 0 ? reader.text() : '',
   }));
 }
 
@@ -40,32 +38,24 @@ export async function readSeedVote(disk: Disk): Promise<StoredVote | null> {
 export class SeedVote {
   readonly #files: SmallFiles;
   readonly #seeds: string;
-  /** The last address in the list at which this directory has run, or an empty string. */
-  readonly #ownSeed: string;
   #candidate = '';
   #seenMember = '';
 
-  private constructor(files: SmallFiles, seeds: string, ownSeed: string) {
+  private constructor(files: SmallFiles, seeds: string) {
     this.#files = files;
-    this.#ownSeed = ownSeed;
     this.#seeds = seeds;
   }
 
-  /** Records `address` if it is a seed, and ignores a vote among other seeds. @throws ERR_DISK_CORRUPT */
+  /** Ignores a vote among other seeds. @throws ERR_DISK_CORRUPT */
   static async open(
     disk: Disk,
     seeds: readonly string[],
-    address: string,
     files = new SmallFiles(disk),
   ): Promise<SeedVote> {
-    const found = await readSeedVote(disk);
-    const stored = found?.seeds === seeds.join() ? found : null;
-    const ownSeed = seeds.find((seed) => seed === address.toLowerCase()) ?? stored?.ownSeed ?? '';
-    const vote = new SeedVote(files, seeds.join(), ownSeed);
-    // Even an unchanged file may be only in the page cache. A vote among other seeds stays in it, in
-    // case the operator goes back to them.
-    if (found === null || stored !== null)
-      await vote.#save(stored?.candidate ?? '', stored?.seenMember ?? '');
+    const vote = new SeedVote(files, seeds.join());
+    const stored = await readSeedVote(disk);
+    // The file may be only in the page cache.
+    if (stored?.seeds === vote.#seeds) await vote.#save(stored.candidate, stored.seenMember);
     return vote;
   }
 
@@ -79,11 +69,6 @@ export class SeedVote {
     return this.#seenMember;
   }
 
-  /** Returns the seed that this node was before it moved to `address`, or `null`. */
-  getFormerSeed(address: string): string | null {
-    return this.#ownSeed === '' || this.#ownSeed === address.toLowerCase() ? null : this.#ownSeed;
-  }
-
   async recordMember(address: string): Promise<void> {
     if (this.#seenMember === '') await this.#save(this.#candidate, address);
   }
@@ -94,7 +79,7 @@ export class SeedVote {
   }
 
   async #save(candidate: string, seenMember: string): Promise<void> {
-    const body = concatBytes([this.#seeds, candidate, seenMember, this.#ownSeed].map(encodeText));
+    const body = concatBytes([this.#seeds, candidate, seenMember].map(encodeText));
     await this.#files.write(file, wrapInEnvelope(format, body));
     this.#candidate = candidate;
     this.#seenMember = seenMember;

@@ -362,8 +362,8 @@ export class Wal {
     return (await this.#monitor?.settle()) ?? [];
   }
 
-  openSeedVote(seeds: readonly string[], address: string): Promise<SeedVote> {
-    return SeedVote.open(this.#disk, seeds, address, this.#smallFiles);
+  openSeedVote(seeds: readonly string[]): Promise<SeedVote> {
+    return SeedVote.open(this.#disk, seeds, this.#smallFiles);
   }
 
   get log(): LogStore {

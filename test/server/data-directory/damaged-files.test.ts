@@ -60,7 +60,7 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
     const machines = seeds.map(() => site.addMachine({ seeds, seedUrls }));
     const [late, ...early] = machines.toReversed();
     for (const machine of early) site.launch(machine);
-    const findVoter = () => early.find((machine) => site.hasVoted(machine));
+    const findVoter = () => early.find(({ disk }) => disk.directoryTree.find('seed-vote') !== null);
     await site.until(() => findVoter() !== undefined);
     return { victim: findVoter(), resume: () => site.launch(late) };
   },

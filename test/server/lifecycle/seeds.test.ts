@@ -147,7 +147,6 @@ test('attaches at the address from the backup if its seeds stay unresponsive', a
     attach: async (addresses: readonly string[]) => {
       attached.push(...addresses);
     },
-    announced: { all: [] },
     belongsToCluster: () => false,
     mayBootstrap: () => true,
     backup: { diagnoseWait: async () => ({ kind: 'attach', addresses: ['z:1'] }) },

@@ -11,7 +11,6 @@ import {
 } from '../discovery.ts';
 import { scaleTimeout } from '../query.ts';
 import { evaluateMajority } from './majority.ts';
-import { resolveMovedSeeds } from './moved.ts';
 import { evaluateSeeds } from './unanimous.ts';
 
 /**
@@ -25,21 +24,20 @@ export function discoverBySeeds(
   context: DiscoveryContext,
   signal: AbortSignal,
 ): Promise<BootstrapPermission | null> {
-  const { deps, nodeId, announced, belongsToCluster, mayBootstrap, seedVote } = context;
+  const { deps, nodeId, belongsToCluster, mayBootstrap, seedVote } = context;
   const { env, address, options } = deps;
   const { seeds = [] } = options;
   const hasBackup = env.backup !== undefined;
   const etcdSnapshot = options.initialEtcdData?.description;
-  const self = { nodeId, address, seeds, hasBackup, etcdSnapshot, program: options.program };
+  const plan = { nodeId, address, seeds, hasBackup, etcdSnapshot, program: options.program };
   const others = seeds.filter((seed) => seed !== address.toLowerCase());
-  const formerSeed = seedVote?.getFormerSeed(address) ?? null;
   const waitsForAllUntilMs = env.clock.now() + limits.seedStartWaitMs;
   const poll = async (): Promise<DiscoveryResult> => {
     const startMs = env.clock.now();
-    const probed = await probeNodes(context, [...others, ...announced.all], signal);
-    const resolved = resolveMovedSeeds(self, formerSeed, probed);
-    const plan = { ...self, address: resolved.address };
-    const responses = markOtherSnapshots(resolved.responses, options.initialEtcdData?.digest);
+    const responses = markOtherSnapshots(
+      await probeNodes(context, others, signal),
+      options.initialEtcdData?.digest,
+    );
     throwIfAborted(signal);
     if (belongsToCluster()) return { kind: 'joined' };
     const decision = seedVote

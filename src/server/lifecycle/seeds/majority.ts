@@ -54,7 +54,7 @@ export function evaluateMajority(
     if (present.has(chosen)) return waitDecision(`for ${chosen} to bootstrap the cluster`);
     if (fallback.kind === 'attach') return fallback;
     return waitDecision(
-      `for ${chosen}, which was chosen to bootstrap the cluster; start it, or stop all members and create their data directories again`,
+      `for ${chosen}, which was chosen to bootstrap the cluster; start it with that address, or stop all members and create their data directories again`,
     );
   }
   const candidate = plan.seeds.find((seed) => hasDataOf(present.get(seed), plan)) ?? own;

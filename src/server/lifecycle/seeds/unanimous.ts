@@ -30,9 +30,7 @@ export function evaluateSeeds(
   responses: ReadonlyMap<string, DiscoveryResponse>,
 ): SeedDecision {
   const { seeds } = plan;
-  const members = [...responses.keys()].filter((at) =>
-    isOtherMember(responses.get(at), plan.nodeId),
-  );
+  const members = seeds.filter((address) => isOtherMember(responses.get(address), plan.nodeId));
   if (members.length > 0) return { kind: 'attach', addresses: members };
   const problems = seeds.map((address) =>
     findMisconfiguration(plan, address, responses.get(address)),

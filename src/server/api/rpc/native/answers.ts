@@ -40,10 +40,7 @@ export type NodeInfo = {
     readonly etcdSnapshot?: string | null;
     readonly etcdDigest?: string | null;
     readonly seedVote?: string | null;
-    readonly formerSeed?: string | undefined;
   };
-  /** Called with the address at which a seed says that it runs. */
-  readonly onSeedAnnounced?: (address: string) => void;
 };
 
 /** The tag of unsolicited messages. */

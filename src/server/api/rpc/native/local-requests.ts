@@ -64,9 +64,6 @@ export function handleLocalRequest(
       return { kind, tag, level: nodeInfo.host?.logLevel() ?? 'info' };
     }
     case 'home':
-      // The node will connect to that address, so a mere candidate may not choose it.
-      if (request.announce !== undefined && client.operatorNode !== null)
-        nodeInfo.onSeedAnnounced?.(request.announce);
       return homeReply(tag, node, nodeInfo);
     case 'lostValues':
       return {
