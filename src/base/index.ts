@@ -28,9 +28,12 @@ export {
   type ChangeTag,
   changeIdHint,
   changeNonceLimit,
+  drawChangeNonce,
   formatChangeId,
   getRevisionBeforeChange,
   isChangeId,
+  isListImport,
+  listImportNonceMin,
   type WriteSource,
 } from './change-id.ts';
 export { parseDuration, parseLongDuration, timerMsMax } from './durations.ts';

@@ -156,10 +156,11 @@ export class Admin {
 
   /**
    * Makes this client's later writes one change, which `doozer undo` reverts together, until the next
-   * call. Use another client for writes that do not belong to it.
+   * call. Use another client for writes that do not belong to it. `doozer import` sets `importsLists`,
+   * which lets a later import replace the numbered files that the change creates.
    */
-  beginChange(): void {
-    this.#requests.beginChange();
+  beginChange(options?: { readonly importsLists?: boolean }): void {
+    this.#requests.beginChange(options?.importsLists === true);
   }
 
   /**

@@ -123,6 +123,7 @@ another client writes an affected file meanwhile.`,
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
     const client = await context.connect();
+    client.admin.beginChange({ importsLists: contents.lengthByListPath.size > 0 });
     const { changes, mergedLists, replacedLists } = await planImport(client, path, contents, {
       isDryRun,
       prunes,

@@ -3,9 +3,9 @@ import type { ChangeSize, Client } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
-import { readListHistory } from './list-history.ts';
+import { readListCreators } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
-import { type ListHistory, StoredLists } from './stored-lists.ts';
+import { type Creators, StoredLists } from './stored-lists.ts';
 
 export type ImportChange = {
   readonly path: string;
@@ -83,14 +83,14 @@ export async function planImport(
   }
   const mergedLists: string[] = [];
   const replacedLists: string[] = [];
-  let history: Promise<ListHistory> | undefined;
-  const readHistory = (): Promise<ListHistory> => {
-    history ??= readListHistory(client, directory, lists);
-    return history;
+  let creators: Promise<Creators> | undefined;
+  const readCreators = (): Promise<Creators> => {
+    creators ??= readListCreators(client, directory, lists);
+    return creators;
   };
   for (const [list, surplus] of surplusByList) {
     const paths = surplus.map(({ path }) => path);
-    if (!(await lists.isEarlierList(list, paths, readHistory))) mergedLists.push(list);
+    if (!(await lists.isEarlierList(list, paths, readCreators))) mergedLists.push(list);
     else {
       replacedLists.push(list);
       for (const change of surplus) deletions.set(change.path, change);

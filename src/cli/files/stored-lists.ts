@@ -1,20 +1,12 @@
 // Decides which directories an import replaces with a list. Numeric names may also be ids, as in
 // /customers/1001, and an import without --prune must not delete those. A file does not record that an
 // import wrote it, so this looks for evidence in the names, the ages and the history.
-import type { ChangeTag } from '../../base/index.ts';
+import { type ChangeTag, isListImport } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 
-export type DeletedFile = { readonly created: number; readonly deleted: number };
-
-export type ListHistory = {
-  /** The change or connection that created a file at each revision. */
-  readonly creatorByRevision: ReadonlyMap<number, ChangeTag>;
-  /** The changes that created files in each item, even if those are deleted now. */
-  readonly idsByItemPath: ReadonlyMap<string, ReadonlySet<ChangeTag>>;
-  /** The files that were deleted from item 0 of each list. */
-  readonly deletedFilesByList: ReadonlyMap<string, readonly DeletedFile[]>;
-};
+/** The change or connection that created a file at each revision. */
+export type Creators = ReadonlyMap<number, ChangeTag>;
 
 /** A name in a directory for which the input has a list. */
 type Item = {
@@ -74,36 +66,30 @@ export class StoredLists {
 
   /**
    * Returns true if the directory holds an earlier version of the input's list, so that its files
-   * with `surplusPaths` may be deleted. Calls `readHistory` only if the files do not show that.
+   * with `surplusPaths` may be deleted. Calls `readCreators` only if the files do not show that.
    */
   async isEarlierList(
     path: string,
     surplusPaths: readonly string[],
-    readHistory: () => Promise<ListHistory>,
+    readCreators: () => Promise<Creators>,
   ): Promise<boolean> {
     const items = this.#itemsByList.get(path) ?? new Map<string, Item>();
     if (![...items.keys()].every((name) => itemNumber.test(name))) return false;
     const list = { length: this.#input.lengthByListPath.get(path) ?? 0, items };
     const names = new Set(surplusPaths.map((file) => file.slice(path.length + 1).split('/', 1)[0]));
     const surplus = [...items].filter(([name]) => names.has(name));
-    if (startsWithOldestItem(list, surplus, items.get('0')?.created)) return true;
-    // Ids with gaps may have been copied or restored by one command too.
-    if (hasGapAfterEnd(list) && ![...items.values()].some(isRepeated)) return false;
-    const [first] = [...items].find(([, item]) => item.inputFileCount > 0) ?? [];
-    if (first === undefined) return false;
-    const { creatorByRevision, deletedFilesByList, idsByItemPath } = await readHistory();
-    const created = findFormerCreation(deletedFilesByList.get(path) ?? [], surplus);
-    if (startsWithOldestItem(list, surplus, created)) return true;
-    // A list is created from its first item on, whereas an import adds that item to ids later.
-    const writersOfFirst = idsByItemPath.get(`${path}/${first}`);
-    const repeatedAtByWriter = hasGapAfterEnd(list)
-      ? new Map<string, number>()
-      : findRepeatedWrites(list);
-    return surplus.every(([name, item]) => {
-      if (name === '0') return true;
-      const creator = creatorByRevision.get(item.created);
-      if (creator !== undefined) return writersOfFirst?.has(creator) === true;
-      return item.created > (repeatedAtByWriter.get(item.writer) ?? Number.POSITIVE_INFINITY);
+    if (startsWithOldestItem(list, surplus)) return true;
+    const creators = await readCreators();
+    const hasGap = hasGapAfterEnd(list);
+    const kept = [...items].filter(([name]) => Number(name) < list.length);
+    const creatorsOfKept = new Set(kept.map(([, { created }]) => creators.get(created)));
+    const repeatedAtByWriter = findRepeatedWrites(list);
+    return surplus.every(([, { created, writer }]) => {
+      const creator = creators.get(created);
+      if (creator === undefined)
+        return !hasGap && created > (repeatedAtByWriter.get(writer) ?? Number.POSITIVE_INFINITY);
+      // An input with lists may also have had an object of ids here.
+      return isListImport(creator) && (!hasGap || creatorsOfKept.has(creator));
     });
   }
 
@@ -133,15 +119,11 @@ function hasGapAfterEnd({ items, length }: List): boolean {
 }
 
 /**
- * Returns true if only the input's empty items are missing from the names 0 to n, and item 0, which
- * dates from revision `created`, is the oldest. Otherwise, an import that added 0 to the ids 1 and 2 would
- * delete those when it is repeated.
+ * Returns true if only the input's empty items are missing from the names 0 to n, and item 0 is the
+ * oldest. Otherwise, an import that added 0 to the ids 1 and 2 would delete those when it is repeated.
  */
-function startsWithOldestItem(
-  list: List,
-  surplus: NamedItems,
-  created = Number.POSITIVE_INFINITY,
-): boolean {
+function startsWithOldestItem(list: List, surplus: NamedItems): boolean {
+  const created = list.items.get('0')?.created ?? Number.POSITIVE_INFINITY;
   const stored = [...list.items].filter(([, item]) => item.storedFileCount > 0);
   const last = stored.reduce((max, [name]) => Math.max(max, Number(name)), 0);
   return (
@@ -149,17 +131,6 @@ function startsWithOldestItem(
     [...list.items].every(([name, item]) => item.storedFileCount > 0 || Number(name) > last) &&
     surplus.every(([, item]) => item.created >= created)
   );
-}
-
-/** Returns the revision that created the oldest file that was deleted after the surplus items existed. */
-function findFormerCreation(files: readonly DeletedFile[], surplus: NamedItems): number {
-  const latest = surplus.reduce(
-    (max, [name, { created }]) => (name === '0' ? max : Math.max(max, created)),
-    0,
-  );
-  return files
-    .filter(({ deleted }) => deleted > latest)
-    .reduce((min, { created }) => Math.min(min, created), Number.POSITIVE_INFINITY);
 }
 
 /**

@@ -7,13 +7,16 @@ import type { UndoRequest } from './request.ts';
 /** @throws CliError with advice, if the plan skips all that the user asked for. */
 export function checkEmptyPlan({ change }: UndoRequest, plan: UndoPlan): void {
   checkNoneBlockedByLease(plan);
-  // With --to, every file of that state exists, although --deleted may leave it with a later value.
-  if (change === null || plan.unchangedCount > 0 || plan.skippedCount === 0) return;
-  const reason =
-    plan.skippedPaths.changedLater.length > 0
-      ? 'the files were changed again later; to discard those changes too, use --to'
-      : 'an undo does not change files with a lease or the records of "doozer run"';
-  throw new CliError(`Error: nothing was undone, because ${reason}`, status.not);
+  if (plan.unchangedCount > 0) return;
+  const fail = (reason: string): never => {
+    throw new CliError(`Error: nothing was undone, because ${reason}`, status.not);
+  };
+  if (plan.skippedPaths.changedLater.length > 0)
+    fail(
+      `the files were changed again later; to discard those changes too, use --to${change === null ? ' without --deleted' : ''}`,
+    );
+  if (change !== null && plan.skippedCount > 0)
+    fail('an undo does not change files with a lease or the records of "doozer run"');
 }
 
 /** @throws CliError if a permanent file could not return. */

@@ -52,10 +52,9 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     }
     if (plan.changes.length === 0) {
       checkEmptyPlan(request, plan);
-      const ignoredCount = plan.notDeletedCount + plan.skippedPaths.changedLater.length;
-      if (isFlagOn(flags, 'deleted') && ignoredCount > 0 && plan.unchangedCount === 0)
+      if (plan.notDeletedCount > 0 && plan.unchangedCount === 0)
         printNotice(
-          `doozer: warning: --deleted ignores ${formatFileCount(ignoredCount)} that changed in other ways; omit it to undo that`,
+          `doozer: warning: --deleted ignores ${formatFileCount(plan.notDeletedCount)} that changed in other ways; omit it to undo that`,
         );
       printNotice('doozer: nothing to undo');
       return status.done;

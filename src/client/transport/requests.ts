@@ -1,4 +1,4 @@
-import { changeNonceLimit, formatChangeId, type Revision } from '../../base/index.ts';
+import { drawChangeNonce, formatChangeId, type Revision } from '../../base/index.ts';
 import {
   checkDecodable,
   checkDuration,
@@ -39,7 +39,7 @@ export class Requests {
   readonly #diagnostics: Diagnostics | null;
   #highestSeenRevision = 0;
   /** The change that all writes belong to. Its id is created late, so that it has a recent revision. */
-  #change: { id: string | null } | null = null;
+  #change: { id: string | null; readonly importsLists: boolean } | null = null;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
     this.pendingWork = new PendingWork(deps.clock);
@@ -62,22 +62,22 @@ export class Requests {
 
   readonly onRevision = (revision: number): number => this.recordRevision(revision);
 
-  beginChange(): void {
-    this.#change = { id: null };
+  beginChange(importsLists: boolean): void {
+    this.#change = { id: null, importsLists };
   }
 
   getChangeId(): string | null {
     if (this.#change === null) return null;
-    this.#change.id ??= this.createChangeId();
+    this.#change.id ??= this.createChangeId(this.#change.importsLists);
     return this.#change.id;
   }
 
   /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
-  createChangeId(): string | null {
+  createChangeId(importsLists = false): string | null {
     const { connections, prng } = this.deps;
     if (connections.behaviourVersion < changeTagsVersion) return null;
     const revision = Math.max(this.#highestSeenRevision, connections.welcomeRevision);
-    return formatChangeId(revision, prng.below(changeNonceLimit));
+    return formatChangeId(revision, drawChangeNonce(prng, importsLists));
   }
 
   createCall<Kind extends RequestKind>(

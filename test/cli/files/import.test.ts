@@ -307,6 +307,16 @@ describe('doozer export and import', () => {
       false,
     ],
     [[[{}, a, b]], [{}, c], false],
+    [
+      [
+        [{}, a],
+        [{}, a, b],
+      ],
+      [{}, a],
+      false,
+    ],
+    [[[{}, a]], [{}], false],
+    [[[{}, a, {}, b]], [{}, c], false],
     [[[a, {}, b]], [a], false],
     [
       [
@@ -369,6 +379,42 @@ describe('doozer export and import', () => {
     await until(async () => (await write(2, 'b')) > time);
     hideHistory();
     expect((await importList([{}, a])).errors).toContain('may be ids');
+    expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
+  });
+
+  it.each([
+    ['mv', ['mv /ids /shorter']],
+    ['cp', ['cp -r /ids /shorter']],
+    ['undo', ['mv /ids /shorter', 'rm -rf /shorter', 'undo /shorter --to REV --yes']],
+  ])('keeps ids that %s has created beside imported items', async (_, lines) => {
+    for (const [ids, servers] of [
+      [[1001, 1002], [c]],
+      [
+        [1, 2],
+        [{}, a],
+      ],
+    ]) {
+      for (const path of ['/shorter', '/ids']) await client().deleteTree(path);
+      await fill('/ids/servers', Object.fromEntries(ids.map((id) => [`${id}/host`, 'a'])));
+      await run('import /ids', JSON.stringify({ servers }));
+      const before = await read('/ids');
+      await run(lines[0]);
+      const revision = await client().revision();
+      for (const line of lines.slice(1)) await run(line.replace('REV', revision));
+      expect((await importList(servers)).errors).toContain('may be ids');
+      expect(await read('/shorter')).toEqual(before);
+    }
+  });
+
+  it('keeps the ids of an imported object, and a record that follows an imported list', async () => {
+    await client().deleteTree('/shorter');
+    await importList({ 0: a, 404: b });
+    await importList([a]);
+    expect(await read('/shorter/servers')).toEqual({ '0/host': 'a', '404/host': 'b' });
+    await client().deleteTree('/shorter');
+    await importList([{}, a]);
+    await run('put /shorter/servers/2/host b');
+    await importList([{}, a]);
     expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
   });
 

@@ -349,15 +349,15 @@ describe('mistakes', () => {
   });
 
   it.each([
-    ['temporary', ['put DIR/temporary x', 'rm DIR/temporary'], 'does not restore 1 file'],
-    ['recreated', ['rm DIR/a', 'put DIR/a 2'], '--deleted ignores 1 file'],
+    ['temporary', ['put DIR/temporary x', 'rm DIR/temporary'], 0, 'does not restore 1 file'],
+    ['recreated', ['rm DIR/a', 'put DIR/a 2'], 1, 'use --to without --deleted'],
   ])(
-    'succeeds with --deleted and warns, if a %s file leaves nothing missing',
-    async (_, lines, warning) => {
+    'with --deleted, a %s file (%j) gives status %i and an explanation',
+    async (_, lines, status, warning) => {
       const undo = await start({ a: '1' });
       for (const line of lines) await run(line.replace('DIR', dir));
       expect(await run(`${undo} --deleted --yes`)).toMatchObject({
-        status: 0,
+        status,
         errors: expect.stringContaining(warning),
       });
     },

@@ -50,23 +50,30 @@ describe.each([
   ['restored', restored],
   ['empty', empty],
 ])('if the chosen one of the %s seeds moves', (_, options) => {
-  test.each(Object.keys(moments))('%s, the others name its address, where it then starts the cluster', async (moment) => {
-    const { site, moved } = await interrupt(options, moment);
-    site.launch(moved);
-    site.launch(site.addMachine(options));
-    await site.pass(3 * limits.seedStartWaitMs);
-    const advice = `for ${seeds[0]}, which was chosen to bootstrap the cluster; start it with that address`;
-    expect(site.lines.filter((line) => line.includes(advice))).not.toEqual([]);
-    moved.kill();
-    moved.address = seeds[0];
-    site.launch(moved);
-    await expectServing(site);
-  });
+  test.each(Object.keys(moments))(
+    '%s, the others name its address, where it then starts the cluster',
+    async (moment) => {
+      const { site, moved } = await interrupt(options, moment);
+      site.launch(moved);
+      site.launch(site.addMachine(options));
+      await site.pass(3 * limits.seedStartWaitMs);
+      const advice = `for ${seeds[0]}, which was chosen to bootstrap the cluster; start it with that address`;
+      expect(site.lines.filter((line) => line.includes(advice))).not.toEqual([]);
+      moved.kill();
+      moved.address = seeds[0];
+      site.launch(moved);
+      await expectServing(site);
+    },
+  );
 });
 
 test('a leftover directory of a silent seed starts no second cluster from another address', async () => {
   const site = new Site();
-  const [leftover, , late] = [site.addMachine(empty), site.addMachine(empty), site.addMachine(empty)];
+  const [leftover, , late] = [
+    site.addMachine(empty),
+    site.addMachine(empty),
+    site.addMachine(empty),
+  ];
   site.launch(leftover);
   await site.pass(1000);
   leftover.kill();
@@ -87,4 +94,3 @@ test('a seed that has joined but received nothing finds the moved member after a
   for (const machine of site.machines) site.launch(machine);
   await expectServing(site);
 });
-

@@ -53,9 +53,8 @@ export const undoRows: Row[] = [
       rev=$(doozer rev)
       doozer rm /dir/a
       doozer put /dir/a again >/dev/null
-      doozer undo /dir --to "$rev" --deleted --yes --json`,
-    warns: /--deleted ignores 1 file/,
-    differs: failed('failed although no file was missing'),
+      doozer undo /dir --to "$rev" --deleted --yes --json || echo "status $?"`,
+    differs: falseSuccess('the deleted value did not return'),
   },
   {
     name: 'undo unchanged files while the etcd keys of that name have changed',

@@ -6,6 +6,7 @@ import {
   formatChangeId,
   type InternalErrors,
   limits,
+  listImportNonceMin,
   truncateForMessage,
 } from '../../../../base/index.ts';
 import { type Glob, keysDirectory, parsePath } from '../../../../core/paths/index.ts';
@@ -175,7 +176,7 @@ export class ClientConnection {
   createChangeId(): string | null {
     const { behaviourVersion, revision } = this.#deps.node.view();
     if (behaviourVersion < changeTagsVersion) return null;
-    return formatChangeId(revision, this.#deps.random.seed() % changeNonceLimit);
+    return formatChangeId(revision, this.#deps.random.seed() % listImportNonceMin);
   }
 
   get mayManageAccounts(): boolean {
