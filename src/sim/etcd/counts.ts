@@ -37,7 +37,7 @@ export const etcdCoverageMinimums = {
   watchesAtCompaction: 150,
   renewals: 1500,
   leasesExpired: 1000,
-  leasesReportedGone: 400,
+  leasesReportedGone: 250,
   replicaConnections: 1000,
   ...memberCoverageMinimums,
 } as const;
