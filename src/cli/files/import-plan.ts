@@ -3,9 +3,9 @@ import type { ChangeSize, Client } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
-import { readListCreators } from './list-history.ts';
+import { readListHistory } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
-import { type Creators, StoredLists } from './stored-lists.ts';
+import { type ListHistory, StoredLists } from './stored-lists.ts';
 
 export type ImportChange = {
   readonly path: string;
@@ -83,18 +83,16 @@ export async function planImport(
   }
   const mergedLists: string[] = [];
   const replacedLists: string[] = [];
-  let creators: Promise<Creators> | undefined;
-  const readCreators = (): Promise<Creators> => {
-    creators ??= readListCreators(client, directory, lists);
-    return creators;
+  let history: Promise<ListHistory> | undefined;
+  const readHistory = (): Promise<ListHistory> => {
+    history ??= readListHistory(client, directory, lists);
+    return history;
   };
   for (const [list, surplus] of surplusByList) {
-    const paths = surplus.map(({ path }) => path);
-    if (!(await lists.isEarlierList(list, paths, readCreators))) mergedLists.push(list);
-    else {
-      replacedLists.push(list);
-      for (const change of surplus) deletions.set(change.path, change);
-    }
+    const earlier = await lists.selectEarlierItems(list, surplus, readHistory);
+    if (earlier.length < surplus.length) mergedLists.push(list);
+    if (earlier.length > 0) replacedLists.push(list);
+    for (const change of earlier) deletions.set(change.path, change);
   }
   const obstacles = findBlockingFiles(others, new Set(writes.keys()));
   for (const path of obstacles) {

@@ -5,8 +5,15 @@ import { type ChangeTag, isListImport } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 
-/** The change or connection that created a file at each revision. */
-export type Creators = ReadonlyMap<number, ChangeTag>;
+export type ListHistory = {
+  /** The change or connection that created a file at each revision. */
+  readonly creators: ReadonlyMap<number, ChangeTag>;
+  /** For each list, the revisions between which item 0 had the file that it lost last. */
+  readonly formerFirstFiles: ReadonlyMap<
+    string,
+    { readonly created: number; readonly deleted: number }
+  >;
+};
 
 /** A name in a directory for which the input has a list. */
 type Item = {
@@ -16,13 +23,14 @@ type Item = {
   unchangedFileCount: number;
   /** The revision that created its oldest file. */
   created: number;
-  /** The revision of its latest write. */
-  changed: number;
-  /** The address and the second of that write. */
-  writer: string;
+  /** The client and the second of each file's latest write. */
+  readonly writers: Set<string>;
 };
 
-type List = { readonly length: number; readonly items: ReadonlyMap<string, Item> };
+type Items = ReadonlyMap<string, Item>;
+
+/** Empty items store no file. Numbers with more gaps than this are ids. */
+const emptyItemsMax = 16;
 
 const itemNumber = /^(?:0|[1-9][0-9]*)$/;
 
@@ -48,15 +56,14 @@ export class StoredLists {
   }
 
   /** Records an existing file, and returns the innermost list in which it has a numeric name. */
-  add(path: string, { body, by, created, revision }: FileContent): string | null {
+  add(path: string, { body, by, created }: FileContent): string | null {
     const inputBody = this.#input.files.get(path);
     let innermost: string | null = null;
     for (const [list, name] of this.findItems(path)) {
       const item = this.#getItem(list, name);
       item.storedFileCount++;
       item.created = Math.min(item.created, created);
-      if (revision > item.changed) item.writer = `${by?.address} ${by?.time}`;
-      item.changed = Math.max(item.changed, revision);
+      item.writers.add(`${by?.name} ${by?.address} ${by?.time}`);
       if (inputBody !== undefined && Buffer.compare(inputBody, body) === 0)
         item.unchangedFileCount++;
       if (/^[0-9]+$/.test(name)) innermost = list;
@@ -65,31 +72,36 @@ export class StoredLists {
   }
 
   /**
-   * Returns true if the directory holds an earlier version of the input's list, so that its files
-   * with `surplusPaths` may be deleted. Calls `readCreators` only if the files do not show that.
+   * Returns those of the `surplus` files that belong to an earlier version of the input's list. Calls
+   * `readHistory` only if the files do not show that.
    */
-  async isEarlierList(
-    path: string,
-    surplusPaths: readonly string[],
-    readCreators: () => Promise<Creators>,
-  ): Promise<boolean> {
-    const items = this.#itemsByList.get(path) ?? new Map<string, Item>();
-    if (![...items.keys()].every((name) => itemNumber.test(name))) return false;
-    const list = { length: this.#input.lengthByListPath.get(path) ?? 0, items };
-    const names = new Set(surplusPaths.map((file) => file.slice(path.length + 1).split('/', 1)[0]));
-    const surplus = [...items].filter(([name]) => names.has(name));
-    if (startsWithOldestItem(list, surplus)) return true;
-    const creators = await readCreators();
-    const hasGap = hasGapAfterEnd(list);
-    const kept = [...items].filter(([name]) => Number(name) < list.length);
-    const creatorsOfKept = new Set(kept.map(([, { created }]) => creators.get(created)));
-    const repeatedAtByWriter = findRepeatedWrites(list);
-    return surplus.every(([, { created, writer }]) => {
+  async selectEarlierItems<File extends { readonly path: string }>(
+    list: string,
+    surplus: readonly File[],
+    readHistory: () => Promise<ListHistory>,
+  ): Promise<readonly File[]> {
+    const items = this.#itemsByList.get(list) ?? new Map<string, Item>();
+    const stored = new Map([...items].filter(([, item]) => item.storedFileCount > 0));
+    const missingCount = countMissingNumbers(stored);
+    if (missingCount > emptyItemsMax) return [];
+    const getCreated = (name = ''): number => stored.get(name)?.created ?? 0;
+    const getItemCreated = ({ path }: File): number =>
+      getCreated(path.slice(list.length + 1).split('/', 1)[0]);
+    // Item 0 must be the oldest. Otherwise, an import that added 0 to the ids 1 and 2 would delete those
+    // when it is repeated.
+    if (missingCount === 0 && surplus.every((file) => getItemCreated(file) >= getCreated('0')))
+      return surplus;
+    const { creators, formerFirstFiles } = await readHistory();
+    const former = missingCount === 0 ? formerFirstFiles.get(list) : undefined;
+    const isTruncated = isTruncation(items, this.#input.lengthByListPath.get(list) ?? 0);
+    return surplus.filter((file) => {
+      const created = getItemCreated(file);
       const creator = creators.get(created);
-      if (creator === undefined)
-        return !hasGap && created > (repeatedAtByWriter.get(writer) ?? Number.POSITIVE_INFINITY);
-      // An input with lists may also have had an object of ids here.
-      return isListImport(creator) && (!hasGap || creatorsOfKept.has(creator));
+      if (creator !== undefined) return isListImport(creator);
+      return (
+        isTruncated ||
+        (former !== undefined && former.created < created && created < former.deleted)
+      );
     });
   }
 
@@ -100,44 +112,36 @@ export class StoredLists {
       storedFileCount: 0,
       unchangedFileCount: 0,
       created: Number.POSITIVE_INFINITY,
-      changed: 0,
-      writer: '',
+      writers: new Set<string>(),
     };
     this.#itemsByList.set(list, items.set(name, item));
     return item;
   }
 }
 
-type NamedItems = readonly (readonly [string, Item])[];
-
-const isRepeated = ({ inputFileCount, storedFileCount, unchangedFileCount }: Item): boolean =>
-  inputFileCount === unchangedFileCount && storedFileCount === unchangedFileCount;
-
-function hasGapAfterEnd({ items, length }: List): boolean {
-  const later = [...items.keys()].map(Number).filter((number) => number >= length);
-  return later.some((number) => number >= length + later.length);
+/** Returns how many of the names 0 to n are missing, or infinity if another name exists. */
+function countMissingNumbers(items: Items): number {
+  const names = [...items.keys()];
+  if (!names.every((name) => itemNumber.test(name))) return Number.POSITIVE_INFINITY;
+  return names.reduce((max, name) => Math.max(max, Number(name) + 1), 0) - names.length;
 }
 
 /**
- * Returns true if only the input's empty items are missing from the names 0 to n, and item 0 is the
- * oldest. Otherwise, an import that added 0 to the ids 1 and 2 would delete those when it is repeated.
+ * Returns true if one client wrote all items in order and in one second, and the input differs from them only in
+ * ending earlier. That is the only sign of an import that outlasts the history.
  */
-function startsWithOldestItem(list: List, surplus: NamedItems): boolean {
-  const created = list.items.get('0')?.created ?? Number.POSITIVE_INFINITY;
-  const stored = [...list.items].filter(([, item]) => item.storedFileCount > 0);
-  const last = stored.reduce((max, [name]) => Math.max(max, Number(name)), 0);
+function isTruncation(items: Items, length: number): boolean {
+  const kept = [...items].filter(([name]) => Number(name) < length).map(([, item]) => item);
+  const isRepeated = ({ inputFileCount, storedFileCount, unchangedFileCount }: Item): boolean =>
+    inputFileCount === unchangedFileCount && storedFileCount === unchangedFileCount;
+  const end = length + items.size - kept.length;
+  const lastKept = kept.reduce((max, { created }) => Math.max(max, created), 0);
   return (
-    !hasGapAfterEnd(list) &&
-    [...list.items].every(([name, item]) => item.storedFileCount > 0 || Number(name) > last) &&
-    surplus.every(([, item]) => item.created >= created)
+    kept.length > 0 &&
+    kept.every(isRepeated) &&
+    [...items].every(
+      ([name, { created }]) => Number(name) < length || (Number(name) < end && created > lastKept),
+    ) &&
+    new Set([...items.values()].flatMap(({ writers }) => [...writers])).size === 1
   );
-}
-
-/**
- * Returns the first revision at which each writer wrote an item that the input repeats. Without a history,
- * later items of the same writer count as written by the same import.
- */
-function findRepeatedWrites({ items }: List): Map<string, number> {
-  const repeated = [...items.values()].filter(isRepeated).sort((a, b) => b.changed - a.changed);
-  return new Map(repeated.map(({ changed, writer }) => [writer, changed]));
 }

@@ -287,15 +287,16 @@ describe('doozer export and import', () => {
   /** The last column is true if the files alone show that they are a list. */
   it.each([
     [[[{}, a, b]], [{}, a], true],
-    [[[a, [], b]], [c, []], true],
-    [[[{}, a, b]], [c, a], true],
+    [[[a, [], b]], [c, []], false],
+    [[[{}, a, b]], [c, a], false],
+    [[[{}, a, b]], [], false],
     [
       [
         [{ old: 'x' }, a, b],
         [c, a, b],
       ],
       [c, a],
-      true,
+      false,
     ],
     [
       [
@@ -350,6 +351,10 @@ describe('doozer export and import', () => {
       ['1/host', '2/host'],
     ],
     [[{ host: 'record' }], ['0/host', '1001/host']],
+    [
+      [{ host: 'record' }, {}],
+      ['0/host', '2/host', '3/host'],
+    ],
   ])('keeps the records when %j is imported repeatedly over %j', async (servers, names) => {
     await client().deleteTree('/shorter');
     for (const name of names) await run(`put /shorter/servers/${name} record`);
@@ -408,7 +413,7 @@ describe('doozer export and import', () => {
 
   it('keeps the ids of an imported object, and a record that follows an imported list', async () => {
     await client().deleteTree('/shorter');
-    await importList({ 0: a, 404: b });
+    await run('import /shorter', JSON.stringify({ servers: { 0: a, 404: b }, tags: ['x'] }));
     await importList([a]);
     expect(await read('/shorter/servers')).toEqual({ '0/host': 'a', '404/host': 'b' });
     await client().deleteTree('/shorter');
@@ -416,6 +421,30 @@ describe('doozer export and import', () => {
     await run('put /shorter/servers/2/host b');
     await importList([{}, a]);
     expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
+  });
+
+  it('keeps records of one second without a history, if the input adds an item', async () => {
+    await client().deleteTree('/shorter');
+    await fill('/shorter/servers', { '1/host': 'a', '2/host': 'b' });
+    hideHistory();
+    expect((await importList([c, a])).errors).toContain('may be ids');
+    expect(await read('/shorter/servers')).toMatchObject({ '2/host': 'b' });
+  });
+
+  it('keeps records of one second without a history, if the repeated item is newer', async () => {
+    await client().deleteTree('/shorter');
+    await fill('/shorter/servers', { '1/host': 'b', '0/host': 'a' });
+    hideHistory();
+    expect((await importList([a])).errors).toContain('may be ids');
+    expect(await read('/shorter/servers')).toMatchObject({ '1/host': 'b' });
+  });
+
+  it('deletes an imported item, and keeps what was written beside it by hand', async () => {
+    await client().deleteTree('/shorter');
+    await importList([{}, a, b]);
+    await run('put /shorter/servers/0/note x');
+    expect((await importList([{}, a])).errors).toContain('may be ids');
+    expect(await read('/shorter/servers')).toEqual({ '0/note': 'x', '1/host': 'a' });
   });
 
   it('keeps ids that one command copied', async () => {
