@@ -34,8 +34,12 @@ export const drawChangeNonce = (prng: Prng, importsLists: boolean): number =>
     ? listImportNonceMin + prng.below(changeNonceLimit - listImportNonceMin)
     : prng.below(listImportNonceMin);
 
-export const isListImport = (tag: ChangeTag): boolean =>
-  typeof tag === 'string' && Number.parseInt(tag.slice(-8), 16) >= listImportNonceMin;
+export function isListImport(tag: ChangeTag): boolean {
+  if (typeof tag !== 'string') return false;
+  // Other clients choose their own ids, whose nonces may exceed the limit.
+  const nonce = Number.parseInt(tag.slice(-8), 16);
+  return nonce >= listImportNonceMin && nonce < changeNonceLimit;
+}
 
 export const isChangeId = (text: string): boolean => changeIdPattern.test(text);
 
