@@ -32,14 +32,15 @@ export const modules = {
   'io/interfaces':          { kind: 'types',  may: ['base', 'core/health', 'core/raft', 'protocol'], npm: [] },
   'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },
   'io/directories':         { kind: 'system', may: [], npm: [] },
-  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/directories'], npm: ['pino', 'bcryptjs'] },
+  'io/addresses':           { kind: 'system', may: ['base'], npm: [] },
+  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/addresses', 'io/directories'], npm: ['pino', 'bcryptjs'] },
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
   'io/x509':                { kind: 'system', may: [], npm: ['@peculiar/asn1-schema', '@peculiar/asn1-x509'] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },
   'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['aws4fetch', 'undici'] },
   client:                   { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
   'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
-  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
+  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
   'server/values':          { kind: 'ported', may: ['base', 'core/tree', 'io/interfaces'], npm: [] },
   'server/wal':             { kind: 'ported', may: ['base', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'server/values'], npm: [] },
   'server/peer':            { kind: 'ported', may: ['base', 'protocol', 'io/interfaces'], npm: [] },
@@ -64,7 +65,7 @@ export const modules = {
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
   web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'server/api/web'], npm: ['preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
-  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values'], npm: [] },
+  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/async', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values'], npm: [] },
 };
 
 /** The top-level directories of src/, each with the other areas that it may import. */

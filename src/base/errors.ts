@@ -79,6 +79,11 @@ export class ClusterError extends Error {
   declare readonly oldestRevision?: number;
   /** For ERR_NOT_LEADER, the leader's host:port, if the node knows it. */
   declare readonly leaderAddress?: string;
+  /**
+   * For ERR_TIMEOUT of a wait for a lock, permit or leadership: `true` if the cluster is working and
+   * another client is ahead in the queue, and `false` if the cluster did not confirm that in time.
+   */
+  declare readonly isHeld?: boolean;
   readonly #effect: Effect;
 
   /** `options.effect` overrides the default effect of the code. */
@@ -115,6 +120,15 @@ export class ClusterError extends Error {
       ...(isPlainError && { cause: { name: cause.name, message: cause.message } }),
     };
   }
+}
+
+/**
+ * Rethrows the error of one step as that of a whole operation, whose other steps may have had an
+ * effect. It is the same object, because callers compare errors by identity.
+ */
+export function rethrowAsPartial(error: unknown): never {
+  if (error instanceof ClusterError) Reflect.defineProperty(error, 'effect', { value: 'unknown' });
+  throw error;
 }
 
 export const isErrorCode = (text: string): text is ErrorCode => Object.hasOwn(errorCodes, text);

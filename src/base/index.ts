@@ -45,6 +45,7 @@ export {
   getErrorCode,
   isDiskFull,
   isErrorCode,
+  rethrowAsPartial,
 } from './errors.ts';
 export { base64Key, toExportText } from './export-format.ts';
 export type { HistogramView } from './histogram.ts';

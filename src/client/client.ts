@@ -20,8 +20,10 @@ import { KeySpaces } from './data/keys.ts';
 import type { ClientEvents, ClientListener } from './events.ts';
 import type { Lease } from './leases/lease.ts';
 import { Namespace } from './namespace.ts';
+import { type ListReachable, resolveInstanceAddress } from './services/instance-address.ts';
 import {
   ActiveRegistration,
+  type InstanceAtPort,
   type InstanceOptions,
   type Registration,
   validateInstance,
@@ -72,6 +74,7 @@ export class Client extends Namespace {
   readonly #keySpaces: KeySpaces;
   readonly #registrations = new Set<ActiveRegistration>();
   readonly #onClosed: (() => void) | undefined;
+  readonly #listReachable: ListReachable;
   #drainPromise: Promise<void> | null = null;
   #closePromise: Promise<void> | null = null;
 
@@ -89,6 +92,12 @@ export class Client extends Namespace {
     this.#keySpaces = new KeySpaces(components.requests);
     this.admin = new Admin(components.requests);
     this.#onClosed = deps.closed;
+    this.#listReachable = deps.listReachable ?? ((address) => [address]);
+  }
+
+  /** True while the client has a connection to a node. That node may still lack a majority. */
+  get isConnected(): boolean {
+    return this.#requests.deps.connections.isConnected;
   }
 
   /**
@@ -178,23 +187,33 @@ export class Client extends Namespace {
 
   /**
    * Registers an instance of a service, and keeps it registered until the registration or the
-   * client is closed. Resolves once the cluster has stored it.
+   * client is closed. Resolves once the cluster has stored it. A `port` alone or a wildcard address
+   * stands for this machine's external address, so you can pass the result of `server.address()`.
    *
    * @throws ERR_ACCESS_DENIED without permission to write /service/NAME; ERR_CANCELLED.
    */
-  async register(
+  register(service: string, instance: InstanceAtPort, options?: WaitOptions): Promise<Registration>;
+  // This overload is last, so that it is the one that `Parameters` uses.
+  register(
     service: string,
     instance: InstanceOptions,
+    options?: WaitOptions,
+  ): Promise<Registration>;
+  async register(
+    service: string,
+    instance: InstanceOptions | InstanceAtPort,
     options: WaitOptions = {},
   ): Promise<Registration> {
     const captured = captureOptions(options, callRules);
+    const listReachable = this.#listReachable;
+    const address = resolveInstanceAddress(instance, listReachable);
     checkOptionNames(instance, instanceRules);
-    const checked = validateInstance(service, instance);
+    const checked = validateInstance(service, { ...instance, address });
     const { keepAlives, leases } = this.#components;
-    const deps = { ...this.#requests.deps, keepAlives, leases };
+    const deps = { ...this.#requests.deps, keepAlives, leases, listReachable };
     const registered = new ActiveRegistration(this, deps, service, checked);
     this.#registrations.add(registered);
-    onAbort(registered.lost, () => this.#registrations.delete(registered));
+    onAbort(registered.ended, () => this.#registrations.delete(registered));
     const action = `Cannot register ${service}`;
     await withTimeout(this.#requests.deps.clock, action, captured, ({ signal }) =>
       registered.startCancellable(action, signal),

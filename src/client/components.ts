@@ -8,8 +8,10 @@ import { HeldLocks } from './locks/held-locks.ts';
 import { Cleanups } from './transport/cleanups.ts';
 import { ConnectionManager } from './transport/connection-manager.ts';
 import { Requests } from './transport/requests.ts';
+import { RollbackCheck } from './transport/rollback-check.ts';
 import { SessionManager } from './transport/session-manager.ts';
 import type { ClientDeps, ClientOptions } from './types.ts';
+import { warnEachTime } from './warnings.ts';
 
 /** Longer than the node's own timeout, so that the node's response arrives first. */
 const requestTimeoutMs = limits.requestTimeoutMs + 500;
@@ -58,12 +60,20 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
         options.connectTimeoutMs ?? connectTimeoutMs,
         'connectTimeoutMs',
       ),
+      isBackground: options.background ?? false,
+      failsFast: options.failFast ?? false,
+      secretAdvice: options.secret ? '' : (deps.secretAdvice ?? ''),
     },
   );
   const common = { connections, clock, prng };
   const keepAlives = new ClientKeepAlives(common, timeoutMs);
   const sessions = new SessionManager(common, { sessionLengthMs: lengthMs, timeoutMs }, keepAlives);
   const requests = new Requests({ ...common, requestNumbering: sessions }, timeoutMs, diagnostics);
+  const rollbackCheck = new RollbackCheck(requests, ({ message }) => {
+    keepAlives.dropAll();
+    warnEachTime(message);
+  });
+  connectionEvents.getListeners('connected').add(rollbackCheck.onConnected);
   const cleanups = new Cleanups(common);
   const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);

@@ -46,7 +46,7 @@ export type { LockOptions } from './locks/lock.ts';
 export type { Lock, PlaceOptions } from './locks/queue.ts';
 export { decodeName, encodeName } from './names.ts';
 export type { Namespace } from './namespace.ts';
-export type { InstanceOptions, Registration } from './services/registration.ts';
+export type { InstanceAtPort, InstanceOptions, Registration } from './services/registration.ts';
 export { validateInstance } from './services/registration.ts';
 export type { Service, ServiceOptions } from './services/service.ts';
 export { applyServiceChange, pickByWeight } from './services/service.ts';

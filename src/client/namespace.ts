@@ -83,6 +83,7 @@ import {
 } from './locks/lock.ts';
 import { type Lock, type QueueClient, QueueEntry } from './locks/queue.ts';
 import { readFirstPage } from './locks/queue-search.ts';
+import { withQueueTimeout } from './locks/queue-timeout.ts';
 import type { Requests } from './transport/requests.ts';
 import { withTimeout } from './transport/with-timeout.ts';
 import type {
@@ -122,6 +123,7 @@ export class Namespace {
     this.#watches = new Watches(requests, sessions, prefix);
     this.#lockQueueClient = {
       joinLimiter: new JoinLimiter(),
+      waitForOutageEnd: requests.deps.connections.outage.waitForEnd,
       cleanups,
       clock: requests.deps.clock,
       highestSeenRevision: () => this.floor,
@@ -488,6 +490,7 @@ export class Namespace {
    * The signal and the timeout apply to the wait for the lock.
    *
    * @throws The errors of `lock` and `work`; ERR_LOCK_LOST if the lock was lost before `work` finished.
+   * The `effect` of a `ClusterError` is `none` only if `work` was never called.
    */
   async withLock<T>(
     path: string,
@@ -511,7 +514,7 @@ export class Namespace {
   ): Promise<T> {
     const absolute = this.#prefix.prependToDirectory(path || '/');
     return this.#components.heldLocks.detectDeadlock(absolute, options, (bounds) =>
-      this.#withTimeout(action, { ...options, ...bounds }, acquire),
+      withQueueTimeout(this.#requests.deps, action, { ...options, ...bounds }, acquire),
     );
   }
 
@@ -573,7 +576,9 @@ export class Namespace {
   ): Promise<Lock> {
     const captured = captureLockOptions(options, lockRules);
     const action = `Cannot get ${what} ${checkString(path, 'path')}`;
-    return this.#withTimeout(action, captured, (bounds) => acquire({ ...captured, ...bounds }));
+    return withQueueTimeout(this.#requests.deps, action, captured, (bounds) =>
+      acquire({ ...captured, ...bounds }),
+    );
   }
 
   /**
@@ -803,7 +808,7 @@ export class Namespace {
   ): AsyncIterableIterator<FollowedFiles, undefined> {
     checkString(glob, 'glob');
     return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
-      followFiles(this, glob, bounds),
+      followFiles(this, glob, bounds, this.#lockQueueClient.waitForOutageEnd),
     );
   }
 

@@ -10,6 +10,7 @@ import type {
 } from '../protocol/native/index.ts';
 import type { FileContent } from './data/bodies.ts';
 import type { LockContext } from './locks/held-locks.ts';
+import type { ListReachable } from './services/instance-address.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
 export type ClientDeps = {
@@ -25,6 +26,10 @@ export type ClientDeps = {
   readonly diagnostics?: Diagnostics;
   /** Without it, a nested `withLock` is not detected. */
   readonly lockContext?: LockContext;
+  /** Without it, `register` publishes a wildcard address as it is. */
+  readonly listReachable?: ListReachable;
+  /** Says how to give a secret. It is appended to a denial if the client has none. */
+  readonly secretAdvice?: string;
 };
 
 /** Observes the requests and connections of a client. Its functions must not throw. */
@@ -85,6 +90,18 @@ export type ClientOptions = {
    * script.
    */
   readonly client?: string;
+  /**
+   * Makes `connect` resolve without waiting for a node, so that a program can start while the cluster
+   * is down. The client emits `disconnected` with the reason if it finds none, and keeps trying. A name
+   * is still looked up in its boot cluster first. Defaults to `false`.
+   */
+  readonly background?: boolean;
+  /**
+   * Makes requests fail at once with ERR_UNREACHABLE while every address is unreachable, instead of
+   * waiting for their timeout. `open`, a write that may have taken effect, and calls that outlast an
+   * outage, such as `follow`, still wait. Defaults to `false`.
+   */
+  readonly failFast?: boolean;
 };
 
 /** The timeout and cancellation signal of one request. */

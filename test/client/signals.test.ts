@@ -90,6 +90,7 @@ const membersWithoutSignal = [
   'getChangeId',
   'constructor',
   'floor',
+  'isConnected',
   'drain',
   'close',
   'on',

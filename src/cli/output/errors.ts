@@ -1,4 +1,5 @@
 import { ClusterError, type ErrorCode, parseRevisionMismatch } from '../../base/index.ts';
+import { ignoredSecretRemark, noSecretAdvicePrefix } from '../../client/discovery/index.ts';
 import { oldestRevision } from '../../client/index.ts';
 import { CliError, status } from './cli-error.ts';
 import type { Json } from './output.ts';
@@ -108,7 +109,10 @@ export function errorText(error: ClusterError, isTerminal: boolean): string {
  * and users search for.
  */
 const extractDenial = (message: string): string =>
-  /permission denied.*/s.exec(message)?.[0] ?? 'permission denied';
+  /permission denied.*/s.exec(withoutLibraryAdvice(message))?.[0] ?? 'permission denied';
+
+const withoutLibraryAdvice = (message: string): string =>
+  message.split(noSecretAdvicePrefix, 1).join('');
 
 /**
  * The path errors, which are printed to a pipe as `NAME: detail`. Other errors are printed as the
@@ -134,8 +138,9 @@ function describeError({ code, message: given }: ClusterError): string {
   );
   if (code === 'ERR_ACCESS_DENIED') {
     const reason = extractDenial(message);
-    return reason === 'permission denied'
-      ? `${reason}: add the secret to --address or DOOZER_URI as "&sk=SECRET"`
+    const remark = message.endsWith(ignoredSecretRemark) ? ignoredSecretRemark : '';
+    return reason === 'permission denied' || remark !== ''
+      ? `${reason}: add the secret to --address or DOOZER_URI as "&sk=SECRET"${remark}`
       : reason;
   }
   const mismatch = parseRevisionMismatch(message);
@@ -166,7 +171,8 @@ export function exitStatusFor(error: unknown): number {
 export function errorJson(error: unknown): Json {
   const exit = exitStatusFor(error);
   if (error instanceof ClusterError) {
-    const { code, effect, message, retry } = error;
+    const { code, effect, retry } = error;
+    const message = withoutLibraryAdvice(error.message);
     const more = {
       ...optional('path', getErrorPath(error)),
       ...optional('oldestRevision', oldestRevision(error)),

@@ -24,7 +24,9 @@ type AllOptionsNamed<Options, Name> = [keyof Options] extends [Name] ? unknown :
 type Properties = Readonly<Record<string, unknown>>;
 
 const flags: ReadonlySet<string> = new Set([
+  'background',
   'drain',
+  'failFast',
   'ifAbsent',
   'keep',
   'local',

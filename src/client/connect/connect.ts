@@ -4,6 +4,7 @@ import { channel, tracingChannel } from 'node:diagnostics_channel';
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
+import { listReachableAddresses } from '../../io/addresses/index.ts';
 import type { Clock, Dial, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { createClientTlsLoader } from '../../io/tls/index.ts';
 import { locateCluster, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
@@ -15,7 +16,12 @@ import {
   type HeldLock,
   setWarningHandler,
 } from '../index.ts';
-import { explainDefaultCluster, namesNoCluster, withDefaultCluster } from './defaults.ts';
+import {
+  adviseOnSecret,
+  explainDefaultCluster,
+  namesNoCluster,
+  withDefaultCluster,
+} from './defaults.ts';
 import { webSocketDial } from './dial.ts';
 import {
   type ConnectOptions,
@@ -76,7 +82,9 @@ async function connectWith(options: ConnectOptions): Promise<Client> {
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
   const { clientOptions, tls } = await resolveOptions(options, leftMs);
-  return openClient(clientOptions, webSocketDial(tls), leftMs(), signal);
+  const dial = webSocketDial(tls);
+  if (clientOptions.background) return createClient(clientOptions, dial);
+  return openClient(clientOptions, dial, leftMs(), signal);
 }
 
 /** Returns a client once a node has responded. */
@@ -157,6 +165,8 @@ async function resolveOptions(
     // The expected name and lineage are those of the target cluster, not the boot cluster.
     clusterName: null,
     lineage: null,
+    background: false,
+    failFast: false,
     uri: bootUri,
     openTimeoutMs: leftMs(),
     ...bounds,
@@ -225,6 +235,8 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     closed: () => clearInterval(keepProcessAlive),
     warn: emitWarning,
     lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
+    listReachable: (address: string) => listReachableAddresses(address),
+    secretAdvice: adviseOnSecret(process.env),
   };
   const client = new Client(deps, { client: getProgramName(process.argv), ...options });
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);

@@ -3,6 +3,8 @@ import { ClusterError } from '../../base/index.ts';
 import {
   completeTlsFiles,
   defaultAddress,
+  ignoredSecretRemark,
+  noSecretAdvicePrefix,
   parseUri,
   readEnvVariable,
   type Variables,
@@ -45,3 +47,7 @@ export function explainDefaultCluster(error: unknown, { uri }: ConnectOptions): 
       ? '; this is the default address, so start a node with "npx doozerd", or pass an address or set DOOZER_URI'
       : '; the address is from DOOZER_URI';
 }
+
+/** Returns the advice for a denied request of a client that has no secret. */
+export const adviseOnSecret = (env: Variables): string =>
+  `${noSecretAdvicePrefix}pass it as the "secret" option of connect(), or in the URI as "doozer:?ca=HOST:PORT&sk=SECRET"${readEnvVariable(env, 'DOOZER_SECRET') ? ignoredSecretRemark : ''}`;

@@ -2,6 +2,7 @@ import { performance } from 'node:perf_hooks';
 import type { Duplex } from 'node:stream';
 import WebSocket from 'ws';
 import { ClusterError, limits, observeProgress } from '../../base/index.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Dial, Socket, TlsTexts } from '../../io/interfaces/index.ts';
 import {
   connectionOptions,
@@ -21,7 +22,7 @@ export const webSocketDial = (
   tls: (() => TlsTexts) | null,
   headers: Record<string, string> = {},
 ): Dial => ({
-  connect: (address, timeoutMs) =>
+  connect: (address, timeoutMs, signal) =>
     new Promise<Socket>((opened, failed) => {
       const socket = new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${clientPath}`, {
         ...connectionOptions(tls?.() ?? null),
@@ -34,6 +35,9 @@ export const webSocketDial = (
       });
       socket.binaryType = 'nodebuffer';
       socket.on('error', failed);
+      const cancel = (): void => socket.terminate();
+      socket.once('close', () => offAbort(signal, cancel));
+      onAbort(signal, cancel);
       // The status message gives the reason, such as that TLS or a client certificate is required.
       socket.once('unexpected-response', (_request, { statusCode, statusMessage }) => {
         failed(new Error(statusMessage || `unexpected HTTP status ${statusCode}`));
@@ -42,6 +46,7 @@ export const webSocketDial = (
       socket.once('upgrade', (response) => {
         socket.once('open', () => {
           socket.off('error', failed);
+          offAbort(signal, cancel);
           opened(wrapWebSocket(socket, response.socket));
         });
       });

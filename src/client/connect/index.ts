@@ -81,6 +81,7 @@ export type {
   FollowedFiles,
   GrantOptions,
   Health,
+  InstanceAtPort,
   InstanceOptions,
   Joiner,
   KeyOf,

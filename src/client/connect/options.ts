@@ -44,6 +44,8 @@ export const connectOptionNames = [
   'requestTimeoutMs',
   'connectTimeoutMs',
   'sessionLengthMs',
+  'background',
+  'failFast',
 ] as const;
 
 const fileRules = { names: ['caFile', 'certFile', 'keyFile'] } as const satisfies OptionRules;

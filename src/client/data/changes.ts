@@ -9,6 +9,9 @@ export type ChangesClient = {
   watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
 };
 
+/** Delays the retry after a temporary error, for a client whose requests may fail at once. */
+export type BeforeRetry = (signal: AbortSignal | undefined) => Promise<void>;
+
 /** A file as it was listed, or as an event wrote it during the listing. */
 export type KnownFile = WalkedFile | Event;
 
@@ -27,12 +30,13 @@ export async function* streamChanges(
   client: ChangesClient,
   glob: string,
   options: EventOptions,
+  beforeRetry?: BeforeRetry,
 ): AsyncGenerator<ListingOrEvent, undefined> {
   const isAborted = (): boolean => options.signal?.aborted === true;
   while (!isAborted()) {
     try {
       const scan = new ConsistentScan(client, glob, options);
-      const files = await scan.readAll();
+      const files = await scan.readAll(beforeRetry);
       if (isAborted()) return;
       yield { kind: 'all', files };
       yield* client.watch(glob, { ...options, from: scan.revision + 1 });
@@ -68,8 +72,8 @@ class ConsistentScan {
   }
 
   /** @throws ERR_COMPACTED if events were lost, in which case the scan must start again. */
-  async readAll(): Promise<readonly KnownFile[]> {
-    while (!(await this.#tryWalkRemaining()));
+  async readAll(beforeRetry: BeforeRetry | undefined): Promise<readonly KnownFile[]> {
+    while (!(await this.#tryWalkRemaining())) await beforeRetry?.(this.#options.signal);
     const events = this.#lastEventByPath;
     const written = [...events.values()].filter(({ kind }) => kind === 'set');
     return [...this.#files.filter(({ path }) => !events.has(path)), ...written];

@@ -3,7 +3,7 @@ import type { Added } from '../added.ts';
 import type { EventOptions, FileStat, ReadOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { Event, WalkedFile } from './bodies.ts';
-import { type ChangesClient, streamChanges } from './changes.ts';
+import { type BeforeRetry, type ChangesClient, streamChanges } from './changes.ts';
 
 /** A file in the map that `Namespace.follow` yields. */
 export type FollowedFile = Pick<
@@ -36,12 +36,13 @@ export async function* followFiles(
   client: FollowClient,
   glob: string,
   options: EventOptions,
+  beforeRetry: BeforeRetry,
 ): AsyncGenerator<FollowedFiles, undefined> {
   const files = new Map<string, FollowedFile>();
   let latest: readonly FileChange[] = [];
   const result = Object.defineProperty(files, 'changes', { get: () => latest });
   try {
-    for await (const change of streamChanges(client, glob, options)) {
+    for await (const change of streamChanges(client, glob, options, beforeRetry)) {
       if (change.kind === 'all') latest = replaceAll(files, change.files);
       else {
         const { path } = change;

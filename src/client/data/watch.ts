@@ -41,6 +41,8 @@ type WatchPlan = {
   readonly throughRevision: number | null;
   readonly getCurrentRevision: () => Promise<number>;
   readonly signal: AbortSignal | undefined;
+  /** Aborted, with the error to end with, if the cluster has lost revisions. */
+  readonly rollback: AbortSignal;
   /** Called with every revision that was seen. */
   readonly onRevision: (revision: number) => void;
 };
@@ -98,6 +100,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     if (signal?.aborted === true || this.#nextRevision > this.#throughRevision) this.#end(null);
     else {
       onAbort(signal, this.#onAbort);
+      onAbort(this.#plan.rollback, this.#onRollback);
       if (this.#plan.fromRevision !== null) this.#deps.connections.submit(this);
       else void this.#startFromNow();
     }
@@ -246,11 +249,14 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     this.#end(null);
   };
 
+  readonly #onRollback = (): void => this.#end(this.#plan.rollback.reason as ClusterError);
+
   #end(failure: ClusterError | null): void {
     if (this.#ended !== null) return;
     this.#ended = { error: failure };
     this.#retryTimer?.cancel();
     offAbort(this.#plan.signal, this.#onAbort);
+    offAbort(this.#plan.rollback, this.#onRollback);
     this.#deps.connections.withdraw(this);
     const inFlight = this.#activeRequest;
     this.#activeRequest = null;
@@ -296,6 +302,7 @@ export class Watches {
       throughRevision: to === undefined ? null : checkInteger(to, 'to'),
       getCurrentRevision: () => this.#readRevisionHoldingWrites(signal ? { signal } : {}),
       signal,
+      rollback: this.#requests.rollback,
       onRevision: this.#requests.onRevision,
     };
     return new Watch(this.#requests.deps, plan).start();

@@ -17,4 +17,11 @@ export { locateCluster, NotAnnouncedError } from './locate.ts';
 export type { ClusterUri, InvalidUri } from './uri.ts';
 export { cleanUri, parseUri, uriWithAddress } from './uri.ts';
 export type { Variables } from './variables.ts';
-export { completeTlsFiles, defaultAddress, readEnvVariable, tlsVariables } from './variables.ts';
+export {
+  completeTlsFiles,
+  defaultAddress,
+  ignoredSecretRemark,
+  noSecretAdvicePrefix,
+  readEnvVariable,
+  tlsVariables,
+} from './variables.ts';

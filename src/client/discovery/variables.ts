@@ -27,3 +27,9 @@ export function completeTlsFiles(uriFiles: TlsFiles, env: Variables): TlsFiles {
   const own = uriFiles.certFile === undefined && certificate;
   return { ...(caFile && { caFile }), ...own, ...uriFiles };
 }
+
+/** Starts the library's advice on a denial, which the command line replaces with its own. */
+export const noSecretAdvicePrefix = '; this client has no secret: ';
+
+/** Ends that advice if the user has set a variable that nothing reads. */
+export const ignoredSecretRemark = '; DOOZER_SECRET is set, but is not read';

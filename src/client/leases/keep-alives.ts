@@ -18,7 +18,7 @@ export type RenewableLease = {
    * Called when the cluster reports that the lease is gone or does not respond for its whole
    * length, or when the client gives it up.
    */
-  readonly markLost: (reason: string) => void;
+  readonly markLost: (reason: string, hasExpired?: boolean) => void;
 };
 
 type RenewalState = {
@@ -79,6 +79,11 @@ export class ClientKeepAlives {
 
   onRevoked(id: LeaseId): void {
     this.#statesByLease.get(id)?.lease.markLost('revoked');
+  }
+
+  /** Gives up all leases without revoking them, because the cluster may have reused their ids. */
+  dropAll(): void {
+    for (const state of [...this.#statesByLease.values()]) this.#dropLease(state);
   }
 
   /** Marks all leases as lost, and returns the ids to revoke in the cluster. */
@@ -196,6 +201,6 @@ export class ClientKeepAlives {
   #dropLease(state: RenewalState): void {
     if (this.#statesByLease.get(state.lease.id) !== state) return;
     this.remove(state.lease.id);
-    state.lease.markLost('it has expired or was revoked');
+    state.lease.markLost('it has expired or was revoked', true);
   }
 }

@@ -1,4 +1,11 @@
-import { ClusterError, isRecord, type LeaseId, leaseId, noLease } from '../../base/index.ts';
+import {
+  ClusterError,
+  isRecord,
+  type LeaseId,
+  leaseId,
+  noLease,
+  rethrowAsPartial,
+} from '../../base/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { Added } from '../added.ts';
 import { callRules, captureOptions } from '../arguments/options.ts';
@@ -12,6 +19,8 @@ type LeaseDeps = {
   readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
   /** Called once, when the lease is lost or released, or its client closes. */
   readonly onEnded?: (id: LeaseId) => void;
+  /** Called if the lease expires, and the holder has never read its `lost` signal. */
+  readonly onUnobservedExpiry?: () => void;
 };
 
 /**
@@ -41,13 +50,13 @@ export type Lease = {
    * Revokes the lease and deletes its files. The lease counts as lost immediately. Releasing a
    * lease that has already ended is not an error.
    *
-   * @throws ERR_UNREACHABLE or another temporary error. The client then keeps retrying in the
-   * background until it is closed.
+   * @throws ERR_UNREACHABLE or another temporary error, with an unknown effect: the client keeps
+   * retrying in the background until it is closed.
    */
   readonly release: (options?: CallOptions) => Promise<void>;
 } & Added<Releasable>;
 
-/** Supports `await using`, which calls `release`. */
+/** Supports `await using`, which calls `release` and ignores its errors. */
 export type Releasable = { readonly [Symbol.asyncDispose]: () => Promise<void> };
 
 /**
@@ -61,6 +70,7 @@ export class HeldLease implements Lease, RenewableLease {
   readonly #lostController = new AbortController();
   #goodUntilMs: number;
   #expiryTimer: Timer | null = null;
+  #isObserved = false;
 
   constructor(deps: LeaseDeps, id: LeaseId, lengthMs: number, goodUntilMs: number) {
     this.#deps = deps;
@@ -76,6 +86,7 @@ export class HeldLease implements Lease, RenewableLease {
   }
 
   get lost(): AbortSignal {
+    this.#isObserved = true;
     this.#checkExpiry();
     return this.#lostController.signal;
   }
@@ -94,11 +105,12 @@ export class HeldLease implements Lease, RenewableLease {
     // options object, so ignore it.
     const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
     this.markLost('released');
-    await this.#deps.release(this.id, bounds);
+    await this.#deps.release(this.id, bounds).catch(rethrowAsPartial);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+    // An error would replace the outcome of the block. The release is retried in the background.
+    return this.release().catch(() => undefined);
   }
 
   onRenewed(goodUntilMs: number): void {
@@ -120,16 +132,20 @@ export class HeldLease implements Lease, RenewableLease {
   #checkExpiry(): void {
     if (this.#lostController.signal.aborted) return;
     if (this.#deps.clock.now() < this.#goodUntilMs) return;
-    this.markLost(`no keep-alive was acknowledged for ${this.lengthMs} ms`);
+    this.markLost(`no keep-alive was acknowledged for ${this.lengthMs} ms`, true);
   }
 
-  markLost(reason: string): void {
+  markLost(reason: string, hasExpired = false): void {
     if (this.#lostController.signal.aborted) return;
     this.#expiryTimer?.cancel();
+    // The signal interrupts work that has already begun, so the effect of that work is unknown.
     this.#lostController.abort(
-      new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`),
+      new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`, {
+        effect: 'unknown',
+      }),
     );
     this.#deps.onEnded?.(this.id);
+    if (hasExpired && !this.#isObserved) this.#deps.onUnobservedExpiry?.();
   }
 }
 

@@ -4,8 +4,14 @@ import { pageLimit } from '../data/listing.ts';
 import type { Cleanups } from '../transport/cleanups.ts';
 import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, GrantOptions, LeaseReport } from '../types.ts';
+import { warn } from '../warnings.ts';
 import type { ClientKeepAlives } from './keep-alives.ts';
 import { HeldLease, type Lease, toLeaseId } from './lease.ts';
+
+const warnOfExpiry = (): void =>
+  warn(
+    'A lease is lost, so its files are deleted, and nothing listens to its "lost" signal; use that signal to grant a new lease and write them again',
+  );
 
 /** Implements the lease methods of `Client`, where they are documented. */
 export class ClientLeases {
@@ -27,7 +33,7 @@ export class ClientLeases {
     const { lease: id, leftMs } = await this.#requests.runCall(request, call);
     // L3: any attempt may have granted the lease, so count from when the first was sent.
     const goodUntilMs = call.sentAt.firstMs + Math.min(leftMs, lengthMs);
-    return this.createHeldLease(id, lengthMs, goodUntilMs, options.keep !== false);
+    return this.createHeldLease(id, lengthMs, goodUntilMs, options.keep !== false, warnOfExpiry);
   }
 
   createHeldLease(
@@ -35,12 +41,14 @@ export class ClientLeases {
     lengthMs: number,
     goodUntilMs: number,
     autoRenew: boolean,
+    onUnobservedExpiry?: () => void,
   ): HeldLease {
     const deps = {
       clock: this.#requests.deps.clock,
       release: this.release,
       // A lease that is not renewed automatically may still be renewed by a registration.
       ...(autoRenew && { onEnded: () => this.#keepAlives.remove(id) }),
+      ...(autoRenew && onUnobservedExpiry && { onUnobservedExpiry }),
     };
     const lease = new HeldLease(deps, id, lengthMs, goodUntilMs);
     if (autoRenew && !lease.isLost) this.#keepAlives.add(lease);

@@ -1,4 +1,10 @@
-import { ClusterError, isRecord, type Prng } from '../../base/index.ts';
+import {
+  ClusterError,
+  errorCodes,
+  isRecord,
+  type Prng,
+  rethrowAsPartial,
+} from '../../base/index.ts';
 import { forwardAbort, pause, waitForAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { Added } from '../added.ts';
@@ -125,6 +131,7 @@ export async function* observe(
       await waitForEvent(client, glob, { ...options, from }, ({ revision }) => revision > seenAt);
     } catch (error) {
       if (!isAborted() && !isRetryable(error)) throw error;
+      await client.waitForOutageEnd(options.signal);
     }
   }
 }
@@ -165,12 +172,14 @@ export async function lead(
   const { signal } = cancel;
   if (options.signal) forwardAbort(cancel, options.signal);
   forwardAbort(cancel, drainSignal);
+  let hasLed = false;
   try {
     for (let failures = 0; !signal.aborted; failures++) {
       let failure: StopFailure | null = null;
       try {
         const leadership = await campaign(signal);
         const electedAtMs = clock.now();
+        hasLed = true;
         failure = await pendingWork
           .trackCallback('a task of lead()', () => runTask(leadership, task, signal))
           .finally(() => {
@@ -191,6 +200,9 @@ export async function lead(
         await pause(clock, retryDelayMs(failures, prng), signal);
       }
     }
+  } catch (error) {
+    if (hasLed) rethrowAsPartial(error);
+    throw error;
   } finally {
     // Removes the listeners from the two signals.
     cancel.abort();
@@ -220,15 +232,14 @@ async function runTask(
     return isCancellation(error, stop.signal) ? null : { error };
   } finally {
     stop.abort();
-    // If this fails, it is retried in the background.
-    await leadership.resign().catch(() => undefined);
+    await leadership[Symbol.asyncDispose]();
   }
 }
 
 function failedWhileStopping({ path }: Leadership, { error }: StopFailure): ClusterError {
   const reason = isRecord(error) && 'message' in error ? error['message'] : error;
   const message = `The task of "${path}" failed after its leadership had ended: ${String(reason)}`;
-  return new ClusterError('ERR_LOCK_LOST', message, { cause: error });
+  return new ClusterError('ERR_LOCK_LOST', message, { cause: error, effect: 'unknown' });
 }
 
 /** Whether the error, or one of its causes, only reports that `signal` was aborted. */
@@ -249,6 +260,7 @@ const isCausedByClose = (error: unknown): boolean =>
 
 const isCausedByOutage = (error: ClusterError): boolean =>
   isRetryable(error) ||
-  error.effect === 'unknown' ||
+  // Any error from inside `withLock` has an unknown effect, so the code must agree.
+  (error.effect === 'unknown' && errorCodes[error.code].effect === 'unknown') ||
   error.code === 'ERR_LOCK_LOST' ||
   error.code === 'ERR_NO_LEASE';

@@ -1,4 +1,4 @@
-import { ClusterError, limits } from '../../base/index.ts';
+import { ClusterError, limits, rethrowAsPartial } from '../../base/index.ts';
 import { checkInteger } from '../arguments/arguments.ts';
 import type { Event } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
@@ -27,7 +27,10 @@ export type LockOptions = PlaceOptions & {
    * deleted.
    */
   readonly signal?: AbortSignal;
-  /** Fails with ERR_TIMEOUT after this time. By default the call waits indefinitely. */
+  /**
+   * Fails with ERR_TIMEOUT after this time; the error's `isHeld` tells a holder from an outage. By
+   * default the call waits indefinitely.
+   */
   readonly timeoutMs?: number;
 };
 
@@ -54,7 +57,7 @@ export async function tryLock(
   if (files.length > 0) return null;
   const entry = await QueueEntry.join(client, directory, options, signal);
   if (await releaseOnError(entry, entry.isFirst(signal))) return entry;
-  await entry.release();
+  await entry[Symbol.asyncDispose]();
   return null;
 }
 
@@ -72,9 +75,10 @@ export async function runWithLock<T>(
       cause: lock.lost.reason,
       effect: 'unknown',
     });
+  } catch (error) {
+    return rethrowAsPartial(error);
   } finally {
-    // If this fails, it is retried in the background.
-    await lock.release().catch(() => undefined);
+    await lock[Symbol.asyncDispose]();
   }
 }
 
@@ -84,8 +88,13 @@ export async function releaseOnError<T>(entry: QueueEntry, waiting: Promise<T>):
     return await waiting;
   } catch (error) {
     // If this fails, it is retried in the background.
-    await entry.release().catch(() => undefined);
-    throw error;
+    const hasLeft = await entry.release().then(
+      () => true,
+      () => false,
+    );
+    // A waiter cannot tell a holder from an outage, but the release shows that the cluster works.
+    const isCancelled = error instanceof ClusterError && error.code === 'ERR_CANCELLED';
+    throw isCancelled ? Object.assign(error, { isHeld: hasLeft && entry.wasBlocked }) : error;
   }
 }
 

@@ -1,4 +1,4 @@
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, rethrowAsPartial } from '../../base/index.ts';
 import { sequencePath } from '../../core/paths/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
@@ -16,6 +16,8 @@ import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.
 export type QueueClient = QueueEntryClient & {
   readonly clock: Clock;
   readonly joinLimiter: JoinLimiter;
+  /** See `Outage.waitForEnd`. */
+  readonly waitForOutageEnd: (signal: AbortSignal | undefined) => Promise<void>;
   enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
   read(path: string, options?: ReadOptions): Promise<Reading>;
@@ -78,11 +80,11 @@ export type Lock = {
    * Releases the lock. It deletes only this holder's file, never a later holder's (etcd#22082). It
    * is idempotent, and safe to call on a lost lock.
    *
-   * @throws The same errors as `transact`. After an outage or a timeout the client keeps retrying
-   * in the background until it is closed.
+   * @throws The same errors as `transact`, with an unknown effect: after an outage or a timeout the
+   * client keeps retrying in the background until it is closed.
    */
   readonly release: () => Promise<void>;
-  /** Supports `await using`, which calls `release`. */
+  /** Supports `await using`, which calls `release` and ignores its errors. */
   readonly [Symbol.asyncDispose]: () => Promise<void>;
 };
 
@@ -133,6 +135,7 @@ export class QueueEntry implements Lock {
   /** Starts the watch on the entry's own file. `null` once it has fired. */
   #watchStartTimer: Timer | null;
   #isReleased = false;
+  #wasBlocked = false;
   /** The release that is under way or has succeeded. */
   #releasePromise: Promise<void> | null = null;
 
@@ -230,6 +233,11 @@ export class QueueEntry implements Lock {
     return this.#isReleased || this.lost.aborted;
   }
 
+  /** True if the cluster has reported an entry that this one must wait for. */
+  get wasBlocked(): boolean {
+    return this.#wasBlocked;
+  }
+
   get guard(): Compare {
     return when.created(this.path, '=', this.token);
   }
@@ -253,6 +261,7 @@ export class QueueEntry implements Lock {
       while (true) {
         this.#throwIfLostOrCancelled(signal);
         const blocker = await this.#tryFindBlocker(find, ended.signal);
+        if (blocker !== undefined) this.#wasBlocked = blocker !== null;
         this.#throwIfLostOrCancelled(signal);
         if (blocker === null) return;
         if (blocker === undefined) continue;
@@ -274,13 +283,14 @@ export class QueueEntry implements Lock {
   release(): Promise<void> {
     this.#releasePromise ??= this.#release().catch((error: unknown) => {
       this.#releasePromise = null;
-      throw error;
+      return rethrowAsPartial(error);
     });
     return this.#releasePromise;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
-    return this.release();
+    // An error would replace the outcome of the block. The release is retried in the background.
+    return this.release().catch(() => undefined);
   }
 
   async #release(): Promise<void> {
@@ -342,8 +352,9 @@ export class QueueEntry implements Lock {
       return undefined;
     } catch (error) {
       // The cluster may have no leader for a while. The lease limits how long this is retried.
-      if (signal.aborted || isRetryable(error)) return undefined;
-      throw error;
+      if (!signal.aborted && !isRetryable(error)) throw error;
+      await this.#client.waitForOutageEnd(signal);
+      return undefined;
     }
   }
 
@@ -402,7 +413,10 @@ export class QueueEntry implements Lock {
         if (file.lease !== this.lease.id) this.#onDetachedFromLease();
         from = at + 1;
       } catch (error) {
-        if (isRetryable(error)) continue;
+        if (isRetryable(error)) {
+          await this.#client.waitForOutageEnd(signal);
+          continue;
+        }
         this.#onDetachedFromLease();
         return this.#markLost('its file can no longer be watched', error);
       }
@@ -414,7 +428,10 @@ export class QueueEntry implements Lock {
   #markLost(reason: string, cause?: unknown): void {
     if (this.#isReleased || this.#lostController.signal.aborted) return;
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
-    this.#lostController.abort(new ClusterError('ERR_LOCK_LOST', text, { cause }));
+    // The signal interrupts work that has already begun, so the effect of that work is unknown.
+    this.#lostController.abort(
+      new ClusterError('ERR_LOCK_LOST', text, { cause, effect: 'unknown' }),
+    );
     this.#watchStartTimer?.cancel();
     this.#ownFileWatchController.abort();
     this.#endsWithLease = false;
@@ -427,9 +444,11 @@ export class QueueEntry implements Lock {
       void this.lease.release().catch(() => undefined);
   }
 
+  /** Returns the error for a waiter, which has done no work yet. */
   #lossError(): ClusterError {
     const { reason } = this.lost;
-    if (reason instanceof ClusterError) return reason;
+    if (reason instanceof ClusterError)
+      return new ClusterError('ERR_LOCK_LOST', reason.message, { cause: reason.cause });
     return new ClusterError('ERR_LOCK_LOST', `The lock or leadership "${this.path}" was released`);
   }
 }

@@ -1,4 +1,12 @@
-import { ClusterError, leaseId, limits, type Prng, utf8 } from '../../base/index.ts';
+import {
+  ClusterError,
+  errorMessage,
+  getErrorCode,
+  leaseId,
+  limits,
+  type Prng,
+  utf8,
+} from '../../base/index.ts';
 import {
   checkServiceName,
   formatInstance,
@@ -20,6 +28,8 @@ import type { ClientLeases } from '../leases/leases.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
+import { warnEachTime } from '../warnings.ts';
+import { type ListReachable, resolveInstanceAddress } from './instance-address.ts';
 
 /** The instance to register. Only `address` is required. */
 export type InstanceOptions = Partial<
@@ -32,6 +42,13 @@ export type InstanceOptions = Partial<
    * the address.
    */
   readonly id?: string;
+};
+
+/** An instance whose port is given separately, as in the result of `server.address()`. */
+export type InstanceAtPort = Omit<InstanceOptions, 'address'> & {
+  /** The IP address that it listens on. Defaults to this machine's external address. */
+  readonly address?: string;
+  readonly port: number;
 };
 
 /** A service instance that stays registered until it or its client is closed. */
@@ -48,7 +65,8 @@ export type Registration = {
   readonly move: (address: string) => void;
   /**
    * Aborted, with the error as its reason, when the instance is no longer registered: it or its
-   * client was closed, or the client lacks write permission.
+   * client was closed, the client lacks write permission, or another cluster has replaced this one.
+   * If the program has never read this property, such a failure causes a process warning.
    */
   readonly lost: AbortSignal;
   /**
@@ -73,6 +91,7 @@ type RegistrationDeps = {
   readonly prng: Prng;
   readonly keepAlives: Pick<ClientKeepAlives, 'add' | 'remove'>;
   readonly leases: Pick<ClientLeases, 'release'>;
+  readonly listReachable: ListReachable;
 };
 
 /** The timeout for each of the two requests that deregister an instance. */
@@ -128,6 +147,7 @@ export class ActiveRegistration implements Registration {
   /** The lease id, or 0 if there is no usable lease. */
   #leaseId = 0;
   #hadLease = false;
+  #isObserved = false;
   /**
    * The body stored in the cluster as of `#storedBodyRevision`, or `null` if our file is not
    * stored.
@@ -156,6 +176,12 @@ export class ActiveRegistration implements Registration {
   }
 
   get lost(): AbortSignal {
+    this.#isObserved = true;
+    return this.ended;
+  }
+
+  /** Like `lost`, for the library's own use. */
+  get ended(): AbortSignal {
     return this.#lostController.signal;
   }
 
@@ -168,7 +194,8 @@ export class ActiveRegistration implements Registration {
   }
 
   move(address: string): void {
-    this.#instance = { ...this.#instance, address: validateAddress(address) };
+    const resolved = resolveInstanceAddress({ address }, this.#deps.listReachable);
+    this.#instance = { ...this.#instance, address: resolved };
     this.#wakeSyncLoop();
   }
 
@@ -202,7 +229,7 @@ export class ActiveRegistration implements Registration {
       throw new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: signal.reason });
     }
     // The client may have been closed before the registration was stored.
-    this.lost.throwIfAborted();
+    this.ended.throwIfAborted();
   }
 
   /** Resolves when the instance is registered or closed. @throws Any permanent error. */
@@ -214,9 +241,15 @@ export class ActiveRegistration implements Registration {
       this.#fail(error);
       throw error;
     }
-    void this.#syncLoop().catch(this.#fail);
-    void this.#watchOwnFile().catch(this.#fail);
+    void this.#syncLoop().catch(this.#failInBackground);
+    void this.#watchOwnFile().catch(this.#failInBackground);
   }
+
+  readonly #failInBackground = (cause: unknown): void => {
+    if (!this.#isEnded && !this.#isObserved && getErrorCode(cause) !== 'ERR_STOPPED')
+      warnEachTime(`${this.service} ${this.#id} is no longer registered: ${errorMessage(cause)}`);
+    this.#fail(cause);
+  };
 
   /** Revokes the lease too, or the instance would stay listed for the lease's length. */
   readonly #fail = (cause: unknown): void => {
@@ -231,7 +264,7 @@ export class ActiveRegistration implements Registration {
 
   /** Options that cancel a request when the registration ends. */
   get #callOptions(): EventOptions {
-    return { signal: this.lost };
+    return { signal: this.ended };
   }
 
   get #isEnded(): boolean {
@@ -271,7 +304,7 @@ export class ActiveRegistration implements Registration {
         return await step();
       } catch (error) {
         if (!this.#isEnded && !isTemporary(error)) throw error;
-        await pause(clock, retryDelayMs(failures, prng), this.lost);
+        await pause(clock, retryDelayMs(failures, prng), this.ended);
       }
     }
     return null;
@@ -300,7 +333,7 @@ export class ActiveRegistration implements Registration {
     const { clock, keepAlives, prng } = this.#deps;
     const { lengthMs } = this.#instance;
     // Add jitter, because all instances may have lost their leases at once.
-    if (this.#hadLease) await pause(clock, prng.below(Math.ceil(lengthMs / 3)), this.lost);
+    if (this.#hadLease) await pause(clock, prng.below(Math.ceil(lengthMs / 3)), this.ended);
     if (this.#isEnded) return;
     const granted = await this.#client.grant(lengthMs, { keep: false, ...this.#callOptions });
     if (this.#isEnded) return;
@@ -326,6 +359,8 @@ export class ActiveRegistration implements Registration {
     if (lease !== this.#leaseId) return;
     this.#leaseId = 0;
     this.#storedBody = null;
+    // The cluster may have gone back to an earlier revision.
+    this.#storedBodyRevision = 0;
     this.#wakeSyncLoop();
   }
 
@@ -357,7 +392,7 @@ export class ActiveRegistration implements Registration {
     while (!this.#isEnded) {
       const path = this.#path;
       try {
-        for await (const event of this.#client.watch(path, { from, signal: this.lost })) {
+        for await (const event of this.#client.watch(path, { from, signal: this.ended })) {
           from = event.revision + 1;
           if (event.kind === 'set' && event.lease === this.#leaseId) continue;
           await this.#withRetries(() => this.#reconcile());
@@ -368,7 +403,7 @@ export class ActiveRegistration implements Registration {
         if (!isTemporary(error)) throw error;
         // The missed events may have been compacted.
         from = ((await this.#withRetries(() => this.#reconcile())) ?? 0) + 1;
-        await pause(this.#deps.clock, rewatchDelayMs, this.lost);
+        await pause(this.#deps.clock, rewatchDelayMs, this.ended);
       }
     }
   }

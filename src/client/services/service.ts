@@ -1,4 +1,10 @@
-import { ClusterError, type Prng, timerMsMax } from '../../base/index.ts';
+import {
+  ClusterError,
+  errorMessage,
+  getErrorCode,
+  type Prng,
+  timerMsMax,
+} from '../../base/index.ts';
 import {
   type Endpoint,
   type ServiceFile,
@@ -10,8 +16,14 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { WalkedFile } from '../data/bodies.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
-import { type ChangesClient, type ListingOrEvent, streamChanges } from '../data/changes.ts';
+import {
+  type BeforeRetry,
+  type ChangesClient,
+  type ListingOrEvent,
+  streamChanges,
+} from '../data/changes.ts';
 import type { EventOptions, WaitOptions } from '../types.ts';
+import { warnEachTime } from '../warnings.ts';
 
 /**
  * A live view of the instances of one service. While the cluster is unreachable, it keeps the last
@@ -29,6 +41,8 @@ export type Service = {
   /**
    * Yields the current endpoints, and again whenever they change. Ends when you leave the loop or
    * close the service.
+   *
+   * @throws ERR_WRONG_CLUSTER if another cluster has replaced this one.
    */
   readonly changes: () => AsyncIterableIterator<readonly Endpoint[], undefined>;
   /** Stops watching the service. Closing the client does that too. */
@@ -49,7 +63,11 @@ export type ServiceOptions = WaitOptions & {
   readonly tag?: string;
 };
 
-type ServiceDeps = { readonly clock: Clock; readonly prng: Prng };
+type ServiceDeps = {
+  readonly clock: Clock;
+  readonly prng: Prng;
+  readonly connections: { readonly outage: { readonly waitForEnd: BeforeRetry } };
+};
 
 /** Converts a file or event to the form that `ServiceTable` accepts. */
 export const toServiceFile = ({
@@ -100,7 +118,12 @@ export async function followService(
     onAbort(followed.closeSignal, () => offAbort(each, close));
   }
   const read = () =>
-    streamChanges(client, `${serviceDirectory(name)}/*`, { signal: followed.closeSignal });
+    streamChanges(
+      client,
+      `${serviceDirectory(name)}/*`,
+      { signal: followed.closeSignal },
+      deps.connections.outage.waitForEnd,
+    );
   const all = read();
   const first = await all.next().catch((error: unknown) => {
     close();
@@ -123,6 +146,8 @@ class FollowedService implements Service {
   readonly #table = new ServiceTable();
   readonly #closeController = new AbortController();
   #changeNotifier = new AbortController();
+  /** The error that has stopped the updates, or `null` if the last read succeeded. */
+  #failure: unknown = null;
 
   constructor(deps: ServiceDeps, name: string, tag: string | null) {
     this.#deps = deps;
@@ -155,6 +180,7 @@ class FollowedService implements Service {
     const { clock } = this.#deps;
     let last: readonly Endpoint[] | null = null;
     while (!stopSignal.aborted) {
+      if (getErrorCode(this.#failure) === 'ERR_WRONG_CLUSTER') throw this.#failure;
       const changed = this.#changeNotifier.signal;
       const now = this.endpoints;
       if (last === null || !sameEndpoints(last, now)) {
@@ -176,6 +202,21 @@ class FollowedService implements Service {
 
   applyChange(change: ListingOrEvent): void {
     applyServiceChange(this.#table, change, this.#deps.clock.now());
+    this.#failure = null;
+    this.#notify();
+  }
+
+  #onFailure(error: unknown): void {
+    if (getErrorCode(error) === 'ERR_STOPPED') return this.close();
+    if (this.#failure === null) {
+      const reason = errorMessage(error);
+      warnEachTime(`The instances of service ${this.name} are no longer updated: ${reason}`);
+    }
+    this.#failure = error;
+    this.#notify();
+  }
+
+  #notify(): void {
     this.#changeNotifier.abort();
     this.#changeNotifier = new AbortController();
   }
@@ -192,7 +233,7 @@ class FollowedService implements Service {
       try {
         for await (const change of from) this.applyChange(change);
       } catch (error) {
-        if (error instanceof ClusterError && error.code === 'ERR_STOPPED') this.close();
+        this.#onFailure(error);
       }
       // The read may be denied only temporarily, so keep the last known state and retry.
       await pause(this.#deps.clock, rereadDelayMs, this.closeSignal);

@@ -51,6 +51,8 @@ export type CallPlan<Kind extends RequestKind> = {
    */
   readonly isPatient?: boolean;
   readonly signal?: AbortSignal | undefined;
+  /** Fails during an `Outage` instead of waiting for the timeout, unless it may have taken effect. */
+  readonly failsInOutage?: boolean;
   /** Called with the revision that an error response reports. */
   readonly onRevision?: (revision: number) => unknown;
   /**
@@ -143,6 +145,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
   #deadlineTimer: Timer | null = null;
   #retryTimer: Timer | null = null;
   #lastRefusal: ClusterError | null = null;
+  #onOutage: (() => void) | null = null;
+  /** An idempotent request was sent, and its connection was lost before the response. */
+  #mayHaveRepeated = false;
 
   constructor(deps: CallDeps, plan: CallPlan<Kind>) {
     this.#deps = deps;
@@ -175,6 +180,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
       const { clock } = this.#deps;
       this.#startedAtMs = clock.now();
       this.#deadlineTimer = startDeadline(clock, timeoutMs, () => this.#checkDeadline());
+      if (this.#plan.failsInOutage) this.#failWhenOutage();
       this.#acquireNumber();
     }
     return this.#promise;
@@ -226,6 +232,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
   onConnectionLost(failure: ClusterError, taken: 'maybe' | 'no'): void {
     this.#inFlight = null;
     if (this.#stage !== 'sent') return;
+    if (this.#retryRule === 'repeat' && taken === 'maybe') this.#mayHaveRepeated = true;
     if (this.#isWrite && taken === 'maybe') {
       this.#mayHaveRun = true;
       if (this.#requestNumber === null) {
@@ -246,6 +253,18 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   get #isWrite(): boolean {
     return this.#retryRule === 'once' || this.#retryRule === 'session';
+  }
+
+  #failWhenOutage(): void {
+    const { clock, connections } = this.#deps;
+    const { outage } = connections;
+    this.#onOutage = () => {
+      if (outage.failure !== null && this.#stage !== 'sent' && !this.#mayHaveRun)
+        this.onRefused(outage.failure);
+    };
+    outage.listeners.add(this.#onOutage);
+    // Deferred, because a caller that retries in a loop would starve the event loop.
+    if (outage.failure !== null) clock.soon(this.#onOutage);
   }
 
   /** Waits for a request number, if the call needs one, and then for a connection. */
@@ -448,7 +467,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     const error =
       this.#mayHaveRun && failure.effect === 'none' ? this.#withUnknownEffect(failure) : failure;
     this.#markSettledAndCleanUp(error.effect === 'unknown');
-    this.#reject(error);
+    if (!this.#mayHaveRepeated || error.effect === 'unknown') return this.#reject(error);
+    // The code stays, because the request can still be repeated safely.
+    this.#reject(new ClusterError(error.code, error.message, { cause: error, effect: 'unknown' }));
   }
 
   /**
@@ -466,6 +487,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#retryTimer?.cancel();
     offAbort(this.#plan.signal, this.#onAbort);
     this.#deps.connections.withdraw(this);
+    if (this.#onOutage !== null) this.#deps.connections.outage.listeners.delete(this.#onOutage);
     this.#inFlight?.connection.abandonRequest(this.#inFlight.tag);
     this.#inFlight = null;
     if (this.#retryRule === 'session') this.#releaseNumber(isInDoubt);

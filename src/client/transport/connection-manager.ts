@@ -1,4 +1,12 @@
-import { ClusterError, formatEpoch, type Lineage, limits, type Prng } from '../../base/index.ts';
+import {
+  ClusterError,
+  type ErrorCode,
+  formatEpoch,
+  type Lineage,
+  limits,
+  must,
+  type Prng,
+} from '../../base/index.ts';
 import type { Clock, Dial, Logger, Timer } from '../../io/interfaces/index.ts';
 import {
   type NativeReply,
@@ -8,6 +16,7 @@ import {
 import type { ConnectionEvents } from '../events.ts';
 import { AddressBook } from './address-book.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';
+import { Outage } from './outage.ts';
 import { retryDelayMs } from './retry-delay.ts';
 
 /**
@@ -48,6 +57,12 @@ type ConnectionManagerOptions = {
   readonly programName: string;
   /** The timeout of one attempt at one address. */
   readonly connectTimeoutMs: number;
+  /** Connects at once and keeps a connection, even if no request needs one. */
+  readonly isBackground: boolean;
+  /** Reports an `Outage` when every address has failed. */
+  readonly failsFast: boolean;
+  /** Appended to a denial, for a client that has no secret. */
+  readonly secretAdvice: string;
 };
 
 /**
@@ -57,6 +72,7 @@ type ConnectionManagerOptions = {
  * connection.
  */
 export class ConnectionManager {
+  readonly outage = new Outage();
   readonly #deps: ConnectionManagerDeps;
   readonly #options: ConnectionManagerOptions;
   readonly #addressBook: AddressBook;
@@ -70,7 +86,9 @@ export class ConnectionManager {
   #scheduledRedial: { readonly timer: Timer; readonly isIdleDelay: boolean } | null = null;
   #failedDialRounds = 0;
   #slowDialRounds = 0;
-  #isClosed = false;
+  readonly #closeController = new AbortController();
+  /** The failure that was last reported while the client had never been connected. */
+  #reportedFirstFailure: ErrorCode | 'connected' | null = null;
   /**
    * The cluster that this client's revisions belong to. Another cluster at an old address must not
    * be mistaken for it.
@@ -85,10 +103,21 @@ export class ConnectionManager {
     this.#options = options;
     this.#expectedLineage = options.lineage;
     this.#addressBook = new AddressBook(options.addresses, deps.prng, options.preferredAddresses);
+    if (options.isBackground) this.#dial();
+  }
+
+  get failsFast(): boolean {
+    return this.#options.failsFast;
+  }
+
+  /** With `failsFast`, no request waits during an outage, so nothing else would end it. */
+  get #needsConnection(): boolean {
+    const { failsFast, isBackground } = this.#options;
+    return this.#queuedRequests.size > 0 || isBackground || failsFast;
   }
 
   get isClosed(): boolean {
-    return this.#isClosed;
+    return this.#closeController.signal.aborted;
   }
 
   get isConnected(): boolean {
@@ -126,7 +155,7 @@ export class ConnectionManager {
 
   /** Sends the request now, or as soon as a connection has capacity. */
   submit(pending: PendingRequest): void {
-    if (this.#isClosed) return pending.onRefused(closed());
+    if (this.isClosed) return pending.onRefused(closed());
     const connection = this.#connection;
     if (
       connection !== null &&
@@ -159,7 +188,8 @@ export class ConnectionManager {
    * for their responses, up to a timeout.
    */
   async close(last: readonly NativeRequest[]): Promise<void> {
-    this.#isClosed = true;
+    this.#closeController.abort();
+    this.outage.end();
     this.#scheduledRedial?.timer.cancel();
     for (const connection of this.#retiredConnections) connection.close(closed());
     this.#rejectAll(closed());
@@ -190,8 +220,8 @@ export class ConnectionManager {
    * delay.
    */
   #ensureConnecting(): void {
-    if (this.#isClosed || this.#connection !== null || this.#isDialling) return;
-    if (this.#queuedRequests.size === 0) {
+    if (this.isClosed || this.#connection !== null || this.#isDialling) return;
+    if (!this.#needsConnection) {
       const { prng } = this.#deps;
       if (this.#scheduledRedial === null)
         this.#redialAfter(refreshMs / 2 + prng.below(refreshMs / 2), true);
@@ -227,7 +257,8 @@ export class ConnectionManager {
     failedAfter: (tookMs: number) => void,
   ): Promise<DialOutcome<Connection>> {
     const { clock } = this.#deps;
-    const { programName, clusterName, secret } = this.#options;
+    const { programName, clusterName, secret, secretAdvice } = this.#options;
+    const { signal } = this.#closeController;
     const hello = { version: nativeProtocol.newest, clusterName, secret, client: programName };
     return dialFirst(addresses, headStartMs, {
       clock,
@@ -235,7 +266,13 @@ export class ConnectionManager {
         const startedMs = clock.now();
         try {
           return this.#verifyCluster(
-            await openConnection(address, { ...this.#deps, hello, timeoutMs }),
+            await openConnection(address, {
+              ...this.#deps,
+              hello,
+              secretAdvice,
+              signal,
+              timeoutMs,
+            }),
           );
         } catch (error) {
           failedAfter(clock.now() - startedMs);
@@ -257,7 +294,7 @@ export class ConnectionManager {
       () => {},
     );
     if (outcome.kind === 'failed') return;
-    if (this.#connection !== current || this.#isClosed) return outcome.connection.close(closed());
+    if (this.#connection !== current || this.isClosed) return outcome.connection.close(closed());
     this.#retiredConnections.add(current);
     this.#onConnected(outcome.connection);
     current.retire(
@@ -301,7 +338,7 @@ export class ConnectionManager {
   }
 
   #onConnected(connection: Connection): void {
-    if (this.#isClosed) return connection.close(closed());
+    if (this.isClosed) return connection.close(closed());
     const { address, welcome } = connection;
     const { boot, clusterId, clusterName, epoch, epochId, members, nodeId: node } = welcome;
     this.#deps.logger?.debug({ address, node, boot, clusterName }, 'connected');
@@ -310,6 +347,8 @@ export class ConnectionManager {
     this.#welcomeRevision = welcome.revision ?? 0;
     this.#failedDialRounds = 0;
     this.#lastFailure = null;
+    this.#reportedFirstFailure = 'connected';
+    this.outage.end();
     if (clusterId !== null) this.#expectedLineage = { clusterId, epoch, epochId };
     this.#addressBook.recordSuccess(address);
     this.#setAddressHints(members.map((member) => member.address));
@@ -362,7 +401,7 @@ export class ConnectionManager {
     this.#connection = null;
     this.#addressBook.recordFailure(address);
     this.#lastFailure = failure;
-    if (!this.#isClosed) this.#deps.events.emit('disconnected', failure);
+    if (!this.isClosed) this.#deps.events.emit('disconnected', failure);
     this.#ensureConnecting();
   }
 
@@ -383,12 +422,29 @@ export class ConnectionManager {
   #onDialRoundFailed(failures: readonly Error[]): void {
     const bug = failures.find((failure) => !(failure instanceof ClusterError));
     if (bug !== undefined) throw bug;
-    if (this.#isClosed) return;
-    const [first] = failures;
-    const isPermanent = failures.every((f) => f instanceof ClusterError && f.retry === 'never');
-    if (isPermanent && first instanceof ClusterError) return this.#rejectAll(first);
-    if (this.#queuedRequests.size === 0) this.#ensureConnecting();
-    else this.#redialAfter(retryDelayMs(this.#failedDialRounds++, this.#deps.prng), false);
+    if (this.isClosed) return;
+    const errors = failures as readonly ClusterError[];
+    const failure = must(
+      errors.find(({ retry }) => retry !== 'never') ?? errors[0],
+      'a client must have an address',
+    );
+    this.#reportFirstFailure(failure);
+    if (failure.retry === 'never') {
+      this.outage.end();
+      return this.#rejectAll(failure);
+    }
+    if (!this.#needsConnection) return this.#ensureConnecting();
+    this.#redialAfter(retryDelayMs(this.#failedDialRounds++, this.#deps.prng), false);
+    if (this.#options.failsFast) this.outage.report(failure);
+  }
+
+  /** A program that connects in the background has no other way to learn why that fails. */
+  #reportFirstFailure(failure: ClusterError): void {
+    const reported = this.#reportedFirstFailure;
+    if (!this.#options.isBackground || reported === 'connected' || reported === failure.code)
+      return;
+    this.#reportedFirstFailure = failure.code;
+    this.#deps.events.emit('disconnected', failure);
   }
 
   #redialAfter(ms: number, isIdleDelay: boolean): void {

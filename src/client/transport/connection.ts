@@ -1,4 +1,5 @@
 import { assert, ClusterError, diagnoseSecret, limits } from '../../base/index.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Dial, Socket, Timer } from '../../io/interfaces/index.ts';
 import {
   type ClientHello,
@@ -70,6 +71,7 @@ export class Connection {
   readonly welcome: Welcome;
   readonly #socket: Socket;
   readonly #clock: Clock;
+  readonly #secretAdvice: string;
   readonly #inFlight = new Map<number, PendingRequest>();
   readonly #liveness = new ConnectionLiveness();
   /** Requests collected in this event loop iteration, to be sent as one message. */
@@ -87,7 +89,14 @@ export class Connection {
   #retireReason: ClusterError | null = null;
   #handlers: ConnectionHandlers | null = null;
 
-  constructor(address: string, welcome: Welcome, socket: Socket, clock: Clock) {
+  constructor(
+    address: string,
+    welcome: Welcome,
+    socket: Socket,
+    clock: Clock,
+    secretAdvice: string,
+  ) {
+    this.#secretAdvice = secretAdvice;
     this.address = address;
     this.welcome = welcome;
     this.#socket = socket;
@@ -234,7 +243,13 @@ export class Connection {
       return this.#handlers?.onMembers([...reply.membership.addresses.values()]);
     }
     // A reply without a pending request is a pong, or the response to an abandoned request.
-    if (this.#inFlight.get(reply.tag)?.onReply(reply) === 'done') this.#removeRequest(reply.tag);
+    const pending = this.#inFlight.get(reply.tag);
+    if (pending?.onReply(this.#withAdvice(reply)) === 'done') this.#removeRequest(reply.tag);
+  }
+
+  #withAdvice(reply: NativeReply): NativeReply {
+    if (reply.kind !== 'error' || reply.code !== 'ERR_ACCESS_DENIED') return reply;
+    return { ...reply, detail: reply.detail && reply.detail + this.#secretAdvice };
   }
 
   #removeRequest(tag: number): PendingRequest | null {
@@ -296,6 +311,9 @@ type OpenConnectionOptions = {
   readonly hello: ClientHello;
   /** The timeout for connecting and exchanging hellos together. */
   readonly timeoutMs: number;
+  /** Ends the attempt. It has no effect on an established connection. */
+  readonly signal: AbortSignal;
+  readonly secretAdvice: string;
 };
 
 /**
@@ -306,15 +324,19 @@ type OpenConnectionOptions = {
  */
 export async function openConnection(
   address: string,
-  { clock, dial, hello, timeoutMs }: OpenConnectionOptions,
+  { clock, dial, hello, secretAdvice, signal, timeoutMs }: OpenConnectionOptions,
 ): Promise<Connection> {
+  const closed = (): ClusterError => unreachable(address, 'the client is closed');
+  if (signal.aborted) throw closed();
   const startedAt = clock.now();
-  const socket = await dial.connect(address, timeoutMs);
+  const socket = await dial.connect(address, timeoutMs, signal);
   const leftMs = Math.max(1, timeoutMs - (clock.now() - startedAt));
   return new Promise((opened, failed) => {
     let connection: Connection | null = null;
+    const cancel = (): void => fail(closed());
     const fail = (failure: ClusterError): void => {
       timer.cancel();
+      offAbort(signal, cancel);
       socket.close();
       failed(failure);
     };
@@ -331,10 +353,12 @@ export async function openConnection(
       const serverHello = readHello(address, bytes, hello.secret);
       if (serverHello instanceof ClusterError) return fail(serverHello);
       timer.cancel();
-      connection = new Connection(address, serverHello, socket, clock);
+      offAbort(signal, cancel);
+      connection = new Connection(address, serverHello, socket, clock, secretAdvice);
       opened(connection);
     });
     socket.send(encodeClientHello(hello));
+    onAbort(signal, cancel);
   });
 }
 

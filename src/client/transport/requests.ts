@@ -1,4 +1,9 @@
-import { drawChangeNonce, formatChangeId, type Revision } from '../../base/index.ts';
+import {
+  type ClusterError,
+  drawChangeNonce,
+  formatChangeId,
+  type Revision,
+} from '../../base/index.ts';
 import {
   checkDecodable,
   checkDuration,
@@ -38,6 +43,7 @@ export class Requests {
   readonly pendingWork: PendingWork;
   readonly #diagnostics: Diagnostics | null;
   #highestSeenRevision = 0;
+  #rollbackController = new AbortController();
   /** The change that all writes belong to. Its id is created late, so that it has a recent revision. */
   #change: { id: string | null; readonly importsLists: boolean } | null = null;
 
@@ -61,6 +67,19 @@ export class Requests {
   }
 
   readonly onRevision = (revision: number): number => this.recordRevision(revision);
+
+  /** Aborted by the next `resetRevision`. */
+  get rollback(): AbortSignal {
+    return this.#rollbackController.signal;
+  }
+
+  /** Continues at an earlier revision, because the cluster has lost the later ones. */
+  resetRevision(revision: number, reason: ClusterError): void {
+    const controller = this.#rollbackController;
+    this.#highestSeenRevision = revision;
+    this.#rollbackController = new AbortController();
+    controller.abort(reason);
+  }
 
   beginChange(importsLists: boolean): void {
     this.#change = { id: null, importsLists };
@@ -100,6 +119,8 @@ export class Requests {
       timeoutMs: ms,
       isTimeoutExtensible,
       onRevision,
+      // `open` is how a program waits for the end of an outage.
+      failsInOutage: this.deps.connections.failsFast && request.kind !== 'ping',
       ...overrides,
     };
     return new Call(this.deps, plan);

@@ -1,7 +1,7 @@
 /** Opens connections to nodes, for the client library. */
 export type Dial = {
-  /** Connects to host:port. Rejects with ERR_UNREACHABLE after `timeoutMs`. */
-  readonly connect: (address: string, timeoutMs: number) => Promise<Socket>;
+  /** Connects to host:port. Rejects with ERR_UNREACHABLE after `timeoutMs`, or when `signal` aborts. */
+  readonly connect: (address: string, timeoutMs: number, signal?: AbortSignal) => Promise<Socket>;
 };
 
 /** The client side of a message-oriented connection. */

@@ -1,6 +1,6 @@
 import type { ListenOptions, Server as NetServer } from 'node:net';
 import { assert, ClusterError } from '../../base/index.ts';
-import { formatHostPort } from './host-port.ts';
+import { formatHostPort } from '../addresses/index.ts';
 import { isSocketPath, prepareSocketPath } from './unix-socket.ts';
 
 export type HostPort = { readonly host: string; readonly port: number };

@@ -4,6 +4,17 @@
 // A locked disk checks its lock before every modification, so a process that has lost the lock
 // stops writing. File system failures are thrown as ERR_DISK_FAILED, but running out of file
 // descriptors only delays an operation.
+
+export {
+  formatHostPort,
+  getAddressHost,
+  getAddressPort,
+  isLoopback,
+  isWildcard,
+  listLocalAddresses,
+  listReachableAddresses,
+  stripHostBrackets,
+} from '../addresses/index.ts';
 export type { HostPort } from './address.ts';
 export { getBoundAddress, listenOn, parseHostPort } from './address.ts';
 export { BcryptThread } from './bcrypt-thread.ts';
@@ -12,15 +23,6 @@ export { openDisk } from './disk.ts';
 export { systemErrorCode } from './failure.ts';
 export { createFreeSpaceReader, readDiskSize } from './free-space.ts';
 export { tuneGarbageCollection } from './garbage-collection.ts';
-export {
-  formatHostPort,
-  getAddressHost,
-  getAddressPort,
-  isLoopback,
-  isWildcard,
-  stripHostBrackets,
-} from './host-port.ts';
-export { listLocalAddresses, listReachableAddresses } from './local-addresses.ts';
 export { readWhileUnlocked } from './lock.ts';
 export { LogOutput } from './log-output.ts';
 export type { LogFormat, ProcessLogger } from './logger.ts';

@@ -1,4 +1,5 @@
 import { ClusterError } from '../../base/index.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Dial, Socket } from '../../io/interfaces/index.ts';
 import type { SimProcess } from '../process.ts';
 import type { WireKind } from './connection.ts';
@@ -14,10 +15,12 @@ export const connect = (
   kind: WireKind,
   address: string,
   timeoutMs: number,
+  signal?: AbortSignal,
 ): Promise<Socket> =>
   new Promise((opened, failed) => {
     const end = net.dial(process, address, kind);
     const timer = process.after(timeoutMs, () => end.destroy('no answer'));
+    const cancel = (): void => end.destroy('cancelled');
     let message = (_: Uint8Array): void => {};
     let progress = (): void => {};
     let closed = (reason: string): void =>
@@ -42,18 +45,21 @@ export const connect = (
     end.events = {
       onOpened: () => {
         timer.cancel();
+        offAbort(signal, cancel);
         opened(socket);
       },
       onMessage: (bytes) => message(bytes),
       onProgress: () => progress(),
       onClosed: (_, reason) => {
         timer.cancel();
+        offAbort(signal, cancel);
         closed(reason);
       },
     };
+    onAbort(signal, cancel);
   });
 
 /** Creates the `Dial` that the client library uses. */
 export const createSimDial = (net: SimNet, process: SimProcess): Dial => ({
-  connect: (address, timeoutMs) => connect(net, process, 'native', address, timeoutMs),
+  connect: (...args) => connect(net, process, 'native', ...args),
 });

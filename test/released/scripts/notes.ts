@@ -31,6 +31,10 @@ export const notesTestedElsewhere: readonly (readonly [
   test: string,
 ])[] = [
   ['An etcd call that may have written', 'a write that stalls', 'server/api/etcd/at-most-once'],
+  ['has the effect `unknown` instead of `none`', 'an outage', 'outage/library'],
+  ['no longer throws if the release fails', 'an outage', 'outage/library'],
+  ["publishes this machine's address", 'known interfaces', 'client/instance-address'],
+  ['`service.changes()` fails', 'a replaced cluster', 'outage/library'],
   ['A stop that leaves [damaged files]', 'a full disk', 'server/data-directory/full-disk-exit'],
   ["neither a member's nor an operator's", 'a CA and several members', 'cli/doozer-etcd/peer-port'],
   ['serves anonymous clients only', 'another machine', 'server/api/listeners/local-clients'],

@@ -14,12 +14,16 @@ export function connectByRoutes(
     ...options
   }: ClientOptions & Pick<ConnectOptions, 'openTimeoutMs' | 'signal'>,
 ): Promise<Client> {
-  const connect: Dial['connect'] = async (address, dialTimeoutMs) => {
+  const connect: Dial['connect'] = async (address, dialTimeoutMs, dialSignal) => {
     const routes = listRoutes(address);
     let firstError: unknown;
     for (const { getTls, headers } of routes) {
       try {
-        return await webSocketDial(getTls, headers).connect(address, dialTimeoutMs / routes.length);
+        return await webSocketDial(getTls, headers).connect(
+          address,
+          dialTimeoutMs / routes.length,
+          dialSignal,
+        );
       } catch (error) {
         firstError ??= error;
       }
