@@ -457,8 +457,21 @@ export class SimCluster {
 
   reportStateChanges(): void {
     for (const some of [this.machines, this.replacementMachines, this.replicaMachines]) {
-      for (const machine of some) machine.reportStateChanges();
+      for (const machine of some) {
+        if (machine.reportStateChanges() && some === this.machines) this.#checkLocalReads(machine);
+      }
     }
+  }
+
+  #checkLocalReads(machine: Machine): void {
+    const { instanceId, node } = machine;
+    if (instanceId === null || node === null) return;
+    if (!this.rollbackChecker.shouldCheckInstance(instanceId)) return;
+    const mayHaveLostData =
+      this.#nodesThatLostData.has(node.id) || this.rollbackChecker.wasRolledBack(node.id);
+    machine.inspectWithoutClockCost(() =>
+      this.checkers.localReadChecker.check(node, mayHaveLostData),
+    );
   }
 
   /** Handles a process that exited on its own, and restarts it as a supervisor would. */

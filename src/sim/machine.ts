@@ -230,13 +230,14 @@ export class Machine {
     this.#process?.jumpClock(ms);
   }
 
-  /** Reports the node's state changes to the checkers. Called between simulator actions. */
-  reportStateChanges(): void {
+  /** Reports the node's state changes to the checkers, between simulator actions. Returns false if there are none. */
+  reportStateChanges(): boolean {
     const watched = this.#observedInstance;
-    if (watched === null) return;
+    if (watched === null) return false;
     const { observer, world } = this.#deps;
     const { node, instanceId } = watched;
     const view = node.view();
+    const hasChanged = view !== watched.view || watched.isStatusReportDue;
     if (view !== watched.view) {
       watched.view = view;
       world.mixIntoFingerprint(view.appliedIndex * 31 + view.revision);
@@ -246,6 +247,7 @@ export class Machine {
       watched.isStatusReportDue = false;
       observer.onStatus(instanceId, node.status());
     }
+    return hasChanged;
   }
 
   // The process
@@ -504,6 +506,7 @@ const observedLog = (log: LogStore, name: InstanceId, witness: NodeObserver): Lo
   compact: (through) => log.compact(through),
   stop: () => log.stop(),
   ...(log.diskMaintenance && { diskMaintenance: log.diskMaintenance }),
+  ...(log.recordCommit && { recordCommit: log.recordCommit.bind(log) }),
   ...(log.read && { read: log.read.bind(log) }),
   ...(log.estimateBytes && { estimateBytes: log.estimateBytes.bind(log) }),
 });

@@ -171,11 +171,11 @@ export class ScriptedCluster extends Stage {
     );
   }
 
-  /** Returns true if there is a leader and all running nodes have the same applied index. */
+  /** Returns true if all running nodes have heard from the leader, and have the same applied index. */
   haveCaughtUp(): boolean {
     const applied = this.cluster.machines.flatMap(({ isUp, node }) =>
-      isUp && node !== null ? [node.view().appliedIndex] : [],
+      isUp && node !== null ? [node.stateAgeMs() === null ? null : node.view().appliedIndex] : [],
     );
-    return this.leader !== null && new Set(applied).size === 1;
+    return this.leader !== null && new Set(applied).size === 1 && applied[0] !== null;
   }
 }

@@ -177,4 +177,9 @@ export const connectionsLimits = {
   drainMs: 2000,
   /** How long a request may wait for its result. */
   requestTimeoutMs: 5000,
+  /**
+   * For this long after a node's start, a local read that it cannot answer yet waits. Later such a read
+   * fails at once with ERR_NO_LEADER, so that the client tries another node.
+   */
+  localReadWaitMs: 2000,
 } as const;

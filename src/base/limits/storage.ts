@@ -110,6 +110,11 @@ export const storageLimits = {
    * report what they know about its previous starts.
    */
   startConfirmMs: 1000,
+  /**
+   * The most unconfirmed entries that a restarted node examines, which it does without yielding. With
+   * more of them, it serves no local read until it has a leader.
+   */
+  unconfirmedEntriesMax: 10_000,
   /** Time spent encoding a snapshot before yielding to the event loop. */
   snapshotSliceMs: 2,
 } as const;

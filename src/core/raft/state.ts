@@ -201,7 +201,8 @@ export function createRaftState(options: RaftOptions): RaftState {
     votedFor: hardState.votedFor,
     log,
     snapshot,
-    commitIndex: options.isLogCommitted === true ? log.lastIndex : base.index,
+    commitIndex:
+      options.isLogCommitted === true ? log.lastIndex : (options.commitIndex ?? base.index),
     appliedIndex: base.index,
     lastEmittedCommitIndex: base.index,
     durableIndex: log.lastIndex,

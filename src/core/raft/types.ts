@@ -479,7 +479,9 @@ export type RaftOptions = {
   readonly replayThrough?: SnapshotMeta | undefined;
   /** Consecutive entries that follow `replayThrough`, or else `snapshot`. */
   readonly entries: readonly Entry[];
-  /** All of `entries` are known to be committed, as in a replica's log. Default: only the snapshot is. */
+  /** The last of `entries` that is known to be committed. Default: none of them. */
+  readonly commitIndex?: LogIndex | undefined;
+  /** All of `entries` are known to be committed, as in a replica's log. */
   readonly isLogCommitted?: boolean;
   /**
    * The highest position that this node may have acknowledged and then lost, or `null`. Until its

@@ -23,6 +23,8 @@ export type RecoveredState = {
   readonly replayThrough?: SnapshotMeta | undefined;
   /** Consecutive entries that follow `replayThrough`, or else `snapshot`. */
   readonly entries: readonly Entry[];
+  /** The last of `entries` that is known to be committed, if any. Later ones may be committed too. */
+  readonly commitIndex?: LogIndex | undefined;
   /**
    * A position that the node may have acknowledged but can no longer read from its log, or `null`.
    */
@@ -64,6 +66,13 @@ export type LogStore = {
    * unknown.
    */
   readonly save: (batch: PersistRequest) => Promise<void>;
+  /**
+   * Records, without a sync, that the saved entries up to `index` are committed. It must not overlap
+   * with `save`. Absent on a node without a disk.
+   *
+   * @throws ERR_DISK_FAILED, like `save`.
+   */
+  readonly recordCommit?: (index: LogIndex) => Promise<void>;
   /**
    * Allows the segments up to `through` to be removed. A durable snapshot must cover those entries.
    */

@@ -84,12 +84,14 @@ export function timedLog(log: LogStore, times: LogWriteTimes): LogStore {
   const { diskMaintenance } = log;
   const read = log.read?.bind(log);
   const estimateBytes = log.estimateBytes?.bind(log);
+  const recordCommit = log.recordCommit?.bind(log);
   return {
     save: (batch) => times.measure(() => log.save(batch)),
     compact: (through) => log.compact(through),
     stop: () => log.stop(),
     ...(diskMaintenance && { diskMaintenance }),
     ...(read && { read }),
+    ...(recordCommit && { recordCommit }),
     ...(estimateBytes && { estimateBytes }),
   };
 }

@@ -291,7 +291,7 @@ export class Applier {
     if (state.revision > this.#state.revision && !isAppliedReport(change)) {
       this.#lastNonHeartbeatRevision = state.revision;
     }
-    // Until it has a leader, a restarted node admits clients and peers as its snapshot says.
+    // Until it has applied its log, a restarted node admits clients and peers as its snapshot says.
     if (isEtcdAuthEnabled(state) !== isEtcdAuthEnabled(this.#state))
       this.#deps.clock.soon(() => this.#deps.snapshotWriter.rewrite());
     this.#setState(state);

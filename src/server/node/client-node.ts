@@ -13,6 +13,8 @@ export type ClientNode = Pick<
   | 'read'
   | 'keepAlive'
   | 'stateAgeMs'
+  | 'checkLocalRead'
+  | 'waitForLocalRead'
   | 'viewAt'
   | 'pin'
   | 'oldestRevision'

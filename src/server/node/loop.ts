@@ -50,6 +50,7 @@ export class Loop {
   #idleWaiters: (() => void)[] = [];
   /** The applied index that was last reported to the core. */
   #reportedAppliedIndex: LogIndex;
+  #recordedCommitIndex: LogIndex;
   #readRetryAtMs = 0;
   /** If true, messages to peers are sent at the end of the step, after the replies to clients. */
   #repliesToClientsBeforePeers = false;
@@ -61,6 +62,7 @@ export class Loop {
     this.#notifications = notifications;
     this.#deferredAppends = new DeferredAppends(components.applier, components.raft);
     this.#reportedAppliedIndex = components.applier.applied.index;
+    this.#recordedCommitIndex = components.raft.commitIndex;
   }
 
   /** How long the loop has been waiting for the current log write, or 0 if there is none. */
@@ -211,6 +213,13 @@ export class Loop {
     }
     const isDone = this.#flushAndApplySlice();
     this.#components.logReplay.readAhead();
+    // Only here is the saved log certain to match the core's.
+    if (raft.commitIndex > this.#recordedCommitIndex && log.recordCommit !== undefined) {
+      this.#recordedCommitIndex = raft.commitIndex;
+      this.#pendingSaveStartAwakeMs = this.#awakeMs();
+      await log.recordCommit(raft.commitIndex);
+      this.#pendingSaveStartAwakeMs = null;
+    }
     return !isDone || this.#isWakePending;
   }
 

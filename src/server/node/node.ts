@@ -7,7 +7,7 @@ import {
   type NodeId,
   type Revision,
 } from '../../base/index.ts';
-import type { Glob } from '../../core/paths/index.ts';
+import type { Glob, Path } from '../../core/paths/index.ts';
 import type { Input, MembershipChange, Position } from '../../core/raft/index.ts';
 import {
   type Author,
@@ -36,6 +36,7 @@ import { Notifications } from './notifications.ts';
 import { getTimeoutScale, type NodeDeps, type NodeEvents, type NodeOptions } from './options.ts';
 import type { Peers } from './peers/peers.ts';
 import type { LogFeed } from './reads/feed.ts';
+import { LocalReadGate } from './reads/local-read-gate.ts';
 import {
   nodeDivergedError,
   overloadedError,
@@ -85,6 +86,7 @@ export class Node {
   readonly #components: Components;
   readonly #notifications: Notifications;
   readonly #loop: Loop;
+  readonly #localReadGate: LocalReadGate;
   readonly #divergedListeners = new Set<() => void>();
   readonly #membersListeners = new Set<() => void>();
   /** `null` until shutdown starts. */
@@ -124,6 +126,7 @@ export class Node {
     const recoveredThrough = entries.at(-1)?.index ?? snapshot.index;
     this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
     this.#loop = new Loop(this.#components, this.#notifications);
+    this.#localReadGate = new LocalReadGate(this.#components, () => this.stateAgeMs() !== null);
     this.#ticker = new Ticker(deps.clock, this.#components.timing, (count) => this.#onTicks(count));
   }
 
@@ -291,7 +294,24 @@ export class Node {
     return leadingTerm === null ? null : stateAge.leaderAgeMs(this.id, raft, reached, nowMs);
   }
 
-  /** Returns this node's latest state, which may be stale. */
+  /**
+   * Returns an error if `view` may lack changes at or below `path` that this node served before it
+   * restarted, or if the node has no data yet. With `null`, checks only that `view` has the permissions.
+   * Call it before answering a client without a read barrier.
+   */
+  checkLocalRead(path: Path | null): ClusterError | null {
+    return this.#localReadGate.check(path);
+  }
+
+  /**
+   * Calls `onEnded`, which must not throw, once `checkLocalRead` passes. A brief wait also ends
+   * `limits.localReadWaitMs` after the node's start, and synchronously from then on.
+   */
+  waitForLocalRead(path: Path | null, isBrief: boolean, onEnded: () => void): Cancel {
+    return this.#localReadGate.wait(path, isBrief, onEnded);
+  }
+
+  /** Returns this node's latest state, which may be stale. See `checkLocalRead`. */
   view(): TreeState {
     return this.#components.applier.state;
   }
@@ -536,6 +556,7 @@ export class Node {
     this.#appliedIndexAtLastTick = applier.applied.index;
     // Deferred, so that messages queued in the sockets are read first.
     this.#components.clock.soon(() => liveness.onTick(nowMs));
+    this.#localReadGate.onTick(nowMs);
     if (nowMs >= this.#nextTimeoutCheckAtMs) {
       this.#nextTimeoutCheckAtMs = nowMs + expireEveryMs;
       this.#checkTimeouts(nowMs);

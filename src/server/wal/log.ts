@@ -88,6 +88,7 @@ export class DiskLog implements LogStore {
   #lastSyncMark: SyncMark;
   #isSoleVoter = false;
   #commitIndex: LogIndex = logIndex(0);
+  #hasUnsyncedCommit = false;
   #lastRestartPosition: Position;
   /** The last position, including the records in the batch. */
   #lastPositionIncludingBatch: Position;
@@ -184,9 +185,30 @@ export class DiskLog implements LogStore {
     this.#failure ??= error;
   };
 
-  async save(batch: PersistRequest): Promise<void> {
+  save(batch: PersistRequest): Promise<void> {
+    return this.#runAsSave(() => this.#save(batch));
+  }
+
+  /**
+   * Writes a copy of the last sync's ring slot with the new committed position. It goes into the slot
+   * of the next sync, so that a torn write cannot destroy the evidence of the last one.
+   */
+  recordCommit(index: LogIndex): Promise<void> {
+    return this.#runAsSave(async () => {
+      this.#commitIndex = index;
+      const { syncNumber, offset: endOffset, chainChecksum: checksum } = this.#lastSyncMark;
+      // The last sync is in the previous segment.
+      if (endOffset === recordsOffset) return;
+      const { lastPosition } = this.#extent;
+      const ringEntry = this.#encodeRingEntry({ syncNumber, lastPosition, endOffset, checksum });
+      await this.#activeFile.write(ringSlotOffset(syncNumber + 1), [ringEntry]);
+      this.#hasUnsyncedCommit = true;
+    });
+  }
+
+  async #runAsSave(write: () => Promise<void>): Promise<void> {
     assert(this.#runningSave === null, 'saves must not overlap');
-    const save = () => this.#runUnlessFailed(() => this.#save(batch));
+    const save = () => this.#runUnlessFailed(write);
     this.#runningSave = this.#runningRoll?.then(save, save) ?? save();
     try {
       await this.#runningSave;
@@ -241,6 +263,8 @@ export class DiskLog implements LogStore {
     await this.#preallocator.stop();
     await this.#reserve.stop();
     await this.#pendingCompaction.catch(() => undefined);
+    // Nothing that was acknowledged depends on this sync.
+    if (this.#hasUnsyncedCommit && !this.hasFailed) await this.#activeFile.sync().catch(this.fail);
     await this.#activeFile.close();
     await this.#deps.hardState.close();
   }
@@ -357,6 +381,7 @@ export class DiskLog implements LogStore {
     const slot = ringSlotOffset(syncNumber);
     if (!this.#isSoleVoter) await this.#activeFile.write(slot, [ringEntry]);
     await this.#activeFile.sync();
+    this.#hasUnsyncedCommit = false;
     // A power failure may persist the ring slot but not its records, which looks like lost entries
     // at the next start. A sole voter has no peer to restore them and could never start again. It
     // therefore writes the slot after the sync, and the slot becomes durable one sync later.

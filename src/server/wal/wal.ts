@@ -252,7 +252,7 @@ export class Wal {
         await hardState.close();
         throw error;
       });
-    const { scannedLog, snapshot, replayThrough, entries, suspect } = found;
+    const { scannedLog, snapshot, replayThrough, entries, commitIndex, suspect } = found;
     const { nodeId } = identity;
     const { extent } = scannedLog.replay;
     const values = new Values(await ValueFiles.open(disk, this.#options));
@@ -290,6 +290,7 @@ export class Wal {
       snapshot,
       ...(replayThrough && { replayThrough }),
       entries,
+      ...(commitIndex && { commitIndex }),
       suspect,
     };
   }

@@ -22,6 +22,7 @@ import { EventTable } from './events.ts';
 import { FeedChecker } from './feed.ts';
 import { checkFencing } from './fencing.ts';
 import { LeaseChecker } from './leases.ts';
+import { LocalReadChecker } from './local-reads.ts';
 import { MembershipChecker } from './membership.ts';
 import { ReferenceModel } from './naive/model.ts';
 import type { NaiveTree } from './naive/tree.ts';
@@ -89,6 +90,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
   readonly #stateChecker = new StateChecker();
   readonly #eventTable = new EventTable();
   readonly replicaChecker = new ReplicaChecker(this.#stateChecker, this.#eventTable);
+  readonly localReadChecker = new LocalReadChecker(this.#eventTable, this.counts);
   /** Checks the staleness that nodes report. */
   readonly stalenessChecker = new StalenessChecker(this.counts);
   /** Checks the watch messages sent to native clients, at the wire level. */
@@ -193,6 +195,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     const node = this.clusterModel.getNode(instanceId.node);
     node.onSaved();
     this.clusterModel.onEntriesDurable(node);
+    this.localReadChecker.onProgress(node);
   };
 
   readonly onSent = (instanceId: InstanceId, to: NodeId, frame: PeerFrame): void => {
@@ -243,6 +246,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     const node = this.clusterModel.getNode(instanceId.node);
     this.#recordCommit(node, view);
     this.#stateChecker.onApplied(node, view);
+    this.localReadChecker.onProgress(node);
   };
 
   readonly onEvent = (instanceId: InstanceId, event: Event): void => {

@@ -32,6 +32,7 @@ export const countNames = [
   'compacted',
   'copied',
   'nearReads',
+  'localReadsWithheld',
   'answeredAgain',
   'sessionsLost',
   'numbersRefused',

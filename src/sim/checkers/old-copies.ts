@@ -311,7 +311,7 @@ export class RollbackChecker implements NodeObserver {
     if (duplicate?.view) this.#clonesByMachine.set(machineName, { ...duplicate, view });
     // Replaying its own committed entries affects no other node.
     const isReplay = view.appliedIndex <= (this.#commitIndexAtStart.get(instanceId) ?? 0);
-    if (isAlone || !isReplay) this.#checkParticipation(instanceId, isAlone);
+    if (!isReplay) this.#checkParticipation(instanceId, isAlone);
     if (this.shouldCheckInstance(instanceId)) this.#checkers.onApplied(instanceId, view);
   };
 

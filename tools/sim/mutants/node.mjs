@@ -207,4 +207,17 @@ export const node = [
     test: 'test/server/node/digest-exchange.test.ts',
     edits: [['this.#components.quarantine.divergence === null &&', '']],
   },
+  {
+    id: 'local-read-of-unconfirmed-tail',
+    bug: 'a restarted node serves paths that the unconfirmed end of its log changes',
+    file: 'src/server/node/reads/local-read-gate.js',
+    test: 'test/sim/local-reads.test.ts',
+    edits: [['phase.changes.affects(path)', 'false']],
+  },
+  {
+    id: 'local-read-during-replay',
+    bug: 'a restarted node serves local reads from its snapshot before it has applied its log',
+    file: 'src/server/node/reads/local-read-gate.js',
+    edits: [['return replayingError;', 'return null;']],
+  },
 ];

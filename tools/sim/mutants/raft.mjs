@@ -540,7 +540,10 @@ export const raft = [
     file: 'src/core/raft/state.js',
     test: 'test/core/raft/paper.test.ts',
     edits: [
-      ['options.isLogCommitted === true ? log.lastIndex : base.index', 'log.lastIndex'],
+      [
+        'options.isLogCommitted === true ? log.lastIndex : (options.commitIndex ?? base.index)',
+        'log.lastIndex',
+      ],
       ['lastEmittedCommitIndex: base.index,', 'lastEmittedCommitIndex: log.lastIndex,'],
     ],
   },

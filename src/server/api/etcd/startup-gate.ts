@@ -1,3 +1,4 @@
+import { rootPath } from '../../../core/paths/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
 import type { Cancel, NodeHandle } from '../../node/index.ts';
 
@@ -5,12 +6,13 @@ const pollMs = 20;
 
 /**
  * Opens once a member has caught up with a leader for the first time since it started. Until then
- * its state is a snapshot and part of its log, in which keys and permissions can be hours old. It
- * is always open on a replica, which exists to serve reads while the members are unreachable.
+ * its keys and permissions can be hours old. On a replica, which exists to serve reads while the
+ * members are unreachable, it opens as soon as the replica has data.
  */
 export class StartupGate {
   readonly #node: NodeHandle;
   readonly #clock: Clock;
+  readonly #isReplica: boolean;
   readonly #listeners = new Set<() => void>();
   /** `null` once the gate is open. */
   #timer: Timer | null = null;
@@ -18,11 +20,12 @@ export class StartupGate {
   constructor(node: NodeHandle, clock: Clock) {
     this.#node = node;
     this.#clock = clock;
-    if (node.status().replica === null) this.#poll();
+    this.#isReplica = node.status().replica !== null;
+    this.#poll();
   }
 
   get isOpen(): boolean {
-    return this.#timer === null || this.#node.stateAgeMs() !== null;
+    return this.#timer === null || this.#isReady();
   }
 
   /** Calls `listener`, which must not throw, when the gate opens. It must still be closed. */
@@ -35,8 +38,13 @@ export class StartupGate {
     this.#timer?.cancel();
   }
 
+  #isReady(): boolean {
+    const node = this.#node;
+    return this.#isReplica ? node.checkLocalRead(rootPath) === null : node.stateAgeMs() !== null;
+  }
+
   #poll(): void {
-    if (this.#node.stateAgeMs() === null) {
+    if (!this.#isReady()) {
       this.#timer = this.#clock.after(pollMs, () => this.#poll());
       return;
     }

@@ -6,7 +6,7 @@ import {
   nextRevision,
   noLease,
 } from '../../../base/index.ts';
-import { compileGlob, type Path } from '../../../core/paths/index.ts';
+import { compileGlob, type Path, rootPath } from '../../../core/paths/index.ts';
 import type { Scan, View } from '../../../core/tree/index.ts';
 import { bodyLength, fileAt, isLoaded, leaseKey } from '../../../core/tree/index.ts';
 import { formatWrittenBy } from '../../../protocol/native/index.ts';
@@ -92,7 +92,7 @@ export class ViewerGroup {
   }
 
   *#runUpdatePass(): Scan<void> {
-    if (!this.node.isServing()) return;
+    if (!this.node.isServing() || this.node.checkLocalRead(rootPath) !== null) return;
     this.#ensureTreeWatch();
     this.reports.refreshMostOverdue();
     const lists = new Set(this.lists.all);

@@ -78,6 +78,8 @@ export class LegacyEventStream {
     const glob = compileLegacyGlob(directory);
     if (glob === null || !node.isServing())
       return sink.close('invalid directory or condemned state');
+    if (node.checkLocalRead(glob.baseDirectory) !== null)
+      return sink.close('this node has not caught up since it started');
     const view = node.view();
     const { revision } = view;
     const steps = listMatches(view, glob).stepsAfter(null)[Symbol.iterator]();

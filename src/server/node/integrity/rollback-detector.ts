@@ -256,10 +256,12 @@ export class RollbackDetector {
     const isNeeded = [membership, ...needingVote].some(
       (candidate) => !hasQuorum(candidate, isIntact),
     );
-    // If the other voters have discarded entries that are committed here, resuming would only run
-    // into the same conflict again.
-    if (this.#confirmation.wereCommittedEntriesDiscarded || !isMember(membership, id) || !isNeeded)
-      return { kind: 'leave' };
+    // If the other voters have discarded entries that are committed here, resuming loses the last copy of
+    // them. It is tried only once, because the conflict returns if the snapshot contains those entries.
+    const mustLeave =
+      this.#confirmation.wereCommittedEntriesDiscarded &&
+      !(isStuck && this.#deps.raft.view().suspect === null);
+    if (mustLeave || !isMember(membership, id) || !isNeeded) return { kind: 'leave' };
     const unreportedVoters = voters.filter((other) => !this.#startsReportByPeer.has(other));
     if (voters.length === 0) return { kind: 'wait', awaitedMembers: null };
     if (unreportedVoters.length > 0) return { kind: 'wait', awaitedMembers: unreportedVoters };

@@ -31,6 +31,7 @@ import {
   nextMarkerBytes,
   nextMarkerOffset,
   ringSlotBytes,
+  ringSlotOffset,
   ringSlots,
 } from './layout.ts';
 
@@ -166,8 +167,10 @@ export type SyncRingEntry = {
   /** The offset at which the sync's records end. */
   readonly endOffset: number;
   readonly checksum: number;
-  /** An entry of an earlier sync that was known to be committed. */
+  /** An entry that was already durable, and known to be committed. */
   readonly committed?: Position;
+  /** True if it was read from the next sync's slot, where `DiskLog.recordCommit` writes it. */
+  readonly isCopy?: true;
 };
 
 export const ringEntryBytes = 40;
@@ -218,9 +221,11 @@ export async function readSyncRing(
     if (view.getUint32(36, true) !== crc32(slot.subarray(0, 36), seed)) continue;
     if (!areSafe(view, 4)) continue;
     const committed = decodeRingCommit(slot, seed);
+    const syncNumber = readU64(view, 0);
     entries.push({
       ...(committed !== null && { committed }),
-      syncNumber: readU64(view, 0),
+      ...(headerBytes + at === ringSlotOffset(syncNumber + 1) && { isCopy: true }),
+      syncNumber,
       lastPosition: { index: logIndex(readU64(view, 8)), term: term(readU64(view, 16)) },
       endOffset: readU64(view, 24),
       checksum: view.getUint32(32, true),

@@ -1,6 +1,6 @@
 // Reads and evaluates a data directory without modifying it. Recovery acts on the result, and
 // `check` reports it.
-import { bootNumber, type Membership, term } from '../../../base/index.ts';
+import { anyIndex, bootNumber, type LogIndex, type Membership, term } from '../../../base/index.ts';
 import type { Entry, Position, SnapshotMeta } from '../../../core/raft/index.ts';
 import type { Disk } from '../../../io/interfaces/index.ts';
 import { findUnsupportedVersion } from '../../../protocol/index.ts';
@@ -33,6 +33,8 @@ export type ExaminedDataDir = {
   readonly replayThrough: SnapshotMeta | undefined;
   /** Consecutive entries that follow `replayThrough`, or else `snapshot`. */
   readonly entries: readonly Entry[];
+  /** See `RecoveredState.commitIndex`. */
+  readonly commitIndex: LogIndex | undefined;
   /** A position that the node may have acknowledged but can no longer read. */
   readonly suspect: Position | null;
 };
@@ -68,7 +70,7 @@ export async function examineDataDir(
     (candidate) => !candidate.isConfirmedByLog && candidate.meta.index > latestConfirmed.index,
   );
   const cover = { latestConfirmed, unconfirmedSnapshots: waiting.map(({ meta }) => meta) };
-  const committed = loadedBytesMax === Infinity ? null : await readCommitted(disk, segmentFiles);
+  const committed = await readCommitted(disk, segmentFiles);
   const retention = committed && { committed, bytesMax: loadedBytesMax };
   const scannedLog = await readLog(disk, segmentFiles, cover, retention);
   const { chosen, unrelatedSnapshots } = chooseSnapshot(intact, scannedLog.replay);
@@ -97,6 +99,13 @@ export async function examineDataDir(
     findSnapshotConflict(snapshot, scannedLog),
   ]);
   const suspect = evidence === null || isAtLeastAsUpToDate(end, evidence) ? null : evidence;
+  // A node that resumes from an outdated copy must accept a leader that lacks its committed entries.
+  const lastCommitted =
+    suspect?.index === anyIndex
+      ? undefined
+      : entries.findLast(
+          ({ index, term }) => index === committed?.index && term === committed.term,
+        );
   return {
     segmentFiles,
     snapshots,
@@ -105,6 +114,7 @@ export async function examineDataDir(
     unrelatedSnapshots,
     replayThrough,
     entries,
+    commitIndex: lastCommitted?.index,
     suspect,
   };
 }

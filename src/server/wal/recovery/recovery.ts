@@ -70,7 +70,7 @@ export type ScannedLog = {
   readonly nonZeroEndOffset: number;
   /**
    * The numbers of the syncs that are listed in the segment's ring of recent syncs but whose
-   * records are unreadable.
+   * records are unreadable. A copy of a slot counts as the next sync, whose place it takes.
    */
   readonly unreadableSyncNumbers: readonly number[];
   /** Where and why reading stopped, unless it stopped at unwritten space. */
@@ -179,7 +179,7 @@ export async function readLog(
   }
 }
 
-/** Returns the latest committed position that a sync has recorded, if any. */
+/** Returns the latest committed position that the ring has recorded, if any. */
 export async function readCommitted(
   disk: Disk,
   segmentFiles: readonly (Segment | SegmentGap)[],
@@ -190,10 +190,8 @@ export async function readCommitted(
     const ring = await withFile(await openExisting(disk, segment.path, 'read'), (file) =>
       readSyncRing(new ErrorMaskingFile(file), segment.checksumSeed),
     );
-    const latest = ring
-      .toSorted((a, b) => b.syncNumber - a.syncNumber)
-      .find(({ committed }) => committed !== undefined);
-    if (latest?.committed !== undefined) return latest.committed;
+    const latest = findMostUpToDate(ring.map(({ committed }) => committed ?? null));
+    if (latest !== null) return latest;
   }
   return null;
 }
@@ -301,7 +299,9 @@ async function finishImage(
   return {
     ...image,
     nonZeroEndOffset,
-    unreadableSyncNumbers: ring.map(({ syncNumber }) => syncNumber),
+    unreadableSyncNumbers: ring.map(({ syncNumber, isCopy }) =>
+      isCopy ? syncNumber + 1 : syncNumber,
+    ),
     damage: traces.length === 0 ? null : damage,
     ...inferLoss(image, traces, through),
   };

@@ -73,6 +73,14 @@ export class AuthorizedNode implements ClientNode {
     return { ...this.#filterView(state), limits: state.limits };
   }
 
+  checkLocalRead(path: Path | null): ClusterError | null {
+    return this.#node.checkLocalRead(path);
+  }
+
+  waitForLocalRead(path: Path | null, isBrief: boolean, onEnded: () => void): Cancel {
+    return this.#node.waitForLocalRead(path, isBrief, onEnded);
+  }
+
   viewAt(at: Revision): View | 'compacted' | 'future' {
     const view = this.#node.viewAt(at);
     return typeof view === 'string' ? view : this.#filterView(view);

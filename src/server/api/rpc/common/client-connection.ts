@@ -14,6 +14,7 @@ import {
   type Author,
   changeTagsVersion,
   type Event,
+  operatorName,
   type Reply,
   type View,
 } from '../../../../core/tree/index.ts';
@@ -208,6 +209,14 @@ export class ClientConnection {
   /** The paths that the client may access, or `null` if it is unrestricted. */
   get scope(): Scope | null {
     return this.#permissions.scope();
+  }
+
+  /**
+   * True while this client's permissions come from a state that may predate the current accounts and
+   * users. It must then read nothing without a barrier, not even past revisions.
+   */
+  get hasUnconfirmedPermissions(): boolean {
+    return this.#permissions.name !== operatorName && this.node.checkLocalRead(null) !== null;
   }
 
   get isClosed(): boolean {

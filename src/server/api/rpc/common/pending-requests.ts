@@ -6,6 +6,7 @@ import {
   type Revision,
   revision,
 } from '../../../../base/index.ts';
+import type { Path } from '../../../../core/paths/index.ts';
 import type { Command, Event, InSession, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, ProposalWaiter, ViewWaiter } from '../../../node/index.ts';
@@ -172,6 +173,30 @@ export function readAtLeast<R>(
       timer.cancel();
     };
   });
+}
+
+/**
+ * Calls `retry` once the node may answer from its own state (see `Node.checkLocalRead`). The request
+ * fails if a brief wait ends before that.
+ */
+export function awaitLocalState<R>(
+  responder: Responder<R>,
+  request: R,
+  path: Path | null,
+  isBrief: boolean,
+  retry: () => void,
+): AbandonableWait | null {
+  const { node } = responder.client;
+  return new WaitingRequest(responder, request).start((wait) =>
+    node.waitForLocalRead(path, isBrief, () =>
+      wait.runGuarded(() => {
+        const error = node.checkLocalRead(path);
+        if (error !== null) return wait.onFailed(error);
+        wait.abandon();
+        retry();
+      }),
+    ),
+  );
 }
 
 const catchUpTimeoutError = (node: ClientNode, minRevision: number): ClusterError =>

@@ -8,7 +8,7 @@ import {
   noBytes,
   utf8,
 } from '../../../../base/index.ts';
-import { parsePath } from '../../../../core/paths/index.ts';
+import { parsePath, rootPath } from '../../../../core/paths/index.ts';
 import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import {
@@ -22,7 +22,7 @@ import type { PendingCheck } from '../auth/passwords.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { ClientConnection, Responder } from '../common/client-connection.ts';
 import { awaitEvent } from '../common/event-wait.ts';
-import { propose, readAt, readsLatestState } from '../common/pending-requests.ts';
+import { awaitLocalState, propose, readAt, readsLatestState } from '../common/pending-requests.ts';
 import { ReadQueue } from '../common/read-queue.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkBody, checkGlob, checkPath } from '../common/validation.ts';
@@ -138,6 +138,10 @@ export class LegacySession implements Responder<DoozerRequest> {
   #dispatch(request: DoozerRequest): void {
     this.#requestCounts.countLegacy(request.verb);
     this.client.receivedRequestCount += 1;
+    this.#route(request);
+  }
+
+  #route(request: DoozerRequest): void {
     if (!this.client.node.isServing()) return this.#dropBecauseDiverged();
     switch (request.verb) {
       case doozerVerbs.GET:
@@ -219,13 +223,20 @@ export class LegacySession implements Responder<DoozerRequest> {
     if (glob instanceof ClusterError) return this.#respondInOrder(errorResponse(request.tag, glob));
     const denial = this.#checkReadable(request);
     if (denial !== null) return this.#respondInOrder(errorResponse(request.tag, denial));
-    awaitEvent(this, request, glob, request.rev);
+    if (this.client.hasUnconfirmedPermissions) this.#hold(request);
+    else awaitEvent(this, request, glob, request.rev);
   }
 
   #read(request: DoozerRequest): void {
     const denial = this.#checkReadable(request);
-    if (denial === null) readAt(this, request, request.rev);
-    else this.#respondInOrder(errorResponse(request.tag, denial));
+    if (denial !== null) this.#respondInOrder(errorResponse(request.tag, denial));
+    else if (request.rev !== null && this.client.hasUnconfirmedPermissions) this.#hold(request);
+    else readAt(this, request, request.rev);
+  }
+
+  /** Handles `request` again, including its permissions, once the node has loaded its state. */
+  #hold(request: DoozerRequest): void {
+    awaitLocalState(this, request, null, false, () => this.#route(request));
   }
 
   /** Returns the error if the client may not read the requested path or glob, otherwise `null`. */
@@ -406,7 +417,7 @@ const noQuorumCodes: readonly ErrorCode[] = ['ERR_NO_LEADER', 'ERR_NOT_LEADER', 
 /**
  * A REV request that is waiting for its read barrier. If the barrier fails for lack of a quorum, it
  * responds with the local revision, because legacy clients start every read with REV and have no
- * fallback.
+ * fallback. They take that revision as the latest, so the whole tree must allow local reads.
  */
 class PendingRev implements ViewWaiter, ErrorBoundary {
   readonly #client: ClientConnection;
@@ -430,12 +441,14 @@ class PendingRev implements ViewWaiter, ErrorBoundary {
   }
 
   onFailed(error: ClusterError): void {
-    const local = noQuorumCodes.includes(error.code) && !this.#client.isClosed;
-    this.#fillSlot(() =>
-      local
-        ? revResponse(this.#tag, this.#client.node.view().revision)
-        : errorResponse(this.#tag, error),
-    );
+    const { node, isClosed } = this.#client;
+    this.#fillSlot(() => {
+      const isLocal = noQuorumCodes.includes(error.code) && !isClosed;
+      const reason = isLocal ? node.checkLocalRead(rootPath) : error;
+      return reason === null
+        ? revResponse(this.#tag, node.view().revision)
+        : errorResponse(this.#tag, reason);
+    });
   }
 
   onException(error: unknown): void {

@@ -6,7 +6,7 @@ import {
   isChangeId,
   type Revision,
 } from '../../../../base/index.ts';
-import type { Glob } from '../../../../core/paths/index.ts';
+import { compileGlob, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
 import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
@@ -22,6 +22,7 @@ import {
 import { awaitEvent } from '../common/event-wait.ts';
 import { FeedReaders, type ReplicaByConnection } from '../common/feed-readers.ts';
 import {
+  awaitLocalState,
   clampRevision,
   estimateWait,
   propose,
@@ -80,6 +81,7 @@ export type NativeSessionDeps = RelayDeps &
 
 type OpenWait = { readonly request: NativeRequest; readonly wait: AbandonableWait };
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
+type HoldOptions = { readonly path?: Path | null; readonly isBrief?: boolean };
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
 
 /** Requests that complete synchronously, and so hold no memory. */
@@ -93,6 +95,13 @@ const urgentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
 
 /** The first version of the protocol whose clients know `ERR_QUOTA_EXCEEDED`. */
 const quotaVersion = 11;
+
+/** Returns the path at or below which a read finds its result, or `null` if it is invalid. */
+function getReadRoot(request: ReadRequest): Path | null {
+  if (request.kind !== 'walk') return parsePath(request.path);
+  const glob = compileGlob(request.glob);
+  return glob && (glob.exactPath ?? glob.baseDirectory);
+}
 
 /**
  * Handles the requests of one native protocol connection. Replies may be sent in any order and are
@@ -170,6 +179,10 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#deps.requestCounts.countNative(request.kind);
     // Idle clients send a ping every few seconds.
     if (request.kind !== 'ping') this.client.receivedRequestCount += 1;
+    this.#route(request);
+  }
+
+  #route(request: NativeRequest): void {
     if (!this.client.node.isServing() && dependsOnTree(request)) {
       return this.onError(request, divergedError());
     }
@@ -219,8 +232,9 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'state': {
         // The log contains all data regardless of permissions, so only operators may read it.
         const node = this.#requireOperator(request);
-        if (node !== null && !this.#rejectIfTagTaken(request))
-          this.#feedReaders.startReader(request, node);
+        if (node === null || this.#rejectIfTagTaken(request)) return;
+        if (this.client.hasUnconfirmedPermissions) this.#hold(request, { isBrief: true });
+        else this.#feedReaders.startReader(request, node);
         return;
       }
       case 'relay':
@@ -309,11 +323,29 @@ export class NativeSession implements Responder<NativeRequest> {
     const denial = checkReadable(this.client.scope, request);
     if (denial !== null) return this.onError(request, denial);
     const { rev, least } = request;
-    if (least === null) return this.#registerWait(request, readAt(this, request, rev));
-    if (rev === null)
-      return this.#registerWait(request, readAtLeast(this, this.#deps.clock, request, least));
+    if (least === null) {
+      if (rev !== null && this.client.hasUnconfirmedPermissions) return this.#hold(request);
+      return this.#registerWait(request, readAt(this, request, rev));
+    }
+    if (rev === null) return this.#readLocally(request, least);
     const message = `Cannot read both at revision ${rev} and at ${least} or later: specify only one`;
     this.onError(request, new ClusterError('ERR_BAD_ARGUMENT', message));
+  }
+
+  #readLocally(request: ReadRequest, minRevision: number): void {
+    const path = getReadRoot(request);
+    if (this.client.node.checkLocalRead(path) !== null)
+      this.#hold(request, { path, isBrief: true });
+    else this.#registerWait(request, readAtLeast(this, this.#deps.clock, request, minRevision));
+  }
+
+  /** Handles `request` again, including its permissions, once the node has loaded its state. */
+  #hold(request: NativeRequest, { path = null, isBrief = false }: HoldOptions = {}): void {
+    const retry = () => {
+      this.#unregisterWait(request);
+      this.#route(request);
+    };
+    this.#registerWait(request, awaitLocalState(this, request, path, isBrief, retry));
   }
 
   #readByGlob(request: OfKind<'walk' | 'history'>): void {
@@ -388,7 +420,9 @@ export class NativeSession implements Responder<NativeRequest> {
     const glob = checkGlob(request.glob, this.client.limits);
     const reason = glob instanceof ClusterError ? glob : checkReadable(this.client.scope, request);
     if (reason !== null) this.onError(request, reason);
-    return reason === null ? (glob as Glob) : null;
+    else if (this.client.hasUnconfirmedPermissions) this.#hold(request);
+    else return glob as Glob;
+    return null;
   }
 
   #rejectIfTagTaken(request: NativeRequest): boolean {

@@ -1,5 +1,6 @@
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { ClusterError } from '../../../../base/index.ts';
+import { rootPath } from '../../../../core/paths/index.ts';
 import { bodyLength, type File, type Scan } from '../../../../core/tree/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import { getRequestMemory, Problem, reserve } from '../../http/index.ts';
@@ -57,6 +58,8 @@ function* scanResponse(route: ScanRoute): ResponseScan<string> {
 /** Scans in time slices, loads the values and responds. Each step first waits for its memory. */
 export function respondWithScan(server: Server, response: ServerResponse, route: ScanRoute): void {
   const { environment, errors, node, scheduler } = server;
+  const obstacle = node.checkLocalRead(rootPath);
+  if (obstacle !== null) return sendText(response, 503, `${obstacle.message}\n`);
   const memory = getRequestMemory(response.req);
   const owner: ScanOwner = {
     lane: scheduler.createLane(),

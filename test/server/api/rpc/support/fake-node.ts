@@ -67,6 +67,8 @@ type Future = { readonly at: Revision; readonly waiter: ViewWaiter };
 export class FakeNode implements NodeHandle {
   readonly id = fakeId;
   timeoutScale = 1;
+  localReadError: ClusterError | null = null;
+  readonly localReadWaiters = new Set<() => void>();
   values: NodeHandle['values'] = new Values();
   state: TreeState = emptyTree();
   /** The state and event of each revision, indexed by revision. */
@@ -227,6 +229,21 @@ export class FakeNode implements NodeHandle {
 
   isLeader(): boolean {
     return this.isLeading;
+  }
+
+  checkLocalRead(): ClusterError | null {
+    return this.localReadError;
+  }
+
+  waitForLocalRead(_path: unknown, isBrief: boolean, onEnded: () => void): Cancel {
+    if (isBrief) onEnded();
+    else this.localReadWaiters.add(onEnded);
+    return () => this.localReadWaiters.delete(onEnded);
+  }
+
+  allowLocalReads(): void {
+    this.localReadError = null;
+    for (const onEnded of [...this.localReadWaiters]) onEnded();
   }
 
   isServing(): boolean {
