@@ -50,16 +50,17 @@ export type CatalogQuery = {
 const common = ['dc', 'index', 'wait', 'stale', 'consistent', 'cached'];
 
 /** Each path with its format and parameters. The last segment may be a placeholder. */
-const routes: ReadonlyMap<string, readonly [CatalogFormat, readonly string[]]> = new Map([
-  ['/v1/agent/self', ['agent', common]],
-  ['/v1/catalog/datacenters', ['datacenters', common]],
-  ['/v1/catalog/services', ['services', common]],
-  ['/v1/catalog/service/NAME', ['catalog', ['tag', ...common]]],
-  ['/v1/health/service/NAME', ['health', ['tag', 'passing', ...common]]],
-  ['/v1/health/checks/NAME', ['checks', common]],
-  ['/v1/health/state/STATE', ['checks', common]],
-  ['/v1/prometheus/targets', ['targets', ['service', 'tag', 'port']]],
-]);
+export const catalogRoutes: ReadonlyMap<string, readonly [CatalogFormat, readonly string[]]> =
+  new Map([
+    ['/v1/agent/self', ['agent', common]],
+    ['/v1/catalog/datacenters', ['datacenters', common]],
+    ['/v1/catalog/services', ['services', common]],
+    ['/v1/catalog/service/NAME', ['catalog', ['tag', ...common]]],
+    ['/v1/health/service/NAME', ['health', ['tag', 'passing', ...common]]],
+    ['/v1/health/checks/NAME', ['checks', common]],
+    ['/v1/health/state/STATE', ['checks', common]],
+    ['/v1/prometheus/targets', ['targets', ['service', 'tag', 'port']]],
+  ]);
 
 /**
  * Returns true for every path of Consul's API, including unsupported ones. Those must not get
@@ -74,9 +75,11 @@ export const isCatalogPath = (path: string): boolean =>
 export function parseCatalogQuery(method: string, path: string, query: string): CatalogQuery {
   const [, prefix, last = ''] = /^(\/v1\/[a-z]+\/[a-z]+\/)([^/]*)$/.exec(path) ?? [];
   const isState = prefix === '/v1/health/state/';
-  const route = routes.get(prefix === undefined ? path : prefix + (isState ? 'STATE' : 'NAME'));
+  const route = catalogRoutes.get(
+    prefix === undefined ? path : prefix + (isState ? 'STATE' : 'NAME'),
+  );
   if (route === undefined || (method !== 'GET' && method !== 'HEAD')) {
-    const supported = `only GET of ${[...routes.keys()].join(', ')}`;
+    const supported = `only GET of ${[...catalogRoutes.keys()].join(', ')}`;
     const message = `${method} ${truncateForMessage(path)} is not supported: doozer's catalog API is read-only, and has ${supported}`;
     throw new CatalogError(501, 'ERR_UNKNOWN_VERB', message);
   }

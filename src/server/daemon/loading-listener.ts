@@ -5,7 +5,7 @@ import { errorMessage, limits } from '../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
 import { listenOn, sendText } from '../../io/system/index.ts';
 import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
-import { parseTarget } from '../api/http/index.ts';
+import { isApiPath, Problem, parseTarget, sendProblem } from '../api/http/index.ts';
 import type { ListenerTls } from '../api/listeners/index.ts';
 import { type Environment, type LoadProgress, loadingReason } from '../lifecycle/index.ts';
 import { loadingHeader, peerUrlPath } from '../peer/websocket/index.ts';
@@ -128,6 +128,10 @@ export class LoadingListener {
     if (port === 'etcd' && /^\/livez(?:\/serializable_read)?$/.test(path))
       return sendText(response, 200, 'ok\n');
     if (path === '/livez') return sendText(response, 200, 'live\n');
+    if (port === 'main' && isApiPath(path)) {
+      const detail = `Cannot serve the request: ${loadingReason}; retry, or use another node`;
+      return sendProblem(request, response, new Problem('ERR_OVERLOADED', detail));
+    }
     // WebSocket clients report only the status line.
     response.statusMessage = loadingReason;
     response.setHeader('retry-after', 1);

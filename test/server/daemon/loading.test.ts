@@ -46,6 +46,11 @@ test('a node that loads slowly is live but not ready, tells its peers so, and lo
     const reason = 'the node is loading its data';
     expect(await get(address, '/readyz')).toBe(`503 ${reason}`);
     expect(await get(etcdAddress, '/health')).toBe(`503 {"health":"false","reason":"${reason}"}`);
+    expect(await get(address, '/v1/tree/a')).toMatch(/^503 .*"ERR_OVERLOADED".*"effect":"none"/);
+    // An EventSource would not reconnect after an error status.
+    const headers = { accept: 'text/event-stream' };
+    const watch = await fetch(`http://${address}/v1/watch`, { headers });
+    expect(`${watch.status} ${await watch.text()}`).toMatch(/^200 event: end\n/);
 
     const { links } = await new TestPeer(idOf('P')).start();
     const predecessor = idOf('Q');

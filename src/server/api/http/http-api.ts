@@ -98,6 +98,32 @@ const keys: MethodHandlers = {
   },
 };
 
+type Route = {
+  readonly name: string;
+  /** Its group, if it has one, captures the handler's argument. */
+  readonly pattern: RegExp;
+  readonly decode?: (argument: string) => string;
+  readonly methods: MethodHandlers;
+};
+
+export const routes: readonly Route[] = [
+  {
+    name: '/v1/tree/PATH',
+    pattern: /^\/v1\/tree(?:$|(\/.*))/,
+    decode: decodeTreePath,
+    methods: tree,
+  },
+  { name: '/v1/watch', pattern: /^\/v1\/watch$/, methods: watching },
+  { name: '/v1/transaction', pattern: /^\/v1\/transaction$/, methods: transactions },
+  { name: '/v1/leases/ID', pattern: /^\/v1\/leases\/(.+)/, methods: leases },
+  {
+    name: '/v1/keys/SPACE',
+    pattern: /^\/v1\/keys(\/.+)/,
+    decode: (space) => decodeTreePath(space).slice(1),
+    methods: keys,
+  },
+];
+
 /**
  * Serves the routes under `/v1`, for clients that do not use the library. See docs/guides/http.md.
  */
@@ -248,7 +274,11 @@ function rejectConnection(
   sendProblem(request, response, new Problem(code, reason, { status }));
 }
 
-function sendProblem(request: IncomingMessage, response: ServerResponse, problem: Problem): void {
+export function sendProblem(
+  request: IncomingMessage,
+  response: ServerResponse,
+  problem: Problem,
+): void {
   discardBody(request);
   // A browser's EventSource never reconnects after a response that is not an event stream.
   if (problem.status === 503 && selectWatchFormat(request) === eventStreamFormat) {
@@ -262,18 +292,16 @@ function sendProblem(request: IncomingMessage, response: ServerResponse, problem
   send(response, problem.status, 'application/problem+json', problem.json, problem.headers);
 }
 
+export const isApiPath = (path: string): boolean => path.startsWith('/v1/');
+
 /** @throws Problem if no route matches. */
 function resolveRoute({ path }: RequestTarget) {
-  const match = /^\/v1\/tree(?:$|(\/.*))/.exec(path);
-  if (match !== null) return { methods: tree, path: decodeTreePath(match[1] ?? '') };
-  const space = /^\/v1\/keys(\/.+)/.exec(path)?.[1];
-  if (space !== undefined) return { methods: keys, path: decodeTreePath(space).slice(1) };
-  const lease = /^\/v1\/leases\/(.+)/.exec(path)?.[1];
-  if (lease !== undefined) return { methods: leases, path: lease };
-  if (path === '/v1/watch') return { methods: watching, path };
-  if (path === '/v1/transaction') return { methods: transactions, path };
-  const routes = '/v1/tree/PATH, /v1/watch, /v1/transaction, /v1/leases/ID and /v1/keys/SPACE';
-  const detail = `No route matches ${path.slice(0, 80)}: the routes are ${routes}`;
+  for (const { pattern, methods, decode } of routes) {
+    const match = pattern.exec(path);
+    if (match !== null) return { methods, path: decode?.(match[1] ?? '') ?? match[1] ?? path };
+  }
+  const names = routes.map(({ name }) => name);
+  const detail = `No route matches ${path.slice(0, 80)}: the routes are ${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
   throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 404 });
 }
 

@@ -6,7 +6,7 @@
 // `RequestPipeline` and `SocketMemory` put the HTTP/1 requests of every port on the memory account.
 export { discardBody, receiveBody } from './body.ts';
 export { type BrowserRules, checkOrigin, getHostRefusal } from './browsers.ts';
-export { type ConnectionRejection, HttpApi } from './http-api.ts';
+export { type ConnectionRejection, HttpApi, isApiPath, sendProblem } from './http-api.ts';
 export { MeteredResponse, RequestPipeline } from './pipeline.ts';
 export { Problem } from './problem.ts';
 export {

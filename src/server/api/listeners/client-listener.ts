@@ -2,7 +2,7 @@ import type { Server as HttpServer, IncomingHttpHeaders, IncomingMessage } from 
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { MemberCertificates } from '../../../io/tls/index.ts';
-import { type BrowserRules, HttpApi } from '../http/index.ts';
+import { type BrowserRules, HttpApi, isApiPath } from '../http/index.ts';
 import {
   drainAndClose,
   type MemberEvidence,
@@ -91,7 +91,7 @@ export class ClientListener {
       metrics: this.metrics,
       authenticateMetricsRequest: (request, response, then) =>
         authenticateMetricsRequest({ server, clock }, request, response, then),
-      findApiHandler: (path) => (path.startsWith('/v1/') ? this.#httpApi.onRequest : undefined),
+      findApiHandler: (path) => (isApiPath(path) ? this.#httpApi.onRequest : undefined),
       pageHandler: null,
     });
     this.#port = new ListenerPort({
