@@ -3,7 +3,7 @@
 
 import type { Health } from '../../client/index.ts';
 import { evaluateBackup } from '../../core/health/index.ts';
-import { type ClusterSurvey, collectHealth, surveyCluster } from '../operators/survey.ts';
+import { type ClusterSurvey, collectHealth, surveyMembers } from '../operators/survey.ts';
 import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
 import type { BackupAction } from './action.ts';
@@ -11,7 +11,7 @@ import type { BackupAction } from './action.ts';
 export const backupStatus: BackupAction = {
   argumentNames: [],
   run: async (context) => {
-    const found = summariseBackup(await surveyCluster(context));
+    const found = summariseBackup(await surveyMembers(context));
     await context.print(formatBackupStatus(found), found);
     return exitStatuses[found.verdict];
   },

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LostValue, LostValuesPage } from '../../protocol/native/index.ts';
-import { collectHealth, surveyCluster, withNodeClient } from '../operators/survey.ts';
+import { collectHealth, surveyMembers, withNodeClient } from '../operators/survey.ts';
 import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -23,7 +23,7 @@ const callOptions = { timeoutMs: 30_000 };
 
 /** @param scope  `all` makes each member read all of its values first. */
 export async function findLosses(context: CommandContext, scope: 'all' | 'lost'): Promise<Losses> {
-  const survey = await surveyCluster(context);
+  const survey = await surveyMembers(context);
   if (survey.isConnectedToOtherCluster === true)
     throw new CliError(
       'Error: the addresses lead to more than one cluster; "doozer status" lists them',

@@ -3,7 +3,7 @@ import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { ConnectionReport } from '../../protocol/native/index.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { surveyCluster, withNodeClient } from './survey.ts';
+import { surveyMembers, withNodeClient } from './survey.ts';
 
 /** A client connection, with its request rate and the address of the node that serves it. */
 export type ClientConnection = ConnectionReport & {
@@ -30,7 +30,7 @@ export async function runOnAllNodes<T>(
   context: CommandContext,
   work: (client: Client, address: string) => Promise<readonly T[]>,
 ): Promise<{ readonly results: readonly T[]; readonly isComplete: boolean }> {
-  const { responsesByAddress } = await surveyCluster(context);
+  const { responsesByAddress } = await surveyMembers(context);
   // Close our own connection, which would otherwise appear in the list.
   await (await context.connect()).close();
   const queried = new Set<string>();

@@ -1,6 +1,7 @@
 import { ClusterError } from '../../base/index.ts';
 import { parseUri } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
+import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** The timeout for each node. Nodes are queried in parallel. */
@@ -81,6 +82,20 @@ export async function surveyCluster(context: CommandContext): Promise<ClusterSur
     if (!(await query([...named.map(({ address }) => address), ...given]))) break;
   }
   return toSurvey(first, responses, given, clusterName);
+}
+
+/**
+ * Like `surveyCluster`, for a command whose result covers all members.
+ *
+ * @throws CliError if no responding node knows the members, as while it joins.
+ */
+export async function surveyMembers(context: CommandContext): Promise<ClusterSurvey> {
+  const survey = await surveyCluster(context);
+  const { address, members } = survey.freshestHealth;
+  if (members.length > 0) return survey;
+  throw new CliError(
+    `Error: cannot list the members: the node at ${address} has not received its data yet; retry, or give the address of another node`,
+  );
 }
 
 /** Two clusters can have the same name, but never a common member. */

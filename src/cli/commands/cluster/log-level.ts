@@ -1,7 +1,7 @@
 import { ClusterError, type LogLevel, logLevels, parseLogLevel } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { findMember, type Member } from '../../operators/members.ts';
-import { surveyCluster, withNodeClient } from '../../operators/survey.ts';
+import { surveyMembers, withNodeClient } from '../../operators/survey.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { errorText } from '../../output/errors.ts';
 import type { CommandContext, Subcommand } from '../../subcommand.ts';
@@ -25,7 +25,7 @@ Prints the id, address and level of each node. With --json: {"node": ID, "addres
       await show(context, { id: nodeId, address }, await client.logLevel(level));
       return status.done;
     }
-    const { members } = (await surveyCluster(context)).freshestHealth;
+    const { members } = (await surveyMembers(context)).freshestHealth;
     const targets = nodeArgument === 'all' ? members : [findMember(nodeArgument, members)];
     let worst: number = status.done;
     for (const target of targets) {

@@ -1,5 +1,5 @@
 import { isUnresponsive } from '../../operators/members.ts';
-import { surveyCluster } from '../../operators/survey.ts';
+import { surveyMembers } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import type { Subcommand } from '../../subcommand.ts';
 
@@ -13,7 +13,7 @@ votes again only if it is promoted explicitly. Unresponsive members are reported
 With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot": SLOT or null}.`,
   run: async (context) => {
     const { isJson, printNotice, print } = context;
-    const { freshestHealth } = await surveyCluster(context);
+    const { freshestHealth } = await surveyMembers(context);
     const rows = freshestHealth.members.map(({ id, address, part, slot }) => ({
       node: id,
       address,
