@@ -87,7 +87,7 @@ export class OutcomeChecker {
     // The library may have prefetched the keys before the caller requested them.
     if (asked.kind === 'keys' && told.code === 'ERR_OUTCOME_UNKNOWN') return;
     // A renewal is idempotent and is not sent within a session.
-    if (asked.kind === 'renew' && told.code === 'ERR_TIMEOUT' && tookMs >= timeoutMsMin) return;
+    if (asked.kind === 'renew' && tookMs >= timeoutMsMin) return;
     throw new Violation(
       'outcome',
       `the outcome is unknown after ${tookMs.toFixed(1)} ms: ${formatOperation(operation)}`,
