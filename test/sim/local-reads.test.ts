@@ -4,6 +4,7 @@ import { decodeUtf8 } from '../../src/base/index.ts';
 import { Client } from '../../src/client/index.ts';
 import { path, rootPath } from '../../src/core/paths/index.ts';
 import { createSimDial } from '../../src/sim/net/dial.ts';
+import { createReplica } from '../../src/sim/replicas.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const local = { local: true } as const;
@@ -119,4 +120,16 @@ test('a node with an empty disk fails local reads until it has caught up', async
   const { node } = script.machine('D');
   await script.until(() => node?.checkLocalRead(path('/a/49')) === null);
   expect(node?.view().files.has(path('/a/49'))).toBe(true);
+});
+
+test('a new replica does not serve the old snapshot that it starts from', async () => {
+  const script = await ScriptedCluster.of(1);
+  // The first replica makes the member write a snapshot.
+  for (const name of 'XY') {
+    await script.write(name);
+    const replica = createReplica(script.cluster, name);
+    replica.start(script.cluster.addresses);
+    await script.until(() => replica.node?.checkLocalRead(rootPath) === null);
+    expect(replica.node?.view().files.has(path(`/${name}/0`))).toBe(true);
+  }
 });

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { logIndex, soleMembership } from '../../../src/base/index.ts';
 import type { Entry } from '../../../src/core/raft/index.ts';
 import { decodeEntry } from '../../../src/protocol/index.ts';
+import { ringSlotOffset } from '../../../src/server/wal/format/layout.ts';
 import type { Wal } from '../../../src/server/wal/index.ts';
 import { allKept, type MemoryDisk } from '../../support/memory-disk.ts';
 import {
@@ -105,4 +106,27 @@ test('takes no entry for committed if damage has hidden that it was replaced', a
   await save(wal, short(range(9, 9, 2)), 8);
   const { replayThrough, entries, suspect } = await restart(disk, wal, () => disk.rot(path, end));
   expect([replayThrough, entries.length, suspect]).toEqual([undefined, 10, at(9, 2)]);
+});
+
+test('recovers a commit that was recorded after the last sync', async () => {
+  const { disk, wal } = await createMemoryWal();
+  await save(wal, range(1, 3), 0);
+  await wal.log.recordCommit(logIndex(3));
+  const { commitIndex, suspect, wal: reopened } = await restart(disk, wal);
+  expect([commitIndex, suspect]).toEqual([3, null]);
+  await save(reopened, range(4, 5), 3);
+  expect((await restart(disk, reopened)).replayThrough).toMatchObject(at(3, 1));
+});
+
+test('clears the recorded commit of a sync that has become unreadable', async () => {
+  const { disk, wal } = await createMemoryWal();
+  const path = 'log/00000001.seg';
+  await save(wal, range(1, 2), 0);
+  await save(wal, range(3, 3), 2);
+  await wal.log.recordCommit(logIndex(3));
+  const end = disk.peek(path).findLastIndex((byte) => byte !== 0);
+  const { commitIndex, suspect } = await restart(disk, wal, () => disk.rot(path, end));
+  expect([commitIndex, suspect]).toEqual([undefined, at(3, 1)]);
+  const slots = disk.peek(path).subarray(ringSlotOffset(2), ringSlotOffset(4));
+  expect(slots.every((byte) => byte === 0)).toBe(true);
 });

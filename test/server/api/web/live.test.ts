@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { limits, utf8 } from '../../../../src/base/index.ts';
 import { path } from '../../../../src/core/paths/index.ts';
+import { noQuorum } from '../rpc/support/fake-node.ts';
 import { LiveViewFixture } from './support/page.ts';
 
 test('sends a welcome, then the status four times per second and immediately on a leader change', async () => {
@@ -179,6 +180,21 @@ test('never shows a diverged state', async () => {
   await served.pass(1000);
   expect(new Set(page.told.map(({ kind }) => kind))).toEqual(new Set(['now']));
   expect(page.last('now')).toMatchObject({ serves: false, files: 0 });
+});
+
+test('shows no files until the node allows local reads', async () => {
+  const served = new LiveViewFixture();
+  served.node.localReadError = noQuorum;
+  const page = served.page();
+  page.forget();
+  page.ask({ kind: 'open', list: 'd/', pages: 1 });
+  page.ask({ kind: 'look', path: '/a' });
+  await served.pass(1000);
+  const countOthers = () => page.told.filter(({ kind }) => kind !== 'now').length;
+  expect(countOthers()).toBe(0);
+  served.node.allowLocalReads();
+  await served.pass(1000);
+  expect(countOthers()).toBe(2);
 });
 
 test('rejects invalid and excessive requests with a reason', async () => {

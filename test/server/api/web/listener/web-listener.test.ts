@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { escapeHtml } from '../../../../../src/server/api/web/listener/plain-page.ts';
 import { basic, openWeb } from '../../listeners/support/web.ts';
+import { noQuorum } from '../../rpc/support/fake-node.ts';
 
 test('the plain page shows the title, names, cluster, node, members and revision', async () => {
   const { served, at } = await openWeb();
@@ -22,6 +23,13 @@ test('the plain page shows the title, names, cluster, node, members and revision
   expect(file).toContain('<td>1</td><td class="n">2 bytes</td>');
   // As in doozerd, a missing directory also has a page.
   expect(await (await fetch(`${at}/none/?plain`)).text()).toContain('No entries.');
+});
+
+test('pages with data fail until the node allows local reads', async () => {
+  const { served, at } = await openWeb();
+  served.node.localReadError = noQuorum;
+  for (const path of ['/?plain', '/$file?path=/a'])
+    expect((await fetch(`${at}${path}`)).status, path).toBe(503);
 });
 
 test('the plain page has no external resources or scripts', async () => {
