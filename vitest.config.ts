@@ -20,7 +20,6 @@ const slowTests = [
   'cli/{process/hold-descendants,undo/interleaving}',
   'released/{backup-versions,mixed-store}',
   'sim/{disk-rot,old-copies,total-loss}',
-  'recipes/outage',
   'architecture/imports',
 ].map((name) => `test/${name}.test.ts`);
 const omittedTests = [

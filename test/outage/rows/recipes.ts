@@ -1,0 +1,128 @@
+// The programs in docs/guides/recipes. A row's name starts with its recipe.
+import { expect } from 'vitest';
+import { put, when } from '../../../src/client/index.ts';
+import { eventually } from '../../support/until.ts';
+import { lastingLeaseMs } from '../real-cluster.ts';
+import { checkEffect, checkRead } from '../rules.ts';
+import type { Outage } from '../table.ts';
+import { followRow, type Rows, type Tools, untilEnded, untilNotQuiet } from './kinds.ts';
+import { followOutput, hasFailed, type Program, startAround, startScript } from './programs.ts';
+
+const startRecipe = (tools: Tools, name: string, ...args: string[]) =>
+  startScript(tools, `docs/guides/recipes/${name}.mjs`, ...args);
+
+/** Rule 4. A recipe that was working must also survive the outage, as its first lines promise. */
+async function untilResumed(
+  { column }: Outage,
+  program: Program,
+  hasResumed: () => boolean | Promise<boolean>,
+): Promise<boolean> {
+  const status = await untilNotQuiet(async () =>
+    (await hasResumed()) ? 'resumed' : hasFailed(program) ? 'failed' : 'quiet',
+  );
+  if (status === 'failed' && column.moment === 'during' && column.retains === 'all')
+    throw new Error(`it failed, although it is meant to survive an outage: ${program.getErrors()}`);
+  return status === 'resumed';
+}
+
+const countFiles = ({ cluster }: Tools, glob: string) =>
+  cluster.use(async (client) => (await client.walk(glob).toArray()).length);
+
+export const recipeRows: Rows = {
+  config: followRow({
+    write: (client, mark) => client.set('/config/shop/currency', JSON.stringify(mark)),
+    sees: 'the latest value',
+    mustResume: true,
+    start: (tools, { column }) => {
+      const config = startRecipe(tools, 'config');
+      const usedDefault = () => config.getOutput().includes('"discount":0}');
+      return {
+        ...followOutput(config),
+        check: () => checkRead(column, usedDefault() ? 'missing' : 'found'),
+      };
+    },
+  }),
+
+  flags: async (tools, outage) => {
+    const start = () => startRecipe(tools, 'flags');
+    const flags = await startAround(outage, start, ({ getOutput }) => getOutput() !== '');
+    const isOff = () => flags.getOutput().endsWith('off\n');
+    checkRead(outage.column, flags.getOutput().includes('off') ? 'missing' : 'found');
+    await tools.cluster.use((client) => client.set('/flags/new-cart', '0'));
+    await untilResumed(outage, flags, isOff);
+  },
+
+  cron: async (tools, outage) => {
+    const { cluster } = tools;
+    const holder = await cluster.use(async (client) => {
+      const { id: lease } = await client.grant(lastingLeaseMs, { keep: false });
+      return (await client.createNumbered('/locks/clean-up/', '', { lease })).path;
+    });
+    const isWaiting = async () => (await countFiles(tools, '/locks/clean-up/*')) > 1;
+    const cron = await startAround(outage, () => startRecipe(tools, 'cron'), isWaiting);
+    await cluster.use((client) => client.delete(holder));
+    const isDone = await untilResumed(outage, cron, () => cron.status === 0);
+    if (!isDone && outage.column.retains === 'all') throw new Error(cron.getErrors());
+    if (isDone) checkEffect(outage.column, 'done', (await countFiles(tools, '/done/clean-up')) > 0);
+  },
+
+  leader: async (tools, outage) => {
+    const listCandidates = () =>
+      tools.cluster.use((client) => client.walk('/leader/report/*').toArray());
+    const start = (name: string) => () => startRecipe(tools, 'leader', name);
+    const other = outage.column.moment === 'during' ? start('two')() : null;
+    const isWorking = async () =>
+      (await listCandidates()).length >= (other?.status === null ? 2 : 1);
+    const leader = await startAround(outage, start('one'), isWorking);
+    await tools.cluster.use((client) => client.delete('/report'));
+    await untilResumed(outage, leader, async () => {
+      const names = (await listCandidates()).map((file) => file.text());
+      const isOtherQuiet = other !== null && !hasFailed(other) && !names.includes('two');
+      return names.includes('one') && !isOtherQuiet && (await countFiles(tools, '/report')) > 0;
+    });
+  },
+
+  limit: async (tools, outage) => {
+    let limit = null as unknown as Program;
+    await outage.around(() => (limit = startRecipe(tools, 'limit')));
+    await untilEnded(limit.ended);
+    if (!hasFailed(limit))
+      checkEffect(outage.column, 'done', (await countFiles(tools, '/rate/**')) > 0);
+  },
+
+  queue: async (tools, outage) => {
+    const { cluster } = tools;
+    const jobs = Array.from({ length: 20 }, (_, i) => `job-${i}`);
+    // The receipt prevents a retry from adding the jobs again.
+    const addJobs = (texts: string[], receipt = `${tools.directory}/${texts[0]}`) =>
+      cluster.use((client) =>
+        client.transact({
+          compares: [when.absent(receipt)],
+          ifTrue: [put(receipt, ''), ...texts.map((text) => put(`/jobs/todo/${text}`, text))],
+        }),
+      );
+    let adder = null as unknown as Program;
+    void outage.entered.then(() => (adder = startRecipe(tools, 'queue', 'add', 'added')));
+    await addJobs(['first']);
+    // The worker is busy when the outage starts.
+    const around: Outage['around'] = (call) =>
+      outage.around(async () => (await Promise.all([call(), addJobs(jobs)]))[0]);
+    const start = () => startRecipe(tools, 'queue', 'work');
+    const isWorking = ({ getOutput }: Program) => getOutput() !== '';
+    const worker = await startAround({ ...outage, around }, start, isWorking);
+    await addJobs(jobs);
+    await untilEnded(adder.ended);
+    await addJobs(['last']);
+    const isIdle = async () => (await countFiles(tools, '/jobs/**')) === 0;
+    if (!(await untilResumed(outage, worker, isIdle)) || outage.column.retains !== 'all') return;
+    const expected = [...jobs, 'last', ...(hasFailed(adder) ? [] : ['added'])];
+    await eventually(() => {
+      const done = worker.getOutput().split('\n');
+      for (const job of expected)
+        expect(
+          done.filter((line) => line === `does ${job}`),
+          job,
+        ).toHaveLength(1);
+    });
+  },
+};
