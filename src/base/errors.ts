@@ -81,7 +81,8 @@ export class ClusterError extends Error {
   declare readonly leaderAddress?: string;
   /**
    * For ERR_TIMEOUT of a wait for a lock, permit or leadership: `true` if the cluster is working and
-   * another client is ahead in the queue, and `false` if the cluster did not confirm that in time.
+   * another client is ahead in the queue, and `false` if the cluster does not respond. It is absent if
+   * the timeout was too short to join the queue.
    */
   declare readonly isHeld?: boolean;
   readonly #effect: Effect;

@@ -23,7 +23,6 @@ import { Namespace } from './namespace.ts';
 import { type ListReachable, resolveInstanceAddress } from './services/instance-address.ts';
 import {
   ActiveRegistration,
-  type InstanceAtPort,
   type InstanceOptions,
   type Registration,
   validateInstance,
@@ -187,28 +186,21 @@ export class Client extends Namespace {
 
   /**
    * Registers an instance of a service, and keeps it registered until the registration or the
-   * client is closed. Resolves once the cluster has stored it. A `port` alone or a wildcard address
+   * client is closed. Resolves once the cluster has stored it. A wildcard address
    * stands for this machine's external address, so you can pass the result of `server.address()`.
    *
    * @throws ERR_ACCESS_DENIED without permission to write /service/NAME; ERR_CANCELLED.
    */
-  register(service: string, instance: InstanceAtPort, options?: WaitOptions): Promise<Registration>;
-  // This overload is last, so that it is the one that `Parameters` uses.
-  register(
-    service: string,
-    instance: InstanceOptions,
-    options?: WaitOptions,
-  ): Promise<Registration>;
   async register(
     service: string,
-    instance: InstanceOptions | InstanceAtPort,
+    instance: InstanceOptions,
     options: WaitOptions = {},
   ): Promise<Registration> {
     const captured = captureOptions(options, callRules);
     const listReachable = this.#listReachable;
     const address = resolveInstanceAddress(instance, listReachable);
     checkOptionNames(instance, instanceRules);
-    const checked = validateInstance(service, { ...instance, address });
+    const checked = validateInstance(service, instance, address);
     const { keepAlives, leases } = this.#components;
     const deps = { ...this.#requests.deps, keepAlives, leases, listReachable };
     const registered = new ActiveRegistration(this, deps, service, checked);
@@ -331,6 +323,6 @@ export class Client extends Namespace {
 function captureCloseOptions(given: unknown): CloseOptions {
   if (!isRecord(given)) return {};
   if ('drain' in given) return captureOptions<CloseOptions, keyof CloseOptions>(given, closeRules);
-  checkOptionNames(given, { names: ['drain'] });
+  checkOptionNames(given, { names: ['drain'], mayBeOtherObject: true });
   return {};
 }

@@ -69,12 +69,13 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const keepAlives = new ClientKeepAlives(common, timeoutMs);
   const sessions = new SessionManager(common, { sessionLengthMs: lengthMs, timeoutMs }, keepAlives);
   const requests = new Requests({ ...common, requestNumbering: sessions }, timeoutMs, diagnostics);
+  const cleanups = new Cleanups(common);
   const rollbackCheck = new RollbackCheck(requests, ({ message }) => {
+    cleanups.cancelAll();
     keepAlives.dropAll();
     warnEachTime(message);
   });
   connectionEvents.getListeners('connected').add(rollbackCheck.onConnected);
-  const cleanups = new Cleanups(common);
   const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);
   let { warn } = deps;

@@ -11,6 +11,7 @@ import {
   callRules,
   campaignRules,
   captureOptions,
+  configRules,
   countRules,
   createRules,
   deleteTreeRules,
@@ -34,6 +35,14 @@ import {
 } from './arguments/write-arguments.ts';
 import { bindMethods } from './bind-methods.ts';
 import type { ClientComponents } from './components.ts';
+import { type Config, type ConfigOptions, openConfig } from './config/config.ts';
+import {
+  isSchema,
+  type JsonOptions,
+  type Schema,
+  separateSchema,
+  validateJson,
+} from './config/schema.ts';
 import { type Event, FileContent, WalkedFile } from './data/bodies.ts';
 import { cancellableIterator } from './data/cancellable-iterator.ts';
 import { type FollowedFiles, followFiles } from './data/follow.ts';
@@ -174,15 +183,21 @@ export class Namespace {
   }
 
   /**
-   * Returns the parsed JSON value of the file at `path`, or `undefined` if it does not exist.
+   * Returns the parsed JSON value of the file at `path`, or `undefined` if it does not exist. A
+   * schema validates the value and gives it its type.
    *
-   * @throws The same errors as `get`; `SyntaxError` if the body is not valid JSON.
+   * @throws The same errors as `get`; `SyntaxError` if the body is not valid JSON; `InvalidValueError`.
    */
   async getJson<Value = unknown>(
     path: string,
-    options: ReadOptions = {},
+    schemaOrOptions: JsonOptions<Value> = {},
+    optionsAfterSchema?: ReadOptions,
   ): Promise<Value | undefined> {
-    return (await this.get(path, options))?.json<Value>();
+    const { options, schema } = separateSchema(schemaOrOptions, optionsAfterSchema);
+    const file = await this.get(path, options);
+    return file === null || schema === null
+      ? file?.json<Value>()
+      : validateJson(schema, path, file.json());
   }
 
   /**
@@ -794,9 +809,21 @@ export class Namespace {
   }
 
   /**
+   * Like `watch`, but yields the matching events of each transaction or other atomic write together.
+   * A node of 0.5.0 or earlier reports each event separately.
+   */
+  watchTransactions(
+    glob: string,
+    options: WatchOptions = {},
+  ): AsyncIterableIterator<readonly Event[], undefined> {
+    const action = `Cannot watch ${checkString(glob, 'glob')}`;
+    return this.#watches.startGrouped(action, glob, captureOptions(options, watchRules));
+  }
+
+  /**
    * Yields a map of the files that match `glob`, first with their current state and again after
-   * every change. The same `Map` is updated in place, and its `changes` lists the differences. If missed changes have been compacted, the
-   * files are read again.
+   * every write or transaction that changes them. The same `Map` is updated in place, and its
+   * `changes` lists the differences. If missed changes have been compacted, the files are read again.
    *
    * Ends when you leave the loop or abort the signal.
    *
@@ -809,6 +836,35 @@ export class Namespace {
     checkString(glob, 'glob');
     return cancellableIterator(captureOptions(options, loopRules), (bounds) =>
       followFiles(this, glob, bounds, this.#lockQueueClient.waitForOutageEnd),
+    );
+  }
+
+  /**
+   * Reads the files below `directory` as an object, validates it with `schema`, and keeps it current.
+   * A subdirectory is a nested object or a list. A file is a string if the schema accepts that, and
+   * otherwise a number, a boolean or JSON. Waits for the cluster, unless you pass a timeout.
+   *
+   * @example
+   * const config = await client.config('/config/shop', z.object({ port: z.number() }));
+   * server.listen(config.value.port);
+   *
+   * @throws InvalidValueError if the first value is invalid; ERR_ACCESS_DENIED.
+   */
+  async config<Value>(
+    directory: string,
+    schema: Schema<Value>,
+    options: ConfigOptions = {},
+  ): Promise<Config<Value>> {
+    const captured = captureOptions(options, configRules);
+    const action = `Cannot read the configuration ${checkString(directory, 'directory')}`;
+    if (/[*?]/.test(directory)) throw new TypeError(`${action}: pass a directory, not a glob`);
+    if (!isSchema(schema))
+      throw new TypeError(
+        `${action}: pass a Standard Schema, such as z.object({ port: z.number() })`,
+      );
+    if (captured.onError !== undefined) checkFunction(captured.onError, 'onError option');
+    return this.#withTimeout(action, captured, (bounds) =>
+      openConfig(this, { path: directory, schema }, captured, bounds),
     );
   }
 

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { put } from '../../src/client/index.ts';
 import { until } from '../support/until.ts';
 import { useRealNode } from './real-node.ts';
 
@@ -46,6 +47,20 @@ it('runs once for a burst, and again for a change during that run', async () => 
 });
 
 it.each([
+  ['/each', '', ['/each/a', '/each/b', '/each/c']],
+  ['/once', '--per-transaction', ['/once/b', '/once/c']],
+])('runs for a transaction and a write in %s with "%s"', async (directory, flag, paths) => {
+  const { started, stopDuring } = startWatch(`${directory} ${flag}`.trim());
+  await started(0);
+  const ifTrue = ['/a', '/b', '-sibling'].map((name) => put(directory + name, ''));
+  await client().transact({ ifTrue });
+  await client().set(`${directory}/c`, '');
+  for (const i of paths.keys()) (await started(i)).end(0);
+  expect((await stopDuring(paths.length)).slice(1)).toEqual(paths.map((path) => `set ${path}`));
+});
+
+it.each([
+  ['watch /a --per-transaction', '--per-transaction needs a program'],
   ['watch /a --initial', '--initial needs a program'],
   ['watch /a --debounce 1s', '--debounce needs a program'],
   ['watch /a --debounce 1d -- reload', '"1d" for --debounce: expected a duration from 1 ms to 1 h'],

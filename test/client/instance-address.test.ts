@@ -33,12 +33,18 @@ test.each([
 test.each([
   [{}, /needs a "port", or an "address"/],
   [null, /needs a "port", or an "address"/],
+  [{ host: '10.0.0.9', port: 80 }, /did you mean "address"/],
   [{ port: 0 }, /not 0; pass server.address\(\) once the server is listening/],
   [{ port: 70_000 }, /from 1 to 65535, not 70000/],
   [{ address: '0.0.0.0' }, /"0.0.0.0" is not a valid instance address/],
   [{ address: 'localhost', port: 80 }, /"localhost" is not a valid instance address/],
 ])('rejects %j', async (instance, message) => {
   await expect(registerOn(['10.0.0.5'], instance)).rejects.toThrow(message);
+});
+
+test('takes options from getters', async () => {
+  const instance = Object.create({ address: '0.0.0.0:1', id: 'mine' });
+  expect((await registerOn(['10.0.0.5'], instance)).registration.id).toBe('mine');
 });
 
 test('move resolves a wildcard too', async () => {

@@ -57,6 +57,9 @@ describe('any other option mistake', () => {
     [(c) => c.set('/a', '', signal), 'did you mean { signal }?'],
     [(c) => c.create('/q/', '', { leaseId: 1 }), 'did you mean "lease"?'],
     [(c) => c.create('/q/', '', { id: 1, leftMs: () => 1 }), 'did you mean { lease }?'],
+    [(c) => c.get('/a', { colour: 'red', size: undefined }), 'the options are revision, local'],
+    [(c) => c.getJson('/a', { schema: {} }), 'no option "schema"'],
+    [(c) => c.count('/a', 1, { lease: 1 }), 'no option "lease"'],
     [(c) => c.count('/a', 1, { ttl: 1 }), 'cannot be given a lease'],
     [(c) => c.get('/a', { rev: 1 }), 'did you mean "revision"?'],
     [(c) => c.get('/a', 1), 'not a number'],
@@ -96,7 +99,7 @@ describe('any other option mistake', () => {
 describe('a harmless extra argument or property', () => {
   const settings = { name: 'app', port: 80, locale: 'de', locals: {}, retries: 3, release: '1.0' };
 
-  it('is ignored in shared options or application settings', async () => {
+  it('only causes warnings in shared options or application settings', async () => {
     const { client } = begin();
     const lease = await client.grant(5000, settings);
     const shared = { ...settings, signal, timeoutMs: 1000, timeout: 5, lease, ttl: undefined };
@@ -111,7 +114,9 @@ describe('a harmless extra argument or property', () => {
       service: 'a',
     });
     expect(await client.get('/a', false)).not.toBeNull();
-    expect(warnings).toEqual([]);
+    expect(warnings).toContainEqual(
+      expect.stringMatching(/^There is no option "retries", so it is ignored/),
+    );
   });
 
   it('is ignored by a method that has no such option', async () => {

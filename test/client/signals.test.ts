@@ -33,6 +33,10 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   walk: (client, bounds) => client.walk('/**', bounds).next(),
   wait: (client, bounds) => client.wait('/a', 1, bounds),
   watch: (client, bounds) => client.watch('/a', { from: 1, ...bounds }).next(),
+  watchTransactions: (client, bounds) =>
+    client.watchTransactions('/a', { from: 1, ...bounds }).next(),
+  config: (client, bounds) =>
+    client.config('/a', { '~standard': { validate: () => ({}) } }, bounds),
   follow: (client, bounds) => client.follow('/a', bounds).next(),
   service: (client, bounds) => client.service('a', bounds),
   register: (client, bounds) => client.register('a', { address: '10.0.0.5:80' }, bounds),
@@ -112,7 +116,7 @@ const numbered = [
 
 /** The expected outcome of an abort. A stream ends without an error. */
 const expectedOutcome = (name: string): unknown =>
-  ['watch', 'follow', 'observe', 'lead'].includes(name)
+  ['watch', 'watchTransactions', 'follow', 'observe', 'lead'].includes(name)
     ? { done: true }
     : {
         ...{ code: 'ERR_CANCELLED', cause: abortReason },

@@ -39,8 +39,8 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
 
   expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
 
-  writeFileSync(join(clone, 'greeter.ts'), program);
-  const startGreeter = (log: string) => run(`node --import tsx greeter.ts >${log} 2>&1 & echo $!`);
+  writeFileSync(join(clone, 'greeter.mts'), program);
+  const startGreeter = (log: string) => run(`node --import tsx greeter.mts >${log} 2>&1 & echo $!`);
   const holder = Number(await startGreeter('first.log'));
   await eventually('cat first.log').toContain(`hello from process ${holder}`);
   const waiter = Number(await startGreeter('second.log'));

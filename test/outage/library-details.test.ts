@@ -26,6 +26,9 @@ scenario('a timeout of withLock tells a holder from an outage', async (cluster, 
   expect(held.message).toMatch(/1000 ms; another client holds it$/);
   expect(JSON.parse(JSON.stringify(held)).isHeld).toBe(true);
 
+  const hasty = await errorOf(connect().lock('/free', { timeoutMs: 1 }));
+  expect([hasty.code, hasty.isHeld]).toEqual(['ERR_TIMEOUT', undefined]);
+
   // The waiter has seen the holder, and its node stays up.
   const pinned = connect({ addresses: ['a:1'], onlyThese: true });
   const interrupted = errorOf(pinned.lock('/lock', { timeoutMs: 1000 }));
@@ -162,3 +165,47 @@ scenario('a client notices that all data directories were reverted', async (clus
   const [instance] = await client.walk('/service/web/*').toArray();
   expect(instance.revision).toBeLessThan(lock.token);
 });
+
+scenario(
+  'releasing a lock from before a revert spares its next holder',
+  async (cluster, connect) => {
+    collectWarnings();
+    const [first, second] = [connect(), connect()];
+    await Promise.all([first.nop(), second.nop()]);
+    await cluster.sleep(1000);
+    cluster.saveEarlierState();
+    for (let i = 0; i < 30; i++) await first.nop();
+    const old = await first.lock('/lock', { lengthMs: 20_000 });
+    await cluster.sleep(200);
+    await cluster.kill(0, 1, 2);
+    await cluster.revert();
+    await cluster.untilServing();
+    await cluster.sleep(1500);
+    expect(old.isLost).toBe(true);
+
+    let lease = await second.grant(20_000);
+    while (lease.id < old.lease.id) lease = await second.grant(20_000);
+    expect(lease.id).toBe(old.lease.id);
+    await old.release();
+    await old.lease.release();
+    expect(await second.renew(lease)).toBeGreaterThan(0);
+  },
+);
+
+scenario(
+  'a background client keeps dialling after a permanent refusal',
+  async (cluster, connect) => {
+    const client = connect({ background: true });
+    await client.open();
+    await cluster.sleep(1000);
+    cluster.saveEarlierState();
+    await cluster.kill(0, 1, 2);
+    await cluster.bootstrapAgain();
+    await cluster.sleep(10_000);
+    expect(await errorOf(client.open())).toMatchObject({ code: 'ERR_WRONG_CLUSTER' });
+    await cluster.kill(0, 1, 2);
+    await cluster.revert();
+    await cluster.sleep(20_000);
+    expect(client.isConnected).toBe(true);
+  },
+);

@@ -15,7 +15,15 @@ const rows = { ...requestRows, ...lockRows, ...longLivedRows };
 
 /** These send nothing, and do not depend on the cluster. */
 const offlineCalls = [
-  ...['ClusterError', 'errorCodes', 'parseUri', 'encodeName', 'decodeName', 'oldestRevision'],
+  ...[
+    'ClusterError',
+    'InvalidValueError',
+    'errorCodes',
+    'parseUri',
+    'encodeName',
+    'decodeName',
+    'oldestRevision',
+  ],
   ...['ClusterError.toJSON', 'Admin.beginChange', 'Admin.getChangeId', 'Lease.leftMs'],
 ];
 

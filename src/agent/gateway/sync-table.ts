@@ -50,7 +50,9 @@ async function watchTable(
     epoch: lineage === null ? '' : formatEpoch(lineage),
   });
   const feed = async (glob: string, apply: (change: ListingOrEvent) => void): Promise<void> => {
-    for await (const change of streamChanges(client, glob, { signal })) apply(change);
+    for await (const changes of streamChanges(client, glob, { signal })) {
+      for (const change of changes) apply(change);
+    }
   };
   const all = [
     feed('/service/**', (change) => table.applyServices(change)),

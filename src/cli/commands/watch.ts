@@ -39,6 +39,11 @@ export const watch: Subcommand = {
       description: 'also run the program once at the start',
     },
     {
+      name: 'per-transaction',
+      valuePlaceholder: null,
+      description: 'run the program once for a transaction or import, with its last change',
+    },
+    {
       name: 'debounce',
       valuePlaceholder: 'duration',
       description:
@@ -58,7 +63,8 @@ With a program, runs it once for each later change instead of printing a record:
 a run has failed. A signal is passed to the running program and ends the watch, and a second signal kills the program.
 The path of a directory then stands for all files below it.
 
-With --debounce, the program runs only for the last change of a burst. While changes continue, it runs after every ${burstDelaysMax}
+With --per-transaction, the program runs only for the last change of each transaction or import. With --debounce, it
+runs only for the last change of a burst, which never ends within a transaction. While changes continue, it runs after every ${burstDelaysMax}
 times the duration. Changes during a run, including that of --initial, cause a later run.
 
 The program's environment contains:
@@ -81,7 +87,7 @@ ${globAndRecordHelp}`,
       throw new CliError(line, status.usage);
     }
     const hasProgram = program.length > 0;
-    const { debounceMs, isInitial } = parseProgramFlags(flags, hasProgram);
+    const { debounceMs, isInitial, isPerTransaction } = parseProgramFlags(flags, hasProgram);
     const isPrefix = isFlagOn(flags, 'prefix');
     const glob = isPrefix ? `${parsePrefixArgument(given)}**` : given;
     warnIfRelative({ printNotice }, glob);
@@ -106,7 +112,7 @@ ${globAndRecordHelp}`,
           const exit = await runForChange(context, program, initial);
           if (exit !== null) return exit;
         }
-        const changes = watchFiles(client, glob, { from, signal });
+        const changes = watchFiles(client, glob, { from, signal }, isPerTransaction);
         for await (const event of debounceMs === null
           ? changes
           : lastOfEachBurst(changes, debounceMs)) {
@@ -130,14 +136,24 @@ ${globAndRecordHelp}`,
 function parseProgramFlags(
   flags: CommandContext['flags'],
   hasProgram: boolean,
-): { readonly debounceMs: number | null; readonly isInitial: boolean } {
+): {
+  readonly debounceMs: number | null;
+  readonly isInitial: boolean;
+  readonly isPerTransaction: boolean;
+} {
   const isInitial = isFlagOn(flags, 'initial');
-  const text = lastGiven(flags, 'debounce');
-  if (!hasProgram && (isInitial || text !== null)) {
-    const line = `doozer: --${isInitial ? 'initial' : 'debounce'} needs a program: doozer watch GLOB -- PROGRAM`;
+  const isDebounced = lastGiven(flags, 'debounce') !== null;
+  const isPerTransaction = isDebounced || isFlagOn(flags, 'per-transaction');
+  if (!hasProgram && (isInitial || isPerTransaction)) {
+    const name = isInitial ? 'initial' : isDebounced ? 'debounce' : 'per-transaction';
+    const line = `doozer: --${name} needs a program: doozer watch GLOB -- PROGRAM`;
     throw new CliError(line, status.usage);
   }
-  return { debounceMs: getDurationFlag(flags, 'debounce', debounceRule), isInitial };
+  return {
+    debounceMs: getDurationFlag(flags, 'debounce', debounceRule),
+    isInitial,
+    isPerTransaction,
+  };
 }
 
 /**
@@ -148,12 +164,14 @@ async function* watchFiles(
   client: Client,
   glob: string,
   options: { readonly from: number; readonly signal: AbortSignal },
+  isPerTransaction: boolean,
 ): AsyncGenerator<Event> {
   const isPath = parsePath(glob.replace(/(?<=[^/])\/$/, '')) !== null;
   const directory = glob.replace(/\/?$/, '/');
-  for await (const event of client.watch(isPath ? `${glob}**` : glob, options)) {
-    const isSibling = isPath && event.path !== glob && !event.path.startsWith(directory);
-    if (event.kind !== 'nop' && !isSibling) yield event;
+  const isChange = ({ kind, path }: Event): boolean =>
+    kind !== 'nop' && (!isPath || path === glob || path.startsWith(directory));
+  for await (const events of client.watchTransactions(isPath ? `${glob}**` : glob, options)) {
+    yield* events.filter(isChange).slice(isPerTransaction ? -1 : 0);
   }
 }
 

@@ -15,9 +15,12 @@ export function nameProcess(name: 'doozer' | 'doozerd' | 'etcd'): void {
 
 /**
  * Masks the `sk=` values in any URIs in `text`. Use it for everything that a user or another
- * process can see.
+ * process can see. The placeholder in advice stays.
  */
-export const maskSecrets = (text: string): string => text.replaceAll(/(sk=)[^&;\s"']+/gi, '$1***');
+export const maskSecrets = (text: string): string =>
+  text.replaceAll(/(sk=)[^&;\s"']+/gi, (all, key: string) =>
+    all === 'sk=SECRET' ? all : `${key}***`,
+  );
 
 /** An assignment that mentions a secret, or whose value is a URL with a password. */
 const secretAssignment = /secret|token|pass|pwd|key|credential|auth|:\/\/[^@]*@/i;

@@ -83,9 +83,22 @@ async function followDirectories(
   const directories: (EnvDirectory | null)[] = paths.map(() => null);
   let timer: NodeJS.Timeout | undefined;
   let burstAtMs: number | null = null;
+  let flushCount = 0;
   const flush = (): void => {
     burstAtMs = null;
-    publish(directories.filter((one) => one !== null));
+    if (paths.length === 1) return publish(directories.filter((one) => one !== null));
+    // A transaction reaches the watches of its directories one after the other.
+    const own = ++flushCount;
+    const isLatest = (): boolean => own === flushCount && !signal.aborted;
+    readAtOneRevision(client, paths, signal).then(
+      (read) => isLatest() && publish(read),
+      () => {
+        // The watches and the caller report the reason.
+        if (!isLatest()) return;
+        clearTimeout(timer);
+        timer = setTimeout(flush, limits.runEnvQuietMs);
+      },
+    );
   };
   const follow = async (path: string, index: number): Promise<void> => {
     for await (const files of client.follow(`${path}/**`, { signal })) {
@@ -105,6 +118,20 @@ async function followDirectories(
     failed.abort();
     clearTimeout(timer);
   }
+}
+
+async function readAtOneRevision(
+  client: Client,
+  paths: readonly string[],
+  signal: AbortSignal,
+): Promise<EnvDirectory[]> {
+  const options = { revision: await client.revision({ signal }), signal };
+  return Promise.all(
+    paths.map(async (path) => {
+      const files = await client.walk(`${path}/**`, options).toArray();
+      return { path, files: new Map(files.map((file) => [file.path, file])) };
+    }),
+  );
 }
 
 /**

@@ -10,7 +10,9 @@ export type OptionRules<Name extends string = string> = {
   readonly isStrict?: true;
   /** The method has no default timeout, so a number in place of the options must not be ignored. */
   readonly waitsForever?: true;
-  /** Common property names that only resemble an option. */
+  /** Reports only the properties that resemble an option. */
+  readonly mayBeOtherObject?: true;
+  /** Common property names that only resemble an option, and so are never rejected. */
   readonly unrelatedNames?: readonly string[];
   /** Returns advice if the property is a condition that the method cannot apply. It is rejected. */
   readonly explainRejected?: (name: string, value: unknown) => string | undefined;
@@ -67,7 +69,7 @@ export function captureOptions<Options extends object, Name extends string>(
 }
 
 /**
- * Warns about each unknown property of `given` that was probably meant as an option.
+ * Warns about each unknown property of `given`.
  *
  * @throws TypeError if a condition, a credential or TLS would be dropped.
  */
@@ -77,7 +79,8 @@ export function checkOptionNames(given: object, rules: OptionRules): void {
     if (names.includes(name)) continue;
     const mistake = rules.isStrict
       ? { advice: optionHint(name, names), isFatal: true }
-      : findMistake(name, given as Properties, rules);
+      : (findMistake(name, given as Properties, rules) ??
+        findUnknown(name, given as Properties, rules));
     if (mistake === null) continue;
     const problem = `There is no option "${truncateForMessage(name)}"`;
     if (mistake.isFatal) throw new TypeError(`${problem}; ${mistake.advice}`);
@@ -85,7 +88,7 @@ export function checkOptionNames(given: object, rules: OptionRules): void {
   }
 }
 
-/** Returns `null` if the property `name` is harmless. */
+/** Returns `null` if there is no specific advice for the property `name`. */
 function findMistake(
   name: string,
   given: Properties,
@@ -111,6 +114,22 @@ function findMistake(
   const rejection = explainRejected?.(name, value);
   const advice = rejection ?? explainIgnored?.(name, value);
   return advice === undefined ? null : { advice, isFatal: rejection !== undefined };
+}
+
+/** Returns `null` if the property has no value, or `given` is not meant as options, as when a method is a callback. */
+function findUnknown(
+  name: string,
+  given: Properties,
+  { mayBeOtherObject, names }: OptionRules,
+): { readonly advice: string; readonly isFatal: false } | null {
+  const isPlain = Object.getPrototypeOf(Object.getPrototypeOf(given) ?? given) === null;
+  const isResult =
+    'leftMs' in given ||
+    ['revision', 'at'].some((key) => key in given && isFieldOfResult(key, given));
+  // A transaction's own check explains these.
+  if (names.includes('compares') && callOptionNames.some((known) => known === name)) return null;
+  if (mayBeOtherObject || !isPlain || isResult || (given[name] ?? null) === null) return null;
+  return { advice: `the options are ${names.join(', ')}`, isFatal: false };
 }
 
 /** The `revision` of a file, an event or another result describes it, and is not a request for that revision. */
@@ -292,9 +311,26 @@ export const keysRules = {
 
 export const serviceRules = { names: ['tag', ...callOptionNames] } as const satisfies OptionRules;
 
+export const configRules = {
+  names: ['onError', ...callOptionNames],
+  waitsForever: true,
+} as const satisfies OptionRules;
+
 export const instanceRules = {
-  names: ['address', 'id', 'ports', 'tags', 'version', 'meta', 'state', 'reason', 'lengthMs'],
-  unrelatedNames: ['port', 'stage', 'stats'],
+  names: [
+    'address',
+    'port',
+    'family',
+    'id',
+    'ports',
+    'tags',
+    'version',
+    'meta',
+    'state',
+    'reason',
+    'lengthMs',
+  ],
+  unrelatedNames: ['stage', 'stats'],
 } as const satisfies OptionRules;
 
 export const disconnectRules = {

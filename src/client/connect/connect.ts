@@ -83,7 +83,8 @@ async function connectWith(options: ConnectOptions): Promise<Client> {
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
   const { clientOptions, tls } = await resolveOptions(options, leftMs);
   const dial = webSocketDial(tls);
-  if (clientOptions.background) return createClient(clientOptions, dial);
+  if (clientOptions.background && signal?.aborted !== true)
+    return createClient(clientOptions, dial);
   return openClient(clientOptions, dial, leftMs(), signal);
 }
 

@@ -67,7 +67,11 @@ function captureConnectOptions(given: ConnectOptions): ConnectOptions {
   // So treat `tls: false` as unset for this check.
   const tls = given.tls || (typeof uri === 'string' && uri.startsWith('doozers:')) || undefined;
   checkOptionNames({ ...given, uri, addresses, tls }, { names, unrelatedNames });
-  const options = captureOptions(given, { names, unrelatedNames: Object.keys(given) });
+  const options = captureOptions(given, {
+    names,
+    unrelatedNames: Object.keys(given),
+    mayBeOtherObject: true,
+  });
   return { ...options, ...(options.lineage && { lineage: { ...options.lineage } }) };
 }
 

@@ -7,6 +7,7 @@ export type ChangesClient = {
   rev(options: EventOptions): Promise<number>;
   walk(glob: string, options: ListOptions): Listing<WalkedFile>;
   watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
+  watchTransactions(glob: string, options: WatchOptions): AsyncIterable<readonly Event[]>;
 };
 
 /** Delays the retry after a temporary error, for a client whose requests may fail at once. */
@@ -18,12 +19,15 @@ export type KnownFile = WalkedFile | Event;
 /** Either all matching files, or one change to them. */
 export type ListingOrEvent = { readonly kind: 'all'; readonly files: readonly KnownFile[] } | Event;
 
+/** The changes that lead from one state of the cluster to the next. */
+export type AtomicChanges = readonly ListingOrEvent[];
+
 /** A long listing fetches the events that it has missed after this many files, or bytes of values. */
 const catchUpFiles = 5000;
 const catchUpBytes = 4 * 1024 * 1024;
 
 /**
- * Yields the files that match `glob`, then every change to them. If missed changes have been
+ * Yields the files that match `glob`, then the changes of each transaction. If missed changes have been
  * compacted, yields all files again. Ends only when the signal is aborted or on a permanent error.
  */
 export async function* streamChanges(
@@ -31,15 +35,15 @@ export async function* streamChanges(
   glob: string,
   options: EventOptions,
   beforeRetry?: BeforeRetry,
-): AsyncGenerator<ListingOrEvent, undefined> {
+): AsyncGenerator<AtomicChanges, undefined> {
   const isAborted = (): boolean => options.signal?.aborted === true;
   while (!isAborted()) {
     try {
       const scan = new ConsistentScan(client, glob, options);
       const files = await scan.readAll(beforeRetry);
       if (isAborted()) return;
-      yield { kind: 'all', files };
-      yield* client.watch(glob, { ...options, from: scan.revision + 1 });
+      yield [{ kind: 'all', files }];
+      yield* client.watchTransactions(glob, { ...options, from: scan.revision + 1 });
     } catch (error) {
       if (!isAborted() && !isRetryable(error)) throw error;
     }

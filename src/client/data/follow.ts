@@ -1,4 +1,4 @@
-import { ClusterError, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, sameBytes, truncateForMessage } from '../../base/index.ts';
 import type { Added } from '../added.ts';
 import type { EventOptions, FileStat, ReadOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
@@ -42,17 +42,16 @@ export async function* followFiles(
   let latest: readonly FileChange[] = [];
   const result = Object.defineProperty(files, 'changes', { get: () => latest });
   try {
-    for await (const change of streamChanges(client, glob, options, beforeRetry)) {
-      if (change.kind === 'all') latest = replaceAll(files, change.files);
-      else {
-        const { path } = change;
-        const previous = files.get(path) ?? null;
-        const file = change.kind === 'set' ? change : null;
-        if (file !== null) files.set(path, file);
-        else if (!files.delete(path)) continue;
-        latest = [{ path, file, previous }];
+    for await (const changes of streamChanges(client, glob, options, beforeRetry)) {
+      const [first] = changes;
+      if (first?.kind === 'all') {
+        latest = replaceAll(files, first.files);
+        if (files.size === 0) await warnIfDirectory(client, glob, options);
+      } else {
+        const differences = applyEvents(files, changes as readonly Event[]);
+        if (differences.length === 0) continue;
+        latest = differences;
       }
-      if (change.kind === 'all' && files.size === 0) await warnIfDirectory(client, glob, options);
       yield result;
     }
   } catch (error) {
@@ -79,6 +78,20 @@ async function warnIfDirectory(
   );
 }
 
+/** Applies the events of one transaction, and returns one difference for each file that it changed. */
+function applyEvents(files: Map<string, FollowedFile>, events: readonly Event[]): FileChange[] {
+  const previousByPath = new Map<string, FollowedFile | null>();
+  for (const event of events) {
+    const { path } = event;
+    if (!previousByPath.has(path)) previousByPath.set(path, files.get(path) ?? null);
+    if (event.kind === 'set') files.set(path, event);
+    else files.delete(path);
+  }
+  return [...previousByPath]
+    .map(([path, previous]) => ({ path, file: files.get(path) ?? null, previous }))
+    .filter(({ file, previous }) => file !== previous);
+}
+
 /** Replaces the content of `files`, and returns the differences. */
 function replaceAll(files: Map<string, FollowedFile>, all: readonly FollowedFile[]): FileChange[] {
   const old = new Map(files);
@@ -89,7 +102,9 @@ function replaceAll(files: Map<string, FollowedFile>, all: readonly FollowedFile
     const previous = old.get(path) ?? null;
     old.delete(path);
     files.set(path, file);
-    if (previous?.revision !== file.revision) differences.push({ path, file, previous });
+    // A cluster that was reverted reuses revisions.
+    if (previous?.revision !== file.revision || !sameBytes(previous.body, file.body))
+      differences.push({ path, file, previous });
   }
   for (const [path, previous] of old) differences.push({ path, file: null, previous });
   return differences;

@@ -14,6 +14,7 @@ import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { SessionManager } from '../transport/session-manager.ts';
 import type { EventOptions, WatchOptions } from '../types.ts';
 import { Event } from './bodies.ts';
+import { EntryCollector } from './entry-collector.ts';
 
 /**
  * The maximum number of events that a watch buffers. The node sends only as many events as the
@@ -35,6 +36,8 @@ type WatchPlan = {
   /** See `watchCapacity`. A wait for a single event uses 1. */
   readonly bufferedEventsMax: number;
   readonly includesPreviousBody: boolean;
+  /** If true, the items are the events of one log entry, and otherwise single events. */
+  readonly groupsByEntry: boolean;
   /** The first revision to include, or `null` for the one after `getCurrentRevision`. */
   readonly fromRevision: number | null;
   /** The last revision to include, or `null` for no end. */
@@ -53,8 +56,8 @@ type WatchDeps = {
   readonly prng: Prng;
 };
 
-type PendingNext = {
-  readonly resolve: (result: IteratorResult<Event, undefined>) => void;
+type PendingNext<Item> = {
+  readonly resolve: (result: IteratorResult<Item, undefined>) => void;
   readonly reject: (failure: Error) => void;
 };
 
@@ -65,7 +68,9 @@ type PendingNext = {
  * an error that says where to resume. The watch tracks the next revision and resumes there on each
  * new connection. Earlier events are dropped, and a lagging node waits until it has caught up.
  */
-export class Watch implements PendingRequest, AsyncIterableIterator<Event, undefined> {
+export class Watch<Item extends Event | readonly Event[] = Event>
+  implements PendingRequest, AsyncIterableIterator<Item, undefined>
+{
   readonly expectsPromptReply = false;
   readonly sizeBytes = 0;
   readonly #deps: WatchDeps;
@@ -73,8 +78,9 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   readonly #throughRevision: number;
   /** All matching events below this revision have been queued or delivered. It never decreases. */
   #nextRevision: number;
-  readonly #bufferedEvents: Event[] = [];
-  readonly #waitingReaders: PendingNext[] = [];
+  readonly #bufferedItems: Item[] = [];
+  readonly #waitingReaders: PendingNext<Item>[] = [];
+  readonly #openEntry = new EntryCollector();
   /** The connection and tag of the active request. */
   #activeRequest: { readonly connection: Connection; readonly tag: number } | null = null;
   /**
@@ -121,28 +127,28 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     return this;
   }
 
-  next(): Promise<IteratorResult<Event, undefined>> {
-    const event = this.#bufferedEvents.shift();
+  next(): Promise<IteratorResult<Item, undefined>> {
+    const event = this.#bufferedItems.shift();
     if (event !== undefined) {
       this.#giveCredit();
       return Promise.resolve({ value: event, done: false });
     }
     if (this.#ended !== null) return this.#finalResult(this.#ended.error);
-    return new Promise<IteratorResult<Event, undefined>>((resolve, reject) =>
+    return new Promise<IteratorResult<Item, undefined>>((resolve, reject) =>
       this.#waitingReaders.push({ resolve, reject }),
     ).catch(rethrowWithCallerStack);
   }
 
   /** Called when the consumer leaves its loop. Cancels the watch and drops queued events. */
-  return(): Promise<IteratorResult<Event, undefined>> {
-    this.#bufferedEvents.length = 0;
+  return(): Promise<IteratorResult<Item, undefined>> {
+    this.#bufferedItems.length = 0;
     this.#end(null);
     return Promise.resolve({ value: undefined, done: true });
   }
 
   createRequest(tag: number, connection: Connection): NativeRequest {
-    const { bufferedEventsMax, glob, includesPreviousBody } = this.#plan;
-    const credits = bufferedEventsMax - this.#bufferedEvents.length;
+    const { glob, groupsByEntry, includesPreviousBody } = this.#plan;
+    const credits = this.#freeCapacity;
     assert(credits >= 0, 'N3: a watch must not buffer more events than its capacity');
     this.#activeRequest = { connection, tag };
     this.#credits = credits;
@@ -153,13 +159,16 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
       from: this.#nextRevision,
       credits,
       previous: includesPreviousBody,
+      ...(groupsByEntry && { marksEntries: true }),
     };
   }
 
   onReply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'events') {
       this.#retryCount = 0;
-      for (const event of reply.events) this.#onEvent(event);
+      const { entryEnds, events } = reply;
+      for (const [i, event] of events.entries())
+        this.#onEvent(event, entryEnds?.[i] ?? event.revision);
       this.#advanceNextRevision(reply.progress + 1);
       return 'more';
     }
@@ -188,19 +197,31 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     this.#end(failure);
   }
 
-  #onEvent(sent: NativeEvent): void {
+  #onEvent(sent: NativeEvent, entryEnd: number): void {
     // Drop events below the requested revision, which the consumer would see as duplicates.
     if (sent.revision < this.#nextRevision) return;
+    if (this.#plan.groupsByEntry) this.#advanceNextRevision(sent.revision);
     if (sent.revision > this.#throughRevision) return this.#end(null);
     const event = new Event(this.#plan.prefix.strip(sent), this.#nodeReportsLeases);
     this.#credits -= 1;
-    const reader = this.#waitingReaders.shift();
-    if (reader === undefined) this.#bufferedEvents.push(event);
-    else {
-      reader.resolve({ value: event, done: false });
-      this.#giveCredit();
-    }
+    if (this.#plan.groupsByEntry)
+      this.#openEntry.add(event, Math.min(entryEnd, this.#throughRevision));
+    else this.#deliver(event);
     this.#advanceNextRevision(event.revision + 1);
+    this.#giveCredit();
+  }
+
+  #deliver(events: Event | readonly Event[]): void {
+    const value = events as Item;
+    const reader = this.#waitingReaders.shift();
+    if (reader === undefined) this.#bufferedItems.push(value);
+    else reader.resolve({ value, done: false });
+  }
+
+  /** An open entry counts as one item, so that an entry with more events than the capacity can complete. */
+  get #freeCapacity(): number {
+    const openCount = this.#openEntry.isEmpty ? 0 : 1;
+    return this.#plan.bufferedEventsMax - this.#bufferedItems.length - openCount;
   }
 
   /**
@@ -217,11 +238,13 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     if (next <= this.#nextRevision) return;
     this.#nextRevision = next;
     this.#plan.onRevision(next - 1);
+    const entry = this.#openEntry.takeIfComplete(next);
+    if (entry !== null) this.#deliver(entry);
     if (next > this.#throughRevision) this.#end(null);
   }
 
   #giveCredit(): void {
-    const more = this.#plan.bufferedEventsMax - this.#bufferedEvents.length - this.#credits;
+    const more = this.#freeCapacity - this.#credits;
     if (this.#activeRequest === null || more < creditBatchMin) return;
     this.#credits += more;
     this.#activeRequest.connection.sendWithoutReply({
@@ -245,7 +268,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
   }
 
   readonly #onAbort = (): void => {
-    this.#bufferedEvents.length = 0;
+    this.#bufferedItems.length = 0;
     this.#end(null);
   };
 
@@ -267,7 +290,7 @@ export class Watch implements PendingRequest, AsyncIterableIterator<Event, undef
     }
   }
 
-  #finalResult(failure: ClusterError | null): Promise<IteratorResult<Event, undefined>> {
+  #finalResult(failure: ClusterError | null): Promise<IteratorResult<Item, undefined>> {
     return failure === null
       ? Promise.resolve({ value: undefined, done: true })
       : Promise.reject(failure).catch(rethrowWithCallerStack);
@@ -289,15 +312,30 @@ export class Watches {
   start(
     errorPrefix: string,
     glob: string,
-    { from, previous: includesPreviousBody = false, signal, to }: WatchOptions,
+    options: WatchOptions,
     bufferedEventsMax = watchCapacity,
   ): Watch {
-    const plan = {
+    const plan = { ...this.#createPlan(errorPrefix, glob, options), bufferedEventsMax };
+    return new Watch(this.#requests.deps, plan).start();
+  }
+
+  startGrouped(errorPrefix: string, glob: string, options: WatchOptions): Watch<readonly Event[]> {
+    const plan = { ...this.#createPlan(errorPrefix, glob, options), groupsByEntry: true };
+    return new Watch<readonly Event[]>(this.#requests.deps, plan).start();
+  }
+
+  #createPlan(
+    errorPrefix: string,
+    glob: string,
+    { from, previous: includesPreviousBody = false, signal, to }: WatchOptions,
+  ): WatchPlan {
+    return {
       errorPrefix,
       glob: this.#prefix.prepend(glob),
       prefix: this.#prefix,
-      bufferedEventsMax,
+      bufferedEventsMax: watchCapacity,
       includesPreviousBody,
+      groupsByEntry: false,
       fromRevision: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
       throughRevision: to === undefined ? null : checkInteger(to, 'to'),
       getCurrentRevision: () => this.#readRevisionHoldingWrites(signal ? { signal } : {}),
@@ -305,7 +343,6 @@ export class Watches {
       rollback: this.#requests.rollback,
       onRevision: this.#requests.onRevision,
     };
-    return new Watch(this.#requests.deps, plan).start();
   }
 
   /** Waits for the first event, across failovers. @throws ERR_CANCELLED. */

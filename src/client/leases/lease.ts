@@ -15,6 +15,8 @@ import type { RenewableLease } from './keep-alives.ts';
 
 type LeaseDeps = {
   readonly clock: Clock;
+  /** Aborted if the cluster goes back to a state in which the lease may not exist yet. */
+  readonly rollback: AbortSignal;
   /** Revokes the lease in the cluster, unless it has already ended. */
   readonly release: (id: LeaseId, options: CallOptions) => Promise<void>;
   /** Called once, when the lease is lost or released, or its client closes. */
@@ -96,6 +98,10 @@ export class HeldLease implements Lease, RenewableLease {
     return this.#lostController.signal.aborted;
   }
 
+  get hasRolledBack(): boolean {
+    return this.#deps.rollback.aborted;
+  }
+
   leftMs(): number {
     return this.isLost ? 0 : this.#goodUntilMs - this.#deps.clock.now();
   }
@@ -105,6 +111,7 @@ export class HeldLease implements Lease, RenewableLease {
     // options object, so ignore it.
     const bounds = isRecord(options) ? captureOptions(options, callRules) : {};
     this.markLost('released');
+    if (mayBeReissued(this)) return;
     await this.#deps.release(this.id, bounds).catch(rethrowAsPartial);
   }
 
@@ -131,6 +138,7 @@ export class HeldLease implements Lease, RenewableLease {
   /** Checks the clock directly, because the timer may be late. */
   #checkExpiry(): void {
     if (this.#lostController.signal.aborted) return;
+    if (this.hasRolledBack) return this.markLost('the cluster went back to an earlier state', true);
     if (this.#deps.clock.now() < this.#goodUntilMs) return;
     this.markLost(`no keep-alive was acknowledged for ${this.lengthMs} ms`, true);
   }
@@ -148,6 +156,10 @@ export class HeldLease implements Lease, RenewableLease {
     if (hasExpired && !this.#isObserved) this.#deps.onUnobservedExpiry?.();
   }
 }
+
+/** Returns true if the lease's id and its files' revisions may now belong to another client. */
+export const mayBeReissued = (lease: Lease): boolean =>
+  lease instanceof HeldLease && lease.hasRolledBack;
 
 /** The options of a write, including the lease to attach its file to. */
 export type LeaseOptions = CallOptions & { readonly lease?: Lease | number };

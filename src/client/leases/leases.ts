@@ -6,7 +6,7 @@ import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, GrantOptions, LeaseReport } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { ClientKeepAlives } from './keep-alives.ts';
-import { HeldLease, type Lease, toLeaseId } from './lease.ts';
+import { HeldLease, type Lease, mayBeReissued, toLeaseId } from './lease.ts';
 
 const warnOfExpiry = (): void =>
   warn(
@@ -45,6 +45,7 @@ export class ClientLeases {
   ): HeldLease {
     const deps = {
       clock: this.#requests.deps.clock,
+      rollback: this.#requests.rollback,
       release: this.release,
       // A lease that is not renewed automatically may still be renewed by a registration.
       ...(autoRenew && { onEnded: () => this.#keepAlives.remove(id) }),
@@ -57,6 +58,11 @@ export class ClientLeases {
 
   async revoke(lease: Lease | number, options: CallOptions): Promise<number> {
     const id = toLeaseId(lease);
+    if (typeof lease === 'object' && mayBeReissued(lease))
+      throw new ClusterError(
+        'ERR_NO_LEASE',
+        `Cannot revoke lease ${id}: the cluster went back to an earlier state`,
+      );
     const request = { kind: 'revoke', lease: id } as const;
     const { revision } = await this.#requests.send(`Cannot revoke lease ${id}`, request, options);
     this.#keepAlives.onRevoked(id);

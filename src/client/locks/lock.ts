@@ -87,14 +87,8 @@ export async function releaseOnError<T>(entry: QueueEntry, waiting: Promise<T>):
   try {
     return await waiting;
   } catch (error) {
-    // If this fails, it is retried in the background.
-    const hasLeft = await entry.release().then(
-      () => true,
-      () => false,
-    );
-    // A waiter cannot tell a holder from an outage, but the release shows that the cluster works.
-    const isCancelled = error instanceof ClusterError && error.code === 'ERR_CANCELLED';
-    throw isCancelled ? Object.assign(error, { isHeld: hasLeft && entry.wasBlocked }) : error;
+    await entry[Symbol.asyncDispose]();
+    throw error;
   }
 }
 

@@ -1,34 +1,66 @@
 import { ClusterError } from '../../base/index.ts';
-import type { CallDeps } from '../transport/call.ts';
-import { withTimeout } from '../transport/with-timeout.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
+import { Call, type CallDeps } from '../transport/call.ts';
+import { cleanupMs, withTimeout } from '../transport/with-timeout.ts';
 import type { EventOptions, WaitOptions } from '../types.ts';
+
+export type QueueBounds = EventOptions & {
+  /** Called when the cluster reports an entry that the caller must wait for. */
+  readonly onBlocked?: () => void;
+};
 
 /** Like `withTimeout`, but says in `isHeld` whether a holder or the cluster caused the timeout. */
 export async function withQueueTimeout<T>(
-  { clock, connections }: CallDeps,
+  deps: CallDeps,
   action: string,
   options: WaitOptions,
-  acquire: (bounds: EventOptions) => Promise<T>,
+  acquire: (bounds: QueueBounds) => Promise<T>,
 ): Promise<T> {
-  let isHeld = false;
-  const recordReason = (error: unknown): never => {
-    isHeld = error instanceof ClusterError && error.isHeld === true;
-    throw error;
+  let wasBlocked = false;
+  const onBlocked = (): void => {
+    wasBlocked = true;
+  };
+  let isWorking = Promise.resolve(false);
+  // A waiter receives nothing either way, so only a new request tells a holder from an outage.
+  const onTimeout = (): void => {
+    if (options.signal?.aborted !== true) isWorking = hasMajority(deps);
   };
   try {
-    return await withTimeout(clock, action, options, (bounds) =>
-      acquire(bounds).catch(recordReason),
-    );
+    return await withTimeout(deps.clock, action, options, ({ signal }) => {
+      onAbort(signal, onTimeout);
+      return acquire({ ...(signal && { signal }), onBlocked }).finally(() =>
+        offAbort(signal, onTimeout),
+      );
+    });
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_TIMEOUT') throw error;
-    const cause = isHeld ? null : connections.lastFailure;
-    const reason = isHeld
-      ? 'another client holds it'
-      : (cause?.message ?? 'the cluster did not respond in time');
-    const explained = new ClusterError('ERR_TIMEOUT', `${error.message}; ${reason}`, {
-      ...(cause && { cause }),
-      effect: error.effect,
-    });
-    throw Object.assign(explained, { isHeld });
+    if (!(await isWorking)) {
+      const cause = deps.connections.lastFailure;
+      throw explain(error, cause?.message ?? 'the cluster does not respond', false, cause);
+    }
+    throw wasBlocked
+      ? explain(error, 'another client holds it', true)
+      : explain(error, 'that was too short to join the queue', undefined);
   }
 }
+
+/** Returns true if a linearizable read succeeds in the time that the waiter has to leave the queue. */
+function hasMajority(deps: CallDeps): Promise<boolean> {
+  const request = { kind: 'rev' } as const;
+  const plan = { errorPrefix: '', request, timeoutMs: cleanupMs, isPatient: true };
+  return new Call(deps, plan).start().then(
+    () => true,
+    () => false,
+  );
+}
+
+const explain = (
+  { effect, message }: ClusterError,
+  reason: string,
+  isHeld: boolean | undefined,
+  cause: ClusterError | null = null,
+): ClusterError =>
+  Object.assign(
+    new ClusterError('ERR_TIMEOUT', `${message}; ${reason}`, { effect, ...(cause && { cause }) }),
+    isHeld !== undefined && { isHeld },
+  );

@@ -5,11 +5,12 @@ import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { Event } from '../data/bodies.ts';
 import { type Compare, del, when } from '../data/transaction.ts';
-import type { Lease } from '../leases/lease.ts';
+import { type Lease, mayBeReissued } from '../leases/lease.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import type { CallOptions, Created, Reading, ReadOptions, WatchOptions } from '../types.ts';
 import type { Enqueued, EnqueueOptions, JoinLimiter } from './enqueuer.ts';
 import { childPath, findPredecessor, readQueueHead, type SeenEntry } from './queue-search.ts';
+import type { QueueBounds } from './queue-timeout.ts';
 import { createEntry, forgetEntry, type QueueEntryClient } from './shared-lease.ts';
 
 /** The client methods that a queue uses. */
@@ -135,7 +136,7 @@ export class QueueEntry implements Lock {
   /** Starts the watch on the entry's own file. `null` once it has fired. */
   #watchStartTimer: Timer | null;
   #isReleased = false;
-  #wasBlocked = false;
+  #onBlocked: QueueBounds['onBlocked'];
   /** The release that is under way or has succeeded. */
   #releasePromise: Promise<void> | null = null;
 
@@ -168,6 +169,18 @@ export class QueueEntry implements Lock {
    * abandoned write could leave a file that blocks the queue.
    */
   static async join(
+    client: QueueClient,
+    directory: string,
+    options: PlaceOptions & Pick<QueueBounds, 'onBlocked'>,
+    signal: AbortSignal | undefined,
+  ): Promise<QueueEntry> {
+    const entry = await QueueEntry.#create(client, directory, options, signal);
+    entry.#onBlocked = options.onBlocked;
+    if (entry.#initialBlocker) options.onBlocked?.();
+    return entry;
+  }
+
+  static #create(
     client: QueueClient,
     directory: string,
     options: PlaceOptions,
@@ -233,11 +246,6 @@ export class QueueEntry implements Lock {
     return this.#isReleased || this.lost.aborted;
   }
 
-  /** True if the cluster has reported an entry that this one must wait for. */
-  get wasBlocked(): boolean {
-    return this.#wasBlocked;
-  }
-
   get guard(): Compare {
     return when.created(this.path, '=', this.token);
   }
@@ -261,7 +269,7 @@ export class QueueEntry implements Lock {
       while (true) {
         this.#throwIfLostOrCancelled(signal);
         const blocker = await this.#tryFindBlocker(find, ended.signal);
-        if (blocker !== undefined) this.#wasBlocked = blocker !== null;
+        if (blocker) this.#onBlocked?.();
         this.#throwIfLostOrCancelled(signal);
         if (blocker === null) return;
         if (blocker === undefined) continue;
@@ -297,6 +305,7 @@ export class QueueEntry implements Lock {
     this.#isReleased = true;
     offAbort(this.lease.lost, this.#onLeaseLost);
     forgetEntry(this.lease, this.path);
+    if (mayBeReissued(this.lease)) return this.#ownFileWatchController.abort();
     // A watch continues until the file is gone, in case a concurrent write moves it off the lease.
     if (this.#endsWithLease) {
       const wasWatched = this.#watchStartTimer === null;

@@ -13,9 +13,11 @@ export type ListReachable = (address: string) => readonly [string, ...string[]];
  * @throws TypeError.
  */
 export function resolveInstanceAddress(instance: unknown, listReachable: ListReachable): string {
-  const { address, port } = isRecord(instance) ? instance : {};
+  const { address, host, port } = isRecord(instance) ? instance : {};
   if (address === undefined && port === undefined)
     throw new TypeError('Cannot register: the instance needs a "port", or an "address" as IP:PORT');
+  if (address === undefined && host !== undefined)
+    throw new TypeError('There is no option "host"; did you mean "address"?');
   const whole = typeof address === 'string' ? normaliseInstanceAddress(address) : null;
   const listening = whole ?? joinHostAndPort(address, port);
   const all = listReachable(listening);

@@ -35,20 +35,15 @@ import { type ListReachable, resolveInstanceAddress } from './instance-address.t
 export type InstanceOptions = Partial<
   Pick<Instance, 'ports' | 'tags' | 'version' | 'meta' | 'state' | 'reason' | 'lengthMs'>
 > & {
-  /** The IP:PORT at which clients reach the instance. */
+  /** The IP:PORT at which clients reach the instance. `0.0.0.0` and `::` stand for this machine. */
   readonly address: string;
+  /** The port, if `address` has none. */
+  readonly port?: number | string | undefined;
   /**
    * The instance's name within its service, made of a-z, 0-9 and `-`. By default it is derived from
    * the address.
    */
   readonly id?: string;
-};
-
-/** An instance whose port is given separately, as in the result of `server.address()`. */
-export type InstanceAtPort = Omit<InstanceOptions, 'address'> & {
-  /** The IP address that it listens on. Defaults to this machine's external address. */
-  readonly address?: string;
-  readonly port: number;
 };
 
 /** A service instance that stays registered until it or its client is closed. */
@@ -107,8 +102,9 @@ const reasonLengthMax = 200;
 export function validateInstance(
   service: string,
   options: InstanceOptions,
+  given = options.address,
 ): { readonly id: string; readonly instance: Instance } {
-  const { address: given, id = toServiceName(given), ...rest } = options;
+  const { id = toServiceName(given), ...rest } = options;
   for (const [what, name] of [
     ['a service', service],
     ['an instance', id],

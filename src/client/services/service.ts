@@ -17,6 +17,7 @@ import { bindMethods } from '../bind-methods.ts';
 import type { WalkedFile } from '../data/bodies.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
 import {
+  type AtomicChanges,
   type BeforeRetry,
   type ChangesClient,
   type ListingOrEvent,
@@ -131,7 +132,7 @@ export async function followService(
   });
   if (first.done === true) followed.close();
   else {
-    followed.applyChange(first.value);
+    followed.applyChanges(first.value);
     void followed.applyChangesUntilClosed(all, read);
   }
   if (options.signal?.aborted !== true) return followed;
@@ -200,8 +201,8 @@ class FollowedService implements Service {
     this.close();
   }
 
-  applyChange(change: ListingOrEvent): void {
-    applyServiceChange(this.#table, change, this.#deps.clock.now());
+  applyChanges(changes: AtomicChanges): void {
+    for (const change of changes) applyServiceChange(this.#table, change, this.#deps.clock.now());
     this.#failure = null;
     this.#notify();
   }
@@ -226,12 +227,12 @@ class FollowedService implements Service {
    * full read.
    */
   async applyChangesUntilClosed(
-    all: AsyncIterable<ListingOrEvent>,
-    again: () => AsyncIterable<ListingOrEvent>,
+    all: AsyncIterable<AtomicChanges>,
+    again: () => AsyncIterable<AtomicChanges>,
   ): Promise<void> {
     for (let from = all; !this.closeSignal.aborted; from = again()) {
       try {
-        for await (const change of from) this.applyChange(change);
+        for await (const changes of from) this.applyChanges(changes);
       } catch (error) {
         this.#onFailure(error);
       }

@@ -13,7 +13,7 @@ type Attempt = () => Promise<unknown>;
  */
 export class Cleanups {
   readonly #deps: { readonly clock: Clock; readonly prng: Prng };
-  readonly #closeController = new AbortController();
+  #stopController = new AbortController();
   readonly #retryingKeys = new Set<Key>();
 
   constructor(deps: { readonly clock: Clock; readonly prng: Prng }) {
@@ -25,22 +25,28 @@ export class Cleanups {
    * idempotent. Cleanups with the same `key` share one series of retries.
    */
   async runWithBackgroundRetries(key: Key, first: Attempt, retry: Attempt = first): Promise<void> {
+    const { signal } = this.#stopController;
     try {
       await first();
     } catch (error) {
       if (isTemporaryCleanupError(error) && !this.#retryingKeys.has(key))
-        void this.#retry(key, retry);
+        void this.#retry(key, retry, signal);
       throw error;
     }
   }
 
   close(): void {
-    this.#closeController.abort();
+    this.#stopController.abort();
   }
 
-  async #retry(key: Key, attempt: Attempt): Promise<void> {
+  /** Ends the current retries, but allows later ones. */
+  cancelAll(): void {
+    this.#stopController.abort();
+    this.#stopController = new AbortController();
+  }
+
+  async #retry(key: Key, attempt: Attempt, signal: AbortSignal): Promise<void> {
     const { clock, prng } = this.#deps;
-    const { signal } = this.#closeController;
     this.#retryingKeys.add(key);
     for (let failures = 0; !signal.aborted; failures++) {
       await pause(clock, retryDelayMs(failures, prng), signal);

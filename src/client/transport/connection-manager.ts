@@ -222,9 +222,7 @@ export class ConnectionManager {
   #ensureConnecting(): void {
     if (this.isClosed || this.#connection !== null || this.#isDialling) return;
     if (!this.#needsConnection) {
-      const { prng } = this.#deps;
-      if (this.#scheduledRedial === null)
-        this.#redialAfter(refreshMs / 2 + prng.below(refreshMs / 2), true);
+      if (this.#scheduledRedial === null) this.#redialWhenIdle();
       return;
     }
     if (this.#scheduledRedial?.isIdleDelay === false) return;
@@ -431,6 +429,8 @@ export class ConnectionManager {
     this.#reportFirstFailure(failure);
     if (failure.retry === 'never') {
       this.outage.end();
+      // Nodes throttle a client that repeats a wrong secret often.
+      if (this.#options.isBackground || this.#options.failsFast) this.#redialWhenIdle();
       return this.#rejectAll(failure);
     }
     if (!this.#needsConnection) return this.#ensureConnecting();
@@ -445,6 +445,10 @@ export class ConnectionManager {
       return;
     this.#reportedFirstFailure = failure.code;
     this.#deps.events.emit('disconnected', failure);
+  }
+
+  #redialWhenIdle(): void {
+    this.#redialAfter(refreshMs / 2 + this.#deps.prng.below(refreshMs / 2), true);
   }
 
   #redialAfter(ms: number, isIdleDelay: boolean): void {

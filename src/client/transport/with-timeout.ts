@@ -6,7 +6,7 @@ import type { EventOptions, WaitOptions } from '../types.ts';
 import { rethrowWithCallerStack } from './caller-stack.ts';
 
 /** How long a timed-out wait may take to clean up, for example to leave a queue. */
-const cleanupMs = 500;
+export const cleanupMs = 500;
 
 /**
  * Runs `wait` with a signal that is also aborted by the timeout. @throws ERR_TIMEOUT if that

@@ -106,8 +106,12 @@ export class History {
     this.#startRevision = revision - events.length;
     this.#startSeconds = startSeconds;
     this.#events = new PastEvents(revision - earlier.length);
-    for (const event of earlier) this.#events.push(event, sources[revision - event.revision]);
-    this.#events.push(events[0] ?? state.lastEvent, sources[0]);
+    const laterEventCounts = countLaterEvents(sources);
+    for (const event of earlier) {
+      const age = revision - event.revision;
+      this.#events.push(event, sources[age], laterEventCounts[age] ?? age);
+    }
+    this.#events.push(events[0] ?? state.lastEvent, sources[0], 0);
     this.#views = new PastViews(state, {
       get: (key) => this.current.leases.get(key),
       scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
@@ -139,7 +143,7 @@ export class History {
     for (const event of events) {
       newest++;
       assert(event.revision === newest, 'T1: the history must have no gaps');
-      this.#events.push(event, source);
+      this.#events.push(event, source, state.revision - newest);
       this.#readableRevisionsBytes += viewBytes + this.#events.sizeAt(newest);
     }
     assert(state.revision === newest, 'T1: the last event must have the revision of the state');
@@ -241,6 +245,11 @@ export class History {
     const requested = Math.max(1, revision);
     if (requested > this.current.revision) return 'future';
     return this.#events.at(requested) ?? 'compacted';
+  }
+
+  /** Returns the last revision of the log entry that a retained event belongs to. */
+  entryEndAt(revision: number): Revision {
+    return this.#events.entryEndAt(revision) as Revision;
   }
 
   /** Returns the request that caused a retained event, if it was recorded. */
@@ -353,6 +362,19 @@ export class History {
     this.#startRevision = this.#events.oldestRevision;
     this.#startSeconds = this.#events.shift() || this.#startSeconds;
   }
+}
+
+/**
+ * Returns, for each saved event, how many later ones belong to the same log entry. A saved history
+ * does not separate adjacent entries without a source, such as lease expiries, so they count as one.
+ */
+function countLaterEvents(sources: SavedHistory['sources']): number[] {
+  let count = 0;
+  return sources.map((source, age) => {
+    const isSameEntry = age > 0 && source?.firstRevision === sources[age - 1]?.firstRevision;
+    count = isSameEntry ? count + 1 : 0;
+    return count;
+  });
 }
 
 /**

@@ -34,6 +34,8 @@ export class PastEvents {
   readonly #sizes: Ring<number>;
   /** A bare tag stands for a request with one event, which saves an object for most writes. */
   readonly #sources: Ring<WriteSource | ChangeTag>;
+  /** The number of later events of the same log entry. */
+  readonly #laterEventCounts: Ring<number>;
   /** For each deleted path, the revision of its last delete event. */
   readonly #deleteRevisionByPath = new Map<Path, number>();
   /** The changes that `#deleteRevisionByPath` omits, each with its last revision. */
@@ -48,6 +50,7 @@ export class PastEvents {
     this.#previousFiles = new Ring(first);
     this.#sizes = new Ring(first);
     this.#sources = new Ring(first);
+    this.#laterEventCounts = new Ring(first);
   }
 
   /** The oldest revision whose event is retained. */
@@ -68,7 +71,11 @@ export class PastEvents {
   }
 
   /** `event` is `null` for the initial revision, which has no event. */
-  push(event: Event | null, source?: WriteSource | ChangeTag): void {
+  push(
+    event: Event | null,
+    source: WriteSource | ChangeTag | undefined,
+    laterEventCount: number,
+  ): void {
     const { trace: compact, before } = event === null ? noTrace : compactEvent(event);
     if (event !== null && event.kind !== 'set' && event.revision > this.#lastBulkDeleteRevision) {
       this.#deleteRevisionByPath.set(event.path, event.revision);
@@ -76,6 +83,7 @@ export class PastEvents {
     this.#compactEvents.push(compact);
     this.#previousFiles.push(before);
     this.#sources.push(source ?? null);
+    this.#laterEventCounts.push(laterEventCount);
     this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
   }
 
@@ -88,6 +96,11 @@ export class PastEvents {
     const source = this.#sources.at(revision);
     if (source === null) return undefined;
     return typeof source === 'object' ? source : { tag: source, firstRevision: revision };
+  }
+
+  /** See `History.entryEndAt`. */
+  entryEndAt(revision: number): number {
+    return revision + (this.#laterEventCounts.at(revision) ?? 0);
   }
 
   /** See `History.lastDeleteRevision`. */
@@ -137,6 +150,7 @@ export class PastEvents {
     this.#previousFiles.shift();
     this.#sizes.shift();
     this.#sources.shift();
+    this.#laterEventCounts.shift();
     return compact?.wallSeconds ?? 0;
   }
 }

@@ -22,7 +22,7 @@ export const encodeReplies = (
       });
 
 const hasSingleEvent = (reply: NativeReply): reply is Extract<NativeReply, { kind: 'events' }> =>
-  reply.kind === 'events' && reply.events.length === 1;
+  reply.kind === 'events' && reply.events.length === 1 && reply.entryEnds === undefined;
 
 // Encodes an event once for many watches. Encoding it for each watch would
 // dominate the cost of delivery.

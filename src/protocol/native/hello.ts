@@ -37,13 +37,16 @@ import { memberAddress } from './values.ts';
  * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
  * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
  *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
+ * - 14: a watch can ask where the log entries of its events end.
  */
-export const nativeProtocol = { newest: 13, oldest: 4 } as const;
+export const nativeProtocol = { newest: 14, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;
 /** The first version in which `cancel` can suppress the error of the cancelled request. */
 export const quietCancelVersion = 11;
+/** The first version in which a watch can ask where entries end. */
+export const entryEndsVersion = 14;
 /** The first version in which a write can name its change. */
 export const changeIdsVersion = 13;
 

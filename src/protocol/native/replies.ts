@@ -9,6 +9,7 @@ import {
   list,
   nodeId,
   oneOf,
+  optionalSince,
   orNull,
   revision,
   signed,
@@ -17,6 +18,7 @@ import {
   unpack,
   whole,
 } from './codecs.ts';
+import { entryEndsVersion } from './hello.ts';
 import {
   by,
   clockPair,
@@ -138,7 +140,13 @@ const kinds = {
    * an earlier reply. A reply without events is a progress notification, sent periodically while
    * other paths change, from which the client can resume.
    */
-  events: kind(8, { tag, progress: revision, events: list(event) }),
+  events: kind(8, {
+    tag,
+    progress: revision,
+    events: list(event),
+    /** The last revision of each event's log entry. Absent unless requested, or if each event ends its entry. */
+    entryEnds: optionalSince(entryEndsVersion, list(revision)),
+  }),
   status: kind(9, { tag, report }),
   /**
    * Reply to `members`, `join`, `change`, `transfer` and `finishUpgrade`: the resulting membership

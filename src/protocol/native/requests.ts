@@ -24,6 +24,7 @@ import {
 } from './codecs.ts';
 import {
   changeIdsVersion,
+  entryEndsVersion,
   nativeProtocol,
   quietCancelVersion,
   resumablePagesVersion,
@@ -120,6 +121,7 @@ const requests = {
     from: signed,
     credits: whole,
     previous: withDefault(false, flag),
+    marksEntries: optionalSince(entryEndsVersion, flag),
   }),
   /**
    * Grants `more` credits to the `watch` or `state` request `tag`. It has no reply, and is ignored

@@ -20,6 +20,7 @@ export type ClientNode = Pick<
   | 'oldestRevision'
   | 'waitForRevision'
   | 'findPastEvent'
+  | 'entryEndAt'
   | 'scanPastChanges'
   | 'watch'
   | 'isServing'

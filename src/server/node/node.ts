@@ -352,6 +352,11 @@ export class Node {
     return this.#components.applier.watchHub.findPastEvent(glob, from, revisionsMax);
   }
 
+  /** Returns the last revision of the log entry that a retained event belongs to. */
+  entryEndAt(revision: Revision): Revision {
+    return this.#components.applier.history.entryEndAt(revision);
+  }
+
   /** Reads one page of the changes after a revision, an etcd revision or a time. */
   scanPastChanges(query: PastChangesQuery): Scan<PastChangesPage | 'compacted' | 'future'> {
     return scanPastChanges(this.#components.applier.history, query);

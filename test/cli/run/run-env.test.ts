@@ -12,9 +12,9 @@ const node = useRealNode();
 
 const script = `trap 'echo stopping; exit' TERM; [ "$A" = wrong ] && exit 78; echo "got $A $db__host"; sleep 1000 & wait`;
 
-function start(directory, address = node.address()) {
+function start(directory, address = node.address(), ...options) {
   const run = createTestRun('web', { DOOZER_URI: address, A: 'inherited', SAME: 'same' });
-  const again = () => run.start(['sh', '-c', script], '--env-from', directory);
+  const again = () => run.start(['sh', '-c', script], '--env-from', directory, ...options);
   const { said } = again();
   const see = (text) => until(() => said.output.includes(text), text);
   return { ...run, again, said, see, events: () => said.output.match(/^(got|stopping).*/gm) };
@@ -34,6 +34,15 @@ it('restarts once for a burst, and neither for an invalid nor for an ineffective
   expect(events()).toEqual(['got 1 x', 'stopping', 'got 2 y']);
   const stored = readdirSync(folder.path).map((name) => readFileSync(join(folder.path, name)));
   expect([said.output, said.errors, ...stored].join()).not.toContain('hunter2');
+});
+
+it('applies a transaction to several directories at once', async () => {
+  await node.fill('/two', { 'a/A': '1', 'b/db/host': 'x' });
+  const { events, see } = start('/two/a', node.address(), '--env-from', '/two/b');
+  await see('got 1 x');
+  await node.client().transact({ ifTrue: [put('/two/a/A', '2'), put('/two/b/db/host', 'y')] });
+  await see('got 2 y');
+  expect(events()).toEqual(['got 1 x', 'stopping', 'got 2 y']);
 });
 
 it('waits for an empty directory to be filled, and for a change after exit status 78', async () => {

@@ -42,7 +42,7 @@ const timingOut =
     const timeouts = outcomes.filter(({ error }) => error?.code === 'ERR_TIMEOUT');
     for (const { error } of timeouts) {
       assert(isHeld || !error.isHeld, 'a free lock was reported as held');
-      assert.equal(typeof error.isHeld, 'boolean', `a timeout has no reason: ${error.message}`);
+      assert.match(error.message, /; /, 'a timeout has no reason');
     }
     if (isDown) assert.equal(timeouts[0].error.isHeld, false, 'an outage was reported as a holder');
   };

@@ -33,6 +33,7 @@ async function sees(iterable, isChange) {
 
 const setFile = ({ directory, observer }) => observer.set(directory, 'new');
 const serviceOf = (directory) => directory.replaceAll('/', '');
+const anything = { '~standard': { validate: (value) => ({ value }) } };
 const instance = { address: '10.0.0.1:80' };
 
 /** Starts with a registration or during the state. `act` changes it, and returns what to expect. */
@@ -65,6 +66,22 @@ export const longLivedRows: Record<string, LibraryRow> = {
       sees(client.watch(directory, { from: client.floor + 1 }), () => true),
     change: setFile,
   }),
+  'Namespace.watchTransactions': resuming({
+    run: ({ client, directory }) => sees(client.watchTransactions(directory), () => true),
+    change: setFile,
+  }),
+  'Namespace.config Config.changes Config.close Config.dispose': resuming({
+    run: async ({ client, directory }) => {
+      const config = await client.config(directory, anything, { onError: () => {} });
+      return sees(config.changes(), ({ a }) => a === 'new').finally(() => config[Symbol.dispose]());
+    },
+    change: ({ directory, observer }) => observer.set(`${directory}/a`, 'new'),
+  }),
+  'Namespace.config (stored)': async ({ client }, outage) => {
+    const config = await client.config(stored.directory, anything, { onError: () => {} });
+    const during = await outage.around(() => outage.entered.then(() => config.value));
+    checkRead(outage.column, during.value.file && config.value.file ? 'found' : 'missing');
+  },
   'Namespace.wait': resuming({
     run: ({ client, directory }) => client.wait(directory, client.floor + 1),
     change: setFile,

@@ -35,21 +35,7 @@ const noObserver = new Proxy({}, { get: () => () => {} });
 
 export class SimulatedCluster extends Stage implements Cluster {
   readonly net = new SimNet(this.world);
-  readonly machines = addresses.map(
-    (address, i) =>
-      new Machine('ABC'.charAt(i), address, {
-        world: this.world,
-        net: this.net,
-        disk: new SimDisk(this.world, address, { slowMs: 0, tailMs: 0 }),
-        observer: noObserver,
-        options: nodeOptions,
-        store: null,
-        getClockPace: () => ({ startMs: 0, rate: 1, pollMs: 0 }),
-        onCopyReport: () => {},
-        onExit: (_, error) => this.#fail(error),
-        onViolation: (error) => this.#fail(error),
-      }),
-  );
+  readonly machines: Machine[];
   /** The process of the clients. */
   readonly program = this.process();
   readonly prng = this.world.createPrng('rows');
@@ -71,6 +57,25 @@ export class SimulatedCluster extends Stage implements Cluster {
   #clientCount = 0;
   #earlierDirectories = [];
   #failure = null;
+
+  constructor(seed = 1, options = {}) {
+    super(seed);
+    this.machines = addresses.map(
+      (address, i) =>
+        new Machine('ABC'.charAt(i), address, {
+          world: this.world,
+          net: this.net,
+          disk: new SimDisk(this.world, address, { slowMs: 0, tailMs: 0 }),
+          observer: noObserver,
+          options: { ...nodeOptions, ...options },
+          store: null,
+          getClockPace: () => ({ startMs: 0, rate: 1, pollMs: 0 }),
+          onCopyReport: () => {},
+          onExit: (_, error) => this.#fail(error),
+          onViolation: (error) => this.#fail(error),
+        }),
+    );
+  }
 
   #fail(error) {
     this.#failure ??= error;

@@ -35,6 +35,7 @@ export const notesTestedElsewhere: readonly (readonly [
   ['no longer throws if the release fails', 'an outage', 'outage/library'],
   ["publishes this machine's address", 'known interfaces', 'client/instance-address'],
   ['`service.changes()` fails', 'a replaced cluster', 'outage/library'],
+  ['`follow` yields once for a transaction', 'failovers', 'outage/atomic-changes'],
   ['A stop that leaves [damaged files]', 'a full disk', 'server/data-directory/full-disk-exit'],
   ["neither a member's nor an operator's", 'a CA and several members', 'cli/doozer-etcd/peer-port'],
   ['serves anonymous clients only', 'another machine', 'server/api/listeners/local-clients'],

@@ -75,7 +75,11 @@ const tree: MethodHandlers = {
 };
 
 const watching: MethodHandlers = {
-  GET: { authorize: authorizeRead, parameters: ['glob', 'from', 'wait'], handle: watch },
+  GET: {
+    authorize: authorizeRead,
+    parameters: ['glob', 'from', 'wait', 'transactions'],
+    handle: watch,
+  },
 };
 
 const transactions: MethodHandlers = {

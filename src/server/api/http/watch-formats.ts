@@ -23,6 +23,8 @@ export const toEndEvent = ({ code, message: detail }: Problem): ControlEvent => 
 /** The wire format of a watch. `id` is the position from which a client can resume. */
 export type WatchFormat = {
   readonly contentType: string;
+  /** If true, `current` follows the changes of each write or transaction. */
+  readonly marksTransactions?: true;
   readonly formatChange: (event: NativeEvent, id: string) => string;
   /**
    * Formats a file of the initial listing. It has no id, because a client cannot resume in the
@@ -61,6 +63,18 @@ export const eventStreamFormat: WatchFormat = {
   // A message without data dispatches no event, but still sets the last event id.
   formatHeartbeat: (id) => `id: ${id}\n\n`,
 };
+
+const withoutChangeIds = (format: WatchFormat, prefix: string, suffix: string): WatchFormat => ({
+  ...format,
+  marksTransactions: true,
+  formatChange: (event) => `${prefix}${formatUnclosedEventJson(event)}}${suffix}`,
+});
+
+/** With `transactions`, a change has no id, so that a client resumes at the start of its transaction. */
+export const transactionFormats: ReadonlyMap<WatchFormat, WatchFormat> = new Map([
+  [jsonLinesFormat, withoutChangeIds(jsonLinesFormat, '', '\n')],
+  [eventStreamFormat, withoutChangeIds(eventStreamFormat, 'data: ', '\n\n')],
+]);
 
 /** Selects the format from the `Accept` header. */
 export const selectWatchFormat = ({ headers }: IncomingMessage): WatchFormat =>

@@ -1,4 +1,4 @@
-import { limits } from '../../../base/index.ts';
+import { limits, utf8 } from '../../../base/index.ts';
 import type { Timer } from '../../../io/interfaces/index.ts';
 import type { NativeReply } from '../../../protocol/native/index.ts';
 import type { Exchange } from './exchange.ts';
@@ -10,6 +10,7 @@ import {
   type ControlEvent,
   selectWatchFormat,
   toEndEvent,
+  transactionFormats,
   type WatchFormat,
 } from './watch-formats.ts';
 
@@ -25,7 +26,8 @@ const missedHeartbeatsMax = 3;
 /** Handles GET /v1/watch, which streams changes to the client. */
 export async function watch(exchange: Exchange): Promise<void> {
   const { parameters, request } = exchange;
-  const format = selectWatchFormat(request);
+  const plain = selectWatchFormat(request);
+  const format = (parameters.flag('transactions') && transactionFormats.get(plain)) || plain;
   const waitMs = parameters.duration('wait', 0, limits.httpWaitMsMax);
   const from = await resolveStartRevision(exchange);
   await new HttpWatch(exchange, format, parameters.text('glob') ?? '/**', waitMs).run(from);
@@ -62,6 +64,10 @@ class HttpWatch {
   readonly #output: StreamedResponse;
   /** The client has been sent every change up to this revision. */
   #sentThroughRevision = 0;
+  /** The last revision of the log entry of which only some changes have been sent, or 0. */
+  #openEntryEnd = 0;
+  /** True once a long poll has a change, and waits only for the rest of its entry. */
+  #isLongPollEnding = false;
   #unwrittenChanges: Uint8Array[] = [];
   #heartbeatTimer: Timer | null = null;
   #blockedHeartbeatCount = 0;
@@ -90,7 +96,9 @@ class HttpWatch {
     const end =
       this.#longPollTimeoutMs === null
         ? null
-        : clock.after(this.#longPollTimeoutMs, () => this.#finish(null));
+        : clock.after(this.#longPollTimeoutMs, () => {
+            if (this.#openEntryEnd === 0) this.#finish(null);
+          });
     this.#heartbeatTimer = clock.after(limits.httpHeartbeatMs, this.#sendHeartbeatOrDropStalled);
     const cleanup = () => {
       end?.cancel();
@@ -169,7 +177,12 @@ class HttpWatch {
         resolve(reason);
       };
       const [glob, from] = [this.#glob, this.#sentThroughRevision + 1];
-      session.watch({ kind: 'watch', tag, glob, from, credits, previous: false }, this.#onReply);
+      const marksEntries = this.#format.marksTransactions || this.#longPollTimeoutMs !== null;
+      this.#openEntryEnd = 0;
+      session.watch(
+        { kind: 'watch', tag, glob, from, credits, previous: false, marksEntries },
+        this.#onReply,
+      );
       const isOver = this.#finish === noop;
       // Confirm that the watch has started, and send its position.
       if (!isOver && this.#longPollTimeoutMs === null && !response.headersSent) {
@@ -185,19 +198,40 @@ class HttpWatch {
     if (this.#finish === noop) return;
     if (reply.kind === 'error') return this.#finish(toProblem(reply));
     if (reply.kind !== 'events') return;
-    const { events: changes, progress } = reply;
-    this.#sentThroughRevision = progress;
-    if (changes.length === 0) return;
+    const { entryEnds, events, progress } = reply;
     const { connection, session } = this.#exchange;
-    const { unwrittenOutput } = connection.memory;
-    if (this.#unwrittenChanges.length === 0) queueMicrotask(this.#writeChanges);
-    for (const event of changes) {
-      const text = connection.eventTextCache.format(this.#format, event, session);
-      this.#unwrittenChanges.push(text);
-      unwrittenOutput.setBytes(unwrittenOutput.bytes + text.length);
+    for (const [i, event] of events.entries()) {
+      if (this.#closeEntryBefore(event.revision) && this.#isLongPollEnding)
+        return this.#finish(null);
+      this.#enqueue(connection.eventTextCache.format(this.#format, event, session));
+      this.#openEntryEnd = entryEnds?.[i] ?? event.revision;
     }
-    if (this.#longPollTimeoutMs !== null) this.#finish(null);
+    this.#closeEntryBefore(progress + 1);
+    const isEntryOpen = this.#openEntryEnd !== 0;
+    if (!isEntryOpen || !this.#format.marksTransactions) this.#sentThroughRevision = progress;
+    if (events.length > 0 && this.#longPollTimeoutMs !== null) this.#isLongPollEnding = true;
+    if (this.#isLongPollEnding && !isEntryOpen) this.#finish(null);
   };
+
+  /** Returns true if there was an open entry, and it ends before `nextRevision`. */
+  #closeEntryBefore(nextRevision: number): boolean {
+    const revision = this.#openEntryEnd;
+    if (revision === 0 || revision >= nextRevision) return false;
+    this.#openEntryEnd = 0;
+    this.#sentThroughRevision = revision;
+    if (this.#format.marksTransactions)
+      this.#enqueue(
+        utf8(this.#format.formatControlEvent({ event: 'current', revision }, this.#resumeId)),
+      );
+    return true;
+  }
+
+  #enqueue(text: Uint8Array): void {
+    const { unwrittenOutput } = this.#exchange.connection.memory;
+    if (this.#unwrittenChanges.length === 0) queueMicrotask(this.#writeChanges);
+    this.#unwrittenChanges.push(text);
+    unwrittenOutput.setBytes(unwrittenOutput.bytes + text.length);
+  }
 
   /** Writes the changes of one iteration as one chunk. It runs before any other output of the watch. */
   readonly #writeChanges = (): void => {

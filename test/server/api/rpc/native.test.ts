@@ -165,9 +165,9 @@ test('checks the version, cluster name and secret of a hello and reports the rea
     version: 6,
     leaderAddress: '127.0.0.1:8046',
   });
-  expect(sendHello({ clusterName: null, version: 14 })).toMatchObject({
+  expect(sendHello({ clusterName: null, version: 15 })).toMatchObject({
     kind: 'welcome',
-    version: 13,
+    version: 14,
   });
   // The lower of the two versions is used.
   expect(sendHello({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });

@@ -112,6 +112,10 @@ export class AuthorizedNode implements ClientNode {
     }
   }
 
+  entryEndAt(at: Revision): Revision {
+    return this.#node.entryEndAt(at);
+  }
+
   scanPastChanges(query: PastChangesQuery): ReturnType<ClientNode['scanPastChanges']> {
     const mayRead = (path: Path): boolean => this.#permissions.scope().mayRead(path);
     return this.#node.scanPastChanges({ ...query, mayRead });

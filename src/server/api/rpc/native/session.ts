@@ -4,7 +4,6 @@ import {
   type Effect,
   internalError,
   isChangeId,
-  type Revision,
 } from '../../../../base/index.ts';
 import { compileGlob, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
 import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
@@ -391,8 +390,12 @@ export class NativeSession implements Responder<NativeRequest> {
       glob,
       fromRevision: clampRevision(request.from),
       includesPrevious,
+      marksEntries: request.marksEntries === true,
       sink: {
-        onEvents: (events, progress) => this.#sendEvents(tag, events, progress, includesPrevious),
+        onEvents: (all, progress, entryEnds) => {
+          const events = all.map((event) => toNativeEvent(event, includesPrevious));
+          this.#respond({ kind: 'events', tag, progress, events, ...(entryEnds && { entryEnds }) });
+        },
         onCompacted: (next, oldest) => {
           client.unregisterWait(stream);
           this.#unregisterWait(request);
@@ -569,11 +572,6 @@ export class NativeSession implements Responder<NativeRequest> {
    */
   #runGuarded(what: string, task: () => void): void {
     this.client.errors.runCatching('native', what, task, () => {});
-  }
-
-  #sendEvents(tag: number, events: readonly Event[], progress: Revision, previous: boolean): void {
-    const all = events.map((event) => toNativeEvent(event, previous));
-    this.#respond({ kind: 'events', tag, progress, events: all });
   }
 
   #respondWhenMemoryAllows(reply: NativeReply): void {

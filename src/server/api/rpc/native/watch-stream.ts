@@ -19,9 +19,14 @@ import { estimateEvent, estimates } from '../memory/estimates.ts';
 export type WatchStreamSink = {
   /**
    * Delivers the remaining events up to revision `progress`. An empty list is a progress
-   * notification. The events' values are in memory during this call.
+   * notification. The events' values are in memory during this call. `entryEnds` is that of the
+   * `events` reply.
    */
-  readonly onEvents: (events: readonly Event[], progress: Revision) => void;
+  readonly onEvents: (
+    events: readonly Event[],
+    progress: Revision,
+    entryEnds?: readonly Revision[],
+  ) => void;
   /** Ends the stream: it needed revision `next`, but the history before `oldest` was compacted. */
   readonly onCompacted: (next: Revision, oldest: Revision) => void;
   /** Ends the stream because a value cannot be read. */
@@ -38,12 +43,16 @@ export type NativeWatchStreamDeps = {
   readonly fromRevision: Revision;
   /** If true, each event includes the previous value, which counts towards its size. */
   readonly includesPrevious: boolean;
+  /** If true, the stream reports where log entries end, and reports its progress past each end at once. */
+  readonly marksEntries: boolean;
   readonly sink: WatchStreamSink;
 };
 
 /** Consecutive events from the history, and the revision after them. */
 type EventBatch = {
   readonly events: Event[];
+  /** Recorded with the events, because the history may lose them while their values are read. */
+  readonly entryEnds: Revision[];
   readonly files: File[];
   bytes: number;
   nextRevision: Revision;
@@ -66,6 +75,8 @@ export class NativeWatchStream implements AbandonableWait, Task {
   #nextRevision: Revision;
   /** The last revision reported to the client as complete. */
   #reportedRevision: number;
+  /** The client holds events back until the stream's progress reaches this revision. */
+  #awaitedEntryEnd = 0;
   #eventCredits = 0;
   #liveSubscription: LiveSubscription | null = null;
   /** True while the stream reads history, or waits for the memory or the values of a batch. */
@@ -77,6 +88,8 @@ export class NativeWatchStream implements AbandonableWait, Task {
     this.#deps = deps;
     this.#nextRevision = deps.fromRevision;
     this.#reportedRevision = deps.fromRevision - 1;
+    // The client may be resuming in the middle of an entry.
+    if (deps.marksEntries) this.#awaitedEntryEnd = deps.fromRevision;
   }
 
   /** Grants credits for `count` more events. */
@@ -113,7 +126,8 @@ export class NativeWatchStream implements AbandonableWait, Task {
   }
 
   #sendProgress(latest: Revision, revisionsMin: number): void {
-    if (latest - this.#reportedRevision < revisionsMin) return;
+    const isAwaited = this.#reportedRevision < this.#awaitedEntryEnd;
+    if (latest - this.#reportedRevision < (isAwaited ? 1 : revisionsMin)) return;
     if (!this.#deps.responseGate.canSend(estimates.responseItem)) return;
     assert(latest >= this.#reportedRevision, 'W2: the progress revision must not decrease');
     this.#nextRevision = revision(latest + 1);
@@ -129,6 +143,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
     try {
       const batch: EventBatch = {
         events: [],
+        entryEnds: [],
         files: [],
         bytes: 0,
         nextRevision: this.#nextRevision,
@@ -169,6 +184,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
       const bytes = batch.bytes + estimateEvent(event, files);
       if (events.length > 0 && bytes > bytesMax) break;
       events.push(event);
+      if (this.#deps.marksEntries) batch.entryEnds.push(node.entryEndAt(event.revision));
       batch.files.push(...files);
       batch.bytes = bytes;
       batch.nextRevision = revisionAfter(event);
@@ -195,8 +211,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
       }
     }
     this.#slot?.release();
-    this.#nextRevision = batch.nextRevision;
-    this.#send(batch.events);
+    this.#sendBatch(batch);
     return true;
   }
 
@@ -210,8 +225,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
       this.abandon();
       return this.#deps.sink.onError(error);
     }
-    this.#nextRevision = batch.nextRevision;
-    this.#send(batch.events);
+    this.#sendBatch(batch);
     if (!this.#isDone) this.#deps.lane.enqueue(this);
   }
 
@@ -233,19 +247,25 @@ export class NativeWatchStream implements AbandonableWait, Task {
    * paused.
    */
   trySendEvent(event: Event): boolean {
-    const { includesPrevious, lane, responseGate } = this.#deps;
+    const { includesPrevious, lane, marksEntries, node, responseGate } = this.#deps;
     assert(
       event.revision >= this.#nextRevision,
       'W2: a watch must not receive a duplicate or older event',
     );
     this.#nextRevision = event.revision;
-    if (this.#eventCredits === 0 || !responseGate.canSendEvent(event, includesPrevious)) {
+    // Only a search of the history shows which of an entry's events is the last to match.
+    const needsHistory = marksEntries && node.entryEndAt(event.revision) > event.revision;
+    if (
+      needsHistory ||
+      this.#eventCredits === 0 ||
+      !responseGate.canSendEvent(event, includesPrevious)
+    ) {
       this.#liveSubscription = null;
       this.#isReadingHistory = this.#eventCredits > 0;
       if (this.#isReadingHistory && this.#getSlot().reserve(0)) lane.enqueue(this);
       return false;
     }
-    this.#send([event]);
+    this.#send([event], event.revision);
     this.#nextRevision = revisionAfter(event);
     return true;
   }
@@ -256,13 +276,21 @@ export class NativeWatchStream implements AbandonableWait, Task {
     this.#endCompacted(oldest);
   }
 
-  #send(events: readonly Event[]): void {
+  #sendBatch({ entryEnds, events, nextRevision }: EventBatch): void {
+    this.#nextRevision = nextRevision;
     const last = events.at(-1);
     if (last === undefined) return;
+    if (entryEnds.every((end, i) => end === events[i]?.revision))
+      return this.#send(events, last.revision);
+    this.#awaitedEntryEnd = entryEnds.at(-1) ?? 0;
+    this.#send(events, revision(nextRevision - 1), entryEnds);
+  }
+
+  #send(events: readonly Event[], progress: Revision, entryEnds?: readonly Revision[]): void {
     this.#eventCredits -= events.length;
     assert(this.#eventCredits >= 0, 'a watch must not send more events than it has credits for');
-    this.#reportedRevision = last.revision;
-    this.#deps.sink.onEvents(events, last.revision);
+    this.#reportedRevision = progress;
+    this.#deps.sink.onEvents(events, progress, entryEnds);
   }
 
   #endCompacted(oldest: Revision): void {

@@ -76,6 +76,7 @@ export class FakeNode implements NodeHandle {
   readonly events: (Event | null)[] = [null];
   oldest = revision(1);
   readonly watches = new Set<Watch>();
+  readonly #entryEnds: Revision[] = [];
   readonly futures = new Set<Future>();
 
   /** While true, proposals and reads wait for `release...` or `fail...`. */
@@ -205,6 +206,10 @@ export class FakeNode implements NodeHandle {
       if (event && glob.matches(event.path)) return { kind: 'found', event, matchCost: 1 };
     }
     return { kind: 'none', nextRevision: revision(Math.max(from, end)) };
+  }
+
+  entryEndAt(at: Revision): Revision {
+    return this.#entryEnds[at] ?? at;
   }
 
   watch(glob: Glob, from: Revision, watcher: EventWatcher): Cancel {
@@ -375,6 +380,7 @@ export class FakeNode implements NodeHandle {
     });
     this.state = applied.state;
     for (const event of applied.events) {
+      this.#entryEnds[event.revision] = applied.state.revision;
       this.states.push(applied.state);
       this.events.push(event);
       this.#deliver(event);

@@ -1,0 +1,51 @@
+// The values that a file's body may stand for. `doozer import` stores every value as it was written.
+
+const booleanByWord: ReadonlyMap<string, boolean> = new Map([
+  ...['true', 'yes', 'on', '1'].map((word) => [word, true] as const),
+  ...['false', 'no', 'off', '0'].map((word) => [word, false] as const),
+]);
+
+/** The numbers of JSON and YAML 1.2. */
+const numberPattern = /^(?:[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+|0o[0-7]+)$/;
+
+/** Returns the readings in the order in which to try them. Text is first, so that digits can stay a string. */
+export function listReadings(body: Uint8Array): unknown[] {
+  const text = decodeOrNull(body);
+  if (text === null) return [body];
+  const word = text.trim().toLowerCase();
+  // Otherwise a nullable string could never be null.
+  if (text === 'null') return [null, text, body];
+  const readings: unknown[] = [text];
+  if (numberPattern.test(word)) readings.push(...listNumbers(word));
+  else readings.push(...parseJsonOrNothing(text));
+  if (booleanByWord.has(word)) readings.push(booleanByWord.get(word));
+  if (['', '~', 'null'].includes(word)) readings.push(null, undefined);
+  return [...new Set(readings), body];
+}
+
+function listNumbers(word: string): (number | bigint)[] {
+  const number = Number(word);
+  if (!/^[+-]?\d+$/.test(word)) return [number];
+  // A larger integer would be rounded silently.
+  return Number.isSafeInteger(number)
+    ? [number, BigInt(word)]
+    : word.length < 100
+      ? [BigInt(word)]
+      : [];
+}
+
+function parseJsonOrNothing(text: string): unknown[] {
+  try {
+    return [JSON.parse(text)];
+  } catch {
+    return [];
+  }
+}
+
+function decodeOrNull(body: Uint8Array): string | null {
+  try {
+    return new TextDecoder('utf-8', { fatal: true }).decode(body);
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,70 @@
+// The part of Standard Schema (https://standardschema.dev) that the library uses.
+import type { ReadOptions } from '../types.ts';
+
+export type SchemaIssue = {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+};
+
+export type SchemaResult<Value> =
+  | { readonly value: Value; readonly issues?: undefined }
+  | { readonly issues: readonly SchemaIssue[] };
+
+/** A schema of any library that implements Standard Schema, such as zod, valibot or ArkType. */
+export type Schema<Value = unknown> = {
+  readonly '~standard': {
+    readonly validate: (input: unknown) => SchemaResult<Value> | Promise<SchemaResult<Value>>;
+  };
+};
+
+/** Stored data that a schema has rejected. */
+export class InvalidValueError extends Error {
+  override readonly name = 'InvalidValueError';
+  /** `path` is that of the file or directory. */
+  readonly issues: readonly { readonly path: string; readonly message: string }[];
+
+  constructor(issues: InvalidValueError['issues']) {
+    const shown = issues.slice(0, 5).map(({ message, path }) => `${path}: ${message}`);
+    const more = issues.length > shown.length ? [`and ${issues.length - shown.length} more`] : [];
+    super(`Invalid value at ${[...shown, ...more].join('\n  ')}`);
+    this.issues = issues;
+  }
+}
+
+/** Some libraries make their schemas functions. */
+export const isSchema = (value: unknown): value is Schema =>
+  typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
+
+/** A schema, or the options of a read with an optional `schema`. */
+export type JsonOptions<Value> = ReadOptions &
+  Partial<Schema<Value>> & { readonly schema?: Schema<Value> | undefined };
+
+export function separateSchema<Value>(
+  first: JsonOptions<Value>,
+  second: ReadOptions | undefined,
+): { readonly schema: Schema<Value> | null; readonly options: ReadOptions | undefined } {
+  if (isSchema(first)) return { schema: first as Schema<Value>, options: second };
+  if (!isSchema(first?.schema)) return { schema: null, options: first };
+  const { schema, ...options } = first;
+  return { schema: schema as Schema<Value>, options };
+}
+
+export const listIssueKeys = ({ path = [] }: SchemaIssue): string[] =>
+  // `Array.from`, because the path may be of a subclass whose `map` has other results.
+  Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
+
+/** Validates the JSON value of the file at `path`. @throws InvalidValueError. */
+export async function validateJson<Value>(
+  schema: Schema<Value>,
+  path: string,
+  json: unknown,
+): Promise<Value> {
+  const result = await schema['~standard'].validate(json);
+  if (result.issues === undefined) return result.value;
+  throw new InvalidValueError(
+    Array.from(result.issues, (issue) => {
+      const field = listIssueKeys(issue).join('.');
+      return { path, message: field === '' ? issue.message : `${field}: ${issue.message}` };
+    }),
+  );
+}

@@ -1,0 +1,107 @@
+// `config` and `getJson` with a real node, on what `doozer import` wrote.
+import * as v from 'valibot';
+import { expect, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
+import { connect, InvalidValueError, put } from '../../../src/client/connect/index.ts';
+import { useRealNode } from '../../cli/real-node.ts';
+import { until } from '../../support/until.ts';
+import { collectWarnings } from '../warnings.ts';
+
+const { address, client, fill, run } = useRealNode();
+
+const schemas = {
+  zod: z.object({
+    currency: z.enum(['EUR', 'USD']),
+    isOpen: z.boolean(),
+    ports: z.array(z.number()),
+    db: z.object({ password: z.string(), weight: z.number() }),
+  }),
+  valibot: v.object({
+    currency: v.picklist(['EUR', 'USD']),
+    isOpen: v.boolean(),
+    ports: v.array(v.number()),
+    db: v.object({ password: v.string(), weight: v.number() }),
+  }),
+};
+const shop = {
+  currency: 'EUR',
+  isOpen: true,
+  ports: [80, 443],
+  db: { password: '0012', weight: 0.5 },
+};
+const documents = {
+  json: JSON.stringify(shop),
+  yaml: 'currency: EUR\nisOpen: yes\nports: [80, 443]\ndb:\n  password: 0012\n  weight: .5\n',
+  env: 'currency=EUR\r\nisOpen=1\r\nports=[80,443]\r\ndb__password=0012\r\ndb__weight=0.5\r\n',
+};
+
+test.each(Object.entries(documents))('reads an import of %s', async (format, document) => {
+  expect((await run(`import /${format} --format ${format}`, document)).status).toBe(0);
+  for (const schema of Object.values(schemas)) {
+    const config = await client().config(`/${format}/`, schema);
+    expect(config.value).toEqual(shop);
+    config.close();
+  }
+});
+
+const login = z.object({ user: z.string(), pin: z.number() });
+
+test('an invalid update is reported, and the last valid value stays', async () => {
+  await fill('/app/login', { user: 'ada', pin: '1' });
+  const errors = [];
+  const config = await client()
+    .namespace('/app')
+    .config('/login', login, { onError: (error) => errors.push(error) });
+  const changes = config.changes();
+  expect((await changes.next()).value).toEqual({ user: 'ada', pin: 1 });
+
+  await client().transact({ ifTrue: [put('/app/login/user', 'bob'), put('/app/login/pin', 'x')] });
+  await until(() => errors.length === 1);
+  expect(errors[0].message).toMatch(/^Invalid value at \/login\/pin: /);
+  expect([config.value, config.error]).toEqual([{ user: 'ada', pin: 1 }, errors[0]]);
+
+  await client().set('/app/login/pin', '2');
+  expect((await changes.next()).value).toEqual({ user: 'bob', pin: 2 });
+  expect(config.error).toBeNull();
+  config.close();
+  expect((await changes.next()).done).toBe(true);
+});
+
+test('a schema that throws causes a warning, and closing the client ends the changes', async () => {
+  await fill('/urls', { home: 'http://a/' });
+  const warnings = collectWarnings();
+  const own = await connect(address());
+  onTestFinished(own.close);
+  const config = await own.config(
+    '/urls',
+    z.object({ home: z.string().transform((text) => new URL(text)) }),
+  );
+  await own.set('/urls/home', 'no URL');
+  await until(() => warnings.length > 0);
+  expect(warnings).toEqual(['/urls keeps its last value: Invalid URL']);
+  await own.close();
+  for await (const _ of config.changes());
+  expect(config.value.home.host).toBe('a');
+});
+
+test.each([
+  ['/missing', login, /^Invalid value at \/missing\/user: .*\n {2}\/missing\/pin: /],
+  ['/file', z.object({}), /at \/file: it is a file, not a directory/],
+  ['/a/*', login, /pass a directory, not a glob/],
+  ['relative', login, /relative/],
+  ['/a', { user: z.string() }, /pass a Standard Schema/],
+])('rejects %s at first', async (path, schema, message) => {
+  await client().set('/file', '{}');
+  await expect(client().config(path, schema)).rejects.toThrow(message);
+});
+
+test('getJson validates with a schema, given as an argument or as an option', async () => {
+  await client().setJson('/valid', { user: 'ada', pin: 1, other: 2 });
+  await client().setJson('/invalid', { user: 'ada', pin: '1' });
+  for (const given of [login, { schema: login, local: true }]) {
+    expect(await client().getJson('/valid', given)).toEqual({ user: 'ada', pin: 1 });
+    expect(await client().getJson('/none', given)).toBeUndefined();
+    await expect(client().getJson('/invalid', given)).rejects.toThrow(InvalidValueError);
+    await expect(client().getJson('/invalid', given)).rejects.toThrow('at /invalid: pin: ');
+  }
+});
