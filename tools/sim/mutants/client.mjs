@@ -33,8 +33,8 @@ export const client = [
     test: 'test/client/resume.test.ts',
     edits: [
       [
-        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + 1);',
-        'this.#advanceNextRevision(reply.progress + 1);\n            for (const event of reply.events)\n                this.#onEvent(event);',
+        'const { entryEnds, events } = reply;',
+        'const { entryEnds, events } = reply; this.#advanceNextRevision(reply.progress + 1);',
       ],
     ],
   },

@@ -8,8 +8,8 @@ export const recipes = [
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
-        'this.#deps.sink.onEvents(events, last.revision);',
-        'this.#deps.sink.onEvents(events, this.#deps.node.view().revision);',
+        'this.#deps.sink.onEvents(events, progress, entryEnds);',
+        'this.#deps.sink.onEvents(events, this.#deps.node.view().revision, entryEnds);',
       ],
     ],
   },
@@ -21,12 +21,12 @@ export const recipes = [
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
-        'this.#send([event]);\n        this.#nextRevision = revisionAfter(event);',
-        'this.#send([event]);\n        this.#nextRevision = event.revision;',
+        'this.#send([event], event.revision);\n        this.#nextRevision = revisionAfter(event);',
+        'this.#send([event], event.revision);\n        this.#nextRevision = event.revision;',
       ],
       [
-        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');\n        this.#nextRevision = event.revision;\n        if (this.#eventCredits === 0",
-        'if (this.#eventCredits === 0',
+        "assert(event.revision >= this.#nextRevision, 'W2: a watch must not receive a duplicate or older event');\n        this.#nextRevision = event.revision;",
+        '',
       ],
     ],
   },

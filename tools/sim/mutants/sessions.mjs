@@ -265,8 +265,8 @@ export const sessions = [
     test: 'test/client/watch.test.ts',
     edits: [
       [
-        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + 1);',
-        'for (const event of reply.events)\n                this.#onEvent(event);\n            this.#advanceNextRevision(reply.progress + (reply.events.length > 1 ? 2 : 1));',
+        'this.#advanceNextRevision(reply.progress + 1);',
+        'this.#advanceNextRevision(reply.progress + (reply.events.length > 1 ? 2 : 1));',
       ],
     ],
   },

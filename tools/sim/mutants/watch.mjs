@@ -77,10 +77,17 @@ export const watch = [
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
-        'this.#nextRevision = event.revision;\n        if (this.#eventCredits',
-        'this.#nextRevision = revisionAfter(event);\n        if (this.#eventCredits',
+        'this.#nextRevision = event.revision;\n        // Only a search',
+        'this.#nextRevision = revisionAfter(event);\n        // Only a search',
       ],
     ],
+  },
+  {
+    id: 'entry-ends-at-each-event',
+    bug: 'a node reports each event as the end of its entry, so follow yields half of a transaction',
+    file: 'src/core/watch/past-events.js',
+    test: 'test/outage/atomic-changes.test.ts',
+    edits: [['return revision + (this.#laterEventCounts.at(revision) ?? 0);', 'return revision;']],
   },
   {
     id: 'wait-twice',
