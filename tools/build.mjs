@@ -1,5 +1,6 @@
 // Compiles the source and drills incrementally into dist/, bundles the web view, and removes stale
 // output. Also writes the published bundles to dist/lib, unless `--no-bundles` is given.
+// `--progress` names each step.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -41,6 +42,8 @@ if (!existsSync(compiler)) {
   }
   await ensureInstalled();
 }
+const announce = (step) => process.argv.includes('--progress') && console.log(`building: ${step}`);
+announce('compiling the source; the first build takes up to a minute');
 const isTerminal = String(process.stdout.isTTY === true);
 const args = [compiler, '-p', 'tsconfig.build.json', '--pretty', isTerminal];
 const { status } = spawnSync(process.execPath, args, { cwd: top, stdio: 'inherit' });
@@ -53,6 +56,7 @@ for (const file of compiled.flatMap((folder) => filesUnder(`dist/${folder}`, '')
 
 writeIfChanged('dist/package.json', readFileSync(join(top, 'package.json')));
 
+announce('bundling the web view, the library and the programs');
 // The bundlers are imported on use, because esbuild may only just have been installed.
 await updateDirectory(webOutput, '.web-bundled', [webSource, 'src/base', 'src/core'], async () =>
   (await import('./bundle-web.mjs')).bundleWeb(),

@@ -3,8 +3,8 @@
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { packageFiles } from './bundle-packages.mjs';
 import { top } from './files.mjs';
-import { listLicences } from './licences.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
 const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];
@@ -25,7 +25,7 @@ const common = {
 const compiled = join(top, 'dist', 'src');
 const entryPoint = (name) => join(compiled, 'cli', 'launch', `${name}.js`);
 
-/** Returns the launcher, the programs, and the licences of the packages that they include. */
+/** Returns the launcher and the programs. */
 export async function bundlePrograms() {
   const [launcher, ...programs] = await Promise.all([
     build({ ...common, entryPoints: [entryPoint('launch')] }),
@@ -33,17 +33,12 @@ export async function bundlePrograms() {
     bundleProgram('doozer', { 'process.env.WS_NO_BUFFER_UTIL': 'true' }),
     bundleProgram('doozerd', {}),
   ]);
-  const metafiles = programs.map(({ metafile }) => metafile);
-  const licences = {
-    path: join(common.outdir, 'LICENSES.txt'),
-    contents: listLicences('The programs include', metafiles),
-  };
   const files = programs.flatMap(({ outputFiles }) => outputFiles);
   return {
+    metafiles: programs.map(({ metafile }) => metafile),
     outputFiles: [
       ...launcher.outputFiles,
       ...files.map(({ path, text }) => ({ path, contents: toAscii(text) })),
-      licences,
     ],
   };
 }
@@ -69,15 +64,16 @@ const bundleProgram = (name, define) =>
 const loadOnUse = {
   name: 'load-on-use',
   setup({ onLoad, onResolve }) {
-    onResolve({ filter: /^[@a-z]/ }, ({ path, importer, namespace, kind }) => {
+    onResolve({ filter: /./, namespace: 'on-use' }, () => ({ external: true }));
+    onResolve({ filter: /^[@a-z]/ }, ({ path, importer, kind }) => {
       if (kind === 'entry-point') return undefined;
-      if (namespace === 'on-use') return { external: true };
       const name = path.replace(/^node:/, '');
       const isDeferred = importer.startsWith(compiled)
         ? !includedPackages.includes(name)
         : deferredForPackages.includes(name);
       if (!isDeferred) return undefined;
-      return { path: isBuiltin(path) ? `node:${name}` : name, namespace: 'on-use' };
+      const file = packageFiles.has(name) ? `./${packageFiles.get(name)}` : name;
+      return { path: isBuiltin(path) ? `node:${name}` : file, namespace: 'on-use' };
     });
     // esbuild copies the own properties of an imported module but keeps its prototype, so the proxy
     // is the prototype. It stores each export, so that only the first read is slow.

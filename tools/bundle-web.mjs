@@ -23,10 +23,15 @@ export async function bundleWeb() {
     metafile: true,
     plugins: [withoutSideEffects],
   });
-  const files = outputFiles.map(({ path, contents, text }) => [
-    basename(path),
-    path.endsWith('.map') ? omitPackageSources(text) : contents,
-  ]);
+  const files = outputFiles.flatMap(({ path, contents, text }) => {
+    const name = basename(path);
+    // The editor's map is large, and describes little but packages.
+    if (name.startsWith('code-editor-'))
+      return name.endsWith('.map')
+        ? []
+        : [[name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*/m, ''))]];
+    return [[name, name.endsWith('.map') ? omitPackageSources(text) : contents]];
+  });
   return new Map([...files, ['LICENSES.txt', listLicences('The web view includes', [metafile])]]);
 }
 

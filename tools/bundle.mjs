@@ -8,8 +8,10 @@ import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
+import { bundlePackages, fromPackageFiles, packageFiles } from './bundle-packages.mjs';
 import { bundlePrograms } from './bundle-programs.mjs';
 import { top } from './files.mjs';
+import { listLicences } from './licences.mjs';
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
 const startedByName = ['node-worker', 'node-copier'];
@@ -29,10 +31,13 @@ export async function bundle(webFiles) {
     bundleClient(),
     bundleEmbeddedNode(),
     bundlePrograms(),
+    bundlePackages(),
   ]);
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
   const files = new Map(outputs.map(({ path, contents }) => [nameInLib(path), contents]));
   const add = (name, text) => files.set(nameInLib(join(lib, name)), Buffer.from(text));
+  const metafiles = [...results[3].metafiles, results[4].metafile];
+  files.set('LICENSES.txt', listLicences('The bundles include', metafiles));
   const names = results[0].metafile.outputs['dist/lib/doozer.js'].exports.join(', ');
   add(
     'doozer-bundled.js',
@@ -58,6 +63,7 @@ function listOnDemandFiles(webFiles, { outputs }) {
   return {
     ui: [...webFiles.keys()].filter((name) => /\.(js|css)$/.test(name)).map((name) => `ui/${name}`),
     'node-copier.js': [...copier].map((path) => basename(path)),
+    ...Object.fromEntries([...packageFiles].map(([specifier, file]) => [specifier, [file]])),
   };
 }
 
@@ -76,7 +82,7 @@ const bundleModules = () =>
     metafile: true,
     splitting: true,
     format: 'esm',
-    packages: 'external',
+    plugins: [fromPackageFiles],
   });
 
 function bundleClient() {
@@ -97,13 +103,12 @@ function bundleClient() {
 const bundleEmbeddedNode = () =>
   build({
     ...commonJs('node'),
-    packages: 'external',
     banner: {
       js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename);",
     },
     define: { 'import.meta.url': 'moduleUrl' },
     inject: [join(top, 'tools', 'bundle-globals.mjs')],
-    plugins: [sharedWithClient],
+    plugins: [sharedWithClient, fromPackageFiles],
   });
 
 const commonJs = (name) => ({

@@ -71,7 +71,8 @@ export async function ensureInstalled() {
 /** Installs if needed, then builds what changed. `options` are those of build.mjs. */
 export async function ensureBuilt(...options) {
   await ensureInstalled();
-  if (!existsSync(join(top, 'dist'))) console.log('building (node tools/build.mjs)');
+  if (!existsSync(join(top, 'dist', '.bundled')) && !options.includes('--no-bundles'))
+    options.push('--progress');
   const code = await runNode(join('tools', 'build.mjs'), ...options);
   if (code !== 0) process.exit(code);
 }

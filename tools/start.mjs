@@ -56,6 +56,9 @@ async function readSecretParameter() {
   return secret ? `&sk=${encodeURIComponent(secret)}` : '';
 }
 
+const quoteForShell = (word) =>
+  /^[\w/.-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
+
 /** Thrown when a stop is requested during startup. */
 const interrupted = new Error('interrupted');
 
@@ -303,11 +306,12 @@ The cluster is up, with ${voters} voters. Data and logs are in ./${folder}.
 
 Try, in another terminal:
 
+  alias doozer=${quoteForShell(`node ${quoteForShell(doozer)}`)}
   export DOOZER_URI='${uri}${this.#secretParameter === '' ? '' : '&sk=SECRET'}'
-  node bin/doozer.js put /greeting hello
-  node bin/doozer.js cat /greeting
-  node bin/doozer.js watch '/**'
-  node bin/doozer.js tree /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
+  doozer put /greeting hello
+  doozer cat /greeting
+  doozer watch '/**'
+  doozer tree /ctl${this.#servesEtcd ? '\n  etcdctl put /app/colour red' : ''}
 
 README.md shows how to replace a node, use the library and undo a deletion.
 Ctrl-C stops the nodes. The next npm start continues with the same data; remove ./${folder} to start empty.`);

@@ -47,17 +47,8 @@ afterAll(async () => {
   project.remove();
 });
 
-/** The packages that the client may load: WebSockets, MessagePack and their optional addons. */
-const clientPackages = [
-  '@msgpackr-extract',
-  'bufferutil',
-  'detect-libc',
-  'msgpackr',
-  'msgpackr-extract',
-  'node-gyp-build',
-  'node-gyp-build-optional-packages',
-  'ws',
-];
+/** The packages that the client may load: WebSockets and their optional addon. */
+const clientPackages = ['bufferutil', 'node-gyp-build', 'ws'];
 
 describe('the package, installed into an empty project', () => {
   it('starts a node, writes with the library and reads with the CLI', async () => {
@@ -76,14 +67,18 @@ describe('the package, installed into an empty project', () => {
       const names = loaded.map((url) => pattern.exec(url)?.[1]);
       return [...new Set(names)].filter((name) => name !== undefined).sort();
     };
-    expect(matches(/node_modules\/doozer\/dist\/lib\/([a-z]+)/)).toEqual(['chunk', 'doozer']);
+    expect(matches(/node_modules\/doozer\/dist\/lib\/((?:package-)?[a-z]+)/)).toEqual([
+      'chunk',
+      'doozer',
+      'package-msgpackr',
+    ]);
     const packages = matches(/node_modules\/(?!doozer\/)(@?[^/]+)\//);
     expect(packages.filter((name) => !clientPackages.includes(name))).toEqual([]);
     expect(packages).toContain('ws');
   });
 
   it('has types that accept valid code and reject mistakes, for Node and for bundlers', async () => {
-    // Compilation fails unless each of the three marked lines is a type error.
+    // Compilation fails unless each of the marked lines is a type error.
     const consumer = `
       import { type Client, connect } from 'doozer';
       const client: Client = await connect('doozer:?ca=127.0.0.1:8046');
@@ -92,7 +87,19 @@ describe('the package, installed into an empty project', () => {
       // @ts-expect-error
       const revision: number = (await client.get('/a')).revision;
       // @ts-expect-error
-      await client.close(revision);`;
+      await client.close(revision);
+      import { z } from 'zod';
+      import * as v from 'valibot';
+      const a: number = (await client.config('/a', z.object({ port: z.number() }))).value.port;
+      const b: boolean[] = (await client.config('/a', v.object({ b: v.array(v.boolean()) }))).value.b;
+      // @ts-expect-error
+      const c: string | undefined = await client.getJson('/a', z.number());
+      const d = await client.getJson('/a', { schema: v.number(), local: true });
+      d?.toFixed();
+      const fake: Pick<Client, 'register' | 'getJson'> = {
+        register: (name, instance, options) => client.register(instance.address.trim(), instance, options),
+        getJson: (path, options) => client.getJson(path, options),
+      };`;
     project.write('consumer.ts', consumer);
     const sources = [...examples.map(({ i }) => source(i)), ...embedded.map(({ file }) => file)];
     const results = await Promise.all([

@@ -1,4 +1,4 @@
-import { type Advice, getAdvice, limits, majority } from '../../base/index.ts';
+import { type Advice, getAdvice, isLoopback, limits, majority } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
@@ -145,8 +145,15 @@ const formatMissingMembers = (members: readonly MemberHealth[]): string =>
  * Returns advice for recovering an unresponsive node. It suggests "restart" because "start" does
  * not affect a hung process, and points to the log of a node that cannot run.
  */
-export const formatRestartAdvice = ({ restart, showLog }: Advice, addresses: string): string =>
-  `at ${addresses}: ${restart}; if that does not help, check its log: ${showLog}`;
+export const formatRestartAdvice = (advice: Advice, addresses: string): string =>
+  `${formatRestart(advice, addresses)}; if that does not help, check its log${isLocal(addresses) ? '' : `: ${advice.showLog}`}`;
+
+const formatRestart = (advice: Advice, addresses: string): string =>
+  `at ${addresses}: ${isLocal(addresses) ? 'restart the node' : advice.restart}`;
+
+/** Members with loopback addresses share a machine, so they cannot all be the one systemd unit. */
+const isLocal = (addresses: string): boolean =>
+  addresses.split(', ').every((address) => isLoopback(address.slice(0, address.lastIndexOf(':'))));
 
 const formatAddresses = (members: readonly MemberHealth[]): string =>
   members.map(({ address }) => address).join(', ');
@@ -181,7 +188,7 @@ function createBlockedAlarm(
   ].join('; ');
   const next = [
     ...(missing.length === 0 ? [] : [formatRestartAdvice(advice, formatAddresses(missing))]),
-    ...(behind.length === 0 ? [] : [`at ${formatAddresses(behind)}: ${advice.restart}`]),
+    ...(behind.length === 0 ? [] : [formatRestart(advice, formatAddresses(behind))]),
   ].join('; ');
   if (view.leaderAddress !== null) {
     return {
@@ -244,7 +251,7 @@ function checkLaggingVoters(
       cause: `voter ${formatMembers(behind)} ${isOrAre(behind.length)} reachable but missing committed entries: ${reason}`,
       next: isReceivingSnapshot
         ? 'wait; if the transfer does not finish, check the network'
-        : `wait if the lag is shrinking; otherwise, at ${formatAddresses(behind)}: ${getAdvice(view.program).restart}`,
+        : `wait if the lag is shrinking; otherwise, ${formatRestart(getAdvice(view.program), formatAddresses(behind))}`,
       forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
     },
   ];

@@ -7,33 +7,17 @@ import { ClusterError, errorMessage } from '../../base/index.ts';
 import { listEtcdPorts } from './etcd-ports.ts';
 import type { DaemonOptions } from './options.ts';
 
-type OnDemandPackage = {
-  readonly specifier: string;
-  readonly isNeeded: (options: DaemonOptions) => boolean;
-  /** Loading also finds missing files inside the package, but costs time and memory. */
-  readonly check: 'load' | 'resolve';
-};
-
 const servesEtcd = (options: DaemonOptions): boolean => listEtcdPorts(options).length > 0;
 const usesS3 = ({ backup }: DaemonOptions): boolean => /^s3:/i.test(backup?.url ?? '');
 
-/** The packages that a node may first use after its start. None of them has dependencies. */
-export const onDemandPackages: readonly OnDemandPackage[] = [
-  { specifier: '@bufbuild/protobuf/wire', isNeeded: servesEtcd, check: 'load' },
-  { specifier: 'bcryptjs', isNeeded: () => true, check: 'resolve' },
-  { specifier: 'aws4fetch', isNeeded: usesS3, check: 'resolve' },
-  { specifier: 'undici', isNeeded: usesS3, check: 'resolve' },
-];
-
 /** @throws ERR_INTERNAL if a package or file that the options need is missing. */
 export function verifyInstallation(options: DaemonOptions): void {
-  const require = createRequire(import.meta.url);
-  for (const { check, isNeeded, specifier } of onDemandPackages) {
-    if (!isNeeded(options)) continue;
-    verify(`the package ${specifier}`, () =>
-      check === 'load' ? require(specifier) : require.resolve(specifier),
-    );
-  }
+  verify('the package bcryptjs', () => createRequire(import.meta.url).resolve('bcryptjs'));
+  const bundled = [
+    ...(servesEtcd(options) ? ['@bufbuild/protobuf/wire'] : []),
+    ...(usesS3(options) ? ['aws4fetch', 'undici'] : []),
+  ];
+  for (const name of bundled) verify(`the package ${name}`, () => accessBundledFiles(name));
   const { backup, web } = options;
   if (web !== null) verify('the web view', () => accessBundledFiles('ui'));
   if (backup) verify('the backup process', () => accessBundledFiles(basename(backup.program)));

@@ -37,8 +37,9 @@ export class Project {
     const flags = ['--offline', '--ignore-scripts', '--no-audit', '--no-fund'];
     const cache = ['--cache', join(this.folder, '.cache')];
     await must(command(this.folder, 'npm', ['install', ...flags, ...cache, archive]));
-    // Only the compiler needs these.
-    for (const name of ['@types/node', 'undici-types']) this.#copy(`node_modules/${name}`);
+    // Only the compiler and the examples need these.
+    for (const name of ['@types/node', 'undici-types', 'zod', 'valibot'])
+      this.#copy(`node_modules/${name}`);
   }
 
   write(file: string, text: string): void {

@@ -36,6 +36,7 @@ export const notesTestedElsewhere: readonly (readonly [
   ["publishes this machine's address", 'known interfaces', 'client/instance-address'],
   ['`service.changes()` fails', 'a replaced cluster', 'outage/library'],
   ['`follow` yields once for a transaction', 'failovers', 'outage/atomic-changes'],
+  ['A local read that a starting or empty node', 'an outage', 'outage/library'],
   ['A stop that leaves [damaged files]', 'a full disk', 'server/data-directory/full-disk-exit'],
   ["neither a member's nor an operator's", 'a CA and several members', 'cli/doozer-etcd/peer-port'],
   ['serves anonymous clients only', 'another machine', 'server/api/listeners/local-clients'],

@@ -4,7 +4,7 @@ import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { onDemandPackages } from '../../../src/server/daemon/installation.ts';
+import { packageFiles } from '../../../tools/bundle-packages.mjs';
 import { top } from '../../../tools/files.mjs';
 import { pickColumns } from '../../support/scale.ts';
 
@@ -24,13 +24,11 @@ function runWithout(missing: RegExp, args: string[]) {
   const cwd = fs.mkdtempSync(join(tmpdir(), 'doozer-incomplete-'));
   onTestFinished(() => fs.rmSync(cwd, { recursive: true }));
   const filter = (path: string) => !missing.test(path) && !/lib\/types$|\.map$/.test(path);
-  const copied = 'node_modules/@bufbuild/protobuf';
-  const protobuf = ['package.json', 'dist/cjs/package.json', 'dist/cjs/wire'];
-  for (const path of ['package.json', 'bin', 'dist/lib', ...protobuf.map((p) => join(copied, p))])
+  for (const path of ['package.json', 'bin', 'dist/lib'])
     fs.cpSync(join(top, path), join(cwd, path), { recursive: true, filter });
+  fs.mkdirSync(join(cwd, 'node_modules'));
   for (const name of Object.keys(readJson('package.json').dependencies)) {
     const path = join('node_modules', name);
-    if (name.startsWith('@')) continue;
     if (filter(path)) fs.symlinkSync(join(top, path), join(cwd, path));
     // The manifest stays, so that Node does not find another copy in a parent directory.
     else fs.cpSync(join(top, path, 'package.json'), join(cwd, path, 'package.json'));
@@ -42,9 +40,9 @@ const doozerd = (...flags: string[]) => ['bin/doozerd.js', '--listen', '127.0.0.
 const embedded = `require('./dist/lib/node.cjs').startNode({ listen: '127.0.0.1:0', data: 'data', backup: { store: 'store' } })`;
 
 const cases = [
-  ['the package @bufbuild/protobuf/wire', /varint\.js$/, doozerd('--etcd', '127.0.0.1:0')],
+  ['the package @bufbuild/protobuf/wire', /protobuf-wire\.cjs$/, doozerd('--etcd', '127.0.0.1:0')],
   ['the package bcryptjs', /bcryptjs$/, doozerd()],
-  ['the package undici', /undici$/, doozerd('--backup', 's3://bucket')],
+  ['the package undici', /undici\.cjs$/, doozerd('--backup', 's3://bucket')],
   ['the web view', /code-editor-\w+\.js$/, doozerd('--web', '127.0.0.1:0')],
   ['the backup process', /s3-client-\w+\.js$/, ['-e', embedded]],
 ];
@@ -68,11 +66,27 @@ test('the check covers every package that the bundle of doozerd can load after t
   const required = [...bundle.matchAll(/require\d*(?:\.resolve)?\("([^"]+)"\)/g)]
     .map(([, name]) => name)
     .filter((name) => !isBuiltin(name));
-  const checked = onDemandPackages.map(({ specifier }) => specifier);
-  expect(new Set(required)).toEqual(new Set([...checked, ...optional, ...usedBeforeStart]));
+  const checked = ['@bufbuild/protobuf/wire', 'bcryptjs', 'aws4fetch', 'undici'];
+  const toRequired = (name) => (packageFiles.has(name) ? `./${packageFiles.get(name)}` : name);
+  expect(new Set(required)).toEqual(
+    new Set([...checked, ...optional, ...usedBeforeStart].map(toRequired)),
+  );
 });
 
-test('a package that is only resolved has no dependencies, which the check would miss', () => {
-  for (const { specifier } of onDemandPackages.filter(({ check }) => check === 'resolve'))
-    expect(readJson('node_modules', specifier, 'package.json').dependencies ?? {}).toEqual({});
+test('every package that a bundle loads is installed with doozer, or is in a file of its own', () => {
+  const { dependencies, optionalDependencies, devDependencies } = readJson('package.json');
+  const lib = join(top, 'dist/lib');
+  const loaded = fs
+    .readdirSync(lib)
+    .filter((name) => /\.c?js$/.test(name))
+    .flatMap((name) => [
+      ...fs
+        .readFileSync(join(lib, name), 'utf8')
+        .matchAll(/(?:require\(|import\(|^import .*from )"((?:@[^/"]+\/)?[^/"]+)/gm),
+    ])
+    .map(([, name]) => name);
+  expect(loaded).toEqual(expect.arrayContaining(['ws', ...Object.keys(optionalDependencies)]));
+  expect(loaded.filter((name) => name in devDependencies)).toEqual([]);
+  for (const name of Object.keys(dependencies))
+    expect(readJson('node_modules', name, 'package.json').dependencies ?? {}).toEqual({});
 });

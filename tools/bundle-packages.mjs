@@ -1,0 +1,80 @@
+// Bundles each third-party package into one file, which the other bundles share. Installed as they
+// are, these packages and their dependencies would take ten times the space.
+import { isBuiltin } from 'node:module';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { top } from './files.mjs';
+
+/** The specifiers that the source imports, other than those of `dependencies` in package.json. */
+const specifiers = [
+  ...['@bufbuild/protobuf/wire', '@peculiar/asn1-schema', '@peculiar/asn1-x509', 'aws4fetch'],
+  ...['chrono-node/en', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'msgpackr', 'pino'],
+  ...['prom-client', 'properties-file/parser', 'undici', 'yaml'],
+];
+
+const toBaseName = (specifier) => `package-${specifier.replace('@', '').replaceAll('/', '-')}`;
+
+/** The file of each specifier in dist/lib. */
+export const packageFiles = new Map(specifiers.map((name) => [name, `${toBaseName(name)}.cjs`]));
+
+export const bundlePackages = () =>
+  build({
+    absWorkingDir: top,
+    entryPoints: Object.fromEntries(specifiers.map((name) => [toBaseName(name), `entry:${name}`])),
+    outdir: join(top, 'dist', 'lib'),
+    outExtension: { '.js': '.cjs' },
+    write: false,
+    bundle: true,
+    platform: 'node',
+    format: 'cjs',
+    minify: true,
+    keepNames: true,
+    lineLimit: 200,
+    metafile: true,
+    // jsonc-parser's `main` hides its imports from a bundler.
+    mainFields: ['module', 'main'],
+    // Leave out msgpackr's native addon, which needs an install script.
+    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
+    plugins: [packageEntries],
+  });
+
+const packageEntries = {
+  name: 'package-entries',
+  setup({ onLoad, onResolve }) {
+    onResolve({ filter: /^entry:/ }, ({ path }) => ({ path: path.slice(6), namespace: 'entry' }));
+    onLoad({ filter: /./, namespace: 'entry' }, ({ path }) => ({
+      contents: `module.exports = require('${path}');`,
+      resolveDir: top,
+    }));
+    // One package may use another, whose state they must share.
+    onResolve({ filter: /^[@a-z]/ }, ({ path, importer }) =>
+      packageFiles.has(path) && importer !== path
+        ? { path: `./${packageFiles.get(path)}`, external: true }
+        : undefined,
+    );
+  },
+};
+
+/** Makes a bundle of the library load these files, and leaves installed packages external. */
+export const fromPackageFiles = {
+  name: 'from-package-files',
+  setup({ initialOptions, onLoad, onResolve }) {
+    onResolve({ filter: /^\.\/package-.*\.cjs$/ }, () => ({ external: true }));
+    onResolve({ filter: /^import:/ }, ({ path }) => ({ path: path.slice(7), namespace: 'import' }));
+    onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
+      if (kind === 'entry-point' || isBuiltin(path)) return undefined;
+      if (!packageFiles.has(path)) return { external: true };
+      const file = `./${packageFiles.get(path)}`;
+      return initialOptions.format === 'cjs'
+        ? { path: file, external: true }
+        : { path: file, namespace: 'require', sideEffects: false };
+    });
+    // An ES module cannot import the names of such a file, and has no `require`.
+    onLoad({ filter: /./, namespace: 'require' }, ({ path }) => ({
+      contents: `module.exports = require('import:${path}').default;`,
+    }));
+    onLoad({ filter: /./, namespace: 'import' }, ({ path }) => ({
+      contents: `export { default } from '${path}';`,
+    }));
+  },
+};
