@@ -58,6 +58,7 @@ export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: 
   ping: [{}],
   create: [{ prefix: '/created/', body: smallValue, lease: noLease, ...write }],
   count: [{ path: '/counter', delta: 1, rev: -1, ...write }],
+  expiringCount: [{ path: '/expiring', delta: 1, rev: -1, lengthMs: 1000, ...write }],
   transact: [{ compares: [], ifTrue: [{ kind: 'get', path: `/large/${tag % largeCount}` }], ifFalse: [], ...write }],
   grant: [{ lengthMs: 1000, window: 0, ...write }],
   revoke: [{ lease: leaseId(999_999_999), ...write }, { allowedErrors: /^ERR_NO_LEASE/ }],

@@ -12,7 +12,6 @@ import {
   campaignRules,
   captureOptions,
   configRules,
-  countRules,
   createRules,
   deleteTreeRules,
   grantRules,
@@ -29,6 +28,7 @@ import {
 import type { PathPrefix } from './arguments/path-prefix.ts';
 import {
   type DeleteOptions,
+  parseCountOptions,
   parseSetArguments,
   parseWriteArguments,
   type SetTerms,
@@ -60,6 +60,7 @@ import {
 import { deleteTree } from './data/tree-deletion.ts';
 import { type Updater, updateFile } from './data/update.ts';
 import { Watches } from './data/watch.ts';
+import { countExpiring } from './leases/expiring-count.ts';
 import { writeExpiring } from './leases/expiring-write.ts';
 import {
   type Lease,
@@ -410,18 +411,20 @@ export class Namespace {
 
   /**
    * Atomically adds `delta` to the integer in the file at `path`, and returns the sum and the
-   * revision. A missing file counts as 0.
+   * revision. A missing file counts as 0. With a `ttl`, a new counter is deleted after that time, and
+   * an existing one keeps its expiry.
    *
    * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer;
    * ERR_RANGE if the sum is not a safe integer.
    */
   async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
-    const captured = captureOptions(options, countRules);
+    const { guard, options: captured, ttlMs } = parseCountOptions(options);
     const action = `Cannot count ${checkString(path, 'path')}`;
     checkInteger(delta, 'delta');
-    const rev = checkInteger(captured.guard ?? -1, 'guard');
-    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev } as const;
-    const { revision, value } = await this.#requests.send(action, request, captured);
+    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: guard } as const;
+    const { revision, value } = await (ttlMs === null
+      ? this.#requests.send(action, request, captured)
+      : countExpiring(this.#components, { action, request, ttlMs }, captured));
     return { value, revision };
   }
 

@@ -192,6 +192,14 @@ export type Counted = { readonly value: number; readonly revision: number };
 export type CountOptions = CallOptions & {
   /** A guard, as for `Namespace.set`. Defaults to -1, which is unconditional. */
   readonly guard?: number;
+  /**
+   * If this call creates the counter, deletes it after this time, such as `'30s'` or `'10m'`. Later
+   * counts do not extend it. From 1 s to 24 h. A number is ignored with a warning.
+   */
+  // oxlint-disable-next-line typescript/no-explicit-any -- Programs of earlier releases pass objects with a `ttl` of their own.
+  readonly ttl?: any;
+  /** Like `ttl`, in milliseconds. */
+  readonly ttlMs?: number;
 };
 
 /** The options of `Namespace.deleteTree`. */

@@ -17,6 +17,7 @@ import {
   type Compare,
   defaultTreeLimits,
   internAuthor,
+  isExpiringCount,
   laterLimits,
   type Operation,
   type Origin,
@@ -232,6 +233,7 @@ const commands = byKind({
     isCheck: flag,
   }),
   enqueue: kind(18, { lengthMs: whole, prefix, body }),
+  expiringCount: kind(19, { lengthMs: whole, guard: signed, delta: signed, path }),
   checkpoint: kind(15, { term, leases: list(record({ lease: leaseId, leftMs: whole })) }),
   etcd: kind(16, { action: etcdAction }, (from) => ({
     kind: 'etcd',
@@ -252,7 +254,9 @@ export function encodeEnvelope(envelope: CommandEnvelope): Uint8Array {
   if (command.kind === 'unreadable') {
     throw new AssertionError('cannot encode an unreadable command');
   }
-  const it = withLease(command);
+  const it = isExpiringCount(command)
+    ? { ...command, kind: 'expiringCount' as const }
+    : withLease(command);
   const { number, write } = commands.kindOf(it);
   return encode((to) => {
     to.u8(formatVersion);
@@ -332,7 +336,10 @@ function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   const changeTag = (number & changeTagFlag) === 0 ? undefined : readChangeTag(from);
   const it = commands.read(number & kindMask, from);
   from.expectEnd();
-  const command: Command = it.kind === 'leasedSet' ? { ...it, kind: 'set' } : it;
+  let command: Command;
+  if (it.kind === 'leasedSet') command = { ...it, kind: 'set' };
+  else if (it.kind === 'expiringCount') command = { ...it, kind: 'count' };
+  else command = it;
   return { origin, session, seq, ackedBelow, by, wallSeconds, changeTag, command };
 }
 

@@ -82,6 +82,8 @@ export type RequestedWrite =
       readonly path: string;
       readonly delta: number;
       readonly guard: number;
+      /** The lifetime of a new counter. Never set in a transaction. */
+      readonly lengthMs?: number;
     };
 
 export type RequestedOperation = RequestedWrite | { readonly kind: 'get'; readonly path: string };

@@ -33,20 +33,26 @@ it('0.3.0 and 0.4.0 refuse a backup that 0.3.0 began, once the upgrade is finish
   expect((await (await node.sandbox.client(node.address)).get('/file')).text()).toBe('before');
 });
 
-it('0.3.0 and 0.4.0 refuse the backup of a new cluster', async () => {
+it('0.3.0 to 0.5.0 refuse the backup of a new cluster', async () => {
   const node = await BackedUpNode.create();
   await node.start('current');
   await node.client.set('/file', 'new');
   await node.backedUp();
   await node.stop();
-  const refused = { code: 1, err: expect.stringContaining('unknown format 5') };
+  const refused = { code: 1, err: expect.stringContaining('unknown format 6') };
   expect(await node.restore('0.3.0', 'refused')).toMatchObject(refused);
   expect(await node.restore('0.4.0', 'refused-too')).toMatchObject(refused);
+  expect(await node.restore('0.5.0', 'refused-also')).toMatchObject({
+    code: 1,
+    err: expect.stringContaining('a later release wrote the full copy'),
+  });
 });
 
-it('0.4.0, 0.5.0 and this release refuse the next behaviour version, and leave no data directory', async () => {
+it('0.4.0, 0.5.0 and this release refuse a later behaviour version, and leave no data directory', async () => {
   const { copied, fakeCluster, store } = await createBackupFixture();
-  fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+  // One entry for each version, as `finish-upgrade` appends them.
+  for (let behaviourVersion = 3; behaviourVersion <= newestVersion; behaviourVersion++)
+    fakeCluster.write({ kind: 'raiseVersion', behaviourVersion });
   await copied(1);
   fakeCluster.write({ kind: 'raiseVersion', behaviourVersion: newestVersion + 1 });
   await copied(1);

@@ -78,6 +78,10 @@ export const describeUpgrades = (releases) =>
         // Write more than 64 entries, the interval at which the nodes compare the digests of their
         // states.
         await Promise.all(Array.from({ length: 70 }, (_, i) => client.set(`/files/${i}`, 'x')));
+        // Whichever release serves it, a new counter gets its lease.
+        const counter = `/hits/${await client.rev()}`;
+        await client.count(counter, 1, { ttl: '1h' });
+        expect((await client.get(counter)).lease).toBeGreaterThan(0);
         const count = program.written.length;
         await eventually(() => expect(program.written.length).toBeGreaterThan(count));
       };

@@ -121,6 +121,10 @@ class CommandGenerator {
       const prefix = this.among('/', '/a/', '/a/b/', '/a/n', '/q/');
       return { kind: 'enqueue', prefix, body: utf8('me'), lengthMs: this.among(500, 1000, 1000) };
     }
+    if (this.below(10) === 0) {
+      const count = { kind: 'count', path: this.among(path('/n'), ...paths), delta: 2 } as const;
+      return { ...count, guard: this.among(-1, -1, 0, -2), lengthMs: this.among(500, 1000, 1000) };
+    }
     const operations = (): Operation[] =>
       Array.from({ length: this.below(4) }, () => this.operation(state));
     switch (this.below(8)) {

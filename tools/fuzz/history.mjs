@@ -115,6 +115,9 @@ const commandsOf = (behaviourVersion) => [
   [{ kind: 'delete', path: '/b', guard: -1 }],
   ...(behaviourVersion >= tree.etcdVersion ? etcdCommands : []),
   ...(behaviourVersion >= tree.deleteTreeVersion ? deleteTreeCommands : []),
+  ...(behaviourVersion >= tree.expiringCountVersion
+    ? [[{ kind: 'count', path: '/hits', delta: 1, guard: -1, lengthMs: 60_000 }]]
+    : []),
   [set('/a', '8')],
 ];
 

@@ -220,9 +220,6 @@ export const useCompareAdvice = `use ${compareAdvice}`;
 export const adviseOnCondition = (name: string, value: unknown): string | undefined =>
   isCondition(name, value) ? `use "guard", or ${compareAdvice}` : undefined;
 
-export const counterAdvice = (name: string): string | undefined =>
-  asksForExpiry(name) ? 'a counter cannot be given a lease' : undefined;
-
 /**
  * Returns advice for an unsupported option of `createNumbered`. `ifAbsent` is tolerated, because a
  * numbered file is always new.
@@ -271,9 +268,8 @@ export const createRules = {
 } as const satisfies OptionRules;
 
 export const countRules = {
-  names: ['guard', ...callOptionNames],
+  names: ['guard', 'ttl', 'ttlMs', ...callOptionNames],
   explainRejected: adviseOnCondition,
-  explainIgnored: counterAdvice,
 } as const satisfies OptionRules;
 
 export const grantRules = { names: ['keep', ...callOptionNames] } as const satisfies OptionRules;

@@ -1,9 +1,11 @@
 import { limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
-import type { CallOptions } from '../types.ts';
+import type { CallOptions, CountOptions } from '../types.ts';
+import { warn } from '../warnings.ts';
 import { checkInteger, checkLeaseLength } from './arguments.ts';
 import {
   captureOptions,
+  countRules,
   createRules,
   isCondition,
   type OptionRules,
@@ -67,6 +69,28 @@ export function parseSetArguments(
     ...parsed,
     ttlMs: ttlMs === undefined ? parseTtl(ttl) : checkLeaseLength(ttlMs, 'ttlMs'),
   };
+}
+
+/** Parses the options of `Namespace.count`. */
+export function parseCountOptions(given: CountOptions): {
+  readonly guard: number;
+  readonly ttlMs: number | null;
+  readonly options: CallOptions;
+} {
+  const { guard, ttl, ttlMs = null, ...options } = captureOptions(given, countRules);
+  const parsed = { guard: checkInteger(guard ?? -1, 'guard'), options };
+  if (typeof ttl === 'string') {
+    if (ttlMs !== null) throw new TypeError('Pass only one of "ttl", "ttlMs"');
+    return { ...parsed, ttlMs: parseTtl(ttl) };
+  }
+  // Unlike `set`, `count` has always run with such a value.
+  if ((ttl ?? false) !== false) {
+    const shown = typeof ttl === 'number' ? ttl : `of type ${typeof ttl}`;
+    warn(
+      `The ttl ${shown} is ignored; for a counter that expires, pass a duration with a unit, such as "30s", or use "ttlMs"`,
+    );
+  }
+  return { ...parsed, ttlMs: ttlMs === null ? null : checkLeaseLength(ttlMs, 'ttlMs') };
 }
 
 /** Rejects a number, which means seconds in etcd and milliseconds in most Node libraries. */

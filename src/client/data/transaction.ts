@@ -11,8 +11,8 @@ import {
 import { checkInteger, checkString, copyBody } from '../arguments/arguments.ts';
 import {
   adviseOnCondition,
+  asksForExpiry,
   captureOptions,
-  counterAdvice,
   creationAdvice,
   type OptionRules,
 } from '../arguments/options.ts';
@@ -148,7 +148,10 @@ const createRules = {
 const countRules = {
   names: ['guard'],
   explainRejected: adviseOnCondition,
-  explainIgnored: counterAdvice,
+  explainIgnored: (name) =>
+    asksForExpiry(name)
+      ? 'a transaction cannot make a counter expire; use client.count(path, delta, { ttl })'
+      : undefined,
 } as const satisfies OptionRules;
 
 const leaseIdForWrite = (path: string, lease: Lease | number | undefined): LeaseId =>

@@ -60,6 +60,7 @@ const requests = {
   nop: { retryRule: 'session', replyKind: 'revision' },
   create: { retryRule: 'session', replyKind: 'created', hasChangeId: true },
   count: { retryRule: 'session', replyKind: 'counted', hasChangeId: true },
+  expiringCount: { retryRule: 'session', replyKind: 'counted', hasChangeId: true },
   transact: {
     retryRule: 'session',
     replyKind: 'decided',

@@ -2,6 +2,7 @@ import {
   assert,
   type ClusterTime,
   type ErrorCode,
+  fileLeaseWindow,
   isMember,
   type LeaseId,
   leaseId,
@@ -15,6 +16,7 @@ import { authorize, changesEtcdAuth, userDenied } from './auth/authorize.ts';
 import { noAuthorship } from './authors.ts';
 import { deleteTreeStep } from './commands/delete-tree.ts';
 import { createQueueEntry } from './commands/enqueue.ts';
+import { createCounter } from './commands/expiring-count.ts';
 import { badMutation, checkSizes, type Refusal } from './commands/guards.ts';
 import { applyMembership } from './commands/members.ts';
 import { applyWrite, isRefusal, noSuchLease } from './commands/operations.ts';
@@ -52,6 +54,8 @@ import {
   etcdMirrorVersion,
   etcdUsersVersion,
   etcdVersion,
+  expiringCountVersion,
+  isExpiringCount,
   leaseReserveVersion,
   newestVersion,
   type Reply,
@@ -113,6 +117,7 @@ function applyEnvelope(
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
     (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
     (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&
+    (behaviourVersion >= expiringCountVersion || !isExpiringCount(given.command)) &&
     (behaviourVersion >= etcdUsersVersion || !changesEtcdAuth(given.command)) &&
     (given.command.kind !== 'etcd' || behaviourVersion >= getFirstVersion(given.command.action));
   const envelope = isReadable ? given : toUnreadable(given);
@@ -321,6 +326,11 @@ function applyCommand(
   envelope: CommandEnvelope,
   command: Exclude<Command, SteppedCommand>,
 ): Reply | Refusal {
+  if (isExpiringCount(command) && !draft.files.has(command.path)) {
+    const terms = { kind: 'grant', lengthMs: command.lengthMs, window: fileLeaseWindow } as const;
+    const reply = grant(draft, state, change, terms, toHolder(state, envelope));
+    return reply.kind === 'granted' ? createCounter(draft, state, command, reply.lease) : reply;
+  }
   switch (command.kind) {
     case 'set':
     case 'delete':

@@ -180,6 +180,8 @@ export {
   etcdMirrorVersion,
   etcdUsersVersion,
   etcdVersion,
+  expiringCountVersion,
+  isExpiringCount,
   largeEtcdRequestsVersion,
   laterLimits,
   leaseReserveVersion,

@@ -90,8 +90,15 @@ export type Compare =
 
 export type Operation = Write | { readonly kind: 'get'; readonly path: Path };
 
+export type Count = Extract<Write, { kind: 'count' }>;
+
 export type Command =
-  | Write
+  | Exclude<Write, Count>
+  /**
+   * With `lengthMs`, a missing file is created on a new single-file lease of that length. If the
+   * grant or the write is rejected, neither takes effect.
+   */
+  | (Count & { readonly lengthMs?: number })
   /** Takes a revision without changing anything (NOP in the legacy protocol). */
   | { readonly kind: 'nop' }
   /**
@@ -197,6 +204,11 @@ export type Command =
   /** A command that this release cannot decode. Every node rejects it in the same way. */
   | { readonly kind: 'unreadable' };
 
+type ExpiringCount = Count & { readonly lengthMs: number };
+
+export const isExpiringCount = (command: Command | Operation): command is ExpiringCount =>
+  command.kind === 'count' && 'lengthMs' in command;
+
 /** The behaviour version that added sessions, leases, transactions, sequences and counters. */
 export const sessionsVersion = 2;
 /** The behaviour version that added authors, lease owners and key spaces. */
@@ -225,8 +237,10 @@ export const changeTagsVersion = 6;
 export const compactKeysVersion = 6;
 /** The behaviour version that added mirrors of a running etcd. */
 export const etcdMirrorVersion = 6;
+/** The behaviour version that added the `lengthMs` of a `count`. */
+export const expiringCountVersion = 7;
 /** The highest behaviour version that this release supports. */
-export const newestVersion = 6;
+export const newestVersion = 7;
 
 /**
  * The limits that `apply` enforces. They are replicated state, so they never depend on a node's

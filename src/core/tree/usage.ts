@@ -15,6 +15,7 @@ import {
   compactKeysVersion,
   diskValuesVersion,
   type File,
+  isExpiringCount,
   type Operation,
 } from './types.ts';
 
@@ -116,8 +117,10 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
       return newFileBytes(command.prefix) + smallValueBytes + command.body.length;
     case 'enqueue':
       return overheadBytes.lease + commandGrowth(state, { ...command, kind: 'create' });
-    case 'count':
-      return smallFileGrowth(state, command.path);
+    case 'count': {
+      const grantsLease = isExpiringCount(command) && !state.files.has(command.path);
+      return smallFileGrowth(state, command.path) + (grantsLease ? overheadBytes.lease : 0);
+    }
     case 'takeKeys':
       return smallFileGrowth(state, keySpaceFile(command.space));
     case 'grant':

@@ -262,6 +262,16 @@ const requests = {
   }),
   /** Returns a page of this node's lost values. See `LostValuesQuery`. */
   lostValues: kind(43, { tag, recheck: enumOf(['none', 'lost', 'all']), from: whole }),
+  /** Like `count`, but creates a missing file on a new lease, which ends with the file. */
+  expiringCount: kind(44, {
+    tag,
+    path: text,
+    delta: signed,
+    rev: signed,
+    lengthMs: whole,
+    ...inSession,
+    changeId,
+  }),
 };
 
 /**

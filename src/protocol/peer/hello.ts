@@ -2,6 +2,7 @@ import {
   authorsVersion,
   changeTagsVersion,
   deadlinesVersion,
+  expiringCountVersion,
   leaseReserveVersion,
 } from '../../core/tree/index.ts';
 import {
@@ -30,11 +31,13 @@ import { proofBytes } from './proof.ts';
  * - 5: adds the `backup` message; implies support for behaviour version 4.
  * - 6: the same messages as 5; implies support for behaviour version 5.
  * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
+ * - 8: the same messages as 7; implies support for behaviour version 7.
  */
-export const peerProtocol = { newest: 7, oldest: 2 } as const;
+export const peerProtocol = { newest: 8, oldest: 2 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {
+  if (behaviourVersion >= expiringCountVersion) return 8;
   if (behaviourVersion >= changeTagsVersion) return 7;
   if (behaviourVersion >= leaseReserveVersion) return 6;
   if (behaviourVersion >= deadlinesVersion) return 5;

@@ -1,6 +1,7 @@
 import {
   assert,
   type LogIndex,
+  leaseId,
   logIndex,
   type Membership,
   must,
@@ -14,6 +15,7 @@ import {
   type EtcdState,
   getEtcdAuth,
   isEtcdAuthEnabled,
+  isExpiringCount,
   type Reply,
   type TreeState,
   type View,
@@ -313,6 +315,8 @@ export class Applier {
       if (reply.kind === 'granted' || reply.kind === 'enqueued')
         this.#deps.leases.onGranted(reply.lease);
       const { command, origin } = change.body.envelope;
+      // The lease has the entry's index as its id, and exists only if the counter is new.
+      if (isExpiringCount(command)) this.#deps.leases.onGranted(leaseId(entry.index));
       if (command.kind === 'revoke') this.#deps.leases.onRevoked(command.lease);
       if (reply.kind === 'etcd') this.#trackEtcdLease(reply);
       if (command.kind === 'takeKeys' && reply.kind === 'keys' && reply.form === 'short') {

@@ -11,6 +11,8 @@ import {
   enqueueVersion,
   etcdMirrorVersion,
   etcdUsersVersion,
+  expiringCountVersion,
+  isExpiringCount,
   isMirrorAction,
   largeEtcdRequestsVersion,
 } from '../../core/tree/index.ts';
@@ -70,6 +72,8 @@ export function checkVersion(command: Command, behaviourVersion: number): Cluste
     return upgradeNotFinished('delete a subtree');
   if (kind === 'enqueue' && behaviourVersion < enqueueVersion)
     return upgradeNotFinished('join the queue of a lock');
+  if (behaviourVersion < expiringCountVersion && isExpiringCount(command))
+    return upgradeNotFinished('create a counter that expires');
   return null;
 }
 

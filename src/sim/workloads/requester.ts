@@ -46,7 +46,15 @@ export class Requester extends PlainRequester {
       case 'count': {
         const path = ['/n/a', '/n/b'][randomChoice % 2] as string;
         const delta = this.#nextUniqueMark() * (randomChoice % 3 === 0 ? -1 : 1);
-        return { kind: 'count', path, delta, guard: randomChoice % 7 === 0 ? 0 : -1 };
+        const count = {
+          kind: 'count',
+          path,
+          delta,
+          guard: randomChoice % 7 === 0 ? 0 : -1,
+        } as const;
+        // The library may count with transactions instead, which the checkers could not identify.
+        const expires = this.#sendsCommandsDirectly && randomChoice % 5 < 2;
+        return expires ? { ...count, path: '/n/expiring', lengthMs: 1500 } : count;
       }
       case 'keys': {
         const form = keyForms[randomChoice % 3] as KeyForm;

@@ -80,6 +80,14 @@ export const requestRows: Record<string, LibraryRow> = {
       return value === 1;
     },
   }),
+  'Namespace.count (ttl)': writing((client, path) => client.count(path, 1, { ttl: '1h' }), {
+    hasHappened: async (observer, path) => {
+      const file = await observer.get(path);
+      assert(file === null || file.text() === '1', 'one call counted twice');
+      assert.notEqual(file?.lease, 0, 'the counter does not expire');
+      return file !== null;
+    },
+  }),
   'Namespace.transact put del get count create when': writing((client, path) =>
     client.transact({
       compares: [when.absent(`${path}/a`)],

@@ -41,6 +41,18 @@ const stored = (cluster: Cluster, letter: string, lease: number) =>
     .leases.get(leaseKey(leaseId(lease)));
 const lastIndex = (cluster: Cluster): number => cluster.status('A').raft.lastPosition.index;
 
+test('a counter expires its length after its first count, however often it is counted', async () => {
+  const cluster = await start('A');
+  await cluster.run(3000);
+  const count = { kind: 'count', path: '/n', delta: 1, guard: -1, lengthMs: 2000 } as const;
+  const values = [];
+  for (let i = 0; i < 4; i++) {
+    values.push((await outcomeOf(cluster, cluster.propose('A', count))).value);
+    await cluster.run(850);
+  }
+  expect(values).toEqual([1, 2, 3, 1]);
+});
+
 describe('a long lease', () => {
   test('expires on time although the leader changes every 1.5 s', async () => {
     const cluster = await start('ABC');

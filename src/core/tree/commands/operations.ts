@@ -21,7 +21,7 @@ import { checkNotKeySpace } from '../keys.ts';
 import { checkSlot } from '../slots.ts';
 import type { TreeState } from '../state.ts';
 import { bodyLength } from '../storage/stored.ts';
-import type { File, GuardRevision, TreeLimits, Write } from '../types.ts';
+import type { Count, File, GuardRevision, TreeLimits, Write } from '../types.ts';
 import { counterBytesMax } from '../values.ts';
 import { badMutation, checkSizes, checkWrite, type Refusal } from './guards.ts';
 
@@ -43,7 +43,7 @@ export function applyWrite(draft: Draft, state: TreeState, command: Write): Writ
     case 'create':
       return create(draft, state, command);
     case 'count':
-      return count(draft, state, command);
+      return count(draft, state, command, 'kept');
     default:
       return unreachable(command);
   }
@@ -129,11 +129,12 @@ function parseCounter(file: File): number {
   return integerPattern.test(text) ? Number(text) : Number.NaN;
 }
 
-function count(
+export function count(
   draft: Draft,
   state: TreeState,
-  { path, delta, guard }: Extract<Write, { kind: 'count' }>,
-): WriteOutcome | Refusal {
+  { path, delta, guard }: Count,
+  lease: LeaseId | 'kept',
+): (WriteOutcome & { readonly counterValue: number }) | Refusal {
   const old = draft.files.get(path);
   const before = old === undefined ? 0 : parseCounter(old);
   // Check the path and guard before the value, because their errors are more useful.
@@ -146,7 +147,7 @@ function count(
   }
   // Normalise -0, so that each number has one representation.
   const body = utf8(value === 0 ? '0' : String(value));
-  const refusal = put(draft, state, path, body, guard, 'kept');
+  const refusal = put(draft, state, path, body, guard, lease);
   return refusal ?? { revision: draft.revision, counterValue: value === 0 ? 0 : value };
 }
 

@@ -10,6 +10,7 @@ import {
   type Digest,
   deadlinesVersion,
   type Event,
+  expiringCountVersion,
   laterLimits,
   leaseReserveVersion,
   sessionsVersion,
@@ -50,11 +51,12 @@ import { writeReply } from './replies.ts';
  * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
  * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
  *
- * Format 5 is used from behaviour version 6, and differs only in its number. It has the same local form.
+ * Formats 5 and 6 are used in behaviour versions 6 and 7, and differ only in their number. They have the same local form.
  */
-export const newestSnapshotFormat = 5;
+export const newestSnapshotFormat = 6;
 
 export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= expiringCountVersion) return 6;
   if (behaviourVersion >= changeTagsVersion) return 5;
   if (behaviourVersion >= leaseReserveVersion) return 3;
   return behaviourVersion >= deadlinesVersion ? 2 : 1;

@@ -11,7 +11,13 @@ import {
   utf8,
 } from '../../../base/index.ts';
 import { etcdPathToKey, path } from '../../../core/paths/index.ts';
-import type { Command, CommandEnvelope, Event, Reply } from '../../../core/tree/index.ts';
+import {
+  type Command,
+  type CommandEnvelope,
+  type Event,
+  isExpiringCount,
+  type Reply,
+} from '../../../core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
 import { deleteTree } from './delete-tree.ts';
 import { NaiveTree } from './tree.ts';
@@ -131,10 +137,13 @@ export class ReferenceModel {
 
   #run(at: EntryPosition, command: Command, actual: Reply): Reply {
     if (actual.kind === 'refused' && uncheckedCodes.includes(actual.code)) {
-      const isLeaseRefused = command.kind === 'enqueue' && actual.code === 'ERR_OVERLOADED';
+      const grantsLease = command.kind === 'enqueue' || isExpiringCount(command);
+      const isLeaseRefused = grantsLease && actual.code === 'ERR_OVERLOADED';
       if (!isQuiet(command) && !isLeaseRefused) recordRejection(this.tree, actual.code);
       return this.#createRefusedReply(actual.code);
     }
+    if (isExpiringCount(command) && this.tree.fileAt(command.path) === null)
+      return this.#createExpiringCounter(at, command, actual);
     switch (command.kind) {
       case 'set':
       case 'delete':
@@ -235,6 +244,30 @@ export class ReferenceModel {
     const isFirst = (before.split('/')[0] ?? '') < '0'.repeat(16);
     const previous = isFirst ? 0 : /^\d{16}$/.test(before) ? Number(before) || null : null;
     return { kind: 'enqueued', revision, lease, previous };
+  }
+
+  #createExpiringCounter(
+    at: EntryPosition,
+    { path, delta, guard, lengthMs }: Extract<Command, { kind: 'count' }> & { lengthMs: number },
+    actual: Reply,
+  ): Reply {
+    if (actual.kind === 'refused' && actual.revision === this.#revision)
+      return this.#createRefusedReply('ERR_BAD_ARGUMENT');
+    const set = {
+      kind: 'set',
+      path,
+      body: utf8(`${delta}`),
+      guard,
+      lease: leaseId(at.index),
+    } as const;
+    const { code } = write(this.tree, () => true, set);
+    if (code !== null) return this.#rollBackAndReject(code);
+    this.#grant(
+      at,
+      { kind: 'grant', lengthMs, window: fileLeaseWindow },
+      this.#createAppliedReply(),
+    );
+    return { kind: 'counted', revision: this.#revision, value: delta + 0 };
   }
 
   /** Copies the effect of an etcd command. `EtcdChecker` checks it against the client's request. */

@@ -227,6 +227,8 @@ function randomRequest(rng: Prng, tag: number, newest: number, index: number): A
     () => request('set', { tag, path: at, body, ...guard, ...inSession, ...tied }),
     () => request('delete', { tag, path: at, ...guard, ...inSession }),
     () => request('count', { tag, path: at, delta: 1, ...guard, ...inSession }),
+    () =>
+      request('expiringCount', { tag, path: at, delta: 1, lengthMs: 1000, ...guard, ...inSession }),
     () => request('create', { tag, prefix: `${at}/`, body, ...inSession, ...tied }),
     () =>
       request('transact', { tag, compares: [exists], ifTrue: [get], ifFalse: [get], ...inSession }),

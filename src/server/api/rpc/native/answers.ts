@@ -95,6 +95,7 @@ const expectedReplyKinds = {
   create: 'applied',
   revoke: 'applied',
   count: 'counted',
+  expiringCount: 'counted',
   transact: 'decided',
   grant: 'granted',
   enqueue: 'enqueued',

@@ -205,6 +205,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'nop':
       case 'create':
       case 'count':
+      case 'expiringCount':
       case 'transact':
       case 'grant':
       case 'enqueue':

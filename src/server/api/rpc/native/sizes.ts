@@ -24,6 +24,7 @@ function estimatePayload(request: NativeRequest, node: ClientNode): number {
     case 'delete':
     case 'deleteTree':
     case 'count':
+    case 'expiringCount':
       return estimates.writtenByte * request.path.length;
     case 'set':
       return estimates.writtenByte * (request.path.length + request.body.length);

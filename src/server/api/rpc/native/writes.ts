@@ -38,6 +38,8 @@ export function toCommand(
     case 'create':
     case 'count':
       return toWrite(request, bounds);
+    case 'expiringCount':
+      return toExpiringCountCommand(request, bounds);
     case 'deleteTree':
       return toDeleteTreeCommand(request, bounds);
     case 'nop':
@@ -127,6 +129,18 @@ function toEnqueueCommand(
     checkPrefix(prefix, bounds.server) ??
     checkBody(prefix, body, bounds.server);
   return error ?? { kind: 'enqueue', prefix, body, lengthMs };
+}
+
+function toExpiringCountCommand(
+  request: OfKind<'expiringCount'>,
+  bounds: WriteLimits,
+): Command | ClusterError {
+  const { delta, rev: guard, lengthMs } = request;
+  const path = checkPath(request.path, bounds.server);
+  if (path instanceof ClusterError) return path;
+  return (
+    checkGrant({ lengthMs, window: 0 }, bounds) ?? { kind: 'count', path, delta, guard, lengthMs }
+  );
 }
 
 function checkGrant(
