@@ -63,7 +63,7 @@ describe('a semaphore', () => {
     const { client, world } = begin();
     for (let i = 0; i < given.entries; i++) outcomeOf(client.semaphore('/s', given.before));
     await world.settle();
-    const earlier = world.cluster.paths('/s');
+    const earlier = world.cluster.paths('/s').slice(0, given.entries);
     const waiter = outcomeOf(client.semaphore('/s', given.after));
     await world.settle();
     while (earlier.length > given.after) world.cluster.delete(earlier.shift());
@@ -86,6 +86,41 @@ describe('a semaphore', () => {
     await Promise.all(Array.from({ length: 80 }, use));
     expect(order.filter((entry, position) => entry > position + 1)).toEqual([]);
     expect([order.length, world.cluster.paths('/s')]).toEqual([80, []]);
+  });
+
+  describe.each(['its own', 'a shared'])('on %s lease', (kind) => {
+    it.each(['release', 'deletion', 'cancellation'])(
+      'stores its permits until its %s',
+      async (end) => {
+        const { client, world } = begin();
+        const options = kind === 'a shared' ? { lease: await client.grant(60_000) } : {};
+        const holder = await client.semaphore('/s', 1, options);
+        const held = [holder.path, `/s/doozer-permits/${holder.path.slice(3)}-1`];
+        expect(world.cluster.paths('/s')).toEqual(held);
+        const cancel = new AbortController();
+        const next = outcomeOf(
+          client.semaphore('/s', end === 'cancellation' ? 1 : 2, {
+            ...options,
+            signal: cancel.signal,
+          }),
+        );
+        await world.settle();
+        expect(world.cluster.paths('/s')).toHaveLength(4);
+        if (end === 'release') await next.of().release();
+        else if (end === 'deletion') world.cluster.delete(next.of().path);
+        else cancel.abort();
+        await world.settle();
+        expect(world.cluster.paths('/s')).toEqual(held);
+      },
+    );
+  });
+
+  it('works if its permits cannot be stored', async () => {
+    const { client, world } = begin();
+    world.cluster.set('/s/doozer-permits');
+    const permit = await client.semaphore('/s', 2, { lease: await client.grant(60_000) });
+    await permit.release();
+    expect(world.cluster.paths('/s')).toEqual(['/s/doozer-permits']);
   });
 
   it('rejects an invalid number of permits', async () => {

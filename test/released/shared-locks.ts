@@ -2,6 +2,7 @@
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releasedLibrary } from '../../firedrills/support/released.ts';
+import { eventually } from '../support/until.ts';
 import { Sandbox } from './support.ts';
 
 export const describeSharedLocks = (releases) =>
@@ -40,6 +41,20 @@ export const describeSharedLocks = (releases) =>
         await Promise.all([...pairs, ...pairs].map(([client, other]) => contend(client, other)));
         expect(tokens).toEqual(tokens.toSorted((a, b) => a - b));
         expect([tokens.length, await current.stat('/lock')]).toEqual([20, null]);
+
+        if (released.semaphore === undefined) return;
+        const permits = [await current.semaphore('/s', 2), await released.semaphore('/s', 2)];
+        for (const client of [released, current, current, released]) {
+          const waiting = client.semaphore('/s', 2);
+          await eventually(async () =>
+            expect(await current.walk('/s/*').toArray()).toHaveLength(3),
+          );
+          expect(await Promise.race([waiting, current.nop().then(() => 'waits')])).toBe('waits');
+          await permits.shift().release();
+          permits.push(await waiting);
+        }
+        for (const permit of permits) await permit.release();
+        expect(await current.stat('/s')).toBe(null);
       },
     );
   });

@@ -1,4 +1,5 @@
 import { ClusterError, limits, rethrowAsPartial } from '../../base/index.ts';
+import { permitsPath } from '../../core/paths/index.ts';
 import { checkInteger } from '../arguments/arguments.ts';
 import type { Event } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
@@ -132,7 +133,7 @@ export async function acquireReadWriteLock(
 // the entries before it, and counts their deletions. Every other waiter watches its predecessor, which
 // rewrites its own file once it holds a permit, so the cost of a release does not grow with the queue.
 // That chain breaks if the predecessor uses another number of permits, so those waiters also poll.
-// The rewrite also shows the web view that an entry other than the first holds a permit.
+// Each entry also stores its number of permits, only so that `doozer locks` and the web view can name the holders.
 
 /** The number of waiters that can count deletions. Each of them receives every release. */
 const countingWaitersMax = 32;
@@ -156,9 +157,12 @@ export async function acquirePermit(
   const glob = childPath(directory, '*');
   const headLength = permits + countingWaitersMax;
   let hasOtherEntries = false;
+  let storing: Promise<void> | undefined;
   let recheckMs = recheckMsMin / 2;
 
   async function findBlocker(bounds: CallOptions): Promise<QueueBlocker | null | 'missing'> {
+    storing ??= entry.createCompanion(permitsPath(entry.path, permits), bounds);
+    await storing;
     for (;;) {
       const { at: afterRevision, files } = await readEntries(client, glob, headLength, bounds);
       const position = files.findIndex(({ path }) => path >= entry.path);

@@ -9,4 +9,10 @@ export {
   locateEntry,
   locksDirectory,
 } from './entry.ts';
-export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';
+export {
+  addPermits,
+  addToQueue,
+  blockEnclosingLocks,
+  type LockQueue,
+  type QueueEntry,
+} from './queue.ts';

@@ -33,6 +33,7 @@ export {
   pathSyntaxHint,
   rootPath,
 } from './path.ts';
+export { parsePermitsPath, permitsGlob, permitsPath, type StoredPermits } from './permits.ts';
 export {
   accessDirectory,
   awaitsSeedsName,
