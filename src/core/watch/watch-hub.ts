@@ -177,6 +177,11 @@ export class WatchHub {
     this.#endCompacted(lost, latest);
   }
 
+  /** Ends all watchers as compacted, because the history is about to be replaced with another. */
+  endAll(): void {
+    this.#endCompacted([...this.#allSubscriptions()], revision(1));
+  }
+
   #findSearchStart(glob: Glob, from: number): number | 'compacted' {
     const start = Math.max(1, from);
     if (this.#history.eventAt(start) === 'compacted') return 'compacted';

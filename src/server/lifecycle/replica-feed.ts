@@ -261,7 +261,13 @@ export class ReplicaFeed implements PeerLinks {
     while (!signal.aborted) {
       const response = await pending;
       const atMs = clock.now();
-      const outcome = this.#checkResponse(response, address);
+      this.#checkSource(response, address);
+      const isReverted = await this.#isSourceReverted(client, response, from);
+      const outcome = this.#checkHistory(
+        isReverted ? 'diverged' : response.outcome,
+        response,
+        address,
+      );
       if (outcome === 'compacted') {
         from = await this.#loadSnapshot(client);
         pending = this.#requestEntries(client, from);
@@ -307,14 +313,40 @@ export class ReplicaFeed implements PeerLinks {
     return pending;
   }
 
-  #checkResponse({ lineage, outcome, via }: LogEntries, address: string): 'entries' | 'compacted' {
-    const { requestReload, node, sources } = this.#deps;
-    if (via?.includes(node().id)) {
+  #checkSource({ lineage, via }: LogEntries, address: string): void {
+    if (via?.includes(this.#deps.node().id)) {
       throw unusableSource(
         `${address} reads from this replica: use --join to name a member, or a replica closer to a member`,
       );
     }
     this.#checkCluster(lineage, address);
+  }
+
+  /**
+   * Returns true if the source's cluster has lost revisions that this replica has, as when its data
+   * directories are replaced with older copies. The source cannot tell while its log ends before
+   * `from` or starts after it.
+   */
+  async #isSourceReverted(client: Client, response: LogEntries, from: Position): Promise<boolean> {
+    const { committed, leader, outcome } = response;
+    if (leader === null || (committed.index >= from.index && outcome !== 'compacted')) return false;
+    const { revision } = this.#deps.node().view();
+    try {
+      // Most sources that are behind only lag, which a linearizable read rules out.
+      const { signal } = this.#lifetime;
+      return (await client.rev({ timeoutMs: queryTimeoutMs, signal })) < revision;
+    } catch (error) {
+      if (error instanceof ClusterError) return false;
+      throw error;
+    }
+  }
+
+  #checkHistory(
+    outcome: LogEntries['outcome'],
+    { leads }: LogEntries,
+    address: string,
+  ): 'entries' | 'compacted' {
+    const { requestReload, node, sources } = this.#deps;
     if (outcome !== 'diverged') {
       this.#divergedSources.clear();
       return outcome;
@@ -322,7 +354,12 @@ export class ReplicaFeed implements PeerLinks {
     // Require two sources to agree, because a single source may itself have diverged.
     this.#divergedSources.add(address);
     const reason = `${address} has a different history from this replica`;
-    if (this.#divergedSources.size >= Math.min(2, sources.addresses.length)) requestReload(reason);
+    const isSoleVoter = leads && listVoters(node().status().raft.membership).length === 1;
+    if (isSoleVoter || this.#divergedSources.size >= Math.min(2, sources.addresses.length)) {
+      // A client that only reconnected would resume after revisions that now have other events.
+      node().endWatches();
+      requestReload(reason);
+    }
     throw unusableSource(reason);
   }
 

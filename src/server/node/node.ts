@@ -370,6 +370,11 @@ export class Node {
     return this.#components.applier.watchHub.watch(glob, from, watcher);
   }
 
+  /** See `WatchHub.endAll`. */
+  endWatches(): void {
+    this.#components.applier.watchHub.endAll();
+  }
+
   /**
    * Returns the members that may not support the latest behaviour version, because they run an
    * older release or are unreachable.

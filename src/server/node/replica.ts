@@ -15,6 +15,7 @@ import {
   type Command,
   changeTagsVersion,
   decodeReply,
+  etcdVersion,
   type InSession,
   leaseKey,
   memoryUsage,
@@ -179,16 +180,20 @@ export class Replica extends Node {
         isReached ? reader.onReady(this.view()) : reader.onFailed(behindError(goal)),
       );
     const failed = (error: unknown) => over((reader) => reader.onFailed(toClusterError(error)));
+    // A barrier covers everything that was committed before it, unless the cluster has lost that.
+    const { appliedIndex, behaviourVersion, revision } = this.view();
     // Etcd reads also depend on entries that take no revision: grants, revocations and compactions.
-    if (this.view().etcd !== null) {
-      this.#upstream
-        .fetchAppliedIndex()
-        .then((at) => this.#waitForIndex(at, ended(`index ${at}`)), failed);
+    if (behaviourVersion >= etcdVersion) {
+      this.#upstream.fetchAppliedIndex().then((at) => {
+        if (at < appliedIndex) failed(aheadError(`index ${at}`));
+        else this.#waitForIndex(at, ended(`index ${at}`));
+      }, failed);
       return;
     }
-    this.#upstream
-      .fetchRevision()
-      .then((at) => this.#waitForRevision(at, ended(`revision ${at}`)), failed);
+    this.#upstream.fetchRevision().then((at) => {
+      if (at < revision) failed(aheadError(`revision ${at}`));
+      else this.#waitForRevision(at, ended(`revision ${at}`));
+    }, failed);
   }
 
   /** Completes an etcd command once this replica has applied it, since its response depends on that state. */
@@ -267,6 +272,12 @@ const behindError = (goal: string): ClusterError =>
   new ClusterError(
     'ERR_TIMEOUT',
     `This replica is behind: it did not reach the cluster's ${goal} in time`,
+  );
+
+const aheadError = (position: string): ClusterError =>
+  new ClusterError(
+    'ERR_NO_LEADER',
+    `This replica is ahead of the cluster's ${position}, so its data may be from a lost history; retry, or use another node`,
   );
 
 function parseReply(bytes: Uint8Array): Reply {

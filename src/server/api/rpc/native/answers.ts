@@ -152,7 +152,7 @@ export const compactedReply = (
   kind: 'error',
   tag,
   code: 'ERR_COMPACTED',
-  detail: `Cannot continue from revision ${requested}: the oldest revision on this node is ${oldest}`,
+  detail: `Cannot continue from revision ${requested}: ${oldest < requested ? "the cluster's history differs from the one that this node has served" : `the oldest revision on this node is ${oldest}`}`,
   effect: 'none',
   leaderAddress: null,
   oldest,
