@@ -1,8 +1,10 @@
 // Reads without a barrier on nodes that have restarted, or have no data yet.
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { decodeUtf8 } from '../../src/base/index.ts';
 import { Client } from '../../src/client/index.ts';
 import { path, rootPath } from '../../src/core/paths/index.ts';
+import { flipTailBit } from '../../src/sim/disk/damage.ts';
+import type { Machine } from '../../src/sim/machine.ts';
 import { createSimDial } from '../../src/sim/net/dial.ts';
 import { createReplica } from '../../src/sim/replicas.ts';
 import { ScriptedCluster } from './by-hand.ts';
@@ -34,13 +36,14 @@ async function startAndConnect(script: ScriptedCluster, name: string, attach?: s
 async function restartWithUnconfirmed(
   script: ScriptedCluster,
   command: Parameters<NonNullable<ReturnType<ScriptedCluster['machine']>['node']>['propose']>[0],
+  stop = (machine: Machine) => machine.kill(),
 ) {
   await script.until(() => script.haveCaughtUp());
   const { name, node } = script.cluster.findLeader() ?? expect.unreachable();
   script.stop(...'ABC'.replace(name, ''));
   node?.propose(command, { onApplied: () => {}, onFailed: () => {} });
   await script.pass(100);
-  script.stop(name);
+  stop(script.machine(name));
   return { name, ...(await startAndConnect(script, name)) };
 }
 
@@ -132,4 +135,53 @@ test('a new replica does not serve the old snapshot that it starts from', async 
     await script.until(() => replica.node?.checkLocalRead(rootPath) === null);
     expect(replica.node?.view().files.has(path(`/${name}/0`))).toBe(true);
   }
+});
+
+test('a replica that restarts during its first catch-up does not serve its old snapshot', async () => {
+  const script = await ScriptedCluster.of(1);
+  const first = createReplica(script.cluster, 'X');
+  first.start(script.cluster.addresses);
+  await script.until(() => first.isUp);
+  await script.write('a');
+  const { feed } = script.machine('A').node ?? expect.unreachable();
+  const withheld = vi.spyOn(feed, 'readAfter').mockReturnValue(null);
+  const replica = createReplica(script.cluster, 'Y');
+  const restart = async () => {
+    await script.pass(200);
+    replica.kill();
+    replica.start(script.cluster.addresses);
+    await script.until(() => replica.isUp);
+  };
+  replica.start(script.cluster.addresses);
+  await script.until(() => replica.isUp);
+  await restart();
+  expect(replica.node?.view().files.has(path('/a/0'))).toBe(false);
+  expect(replica.node?.checkLocalRead(path('/a/0'))).toMatchObject(unavailable);
+  withheld.mockRestore();
+  await script.until(() => replica.node?.checkLocalRead(rootPath) === null);
+  script.stop('A');
+  await restart();
+  expect(replica.node?.checkLocalRead(rootPath)).toBe(null);
+});
+
+test('a node that lost the end of its log does not trust its permissions', async () => {
+  const script = await ScriptedCluster.of(3);
+  const account = { ...set('/ctl/access/app'), body: new Uint8Array(10_000).fill(1) };
+  const { name } = await restartWithUnconfirmed(script, account, (machine) => {
+    machine.cutPower();
+    // Some flips hit only the unused end of a sector.
+    for (let i = 0; i < 9; i++) flipTailBit(machine.disk);
+    script.cluster.recordDataLoss(machine);
+  });
+  await script.pass(200);
+  const { node } = script.machine(name);
+  expect(node?.status().raft.suspect).not.toBe(null);
+  expect(node?.checkLocalRead(null)?.message).toMatch('may have changed permissions');
+});
+
+test('an unconfirmed sequential file may be an account', async () => {
+  const script = await ScriptedCluster.of(3);
+  const create = { kind: 'create', prefix: '/ctl/access/app', body: new Uint8Array(1) } as const;
+  const { get } = await restartWithUnconfirmed(script, create);
+  await expect(get('/a')).rejects.toMatchObject(unavailable);
 });

@@ -1,5 +1,6 @@
 import { ClusterError, createPrng, type Lineage, previousIndex } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { rootPath } from '../../core/paths/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
 import { EtcdEnabler } from '../autopilot/index.ts';
@@ -89,6 +90,7 @@ export class ReplicaInstance {
         ...defaultNodeOptions,
         ...options,
         id,
+        hasCaughtUpBefore: store.lineage !== null,
         requestTimeoutMs: scaleTimeout(deps, defaultNodeOptions.requestTimeoutMs),
       },
       {
@@ -216,6 +218,12 @@ export class ReplicaInstance {
   #recordLineage(lineage: Lineage): void {
     this.#lineage = lineage;
     this.#onStateLoaded();
+    // The first snapshot may be old. A stored lineage tells the next start that the rest has arrived.
+    if (this.#store.lineage !== null) this.#saveLineage(lineage);
+    else this.node.waitForLocalRead(rootPath, false, () => this.#saveLineage(lineage));
+  }
+
+  #saveLineage(lineage: Lineage): void {
     this.#storeUpdates = this.#storeUpdates
       .then(async () => {
         if (this.#stopping !== null) return;

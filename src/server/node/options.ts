@@ -86,6 +86,8 @@ export type NodeOptions = {
    * without waiting for a leader.
    */
   readonly isLogCommitted?: boolean;
+  /** Whether a replica had caught up with its cluster before this start. A member's log shows that. */
+  readonly hasCaughtUpBefore?: boolean;
   /** Overrides the default timing, for slow links or simulated time. */
   readonly timing?: Timing;
 };

@@ -6,7 +6,7 @@ import {
   nextIndex,
   truncateForMessage,
 } from '../../../base/index.ts';
-import { type Path, rootPath } from '../../../core/paths/index.ts';
+import type { Path } from '../../../core/paths/index.ts';
 import { comparePositions, type Position } from '../../../core/raft/index.ts';
 import type { Applier } from '../applier.ts';
 import type { CommonDeps } from '../common.ts';
@@ -115,8 +115,7 @@ export class LocalReadGate {
     const { applier, id, options, raft } = this.#deps;
     const { applied, state } = applier;
     // The entry that added a member follows everything that was written before it joined.
-    const hasJoined =
-      options.isLogCommitted === true || isMember(applier.snapshotMeta().membership, id);
+    const hasJoined = options.hasCaughtUpBefore ?? isMember(applier.snapshotMeta().membership, id);
     if (state.lineage === null || !hasJoined) return { kind: 'empty' };
     const { index: lastIndex } = raft.lastPosition;
     const count = lastIndex - applied.index;
@@ -131,8 +130,7 @@ export class LocalReadGate {
           )
         : [];
     const changes = new UnconfirmedChanges(state, entries);
-    changes.mayChangePermissions ||= entries.length < count;
-    if (this.#hasLostEntries) changes.addSubtree(rootPath);
+    changes.mayChangePermissions ||= entries.length < count || this.#hasLostEntries;
     return { kind: 'unconfirmed', changes };
   }
 }

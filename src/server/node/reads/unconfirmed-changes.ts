@@ -104,7 +104,7 @@ export class UnconfirmedChanges {
   }
 
   #addWrite(path: Path): void {
-    this.mayChangePermissions ||= isBelow(path, accessDirectory);
+    this.mayChangePermissions ||= path === accessDirectory || isBelow(path, accessDirectory);
     this.addSubtree(path);
     this.addSubtree(errorFile);
   }
