@@ -40,10 +40,16 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
   expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
 
   writeFileSync(join(clone, 'greeter.mts'), program);
-  const startGreeter = (log: string) => run(`node --import tsx greeter.mts >${log} 2>&1 & echo $!`);
+  // The second copy runs in a project as `npm init -y` creates it, whose .ts files are CommonJS.
+  await run(
+    `mkdir -p own/node_modules; ln -s ${clone} own/node_modules/doozer; cp greeter.mts own`,
+  );
+  writeFileSync(join(clone, 'own/package.json'), '{ "name": "own", "type": "commonjs" }');
+  const startGreeter = (log: string, directory = '.') =>
+    run(`node --import tsx ${directory}/greeter.mts >${log} 2>&1 & echo $!`);
   const holder = Number(await startGreeter('first.log'));
   await eventually('cat first.log').toContain(`hello from process ${holder}`);
-  const waiter = Number(await startGreeter('second.log'));
+  const waiter = Number(await startGreeter('second.log', 'own'));
   await eventually('cat second.log').toContain('waiting');
   await run(change);
   await eventually('cat first.log').toContain('bonjour');

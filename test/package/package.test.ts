@@ -1,6 +1,6 @@
 // Tests the package as a user gets it: packed, installed into an empty project, imported and
 // type-checked. Also runs every example on the library's pages and in docs/guides/embedding.md.
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
@@ -101,7 +101,14 @@ describe('the package, installed into an empty project', () => {
         getJson: (path, options) => client.getJson(path, options),
       };`;
     project.write('consumer.ts', consumer);
-    const sources = [...examples.map(({ i }) => source(i)), ...embedded.map(({ file }) => file)];
+    const shipped = `${project.folder}/node_modules/doozer/docs/guides/recipes`;
+    const recipes = readdirSync(shipped);
+    for (const name of recipes) project.write(name, readFileSync(`${shipped}/${name}`, 'utf8'));
+    const sources = [
+      ...recipes,
+      ...examples.map(({ i }) => source(i)),
+      ...embedded.map(({ file }) => file),
+    ];
     const results = await Promise.all([
       project.compile(['consumer.ts', ...sources], 'nodenext', 'node'),
       project.compile(['consumer.ts'], 'bundler', 'browser'),

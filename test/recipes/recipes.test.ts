@@ -1,7 +1,7 @@
 // Runs the programs in docs/guides/recipes as real processes.
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { until } from '../support/until.ts';
@@ -36,17 +36,19 @@ test('recipes.md links to every recipe', () => {
 });
 
 test('the configuration recipe follows changes, and survives an invalid value', async () => {
-  await client.set('/config/shop/currency', '"EUR"\n');
+  await client.set('/config/shop/currency', 'EUR');
   const config = run('config');
   await config.prints('{"currency":"EUR","discount":0}');
   await client.set('/config/shop/discount', '0,1');
-  await config.prints('discount stays 0: The body is not valid JSON');
+  await config.prints('stays as it is: Invalid value at /config/shop/discount');
   await client.set('/config/shop/discount', '0.1');
   await config.prints('{"currency":"EUR","discount":0.1}');
   await withBacklog(config, '/config/shop/discount', '0.2');
   await config.prints('{"currency":"EUR","discount":0.2}');
   await client.delete('/config/shop/currency');
   await config.prints('{"currency":"USD","discount":0.2}');
+  config.kill();
+  await run('config').prints('{"currency":"USD","discount":0.2}');
 });
 
 test('the feature flag recipe enables a flag for a percentage of the users', async () => {
@@ -55,6 +57,11 @@ test('the feature flag recipe enables a flag for a percentage of the users', asy
   await withBacklog(flags, '/flags/new-cart', '100\n');
   await flags.prints('on');
   expect(flags.lines()).toEqual(['new-cart for ada: off', 'new-cart for ada: on']);
+  flags.kill();
+  const restarted = run('flags', 'new-cart', 'ada');
+  await restarted.prints(': on');
+  await client.set('/flags/new-cart', 'all');
+  await restarted.prints(': off');
 });
 
 test('the second candidate takes over when the leader dies', async () => {
@@ -65,6 +72,8 @@ test('the second candidate takes over when the leader dies', async () => {
     const entries = await client.list('/leader/report').toArray();
     return entries.length === 2;
   }, 'the second candidate has joined');
+  // A file that is no candidate must not block the election.
+  await client.set('/leader/report/-stray', '');
   // A long queue of later candidates must not delay the takeover.
   const lease = await client.grant(60_000);
   await Promise.all(
@@ -72,7 +81,7 @@ test('the second candidate takes over when the leader dies', async () => {
   );
   one.kill();
   // Revoke the leader's lease rather than wait ten seconds for it to expire.
-  const [held] = await client.walk('/leader/report/*').toArray();
+  const [held] = await client.walk('/leader/report/0*').toArray();
   await client.revoke(held?.lease ?? 0);
   await two.prints('two leads');
   await until(async () => (await client.get('/report'))?.text().startsWith('by two'), 'two works');
@@ -91,7 +100,44 @@ test('a cron job that starts on several machines runs once', async () => {
   expect(results).toEqual([...Array(3).fill(`done already, ${today}\n0`), `done, ${today}\n0`]);
 });
 
+test('a cron job runs despite an invalid record, and again if its machine dies', async () => {
+  await client.set('/done/clean-up', 'never');
+  const first = run('cron+endless');
+  await first.prints('working');
+  first.kill();
+  await client.revoke((await client.walk('/locks/clean-up/*').toArray())[0].lease);
+  expect(await run('cron').ended).toMatch(/^done, /);
+});
+
+test('a job that throws or crashes is retried, and then set aside', async () => {
+  const add = async (text, attempts) => {
+    const { path } = await client.createNumbered('/jobs/todo/', text);
+    await client.set(path.replace('todo', 'attempts'), `${attempts}`);
+  };
+  await add('crash', 4);
+  expect(await run('queue+faulty', 'work').ended).toBe('does crash\n9');
+  await client.revoke((await client.walk('/jobs/taken/*').toArray())[0].lease);
+  await add('throw', 3);
+  await add('fine', 0);
+  const worker = run('queue+faulty', 'work');
+  await until(async () => (await client.stat('/jobs')) === null, 'no job is left');
+  const failed = await client.walk('/failed-jobs/**').toArray();
+  expect(failed.map((file) => file.text())).toEqual([
+    'its last worker died',
+    'crash',
+    'Error: bad job',
+    'throw',
+  ]);
+  await worker.prints('attempt 5 of');
+  expect(worker.lines().filter((line) => line.startsWith('does'))).toEqual([
+    'does throw',
+    'does fine',
+    'does throw',
+  ]);
+});
+
 test('a worker runs each queued job', async () => {
+  expect(await run('queue', 'add').ended).toMatch(/^usage: .*\n1$/);
   expect(await run('queue', 'add', 'first').ended).toMatch(/^added \/jobs\/todo\/\d{16}\n0$/);
   const worker = run('queue', 'work');
   await worker.prints('does first');
@@ -129,16 +175,16 @@ test('a job whose worker died is run by another one', async () => {
   expect(worker.lines()).toEqual(['does free', 'does orphan']);
 });
 
-test('the rate limiter allows only the limit out of a burst of requests, and deletes old counters', async () => {
-  const atMinute = (minute: number) =>
-    vi.stubEnv('NODE_OPTIONS', `--import=data:text/javascript,Date.now=()=>${minute * 60_000}`);
-  onTestFinished(() => void vi.unstubAllEnvs());
-  const request = () => run('limit', 'Eve <eve@example.com>', '3').ended;
-  atMinute(100);
-  const results = await Promise.all(Array.from({ length: 5 }, request));
+test('the rate limiter allows only the limit out of a burst, and its counter expires', async () => {
+  const request = (max = '3') => run('limit', 'Eve <eve@example.com>', max).ended;
+  const results = await Promise.all(Array.from({ length: 5 }, () => request()));
   expect(results.sort()).toEqual([...Array(3).fill('allowed\n0'), ...Array(2).fill('too many\n0')]);
-  atMinute(102);
+  // The process that created the counter has exited.
+  const [counter] = await client.walk('/rate/**').toArray();
+  expect((await client.lease(counter.lease)).lengthMs).toBe(60_000);
+  await client.revoke(counter.lease);
   expect(await request()).toBe('allowed\n0');
-  const counters = await client.walk('/rate/**').toArray();
-  expect(counters.map(({ path }) => path.split('/').at(-1))).toEqual(['102']);
+  expect(await request('many')).toMatch(/^usage: .*\n1$/);
+  await client.set(counter.path, 'no number');
+  expect(await request()).toMatch(/^denied: .*\n1$/);
 });

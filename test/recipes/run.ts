@@ -1,15 +1,52 @@
 import { spawn } from 'node:child_process';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { transformSync } from 'esbuild';
 import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
+import { top } from '../../tools/files.mjs';
 import { until } from '../support/until.ts';
 
 export const directory = new URL('../../docs/guides/recipes/', import.meta.url);
 
+/**
+ * Compiles a recipe, which is faster than starting tsx. `NAME+VARIANT`
+ * applies one of `variants`. Returns the path of the program.
+ */
+export function compileRecipe(name: string): string {
+  const [recipe, variant] = name.split('+');
+  const project = join(top, 'dist', 'recipes');
+  mkdirSync(project, { recursive: true });
+  const source = readFileSync(new URL(`${recipe}.mts`, directory), 'utf8').replace(
+    "'doozer'",
+    "'../lib/doozer.js'",
+  );
+  const program = join(project, `${name}.mjs`);
+  const partial = `${program}.${process.pid}`;
+  writeFileSync(
+    partial,
+    transformSync(variants[variant]?.(source) ?? source, { loader: 'ts' }).code,
+  );
+  renameSync(partial, program);
+  return program;
+}
+
+const withWork = (body: string) => (source: string) =>
+  source
+    .replace('Promise<void> {}', `Promise<void> { ${body} }`)
+    .replace('DelayMs = 5000', 'DelayMs = 1000');
+
+const variants = {
+  faulty: withWork(
+    `if (_text === 'throw') throw new Error('bad job'); if (_text === 'crash') process.exit(9);`,
+  ),
+  endless: withWork(`console.log('working'); await new Promise(() => {});`),
+};
+
 /** Starts a recipe, which is killed when the test ends. `ended` resolves with its output and exit status. */
 export function startRecipe(address: string, name: string, ...args: string[]) {
-  const program = new URL(`${name}.mjs`, directory);
   const env = { ...process.env, DOOZER_URI: `doozer:?ca=${address}` };
-  const child = spawn(process.execPath, [program.pathname, ...args], { env });
+  const child = spawn(process.execPath, [compileRecipe(name), ...args], { env });
   let output = '';
   let hasEnded = false;
   for (const stream of [child.stdout, child.stderr]) {
@@ -37,7 +74,7 @@ export function startRecipe(address: string, name: string, ...args: string[]) {
   return { ended, kill, prints, lines: () => output.split('\n').slice(0, -1) };
 }
 
-/** Adds jobs for queue.mjs and returns their texts. */
+/** Adds jobs for queue.mts and returns their texts. */
 export async function addJobs(client: Client, count: number): Promise<string[]> {
   const jobs = Array.from({ length: count }, (_, i) => `job ${i}`);
   await Promise.all(jobs.map((job) => client.createNumbered('/jobs/todo/', job)));

@@ -41,8 +41,7 @@ export function startCommand({ cluster, signal }: Tools, line: string, input = '
 /** `path` is relative to the repository. */
 export function startScript({ cluster, signal }: Tools, path: string, ...args: string[]): Program {
   const env = { ...process.env, DOOZER_URI: `doozer:?ca=${cluster.address}` };
-  const script = new URL(`../../../${path}`, import.meta.url).pathname;
-  const child = spawn(process.execPath, [script, ...args], { env, signal, killSignal: 'SIGKILL' });
+  const child = spawn(process.execPath, [path, ...args], { env, signal, killSignal: 'SIGKILL' });
   let [output, errors] = ['', ''];
   child.stdout.on('data', (chunk) => (output += chunk));
   child.stderr.on('data', (chunk) => (errors += chunk));

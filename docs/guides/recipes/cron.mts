@@ -1,10 +1,10 @@
 // A daily job that every machine starts and only one runs. Put the same line into each crontab:
 //
-//   0 3 * * *  node cron.mjs
+//   0 3 * * *  cd /srv/shop && npx tsx cron.mts
 //
 // During an outage of the cluster it retries for an hour. A job that loses its lock is run again, so it must be idempotent.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, connect, put } from 'doozer';
+import { ClusterError, connect, type Lock, put } from 'doozer';
 
 const today = new Date().toISOString().slice(0, 10);
 const patienceMs = 3_600_000;
@@ -18,12 +18,14 @@ try {
 }
 
 /** Returns true once the job is done, by this machine or another. */
-async function attempt() {
-  let lock;
+async function attempt(): Promise<boolean> {
+  let lock: Lock | undefined;
   try {
     // The other machines wait here, and then find the job done.
     lock = await client.lock('/locks/clean-up', { signal: deadline });
-    if ((await client.get('/done/clean-up'))?.text() >= today) {
+    const lastDay = (await client.get('/done/clean-up'))?.text().trim() ?? '';
+    // Any other text would sort after every date, and prevent the job for ever.
+    if (/^\d{4}-\d\d-\d\d$/.test(lastDay) && lastDay >= today) {
       console.log(`done already, ${today}`);
       return true;
     }
@@ -37,7 +39,7 @@ async function attempt() {
     return succeeded;
   } catch (error) {
     if (deadline.aborted || !(isTemporary(error) || lock?.isLost)) throw error;
-    console.error(`retrying: ${error.message}`);
+    console.error(`retrying: ${String(error)}`);
     return false;
   } finally {
     // The client retries this by itself if the cluster is unreachable.
@@ -46,10 +48,10 @@ async function attempt() {
 }
 
 /** The job itself. It should stop when the signal is aborted. */
-async function cleanUp(_signal) {}
+async function cleanUp(_signal: AbortSignal): Promise<void> {}
 
 /** True for an outage and its consequences; false for errors that need a correction, such as missing permissions. */
-function isTemporary(error) {
+function isTemporary(error: unknown): boolean {
   if (!(error instanceof ClusterError)) return false;
   const isLoss = error.code === 'ERR_LOCK_LOST' || error.code === 'ERR_NO_LEASE';
   return isLoss || error.retry !== 'never' || error.effect === 'unknown';

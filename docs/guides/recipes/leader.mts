@@ -1,10 +1,10 @@
 // One of several copies of a program does the work. If it dies or hangs, another copy takes over. After an outage of
 // the cluster, all copies campaign again.
 //
-//   node leader.mjs one &
-//   node leader.mjs two
+//   npx tsx leader.mts one &
+//   npx tsx leader.mts two
 import { setTimeout as sleep } from 'node:timers/promises';
-import { connect, put } from 'doozer';
+import { connect, type Leadership, put } from 'doozer';
 
 const name = process.argv[2] ?? `process ${process.pid}`;
 const client = await connect();
@@ -14,7 +14,7 @@ await client.lead('/leader/report', name, work, {
 });
 
 /** Runs each time this copy is elected. The signal is aborted when it is no longer the leader. */
-async function work(signal, leadership) {
+async function work(signal: AbortSignal, leadership: Leadership): Promise<void> {
   console.log(`${name} leads`);
   try {
     while (!signal.aborted) {
