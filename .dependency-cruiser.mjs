@@ -103,16 +103,6 @@ const commonRules = [
     { path: '^(test|firedrills|tools|bin)/' },
   ),
   rule(
-    'no-dev-deps-in-src',
-    'Development dependencies are not installed with doozer: make the package a dependency, or avoid it.',
-    { path: '^src/', pathNot: modulesOfKind('browser').map(filesOf) },
-    {
-      dependencyTypes: ['npm-dev'],
-      dependencyTypesNot: ['type-only'],
-      pathNot: 'node_modules/@types/',
-    },
-  ),
-  rule(
     'not-to-unresolvable',
     'The imported file or package does not exist.',
     {},

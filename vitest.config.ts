@@ -13,11 +13,12 @@ const nightlyTests = 'test/**/*.nightly.test.ts';
 /** Expensive tests that `npm test` runs only if it is given a path, so that `.ci/run` stays within 15 minutes. */
 const slowTests = [
   'server/api/*/estimates',
-  'server/daemon/{catch-up,lost-values}',
+  'server/daemon/{backup,catch-up,disk-values,lost-values}',
+  'server/lifecycle/interrupted',
   'server/node/waiting-writes',
-  'browser/{data,locks,services}',
-  'agent/supervisor/{diagnosis,streams,without-proc}',
-  'cli/{process/hold-descendants,undo/interleaving}',
+  'browser/{data,editing,locks,services}',
+  'agent/supervisor/{diagnosis,keep/memory-maps,streams,without-proc}',
+  'cli/{doozer-etcd/recovery,etcd-mirror/follow,process/hold-descendants,undo/interleaving}',
   'released/{backup-versions,mixed-store}',
   'sim/{disk-rot,old-copies,total-loss}',
   'architecture/imports',

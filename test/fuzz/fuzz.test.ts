@@ -2,14 +2,15 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { fuzz, targetNames, targetUrl } from '../../tools/fuzz/supervisor.mjs';
-import { scale } from '../support/scale.ts';
+import { isNightly, pickColumns, scale } from '../support/scale.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 /** The full number of cases for each target, chosen to take about a second of CPU time. */
 const casesOf = { native: 1500, commands: 1500, log: 150, snapshot: 400, backup: 300 };
 
 describe('the fuzz target', () => {
-  test.each(targetNames)(
+  // Starting a target is costly, so `npm test` runs a quarter of them, which the seed selects.
+  test.each(targetNames.filter((_, i) => isNightly || i % 4 === seed % 4))(
     '%s finds no bug, and its parsers accept some of the inputs',
     async (name) => {
       const cases = scale(casesOf[name] ?? 3000);
@@ -32,14 +33,16 @@ describe('the fuzzer', () => {
     hangMs: bug === 'loop' ? 300 : undefined,
   });
 
-  test.each([
+  const bugs = [
     ['exception', 'exception'],
     ['mismatch', 'mismatch'],
     ['loop', 'hang'],
     ['promise', 'hang'],
     ['slow', 'slow'],
     ['buffer', 'memory'],
-  ])('finds a planted bug (%s), and reproduces it from the case number', async (bug, kind) => {
+  ];
+
+  test.each(pickColumns(bugs, 0))('finds a planted bug (%s), and reproduces it from the case number', async (bug, kind) => {
     const { findings } = await fuzz({ ...planted(bug), cases: 40 });
     expect(findings).toMatchObject([{ kind, parser: 'planted' }]);
     const [{ case: first, command }] = findings;

@@ -143,7 +143,7 @@ class LiveConfig<Value> implements Config<Value> {
       const error = cause instanceof Error ? cause : new Error(errorMessage(cause), { cause });
       this.#error = error;
       // An exception in the program's listener is its own, and must not end the updates.
-      queueMicrotask(() => report(error));
+      void Promise.resolve(error).then(report);
       return error;
     };
     try {

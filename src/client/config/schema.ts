@@ -43,10 +43,10 @@ export function separateSchema<Value>(
   first: JsonOptions<Value>,
   second: ReadOptions | undefined,
 ): { readonly schema: Schema<Value> | null; readonly options: ReadOptions | undefined } {
-  if (isSchema(first)) return { schema: first as Schema<Value>, options: second };
+  if (isSchema(first)) return { schema: first, options: second };
   if (!isSchema(first?.schema)) return { schema: null, options: first };
   const { schema, ...options } = first;
-  return { schema: schema as Schema<Value>, options };
+  return { schema, options };
 }
 
 export const listIssueKeys = ({ path = [] }: SchemaIssue): string[] =>
