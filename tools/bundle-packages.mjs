@@ -64,6 +64,14 @@ export const fromPackageFiles = {
     onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
       if (kind === 'entry-point' || isBuiltin(path)) return undefined;
       if (!packageFiles.has(path)) return { external: true };
+      if (kind === 'dynamic-import')
+        return {
+          errors: [
+            {
+              text: `import("${path}") would lack its names; import a module that re-exports them`,
+            },
+          ],
+        };
       const file = `./${packageFiles.get(path)}`;
       return initialOptions.format === 'cjs'
         ? { path: file, external: true }

@@ -192,9 +192,8 @@ export class Namespace {
   async getJson<Value = unknown>(
     path: string,
     schemaOrOptions: JsonOptions<Value> = {},
-    optionsAfterSchema?: ReadOptions,
   ): Promise<Value | undefined> {
-    const { options, schema } = separateSchema(schemaOrOptions, optionsAfterSchema);
+    const { options, schema } = separateSchema(schemaOrOptions);
     const file = await this.get(path, options);
     return file === null || schema === null
       ? file?.json<Value>()
@@ -867,7 +866,7 @@ export class Namespace {
       );
     if (captured.onError !== undefined) checkFunction(captured.onError, 'onError option');
     return this.#withTimeout(action, captured, (bounds) =>
-      openConfig(this, { path: directory, schema }, captured, bounds),
+      openConfig(this, this.#requests.deps.clock, { path: directory, schema }, captured, bounds),
     );
   }
 

@@ -1,5 +1,6 @@
 // Limits a user's requests per minute across all machines. Each allowed request costs one write, which suits logins or
-// emails. For thousands per second, reserve a batch with one `count` and hand it out locally.
+// emails. For thousands per second, reserve a batch with one `count` and hand it out locally. Each counter takes one of the
+// cluster's 100,000 leases for a minute, so count by a name that a visitor cannot change freely.
 //
 //   npx tsx limit.mts ada 5
 import { createHash } from 'node:crypto';

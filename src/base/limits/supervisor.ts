@@ -56,6 +56,8 @@ export const supervisorLimits = {
   runEnvFilesMax: 2000,
   runEnvValueBytesMax: 100 * kib,
   runEnvBytesMax: 512 * kib,
+  /** The files of the library's `config`. Each update validates all of them, in steps that block the program. */
+  configFilesMax: 20_000,
   /** Changes to those files are applied after a pause this long, or at the latest after the maximum. */
   runEnvQuietMs: 1000,
   runEnvDelayMsMax: 30_000,

@@ -1,11 +1,12 @@
 // Implements `Namespace.config`.
-import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, errorMessage, limits, truncateForMessage } from '../../base/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
 import { captureOptions, loopRules } from '../arguments/options.ts';
 import { bindMethods } from '../bind-methods.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
 import type { FollowedFiles } from '../data/follow.ts';
-import type { EventOptions, FileStat, WaitOptions } from '../types.ts';
+import type { EventOptions, FileStat, ReadOptions, WaitOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
@@ -43,12 +44,13 @@ export type ConfigOptions = WaitOptions & {
 
 type ConfigClient = {
   follow(glob: string, options: EventOptions): AsyncIterableIterator<FollowedFiles, undefined>;
-  stat(path: string, options: EventOptions): Promise<FileStat | null>;
+  stat(path: string, options: ReadOptions): Promise<FileStat | null>;
 };
 
 /** Resolves with the first value. `bounds` apply to that read only. */
 export async function openConfig<Value>(
   client: ConfigClient,
+  clock: Clock,
   { path, schema }: { readonly path: string; readonly schema: Schema<Value> },
   { onError, signal }: ConfigOptions,
   bounds: EventOptions,
@@ -56,17 +58,22 @@ export async function openConfig<Value>(
   const directory = path.replace(/\/$/, '');
   const closing = new AbortController();
   for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
-  const parse = (files: FollowedFiles) => parseDirectory(schema, directory, files.values());
+  const nextTurn = () => new Promise<void>((resolve) => clock.soon(resolve));
+  const parse = async (files: FollowedFiles): Promise<Value> => {
+    const reject = (message: string) => new InvalidValueError([{ path, message }]);
+    if (files.size > limits.configFilesMax)
+      throw reject(`it has more than ${limits.configFilesMax} files; use follow instead`);
+    const all = [...files.values()];
+    if (all.length === 0 && (await isFile(client, directory, closing.signal)))
+      throw reject('it is a file, not a directory; use getJson, or import its content');
+    return parseDirectory(schema, directory, all, nextTurn);
+  };
   const report =
     onError ?? ((error) => warnEachTime(`${path} keeps its last value: ${error.message}`));
   try {
     const updates = client.follow(`${directory}/**`, { signal: closing.signal });
     const { value: files } = await updates.next();
     if (files === undefined) throw toEndError(path, closing.signal);
-    if (files.size === 0 && (await client.stat(directory || '/', bounds))?.kind === 'file') {
-      const message = 'it is a file, not a directory; use getJson, or import its content';
-      throw new InvalidValueError([{ path, message }]);
-    }
     const config = new LiveConfig<Value>(await parse(files), closing);
     void config.applyUpdates(updates, parse, report);
     return config;
@@ -75,6 +82,10 @@ export async function openConfig<Value>(
     throw error;
   }
 }
+
+/** A local read is never older than the listing, and does not fail without a majority. */
+const isFile = async (client: ConfigClient, path: string, signal: AbortSignal): Promise<boolean> =>
+  (await client.stat(path || '/', { local: true, signal }).catch(() => null))?.kind === 'file';
 
 function toEndError(path: string, { aborted, reason }: AbortSignal): ClusterError {
   const action = `Cannot read the configuration "${truncateForMessage(path)}"`;
@@ -146,10 +157,23 @@ class LiveConfig<Value> implements Config<Value> {
       void Promise.resolve(error).then(report);
       return error;
     };
-    try {
-      for await (const files of updates)
+    // Changes that arrive during a validation are skipped, except for the latest.
+    let waiting: FollowedFiles | null = null;
+    let parsing: Promise<void> | null = null;
+    const parseLatest = async (): Promise<void> => {
+      for (let files = waiting; files !== null; files = waiting) {
+        waiting = null;
         await parse(files).then((value) => this.#update(value), fail);
+      }
+      parsing = null;
+    };
+    try {
+      for await (const files of updates) {
+        waiting = files;
+        parsing ??= parseLatest();
+      }
     } catch (error) {
+      await parsing;
       this.#failure = fail(error);
     }
     this.close();

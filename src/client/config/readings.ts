@@ -1,4 +1,5 @@
 // The values that a file's body may stand for. `doozer import` stores every value as it was written.
+import { decodeText } from '../../base/index.ts';
 
 const booleanByWord: ReadonlyMap<string, boolean> = new Map([
   ...['true', 'yes', 'on', '1'].map((word) => [word, true] as const),
@@ -10,22 +11,22 @@ const numberPattern = /^(?:[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+
 
 /** Returns the readings in the order in which to try them. Text is first, so that digits can stay a string. */
 export function listReadings(body: Uint8Array): unknown[] {
-  const text = decodeOrNull(body);
+  const text = decodeText(body);
   if (text === null) return [body];
   const word = text.trim().toLowerCase();
   // Otherwise a nullable string could never be null.
-  if (text === 'null') return [null, text, body];
+  if (text === 'null') return [null, text];
   const readings: unknown[] = [text];
   if (numberPattern.test(word)) readings.push(...listNumbers(word));
   else readings.push(...parseJsonOrNothing(text));
   if (booleanByWord.has(word)) readings.push(booleanByWord.get(word));
   if (['', '~', 'null'].includes(word)) readings.push(null, undefined);
-  return [...new Set(readings), body];
+  return [...new Set([...readings, text.trim()])];
 }
 
 function listNumbers(word: string): (number | bigint)[] {
   const number = Number(word);
-  if (!/^[+-]?\d+$/.test(word)) return [number];
+  if (!/^(?:[+-]?\d+|0[xo].+)$/.test(word)) return [number];
   // A larger integer would be rounded silently.
   return Number.isSafeInteger(number)
     ? [number, BigInt(word)]
@@ -39,13 +40,5 @@ function parseJsonOrNothing(text: string): unknown[] {
     return [JSON.parse(text)];
   } catch {
     return [];
-  }
-}
-
-function decodeOrNull(body: Uint8Array): string | null {
-  try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(body);
-  } catch {
-    return null;
   }
 }

@@ -39,11 +39,11 @@ export const isSchema = (value: unknown): value is Schema =>
 export type JsonOptions<Value> = ReadOptions &
   Partial<Schema<Value>> & { readonly schema?: Schema<Value> | undefined };
 
-export function separateSchema<Value>(
-  first: JsonOptions<Value>,
-  second: ReadOptions | undefined,
-): { readonly schema: Schema<Value> | null; readonly options: ReadOptions | undefined } {
-  if (isSchema(first)) return { schema: first, options: second };
+export function separateSchema<Value>(first: JsonOptions<Value>): {
+  readonly schema: Schema<Value> | null;
+  readonly options: ReadOptions | undefined;
+} {
+  if (isSchema(first)) return { schema: first, options: undefined };
   if (!isSchema(first?.schema)) return { schema: null, options: first };
   const { schema, ...options } = first;
   return { schema, options };

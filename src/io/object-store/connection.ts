@@ -28,7 +28,7 @@ export async function createFetch(env: Env): Promise<Fetch> {
     if (proxy === null && ca === null) return fetch(url, init);
     // Use undici's `fetch`. Node's own has no options for a proxy or a CA bundle, and may not
     // accept a dispatcher of another undici version.
-    const undici = await import('undici');
+    const undici = await import('./undici.ts');
     const uri = proxy?.href ?? '';
     const dispatcher =
       dispatchers.get(uri) ??

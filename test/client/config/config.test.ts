@@ -2,7 +2,7 @@
 import * as v from 'valibot';
 import { expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
-import { connect, InvalidValueError, put } from '../../../src/client/connect/index.ts';
+import { connect, del, InvalidValueError, put } from '../../../src/client/connect/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
 import { until } from '../../support/until.ts';
 import { collectWarnings } from '../warnings.ts';
@@ -65,6 +65,32 @@ test('an invalid update is reported, and the last valid value stays', async () =
   expect(config.error).toBeNull();
   config.close();
   expect((await changes.next()).done).toBe(true);
+});
+
+test('a burst is validated in few steps, and a file in place of the directory is an error', async () => {
+  await fill('/burst', { n: '0' });
+  let count = 0;
+  const validate = async (value) => {
+    if (count++ === 1)
+      await Promise.all(Array.from({ length: 100 }, () => client().count('/burst/n', 1)));
+    return { value };
+  };
+  const config = await client().config(
+    '/burst',
+    { '~standard': { validate } },
+    { onError: () => {} },
+  );
+  await client().count('/burst/n', 1);
+  await until(() => config.value.n === '101');
+  expect(count).toBeLessThan(50);
+
+  await client().transact({ ifTrue: [del('/burst/n'), put('/burst', '{}')] });
+  await until(() => config.error !== null);
+  expect([config.value, config.error.message]).toEqual([
+    { n: '101' },
+    expect.stringContaining('is a file'),
+  ]);
+  config.close();
 });
 
 test('a schema that throws causes a warning, and closing the client ends the changes', async () => {

@@ -11,7 +11,11 @@ const parse = (schema, files: Record<string, string | Uint8Array>) =>
   );
 
 const libraries = {
-  zod: { ...z, withDefault: (schema, value) => schema.default(value) },
+  zod: {
+    ...z,
+    withDefault: (schema, value) => schema.default(value),
+    fallback: (schema, value) => schema.catch(value),
+  },
   valibot: { ...v, withDefault: v.optional },
 };
 
@@ -22,6 +26,7 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
     ['string', 'null', 'null'],
     ['string', '', ''],
     ['string', '\ufeffEUR', 'EUR'],
+    ['string', Buffer.from('\ufeffEUR', 'utf16le'), 'EUR'],
     ['string', '{"a":1}', '{"a":1}'],
     ['number', '5432', 5432],
     ['number', '5432\r\n', 5432],
@@ -61,9 +66,68 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
     });
   });
 
-  test('a list keeps the position of an empty item', async () => {
-    const schema = s.object({ a: s.array(s.array(s.number())) });
-    expect(await parse(schema, { 'a/0/0': '1', 'a/2/0': '2' })).toEqual({ a: [[1], [], [2]] });
+  test('a gap in a list is an error, unless items are optional', async () => {
+    const item = s.object({ n: s.withDefault(s.number(), 0) });
+    const files = { 'a/0/n': '1', 'a/2/n': '2' };
+    await expect(parse(s.object({ a: s.array(item) }), files)).rejects.toThrow('/c/a/1');
+    const { a } = await parse(s.object({ a: s.array(s.optional(item)) }), files);
+    expect(a).toEqual([{ n: 1 }, undefined, { n: 2 }]);
+  });
+
+  test.each(['oops', '{"p":"five"}', '{"p":5,}'])(
+    'the file %s is not an object with defaults',
+    async (db) => {
+      const schema = s.object({ db: s.object({ p: s.withDefault(s.number(), 1) }) });
+      await expect(parse(schema, { db })).rejects.toThrow('/c/db');
+    },
+  );
+
+  test('a fallback or a shorter option of a union does not replace a valid value', async () => {
+    const schema = s.object({
+      n: s.fallback(s.number(), 1),
+      isOn: s.fallback(s.boolean(), true),
+      pin: s.fallback(s.string(), 'none'),
+      json: s.fallback(s.object({ a: s.number() }), { a: 0 }),
+      db: s.union([
+        s.object({ host: s.string(), port: s.number() }),
+        s.object({ host: s.string() }),
+      ]),
+    });
+    const files = {
+      n: '5',
+      isOn: '0',
+      pin: '007',
+      json: '{"a":2}',
+      'db/host': '1',
+      'db/port': '2',
+      unused: '3',
+    };
+    expect(await parse(schema, files)).toEqual({
+      n: 5,
+      isOn: false,
+      pin: '007',
+      json: { a: 2 },
+      db: { host: '1', port: 2 },
+    });
+  });
+
+  test('many unions are solved together', async () => {
+    const item = s.union([
+      s.object({ path: s.string() }),
+      s.object({ port: s.number(), pin: s.string() }),
+    ]);
+    const files = Array.from({ length: 100 }, (_, i) => [
+      [`${i}/port`, '1'],
+      [`${i}/pin`, '2'],
+    ]);
+    let count = 0;
+    const validate = (value) => {
+      count++;
+      return s.array(item)['~standard'].validate(value);
+    };
+    const value = await parse({ '~standard': { validate } }, Object.fromEntries(files.flat()));
+    expect(value).toEqual(files.map(() => ({ port: 1, pin: '2' })));
+    expect(count).toBeLessThan(15);
   });
 
   test('a union of objects gets a number and a string of digits', async () => {
@@ -81,6 +145,7 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
   test.each([
     [{ 'db/port': 'abc' }, '/c/db/port'],
     [{ 'db/port': '12345678901234567890' }, '/c/db/port'],
+    [{ 'db/port': '0x20000000000001' }, '/c/db/port'],
     [{ 'db/port': '' }, '/c/db/port'],
     [{ 'db/port': Uint8Array.of(255) }, '/c/db/port'],
     [{ 'db/port/below': '1' }, '/c/db/port'],
@@ -106,15 +171,29 @@ test('a rule about several files is reported at their directory', async () => {
   await expect(parsing).rejects.toThrow(/^Invalid value at \/c\/range: empty$/);
 });
 
-test('a missing file is not coerced to 0', async () => {
-  await expect(parse(z.object({ port: z.coerce.number() }), {})).rejects.toThrow('/c/port');
+test.each(['number', 'string', 'boolean'])(
+  'a missing file is not coerced to a %s',
+  async (type) => {
+    await expect(parse(z.object({ a: z.coerce[type]() }), {})).rejects.toThrow('/c/a');
+  },
+);
+
+test('coercions, transformations and line feeds give what the file means', async () => {
+  const schema = z.object({
+    isOn: z.coerce.boolean(),
+    pin: z.coerce.string(),
+    length: z.string().transform((text) => text.length),
+    stage: z.enum(['prod']),
+  });
+  const value = await parse(schema, { isOn: 'false', pin: '007', length: '123', stage: 'prod\n' });
+  expect(value).toEqual({ isOn: false, pin: '007', length: 3, stage: 'prod' });
 });
 
 test('a schema may be asynchronous, and may ask for bytes', async () => {
   const schema = z.object({
     key: z.instanceof(Uint8Array).refine(async ({ length }) => length === 2),
   });
-  expect([...(await parse(schema, { key: '12' })).key]).toEqual([49, 50]);
+  expect([...(await parse(schema, { key: Uint8Array.of(200, 1) })).key]).toEqual([200, 1]);
 });
 
 test('a file named __proto__ is an ordinary key', async () => {
