@@ -1,4 +1,4 @@
-import { limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
+import { errorMessage, limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
 import type { CallOptions, CountOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
@@ -79,18 +79,16 @@ export function parseCountOptions(given: CountOptions): {
 } {
   const { guard, ttl, ttlMs = null, ...options } = captureOptions(given, countRules);
   const parsed = { guard: checkInteger(guard ?? -1, 'guard'), options };
-  if (typeof ttl === 'string') {
-    if (ttlMs !== null) throw new TypeError('Pass only one of "ttl", "ttlMs"');
-    return { ...parsed, ttlMs: parseTtl(ttl) };
+  const hasTtl = (ttl ?? false) !== false;
+  try {
+    if (hasTtl && ttlMs !== null) throw new TypeError('Pass only one of "ttl", "ttlMs"');
+    if (hasTtl) return { ...parsed, ttlMs: parseTtl(ttl) };
+    return { ...parsed, ttlMs: ttlMs === null ? null : checkLeaseLength(ttlMs, 'ttlMs') };
+  } catch (error) {
+    // Unlike `set`, `count` has always run with such a value.
+    warn(`A counter will not expire, because its time to live is invalid. ${errorMessage(error)}`);
+    return { ...parsed, ttlMs: null };
   }
-  // Unlike `set`, `count` has always run with such a value.
-  if ((ttl ?? false) !== false) {
-    const shown = typeof ttl === 'number' ? ttl : `of type ${typeof ttl}`;
-    warn(
-      `The ttl ${shown} is ignored; for a counter that expires, pass a duration with a unit, such as "30s", or use "ttlMs"`,
-    );
-  }
-  return { ...parsed, ttlMs: ttlMs === null ? null : checkLeaseLength(ttlMs, 'ttlMs') };
 }
 
 /** Rejects a number, which means seconds in etcd and milliseconds in most Node libraries. */

@@ -1,6 +1,7 @@
 // `count` with a `ttl`, with one request and on a cluster that needs several.
 import { describe, expect, it } from 'vitest';
 import { isSingleFileLease } from '../../../src/core/tree/index.ts';
+import { collectWarnings } from '../warnings.ts';
 import { World } from '../world.ts';
 
 async function connect(behaviourVersion: number) {
@@ -91,8 +92,10 @@ it.each([
   [{ ttl: '2d' }, 'from "1s" to "24h"'],
   [{ ttlMs: 5 }, 'ttlMs'],
   [{ ttl: '1m', ttlMs: 5000 }, 'only one of'],
-])('rejects %j without counting', async (options, message) => {
-  const { client, node } = await connect(7);
-  await expect(client.count('/n', 1, options)).rejects.toThrow(message);
-  expect(node.requests).toEqual([]);
+])('ignores %j with a warning, as earlier releases did', async (options, message) => {
+  const warnings = collectWarnings();
+  const { client } = await connect(7);
+  await client.count('/n', 1, options);
+  expect((await client.get('/n')).lease).toBe(0);
+  expect(warnings).toEqual([expect.stringMatching(message)]);
 });
