@@ -86,8 +86,9 @@ export class OutcomeChecker {
     if (told.code === 'ERR_OUTCOME_UNKNOWN' && tookMs >= timeoutMsMin) return;
     // The library may have prefetched the keys before the caller requested them.
     if (asked.kind === 'keys' && told.code === 'ERR_OUTCOME_UNKNOWN') return;
-    // A renewal is idempotent and is not sent within a session.
-    if (asked.kind === 'renew' && tookMs >= timeoutMsMin) return;
+    // A renewal is idempotent and is not sent within a session. The client gives up early if another
+    // attempt as long as the last one would exceed the timeout.
+    if (asked.kind === 'renew' && tookMs >= timeoutMsMin / 2) return;
     throw new Violation(
       'outcome',
       `the outcome is unknown after ${tookMs.toFixed(1)} ms: ${formatOperation(operation)}`,
