@@ -33,6 +33,7 @@ import { StartupConfirmation } from './startup-confirmation.ts';
  */
 export class RollbackDetector {
   readonly #deps: CommonDeps;
+  readonly #commitIndexAtStart: number;
   readonly #bootHistory: BootHistory;
   readonly #confirmation: StartupConfirmation;
   readonly #duplicateIdDetector: DuplicateIdDetector;
@@ -52,6 +53,7 @@ export class RollbackDetector {
   /** `hasPast` is true if this node may have voted or acknowledged entries before this start. */
   constructor(deps: CommonDeps, store: BootHistoryStore, hasPast: boolean) {
     this.#deps = deps;
+    this.#commitIndexAtStart = deps.raft.commitIndex;
     this.#bootHistory = new BootHistory(store, (error) => deps.owner.onFatalError(error));
     this.#duplicateIdDetector = new DuplicateIdDetector(() => deps.awakeMs());
     const isAlone = this.#otherMembers(deps.raft.membership).length === 0;
@@ -257,10 +259,12 @@ export class RollbackDetector {
       (candidate) => !hasQuorum(candidate, isIntact),
     );
     // If the other voters have discarded entries that are committed here, resuming loses the last copy of
-    // them. It is tried only once, because the conflict returns if the snapshot contains those entries.
-    const mustLeave =
-      this.#confirmation.wereCommittedEntriesDiscarded &&
-      !(isStuck && this.#deps.raft.view().suspect === null);
+    // them. A node may do so only if it has just restarted, and the others are stuck without it. It tries
+    // only once, because the conflict returns if the snapshot contains those entries.
+    const { raft } = this.#deps;
+    const mayDiscard =
+      isStuck && raft.commitIndex <= this.#commitIndexAtStart && raft.view().suspect === null;
+    const mustLeave = this.#confirmation.wereCommittedEntriesDiscarded && !mayDiscard;
     if (mustLeave || !isMember(membership, id) || !isNeeded) return { kind: 'leave' };
     const unreportedVoters = voters.filter((other) => !this.#startsReportByPeer.has(other));
     if (voters.length === 0) return { kind: 'wait', awaitedMembers: null };
