@@ -267,7 +267,13 @@ export class Namespace {
       return pendingWork.track(() => writeExpiring(this.#leases, deps.clock, request, options));
     }
     if (ifRevision !== null) {
-      return this.#writeIfRevision(action, ifRevision, put(path, bytes, options), options);
+      const { lease, ...bounds } = options;
+      return this.#writeIfRevision(
+        action,
+        ifRevision,
+        put(path, bytes, lease === undefined ? {} : { lease }),
+        bounds,
+      );
     }
     const sizeBytes = estimateWriteSize(action, path, bytes);
     const lease = toLiveLeaseId(action, options.lease);

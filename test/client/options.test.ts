@@ -121,6 +121,29 @@ describe('a harmless extra argument or property', () => {
     );
   });
 
+  it('is not made up by the library for valid options', async () => {
+    const { client } = begin();
+    const bounds = { signal, timeoutMs: 1000 };
+    const lease = await client.grant(5000, bounds);
+    let ifRevision = await client.set('/a', '1', { ...bounds, lease });
+    ifRevision = await client.set('/a', '2', { ...bounds, lease, ifRevision });
+    ifRevision = await client.set('/a', '3', { ...bounds, ttl: '1m', ifRevision });
+    await client.setJson('/b', 4, { ...bounds, ttl: '1m' });
+    ifRevision = (await client.update('/a', () => '5', { ...bounds, lease })).revision;
+    await client.delete('/a', { ...bounds, ifRevision });
+    await client.count('/n', 1, { ...bounds, ttl: '1m', guard: 0 });
+    const held = { ...bounds, lengthMs: 5000, body: 'me' };
+    for (const take of [client.lock, client.tryLock, client.readLock, client.writeLock])
+      await (await take('/l', held)).release();
+    await (await client.semaphore('/s', 2, { ...held, lease })).release();
+    await (await client.campaign('/e', '', bounds)).proclaim('new', bounds);
+    await client.leader('/e', { ...bounds, local: true });
+    await client.register('a', { address }, bounds);
+    await client.service('a', { ...bounds, tag: 'blue' });
+    await client.deleteTree('/b', bounds);
+    expect(warnings).toEqual([]);
+  });
+
   it('is ignored by a method that has no such option', async () => {
     const { client } = begin();
     const shared = { lease: await client.grant(5000), signal };

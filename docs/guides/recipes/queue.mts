@@ -4,6 +4,7 @@
 //   npx tsx queue.mts add "resize cat.jpg"
 //   npx tsx queue.mts work
 import { setTimeout as sleep } from 'node:timers/promises';
+import { inspect } from 'node:util';
 import {
   ClusterError,
   connect,
@@ -89,8 +90,9 @@ async function run(job: FollowedFile, attempt: number, lease: Lease): Promise<vo
     await work(job.text(), lease.lost);
   } catch (error) {
     lease.lost.throwIfAborted();
-    console.error(`attempt ${attempt} of ${job.path} failed: ${String(error)}`);
-    if (attempt === attemptsMax) return finish(job, String(error).slice(0, 1000));
+    const reason = error instanceof Error ? String(error) : inspect(error);
+    console.error(`attempt ${attempt} of ${job.path} failed: ${reason}`);
+    if (attempt === attemptsMax) return finish(job, reason.slice(0, 1000));
     // The claim now expires by itself, and any worker then tries again.
     await client.set(claimPath(job.path), '', { ttlMs: retryDelayMs });
     return;

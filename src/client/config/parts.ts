@@ -4,6 +4,16 @@ import { listIssueKeys, type SchemaIssue } from './schema.ts';
 
 export type StoredFile = { readonly path: string; readonly body: Uint8Array };
 
+/** The schema's first message for each part that it has rejected. */
+export type Rejected = ReadonlyMap<Part, string>;
+/** Validates the parts in their current forms. */
+export type Validate<Value> = () => Promise<
+  { readonly value: Value } | { readonly rejected: Rejected }
+>;
+
+/** A schema may not say which file is wrong. Two readings of up to this many files are then combined. */
+export const combinedFilesMax = 8;
+
 type Shape = 'object' | 'list' | 'absent';
 
 /** The most items that a list of optional items may lack. */
@@ -19,6 +29,8 @@ export class Part {
   shapes: readonly Shape[] = ['absent', 'object', 'list'];
   /** The index of the current reading or shape. */
   choice = 0;
+  /** If not `null`, it is offered in place of the current reading. */
+  substitute: string | null = null;
   /** The schema's message for each choice that it has rejected. */
   readonly messages: string[] = [];
 
@@ -44,7 +56,7 @@ export class Part {
   }
 
   toValue(): unknown {
-    if (this.readings !== null) return this.readings[this.choice];
+    if (this.readings !== null) return this.substitute ?? this.readings[this.choice];
     const shape = this.shapes[this.choice];
     if (shape === 'absent') return undefined;
     const entries = [...this.children]
@@ -122,3 +134,6 @@ export function findRejectedParts(root: Part, issues: readonly SchemaIssue[]): M
   }
   return rejected;
 }
+
+export const listConvertibleFiles = (part: Part): Part[] =>
+  part.listDescendants().filter(({ readings }) => (readings?.length ?? 0) > 1);

@@ -9,6 +9,8 @@ const booleanByWord: ReadonlyMap<string, boolean> = new Map([
 /** The numbers of JSON and YAML 1.2. */
 const numberPattern = /^(?:[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|0x[\da-f]+|0o[0-7]+)$/;
 
+export const readingsMax = 5;
+
 /** Returns the readings in the order in which to try them. Text is first, so that digits can stay a string. */
 export function listReadings(body: Uint8Array): unknown[] {
   const text = decodeText(body);

@@ -189,6 +189,33 @@ test('coercions, transformations and line feeds give what the file means', async
   expect(value).toEqual({ isOn: false, pin: '007', length: 3, stage: 'prod' });
 });
 
+test('a fallback that is transformed, or covers an object, does not replace valid values', async () => {
+  const db = z.object({ port: z.number(), size: z.number(), pin: z.string() });
+  const host = z.object({ host: z.string() });
+  const schema = z.object({
+    timeout: z
+      .number()
+      .catch(30)
+      .transform((seconds) => seconds * 1000),
+    invalid: z.number().max(1).catch(0),
+    db: db.catch({ port: 0, size: 0, pin: '' }),
+    cache: z.union([host.extend({ port: z.number() }), host]).transform((at) => ({ at })),
+  });
+  const files = {
+    'db/pin': '123',
+    'db/port': '1',
+    'db/size': '2',
+    'cache/host': 'a',
+    'cache/port': '3',
+  };
+  expect(await parse(schema, { ...files, timeout: '5', invalid: '7' })).toEqual({
+    timeout: 5000,
+    invalid: 0,
+    db: { port: 1, size: 2, pin: '123' },
+    cache: { at: { host: 'a', port: 3 } },
+  });
+});
+
 test('a schema may be asynchronous, and may ask for bytes', async () => {
   const schema = z.object({
     key: z.instanceof(Uint8Array).refine(async ({ length }) => length === 2),
