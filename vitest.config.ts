@@ -18,9 +18,12 @@ const slowTests = [
   'server/node/waiting-writes',
   'browser/{data,editing,locks,services}',
   'agent/supervisor/{diagnosis,keep/memory-maps,streams,without-proc}',
-  'cli/{doozer-etcd/recovery,etcd-mirror/follow,process/hold-descendants,undo/interleaving}',
+  'cli/{doozer-etcd/node,doozer-etcd/recovery,etcd-mirror/follow,files/bulk-changes}',
+  'cli/{process/hold-descendants,undo/interleaving,undo/kubernetes}',
+  'conformance/conformance',
+  'server/data-directory/damaged-files',
   'released/{backup-versions,mixed-store}',
-  'sim/{disk-rot,old-copies,total-loss}',
+  'sim/{disk-rot,old-copies,run,total-loss}',
   'architecture/imports',
 ].map((name) => `test/${name}.test.ts`);
 const omittedTests = [

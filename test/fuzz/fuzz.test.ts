@@ -42,15 +42,18 @@ describe('the fuzzer', () => {
     ['buffer', 'memory'],
   ];
 
-  test.each(pickColumns(bugs, 0))('finds a planted bug (%s), and reproduces it from the case number', async (bug, kind) => {
-    const { findings } = await fuzz({ ...planted(bug), cases: 40 });
-    expect(findings).toMatchObject([{ kind, parser: 'planted' }]);
-    const [{ case: first, command }] = findings;
-    expect(first).toBeGreaterThan(0);
-    expect(command).toBe(`npm run fuzz -- planted --seed 1 --case ${first}`);
-    const again = await fuzz({ ...planted(bug), first, cases: 1 });
-    expect(again.findings).toMatchObject([{ kind, case: first }]);
-  });
+  test.each(pickColumns(bugs, 0))(
+    'finds a planted bug (%s), and reproduces it from the case number',
+    async (bug, kind) => {
+      const { findings } = await fuzz({ ...planted(bug), cases: 40 });
+      expect(findings).toMatchObject([{ kind, parser: 'planted' }]);
+      const [{ case: first, command }] = findings;
+      expect(first).toBeGreaterThan(0);
+      expect(command).toBe(`npm run fuzz -- planted --seed 1 --case ${first}`);
+      const again = await fuzz({ ...planted(bug), first, cases: 1 });
+      expect(again.findings).toMatchObject([{ kind, case: first }]);
+    },
+  );
 });
 
 describe('npm run fuzz', () => {

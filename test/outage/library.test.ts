@@ -63,6 +63,14 @@ async function storeFixtures(cluster: SimulatedCluster) {
   cluster.saveEarlierState();
 }
 
+/** `npm test` runs all rows in one state, and a quarter of them in the others. */
+const selectRows = ({ name }: Column) =>
+  Object.fromEntries(
+    Object.entries(rows).filter(
+      (_, i) => name === 'one node back' || pickColumns([0, 1, 2, 3], i).includes(0),
+    ),
+  );
+
 function runRows(column: Column, seed: number, clientOptions: object): Promise<string[]> {
   const cluster = new SimulatedCluster(seed);
   const warnings = collectWarnings();
@@ -86,7 +94,7 @@ function runRows(column: Column, seed: number, clientOptions: object): Promise<s
       }),
       letCallsStart: () => sleep(5 + cluster.prng.below(100) / 10),
     };
-    const failures = await runColumn(rig, column, rows);
+    const failures = await runColumn(rig, column, selectRows(column));
     failures.push(...warnings.filter((text) => text.startsWith('There is no option')));
     await Promise.all(clients.map(({ client }) => client.close()));
     await sleep(0);

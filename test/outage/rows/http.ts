@@ -215,6 +215,9 @@ export const httpRows: Rows = {
   }, storedBodies),
   'GET /v1/watch?from=ID': watchRow(jsonLines((last) => `from=${last?.id ?? 0}`)),
   'GET /v1/watch?from=ID&wait': watchRow(jsonLines((last) => `from=${last?.id ?? 0}&wait=300s`)),
+  'GET /v1/watch?from=ID&transactions': watchRow(
+    jsonLines((last) => `from=${last?.id ?? 0}&transactions`),
+  ),
   // A revision does not name its cluster, so a node cannot always tell that it is from another.
   'GET /v1/watch?from=REVISION': (tools, outage) => {
     const cluster = outage.column.retains === 'nothing' ? '' : /.*-/;
