@@ -124,7 +124,12 @@ export class CatalogServer {
   }
 
   async #evaluate({ authorize, query }: CatalogCall, since: number): Promise<CatalogResult> {
-    return this.#queue.run(this.#catalog.evaluate(query.selection, authorize(), since));
+    for (;;) {
+      const filter = authorize();
+      const result = await this.#queue.run(this.#catalog.evaluate(query.selection, filter, since));
+      // The result may include changes from after a loss of permissions.
+      if (authorize() === filter) return result;
+    }
   }
 
   /** Resolves with the first different result, or with the current one when the wait ends. */

@@ -10,7 +10,7 @@ import { createTable } from '../../agent/gateway/support/tables.ts';
 import { until } from '../../support/until.ts';
 
 /** Serves a table with a fake clock, and at most two requests at once. */
-async function open() {
+async function open(authorize = () => null) {
   const fixture = createTable({ '/service/web/a': { address: '10.0.0.1:80' } });
   const { clock, table } = fixture;
   const catalog = new CatalogServer(table, clock, 2);
@@ -21,7 +21,7 @@ async function open() {
     const query = parseCatalogQuery('GET', path, text);
     active++;
     void catalog
-      .respond({ query, response, authorize: () => null, stalenessMs: () => 0 })
+      .respond({ query, response, authorize, stalenessMs: () => 0 })
       .catch((error) => response.writeHead(error.status).end('{}'))
       .finally(() => active--);
   });
@@ -45,6 +45,15 @@ async function open() {
   const untilActive = (count: number) => until(() => active === count);
   return { ...fixture, advanceUntil, get, untilActive };
 }
+
+test('rejects a query whose permission ends while it is evaluated', async () => {
+  let checkCount = 0;
+  const { advanceUntil, get } = await open(() => {
+    if (checkCount++ === 0) return null;
+    throw Object.assign(new Error('denied'), { status: 403 });
+  });
+  expect((await advanceUntil(get())).status).toBe(403);
+});
 
 test('holds a query through unrelated changes until its wait ends', async () => {
   const { advanceUntil, clock, get, set, untilActive } = await open();
