@@ -865,6 +865,7 @@ export class Namespace {
   ): Promise<Config<Value>> {
     const captured = captureOptions(options, configRules);
     const action = `Cannot read the configuration ${checkString(directory, 'directory')}`;
+    if (directory === '') throw new TypeError(`${action}: the path is empty; use "/" for the root`);
     if (/[*?]/.test(directory)) throw new TypeError(`${action}: pass a directory, not a glob`);
     if (!isSchema(schema))
       throw new TypeError(

@@ -2,6 +2,8 @@
 import * as v from 'valibot';
 import { expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
+import { limits } from '../../../src/base/index.ts';
+import { openConfig } from '../../../src/client/config/config.ts';
 import { connect, del, InvalidValueError, put } from '../../../src/client/connect/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
 import { until } from '../../support/until.ts';
@@ -114,11 +116,21 @@ test.each([
   ['/missing', login, /^Invalid value at \/missing\/user: .*\n {2}\/missing\/pin: /],
   ['/file', z.object({}), /at \/file: it is a file, not a directory/],
   ['/a/*', login, /pass a directory, not a glob/],
+  ['', z.object({}), /the path is empty/],
   ['relative', login, /relative/],
   ['/a', { user: z.string() }, /pass a Standard Schema/],
 ])('rejects %s at first', async (path, schema, message) => {
   await client().set('/file', '{}');
   await expect(client().config(path, schema)).rejects.toThrow(message);
+});
+
+test('rejects a directory with too many files', async () => {
+  const paths = Array.from({ length: limits.configFilesMax + 1 }, (_, i) => `/many/${i}`);
+  const follow = async function* () {
+    yield new Map(paths.map((path) => [path, { path, body: new Uint8Array() }]));
+  };
+  const opening = openConfig({ follow }, null, { path: '/many', schema: z.unknown() }, {}, {});
+  await expect(opening).rejects.toThrow('at /many: it has more than 20000 files');
 });
 
 test('getJson validates with a schema, given as an argument or as an option', async () => {
