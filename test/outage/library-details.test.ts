@@ -1,4 +1,4 @@
-// What the library tells a program during an outage, beyond the rules of the table.
+// The library's errors, events and warnings during an outage, beyond the rules of the table.
 import { expect, test } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';
 import { collectWarnings } from '../client/warnings.ts';
@@ -16,31 +16,34 @@ const scenario = (title: string, run) =>
 
 const errorOf = async (promise) => (await settle(promise)).error;
 
-scenario('a timeout of withLock tells a holder from an outage', async (cluster, connect) => {
-  const client = connect();
-  await connect().lock('/lock', { lengthMs: 600_000 });
-  const wait = () => errorOf(client.withLock('/lock', () => {}, { timeoutMs: 1000 }));
-  const timeout = { code: 'ERR_TIMEOUT', effect: 'none' };
-  const held = await wait();
-  expect(held).toMatchObject({ ...timeout, isHeld: true });
-  expect(held.message).toMatch(/1000 ms; another client holds it$/);
-  expect(JSON.parse(JSON.stringify(held)).isHeld).toBe(true);
+scenario(
+  'a timeout of withLock distinguishes a holder from an outage',
+  async (cluster, connect) => {
+    const client = connect();
+    await connect().lock('/lock', { lengthMs: 600_000 });
+    const wait = () => errorOf(client.withLock('/lock', () => {}, { timeoutMs: 1000 }));
+    const timeout = { code: 'ERR_TIMEOUT', effect: 'none' };
+    const held = await wait();
+    expect(held).toMatchObject({ ...timeout, isHeld: true });
+    expect(held.message).toMatch(/1000 ms; another client holds it$/);
+    expect(JSON.parse(JSON.stringify(held)).isHeld).toBe(true);
 
-  const hasty = await errorOf(connect().lock('/free', { timeoutMs: 1 }));
-  expect([hasty.code, hasty.isHeld]).toEqual(['ERR_TIMEOUT', undefined]);
+    const hasty = await errorOf(connect().lock('/free', { timeoutMs: 1 }));
+    expect([hasty.code, hasty.isHeld]).toEqual(['ERR_TIMEOUT', undefined]);
 
-  // The waiter has seen the holder, and its node stays up.
-  const pinned = connect({ addresses: ['a:1'], onlyThese: true });
-  const interrupted = errorOf(pinned.lock('/lock', { timeoutMs: 1000 }));
-  await cluster.sleep(500);
-  await cluster.kill(1, 2);
-  expect(await interrupted).toMatchObject({ ...timeout, isHeld: false });
+    // The waiter has seen the holder, and its node stays up.
+    const pinned = connect({ addresses: ['a:1'], onlyThese: true });
+    const interrupted = errorOf(pinned.lock('/lock', { timeoutMs: 1000 }));
+    await cluster.sleep(500);
+    await cluster.kill(1, 2);
+    expect(await interrupted).toMatchObject({ ...timeout, isHeld: false });
 
-  await cluster.kill(0);
-  await cluster.sleep(100);
-  const cause = { code: 'ERR_UNREACHABLE' };
-  expect(await wait()).toMatchObject({ ...timeout, isHeld: false, cause });
-});
+    await cluster.kill(0);
+    await cluster.sleep(100);
+    const cause = { code: 'ERR_UNREACHABLE' };
+    expect(await wait()).toMatchObject({ ...timeout, isHeld: false, cause });
+  },
+);
 
 scenario('a permanent error inside withLock still ends lead', async (_, connect) => {
   const client = connect();

@@ -21,7 +21,7 @@ export async function withQueueTimeout<T>(
     wasBlocked = true;
   };
   let isWorking = Promise.resolve(false);
-  // A waiter receives nothing either way, so only a new request tells a holder from an outage.
+  // A waiter receives no event in either case, so only a new request can detect an outage.
   const onTimeout = (): void => {
     if (options.signal?.aborted !== true) isWorking = hasMajority(deps);
   };

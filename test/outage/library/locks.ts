@@ -90,7 +90,7 @@ const workingUnderLock =
     if (hasRun && !isLostMeanwhile) checkOutcomeStands(own, seen);
   };
 
-/** Holds something through the state. It then still exists, or its holder has been told. */
+/** Holds a lock or lease through the state. It must then still exist, or have signalled its loss. */
 const holding =
   (acquire): LibraryRow =>
   async ({ client, directory, observer }, outage) => {

@@ -30,7 +30,7 @@ export const settle = <T>(promise: Promise<T>): Promise<Outcome<T>> =>
     (error) => ({ kind: 'error', error }),
   );
 
-/** Returns what the outcome tells the caller about the effect. Fails for a hang or an unexpected error. */
+/** Returns the effect that the outcome reports. Fails for a hang or an unexpected error. */
 export function toldBy(outcome: Outcome): 'done' | 'none' | 'unknown' {
   if (outcome.kind === 'value') return 'done';
   const isExpected = outcome.kind === 'error' && outcome.error instanceof ClusterError;
