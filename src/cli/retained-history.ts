@@ -4,9 +4,21 @@ import { type Client, oldestRevision } from '../client/index.ts';
 import type { HistoryQuery, PastChange } from '../protocol/native/index.ts';
 import type { PastPoint } from './backup/restore-point.ts';
 
+export type RetainedHistory = {
+  /** The revision that the changes follow. */
+  readonly after: number;
+  readonly changes: AsyncIterable<PastChange>;
+  /**
+   * Returns the revision after which the pages read so far omit nothing, which is `after` if they have
+   * no gaps. A busy node can raise it during the read, so call this after consuming `changes`.
+   */
+  readonly getCompleteAfter: () => number;
+};
+
 /**
- * Reads the changes from `start` up to the present. `after` is the revision that they follow. If `start` is `null`,
- * begins with the oldest change, and skips those that a busy node drops meanwhile.
+ * Reads the changes from `start` up to the present. If `start` is `null`, begins with the oldest change, and skips
+ * those that a busy node drops meanwhile. With `allowsGaps`, it also reads the older part of the history, which omits
+ * counters and files with a lease.
  *
  * @throws the errors of `Admin.history`.
  */
@@ -15,9 +27,16 @@ export async function readHistory(
   glob: string,
   start: PastPoint | null,
   includesBodies: boolean,
-): Promise<{ readonly after: number; readonly changes: AsyncIterable<PastChange> }> {
-  const read = (unit: HistoryQuery['unit'], after = 0) =>
-    client.admin.history({ glob, unit, after, includesBodies });
+  { allowsGaps = false }: { readonly allowsGaps?: boolean } = {},
+): Promise<RetainedHistory> {
+  let completeAfter = 0;
+  const read = async (unit: HistoryQuery['unit'], after = 0) => {
+    const page = await client.admin.history({ glob, unit, after, includesBodies, allowsGaps });
+    const boundary = page.completeAfter ?? 0;
+    if (boundary > page.after) completeAfter = Math.max(completeAfter, boundary);
+    if (unit === 'oldest') completeAfter = Math.max(completeAfter, page.after);
+    return page;
+  };
   const latest = await client.revision();
   const first = await (start === null
     ? read('oldest')
@@ -33,7 +52,11 @@ export async function readHistory(
       });
     }
   }
-  return { after: first.after, changes: readAll() };
+  return {
+    after: first.after,
+    changes: readAll(),
+    getCompleteAfter: () => Math.max(first.after, completeAfter),
+  };
 }
 
 /** Returns the oldest revision whose change is retained. */

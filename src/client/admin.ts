@@ -146,12 +146,12 @@ export class Admin {
    */
   async history(query: HistoryQuery, options: CallOptions = {}): Promise<HistoryPage> {
     const request = { ...query, kind: 'history' } as const;
-    const { after, changes, through } = await this.#send(
+    const { after, changes, completeAfter, through } = await this.#send(
       'Cannot read the history',
       request,
       options,
     );
-    return { after, through, changes };
+    return { after, through, changes, ...(completeAfter !== undefined && { completeAfter }) };
   }
 
   /**

@@ -12,8 +12,9 @@ export type Span = {
 };
 
 export type Change = Span & {
-  /** `null` if the client gave none, so that the grouping is a guess. */
+  /** `null` if the client gave none. */
   readonly id: string | null;
+  requestCount: number;
   writtenCount: number;
   deletedCount: number;
   /** `null` if it deletes nothing. */
@@ -30,6 +31,9 @@ export const formatRange = ({ first, last }: Span): string =>
 
 /** Returns the value for `doozer undo --change`. */
 export const formatChangeName = (change: Change): string => change.id ?? formatRange(change);
+
+/** Returns true if only their timing suggests that the requests of a change belong together. */
+export const isGuess = ({ id, requestCount }: Change): boolean => id === null && requestCount > 1;
 
 /** Returns false for a write that concerns only a file with a lease, which may be a lock. */
 export const isUndoable = ({ isLeased, previous }: WriteRecord): boolean =>
@@ -87,6 +91,7 @@ export class ChangeGrouper {
     // An id that a client made up may claim a later revision, and would then not find this write.
     const isId = typeof tag === 'string' && getRevisionBeforeChange(tag) < first.revision;
     const change = isId ? this.#findById(tag, first) : this.#guess(first, records);
+    change.requestCount += 1;
     for (const record of records) {
       extend(change, record);
       change[record.kind === 'set' ? 'writtenCount' : 'deletedCount'] += 1;
@@ -114,7 +119,7 @@ export class ChangeGrouper {
   }
 
   #open(id: string | null, first: WriteRecord): Change {
-    const counts = { writtenCount: 0, deletedCount: 0 };
+    const counts = { requestCount: 0, writtenCount: 0, deletedCount: 0 };
     const change = { id, ...openSpan(first), ...counts, deletions: null };
     this.#onOpened(change);
     return change;

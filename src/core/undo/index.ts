@@ -8,6 +8,7 @@ export {
   countFiles,
   formatChangeName,
   formatRange,
+  isGuess,
   isInChange,
   isUndoable,
   mayPredate,

@@ -17,6 +17,8 @@ export type PastChangesQuery = {
   /** The meaning of `after`, which `oldest` ignores. A time is in Unix milliseconds. */
   readonly unit: 'revision' | 'etcdRevision' | 'time' | 'oldest';
   readonly after: number;
+  /** If true, the scan may start where the history omits routine events. */
+  readonly allowsGaps?: boolean | undefined;
   readonly mayRead?: (path: Path) => boolean;
 };
 
@@ -30,14 +32,18 @@ export type PastEvent = Authorship & {
   readonly previous: {
     readonly file: File;
     readonly created: number;
+    /** The revision that wrote this version, or 0 if it is unknown. */
+    readonly revision: number;
     readonly isLeased: boolean;
   } | null;
 };
 
-/** All matching changes with a revision in (`after`, `through`]. */
+/** The matching changes with a revision in (`after`, `through`]. */
 export type PastChangesPage = {
   readonly after: number;
   readonly through: number;
+  /** No change after this revision is omitted. It exceeds `after` only with `allowsGaps`. */
+  readonly completeAfter: number;
   readonly events: readonly PastEvent[];
 };
 
@@ -55,14 +61,15 @@ export function* scanPastChanges(
   const after = yield* scanStart(history, query, isEtcdOnly);
   if (typeof after === 'string') return after;
   if (after > history.current.revision) return 'future';
-  if (after < findOldestStart(history, isEtcdOnly)) return 'compacted';
+  const completeAfter = findOldestStart(history, isEtcdOnly);
+  if (after < completeAfter) return 'compacted';
   const source = after >= history.startRevision ? readEvents : readEtcdChanges;
   const changes = source(history, after);
   const events: PastEvent[] = [];
   let [steps, bytes] = [0, 0];
   for (;;) {
     const { done, value: event } = changes.next();
-    if (done === true) return { after, through: event, events };
+    if (done === true) return { after, through: event, completeAfter, events };
     const { kind, path, previous, revision } = event;
     if ((kind === 'set' || previous !== null) && glob.matches(path) && mayRead?.(path) !== false) {
       events.push(event);
@@ -71,7 +78,8 @@ export function* scanPastChanges(
     const cost = 1 + glob.matchCost(path) * stepsPerMatchCost;
     steps += cost;
     const isFull = events.length >= limits.pageEntriesMax || bytes >= limits.batchBytesMax;
-    if (isFull || steps >= limits.historyPageSteps) return { after, through: revision, events };
+    if (isFull || steps >= limits.historyPageSteps)
+      return { after, through: revision, completeAfter, events };
     yield cost;
   }
 }
@@ -159,7 +167,12 @@ export function toPastEvent(event: StoredEvent, source: WriteSource | undefined)
     wallSeconds,
     isLeased: lease !== noLease,
     source,
-    previous: old && { file: old, created: old.created, isLeased: wasLeased(event) },
+    previous: old && {
+      file: old,
+      created: old.created,
+      revision: old.changed,
+      isLeased: wasLeased(event),
+    },
   };
 }
 
@@ -190,6 +203,7 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
             file: must(previous.file, 'a replaced version must have a value'),
             created:
               previous.file?.created || etcdTimeline.estimateTreeRevision(previous.createRevision),
+            revision: previous.file?.changed ?? 0,
             isLeased: previous.etcdLease !== 0n,
           },
         };

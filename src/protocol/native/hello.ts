@@ -37,8 +37,8 @@ import { memberAddress } from './values.ts';
  * - 12: `leaseList`, `usage` and `history`; implies support for behaviour version 5.
  * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
  *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
- * - 14: a watch can ask where the log entries of its events end; `expiringCount`; implies support for
- *   behaviour version 7.
+ * - 14: a watch can ask where the log entries of its events end; `expiringCount`; `history` with gaps;
+ *   implies support for behaviour version 7.
  */
 export const nativeProtocol = { newest: 14, oldest: 4 } as const;
 

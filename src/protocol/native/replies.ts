@@ -256,7 +256,13 @@ const kinds = {
    */
   usage: kind(30, { tag, entries: list(usageEntry), next: orNull(text) }),
   /** Reply to `history`. See `HistoryPage`. */
-  history: kind(31, { tag, after: whole, through: whole, changes: list(pastChange) }),
+  history: kind(31, {
+    tag,
+    after: whole,
+    through: whole,
+    changes: list(pastChange),
+    completeAfter: optionalSince(14, whole),
+  }),
   /** Reply to `lostValues`. See `LostValuesPage`. */
   lostValues: kind(32, {
     tag,

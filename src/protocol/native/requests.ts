@@ -259,6 +259,7 @@ const requests = {
     unit: enumOf(['revision', 'etcdRevision', 'time', 'oldest']),
     after: whole,
     includesBodies: flag,
+    allowsGaps: optionalSince(14, flag),
   }),
   /** Returns a page of this node's lost values. See `LostValuesQuery`. */
   lostValues: kind(43, { tag, recheck: enumOf(['none', 'lost', 'all']), from: whole }),

@@ -228,13 +228,23 @@ export type HistoryQuery = {
   readonly after: number;
   /** If true, each change includes the body that it replaced. */
   readonly includesBodies: boolean;
+  /**
+   * If true, the page may start in the older part of the history, which omits counters, files with a
+   * lease and `/ctl`. See `HistoryPage.completeAfter`. Nodes up to release 0.5.0 ignore it.
+   */
+  readonly allowsGaps?: boolean | undefined;
 };
 
-/** All selected changes with a revision above `after` and up to `through`, in order. */
+/** The selected changes with a revision above `after` and up to `through`, in order. */
 export type HistoryPage = {
   readonly after: number;
   readonly through: number;
   readonly changes: readonly PastChange[];
+  /**
+   * No change after this revision is omitted. It exceeds `after` only with `allowsGaps`. Absent if the
+   * node is too old to omit any.
+   */
+  readonly completeAfter?: number | undefined;
 };
 
 /** A write or deletion in the history. */
@@ -251,6 +261,8 @@ export type PastChange = {
     readonly created: number;
     readonly isLeased: boolean;
     readonly body: Uint8Array | null;
+    /** The revision that wrote it. 0 if it is unknown, and absent from nodes up to release 0.5.0. */
+    readonly revision?: number | undefined;
   } | null;
   /**
    * The request that made the change. `tag` is the id of its command or bulk call, or else a number

@@ -313,7 +313,14 @@ export const pastChange: MsgpackCodec<PastChange> = record({
   revision: whole,
   isLeased: flag,
   by: orNull(writtenBy),
-  previous: orNull(record({ created: whole, isLeased: flag, body: orNull(bytes) })),
+  previous: orNull(
+    record({
+      created: whole,
+      isLeased: flag,
+      body: orNull(bytes),
+      revision: optionalSince(14, whole),
+    }),
+  ),
   source: optionalSince(13, writeSource),
 });
 

@@ -27,7 +27,7 @@ import {
   type WriteRecord,
 } from '../../../core/undo/index.ts';
 import type { ClientNode, PastChangesPage, PastEvent } from '../../node/index.ts';
-import type { BulkChange, UndoSummary } from './route-types.ts';
+import type { UndoSummary } from './route-types.ts';
 
 /** Thrown if the history has moved past the start of a scan. */
 export class HistoryGoneError extends Error {}
@@ -70,30 +70,6 @@ export function* scanWrites(
       next = page.through;
     }
   }
-}
-
-/** Returns the changes with several files among the revisions from `min` to `max`. */
-export function* scanBulkChanges(
-  node: ClientNode,
-  directory: Path,
-  { max, min }: { readonly min: number; readonly max: number },
-): Scan<BulkChange[]> {
-  const changes: Change[] = [];
-  const grouper = new ChangeGrouper((change) => changes.push(change));
-  let count = 0;
-  yield* scanWrites(node, directory, { after: min - 1, mayStartLater: true }, (record) => {
-    if (record.revision > max || ++count > limits.webUndoFilesMax) return false;
-    if (!isSupervisorRecord(record.path)) grouper.add(record);
-    return true;
-  });
-  grouper.finish();
-  return changes
-    .filter((change) => countFiles(change) > 1)
-    .map(({ id, last, writtenCount }) => ({
-      lastRevision: last.revision,
-      isDeletion: writtenCount === 0,
-      isGuess: id === null,
-    }));
 }
 
 type FoundChange = { readonly change: Change; readonly historyStart: number };

@@ -11,9 +11,9 @@ export function* scanHistoryPage(
   request: HistoryRequest,
   scanPastChanges: ClientNode['scanPastChanges'],
 ): ReadScan<NativeReply | ClusterError> {
-  const { tag, unit, includesBodies } = request;
+  const { tag, unit, includesBodies, allowsGaps } = request;
   const glob = must(compileGlob(request.glob), 'the glob must have been validated');
-  const page = yield* scanPastChanges({ glob, unit, after: request.after });
+  const page = yield* scanPastChanges({ glob, unit, after: request.after, allowsGaps });
   if (page === 'compacted')
     return new ClusterError(
       'ERR_COMPACTED',
@@ -24,10 +24,10 @@ export function* scanHistoryPage(
       'ERR_BAD_ARGUMENT',
       `The cluster has not reached ${describeStart(request)}`,
     );
-  const { after, events, through } = page;
+  const { after, completeAfter, events, through } = page;
   const build = (): NativeReply => {
     const changes = events.map((event) => toPastChange(event, includesBodies));
-    return { kind: 'history', tag, after, through, changes };
+    return { kind: 'history', tag, after, through, changes, completeAfter };
   };
   const files = includesBodies ? events.flatMap(({ previous }) => previous?.file ?? []) : [];
   if (files.length === 0) return build();
@@ -53,6 +53,7 @@ function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
       created: old.created,
       isLeased: old.isLeased,
       body: includesBody ? old.file.body : null,
+      revision: old.revision,
     },
     source,
   };
