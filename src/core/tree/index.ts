@@ -113,6 +113,7 @@ export { listSlots } from './slots.ts';
 export { ByteReader, ByteWriter } from './snapshot/bytes.ts';
 export type { SnapshotDecoder } from './snapshot/decoder.ts';
 export { createSnapshotDecoder } from './snapshot/decoder.ts';
+export { computeBytesDigest } from './snapshot/digest.ts';
 export { encodeSnapshot, formatStateDigest, snapshotFormatFor } from './snapshot/encoder.ts';
 export type { DecoderValues, ValuePlacer, ValueReference } from './snapshot/references.ts';
 export {

@@ -38,7 +38,7 @@ import { memberAddress } from './values.ts';
  * - 13: `health` reports the capacity of the history, and `home` the vote of a seed; `lostValues`;
  *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
  * - 14: a watch can ask where the log entries of its events end; `expiringCount`; `history` with gaps;
- *   implies support for behaviour version 7.
+ *   scope ids; implies support for behaviour version 7.
  */
 export const nativeProtocol = { newest: 14, oldest: 4 } as const;
 
@@ -48,6 +48,8 @@ export const resumablePagesVersion = 11;
 export const quietCancelVersion = 11;
 /** The first version in which a watch can ask where entries end. */
 export const entryEndsVersion = 14;
+/** The first version in which a walk reports, and a watch can require, a scope id. */
+export const scopeIdsVersion = 14;
 /** The first version in which a write can name its change. */
 export const changeIdsVersion = 13;
 

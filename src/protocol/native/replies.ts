@@ -18,7 +18,7 @@ import {
   unpack,
   whole,
 } from './codecs.ts';
-import { entryEndsVersion } from './hello.ts';
+import { entryEndsVersion, scopeIdsVersion } from './hello.ts';
 import {
   by,
   clockPair,
@@ -132,7 +132,14 @@ const kinds = {
   /** Reply to `list`. `more` is true if further names may follow. */
   names: kind(5, { ...read, names: list(text), more: flag, ageMs }),
   /** Reply to `walk`. */
-  files: kind(6, { ...read, files: list(file), more: flag, ageMs }),
+  files: kind(6, {
+    ...read,
+    files: list(file),
+    more: flag,
+    ageMs,
+    /** Identifies the read permissions that filtered this page. Absent means 0, which is unrestricted. */
+    scopeId: optionalSince(scopeIdsVersion, whole),
+  }),
   /** Reply to `wait`. */
   event: kind(7, { tag, event }),
   /**

@@ -28,6 +28,7 @@ import {
   nativeProtocol,
   quietCancelVersion,
   resumablePagesVersion,
+  scopeIdsVersion,
 } from './hello.ts';
 import { pack } from './packer.ts';
 import { change, compare, level, lineage, operation, position } from './values.ts';
@@ -122,6 +123,8 @@ const requests = {
     credits: whole,
     previous: withDefault(false, flag),
     marksEntries: optionalSince(entryEndsVersion, flag),
+    /** Ends the watch with ERR_COMPACTED unless this is the client's scope id. Requires `marksEntries`. */
+    scopeId: optionalSince(scopeIdsVersion, whole),
   }),
   /**
    * Grants `more` credits to the `watch` or `state` request `tag`. It has no reply, and is ignored

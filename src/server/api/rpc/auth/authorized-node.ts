@@ -44,6 +44,11 @@ export type CurrentPermissions = {
   readonly getAccessError: () => ClusterError | null;
 };
 
+export type FilteredWatcher = EventWatcher & {
+  /** Called in place of `onEvent` for a matching event that the client may not read. */
+  readonly onHiddenEvent?: () => void;
+};
+
 /**
  * Wraps a node for clients other than operators: unreadable files appear not to exist, and
  * unauthorised writes are rejected. All their requests go through this class, in every protocol.
@@ -121,11 +126,12 @@ export class AuthorizedNode implements ClientNode {
     return this.#node.scanPastChanges({ ...query, mayRead });
   }
 
-  watch(glob: Glob, from: Revision, watcher: EventWatcher & ErrorBoundary): Cancel {
+  watch(glob: Glob, from: Revision, watcher: FilteredWatcher & ErrorBoundary): Cancel {
     return this.#node.watch(glob, from, {
       onEvent: (event) => {
         try {
           if (this.#permissions.scope().mayRead(event.path)) watcher.onEvent(event);
+          else watcher.onHiddenEvent?.();
         } catch (error) {
           passToBoundary(watcher, error);
         }

@@ -1,4 +1,4 @@
-import { ClusterError, truncateForMessage } from '../../../../base/index.ts';
+import { ClusterError, truncateForMessage, utf8 } from '../../../../base/index.ts';
 import {
   accessDirectory,
   anySequencePath,
@@ -16,14 +16,15 @@ import {
   seenDirectory,
 } from '../../../../core/paths/index.ts';
 import { coversWeights, isWeightPath, mayContainWeights } from '../../../../core/services/index.ts';
-import type {
-  Command,
-  EtcdAction,
-  EtcdKeyRange,
-  EtcdOperation,
-  Operation,
-  UserAccess,
-  VisibleLease,
+import {
+  type Command,
+  computeBytesDigest,
+  type EtcdAction,
+  type EtcdKeyRange,
+  type EtcdOperation,
+  type Operation,
+  type UserAccess,
+  type VisibleLease,
 } from '../../../../core/tree/index.ts';
 import { toRangePaths } from './etcd-ranges.ts';
 
@@ -73,12 +74,28 @@ export class Scope {
   readonly userAccess?: UserAccess;
   /** The readable ranges in walk order. No range contains another. */
   readonly readableRanges: readonly ReadableRange[];
+  #id: number | null = null;
 
   constructor(read: readonly Glob[], write: readonly Glob[], leaseOwner: string | null) {
     this.#readableGlobs = [...read, ...write];
     this.#writableGlobs = write;
     this.leaseOwner = leaseOwner;
     this.readableRanges = toReadableRanges(this.#readableGlobs);
+  }
+
+  /** A positive 48-bit hash of the read permissions, which is the same on every node. */
+  get id(): number {
+    if (this.#id === null) {
+      const rules = [...new Set(this.listReadRules())].sort();
+      const { a, b } = computeBytesDigest(utf8(JSON.stringify(rules)));
+      this.#id = (a >>> 0) * 2 ** 16 + (b >>> 16) || 1;
+    }
+    return this.#id;
+  }
+
+  /** Returns strings that together determine `mayRead`. */
+  protected listReadRules(): readonly string[] {
+    return this.#readableGlobs.map(({ text }) => text);
   }
 
   get writableGlobs(): readonly Glob[] {

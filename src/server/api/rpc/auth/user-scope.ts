@@ -41,6 +41,12 @@ export class UserScope extends Scope {
     return true;
   }
 
+  protected override listReadRules(): readonly string[] {
+    return this.userAccess.permissions
+      .filter(({ permType }) => permType !== 'WRITE')
+      .map(({ key, rangeEnd }) => JSON.stringify([key, rangeEnd]));
+  }
+
   override mayRead(path: Path): boolean {
     return this.userAccess.mayAccessFile('read', path);
   }

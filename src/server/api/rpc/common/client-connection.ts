@@ -211,6 +211,11 @@ export class ClientConnection {
     return this.#permissions.scope();
   }
 
+  /** Identifies the client's read permissions. It is 0 if they are unrestricted. */
+  get scopeId(): number {
+    return this.scope?.id ?? 0;
+  }
+
   /**
    * True while this client's permissions come from a state that may predate the current accounts and
    * users. It must then read nothing without a barrier, not even past revisions.

@@ -220,7 +220,7 @@ function* scanList(request: OfKind<'list'>, read: NativeReadContext): Scan<Outco
 }
 
 function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<Outcome> {
-  const { view } = read;
+  const { scope, view } = read;
   const glob = must(compileGlob(request.glob), 'the glob of a walk must have been validated');
   const after = request.after === null ? null : parsePath(request.after);
   if (request.after !== null && after === null) return badAfterError(request);
@@ -229,7 +229,8 @@ function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<O
   const { tag } = request;
   const build = (): NativeReply => {
     const files = items.map(toNativeFile);
-    return { kind: 'files', tag, at: view.revision, files, more, ageMs: read.getViewAgeMs() };
+    const page = { tag, at: view.revision, files, more, ageMs: read.getViewAgeMs() };
+    return { kind: 'files', ...page, ...(scope && { scopeId: scope.id }) };
   };
   const pathBytes = items.reduce((sum, { path }) => sum + path.length, 0);
   return new UnloadedOutcome(

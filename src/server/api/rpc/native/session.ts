@@ -392,6 +392,7 @@ export class NativeSession implements Responder<NativeRequest> {
       fromRevision: clampRevision(request.from),
       includesPrevious,
       marksEntries: request.marksEntries === true,
+      checkScope: () => this.#checkScope(request),
       sink: {
         onEvents: (all, progress, entryEnds) => {
           const events = all.map((event) => toNativeEvent(event, includesPrevious));
@@ -416,6 +417,19 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#watchByTag.set(tag, stream);
     this.#progressNotifier.start();
     stream.addCredits(request.credits);
+  }
+
+  /** Returns the error that ends a watch whose client no longer has the scope that it requires. */
+  #checkScope(request: OfKind<'watch'>): ClusterError | null {
+    const { client } = this;
+    if (request.scopeId === undefined || request.scopeId === client.scopeId) return null;
+    const message =
+      "Cannot continue the watch: the client's permissions have changed; read the files again";
+    return (
+      client.getRefusal('read') ??
+      checkReadable(client.scope, request) ??
+      new ClusterError('ERR_COMPACTED', message)
+    );
   }
 
   #admitWaitAndCompileGlob(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {

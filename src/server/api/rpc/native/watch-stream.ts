@@ -9,7 +9,8 @@ import {
 } from '../../../../base/index.ts';
 import type { Glob } from '../../../../core/paths/index.ts';
 import { type Event, eventFiles, type File, isLoaded } from '../../../../core/tree/index.ts';
-import type { Cancel, ClientNode, EventWatcher, Lane, Slice, Task } from '../../../node/index.ts';
+import type { Cancel, ClientNode, Lane, Slice, Task } from '../../../node/index.ts';
+import type { FilteredWatcher } from '../auth/authorized-node.ts';
 import type { AbandonableWait } from '../common/client-connection.ts';
 import { scanStepsPerEvent, scanStepsPerRevision } from '../common/pending-requests.ts';
 import { type ResponseGate, ResponseSlot } from '../flow/response-gate.ts';
@@ -29,7 +30,7 @@ export type WatchStreamSink = {
   ) => void;
   /** Ends the stream: it needed revision `next`, but the history before `oldest` was compacted. */
   readonly onCompacted: (next: Revision, oldest: Revision) => void;
-  /** Ends the stream because a value cannot be read. */
+  /** Ends the stream because a value cannot be read, or with the error of `checkScope`. */
   readonly onError: (error: ClusterError) => void;
   /** Ends the stream after an unexpected exception. */
   readonly onException: (error: unknown) => void;
@@ -45,6 +46,11 @@ export type NativeWatchStreamDeps = {
   readonly includesPrevious: boolean;
   /** If true, the stream reports where log entries end, and reports its progress past each end at once. */
   readonly marksEntries: boolean;
+  /**
+   * Returns an error if the stream must end because the client's permissions have changed. It runs
+   * whenever events are filtered, so even a change that is soon reverted cannot hide an event.
+   */
+  readonly checkScope: () => ClusterError | null;
   readonly sink: WatchStreamSink;
 };
 
@@ -121,8 +127,18 @@ export class NativeWatchStream implements AbandonableWait, Task {
    * delivery.
    */
   notifyProgress(latest: Revision, revisionsMin: number): void {
+    if (this.endIfScopeChanged()) return;
     if (this.#liveSubscription?.mayHaveUndeliveredEvents === false)
       this.#sendProgress(latest, revisionsMin);
+  }
+
+  /** Returns true if it has ended the stream. */
+  endIfScopeChanged(): boolean {
+    const error = this.#deps.checkScope();
+    if (error === null) return false;
+    this.abandon();
+    this.#deps.sink.onError(error);
+    return true;
   }
 
   #sendProgress(latest: Revision, revisionsMin: number): void {
@@ -141,6 +157,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
    */
   runSlice(slice: Slice): boolean {
     try {
+      if (this.endIfScopeChanged()) return false;
       const batch: EventBatch = {
         events: [],
         entryEnds: [],
@@ -244,9 +261,10 @@ export class NativeWatchStream implements AbandonableWait, Task {
 
   /**
    * Called only by `LiveSubscription`. Returns false if the event was not sent and the stream has
-   * paused.
+   * paused or ended.
    */
   trySendEvent(event: Event): boolean {
+    if (this.endIfScopeChanged()) return false;
     const { includesPrevious, lane, marksEntries, node, responseGate } = this.#deps;
     assert(
       event.revision >= this.#nextRevision,
@@ -306,7 +324,7 @@ const revisionAfter = (event: Event): Revision => revision(event.revision + 1);
  * A subscription to the node's events. It may receive events before `start` returns, and ignores
  * them once stopped.
  */
-class LiveSubscription implements EventWatcher, ErrorBoundary {
+class LiveSubscription implements FilteredWatcher, ErrorBoundary {
   readonly #stream: NativeWatchStream;
   #cancel: Cancel | null = null;
   #isStopped = false;
@@ -343,6 +361,10 @@ class LiveSubscription implements EventWatcher, ErrorBoundary {
     } catch (error) {
       this.onException(error);
     }
+  }
+
+  onHiddenEvent(): void {
+    if (!this.#isStopped) this.#stream.endIfScopeChanged();
   }
 
   onCompacted(oldest: Revision): void {
