@@ -167,6 +167,8 @@ async function walk(
 /**
  * Writes the files that match `glob` at revision `at`, one page at a time, each formatted by
  * `format`.
+ *
+ * @throws ERR_COMPACTED also if `scopeId` is given and a page was read with another scope.
  */
 export async function writePages(
   { connection, session }: Exchange,
@@ -174,6 +176,7 @@ export async function writePages(
   at: number,
   format: (file: NativeFile) => string,
   write: (lines: string) => Promise<void> | null,
+  scopeId?: number,
 ): Promise<void> {
   let after: string | null = null;
   let more = true;
@@ -192,6 +195,8 @@ export async function writePages(
       tag: session.nextTag(),
       ...pageRequest,
     });
+    if (scopeId !== undefined && scopeId !== (page.scopeId ?? 0))
+      throw new Problem('ERR_COMPACTED', "The client's permissions changed during the listing");
     after = page.files.at(-1)?.path ?? after;
     more = page.more;
     if (page.files.length === 0) return null;

@@ -142,8 +142,9 @@ export class HttpSession {
   }
 
   /** Returns the id of a revision in this cluster's history. A watch can resume from this id. */
-  formatResumeId(revision: number): string {
-    return `${this.clusterEpochId}-${revision}`;
+  formatResumeId(revision: number, scopeId?: number): string {
+    const scope = scopeId === undefined ? '' : `.${scopeId.toString(16)}`;
+    return `${this.clusterEpochId}${scope}-${revision}`;
   }
 
   /** Returns the tag for the next request. */

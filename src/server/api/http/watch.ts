@@ -29,30 +29,35 @@ export async function watch(exchange: Exchange): Promise<void> {
   const plain = selectWatchFormat(request);
   const format = (parameters.flag('transactions') && transactionFormats.get(plain)) || plain;
   const waitMs = parameters.duration('wait', 0, limits.httpWaitMsMax);
-  const from = await resolveStartRevision(exchange);
+  const from = await resolveStart(exchange);
   await new HttpWatch(exchange, format, parameters.text('glob') ?? '/**', waitMs).run(from);
 }
 
-/** Returns the last revision that the client has seen, or `null` if it needs a full listing. */
-async function resolveStartRevision({
+/** The last revision that the client has seen, and the scope that it had then, if its id says so. */
+type WatchStart = { readonly revision: number; readonly scopeId?: number };
+
+/** Returns `null` if the client needs a full listing. */
+async function resolveStart({
   parameters,
   request,
   session,
-}: Exchange): Promise<number | null> {
+}: Exchange): Promise<WatchStart | null> {
   const now = async () =>
     (await session.request({ kind: 'rev', tag: session.nextTag() })).revision as number;
   const last = request.headers['last-event-id'];
   const id = typeof last === 'string' && last !== '' ? last : parameters.text('from');
-  if (id === null) return now();
-  const [, cluster, digits] = /^(?:(.+)-)?([0-9]{1,16})$/.exec(id) ?? [];
+  if (id === null) return { revision: await now() };
+  const [, cluster, scope, digits] =
+    /^(?:(.+?)(?:\.([0-9a-f]{1,12}))?-)?([0-9]{1,16})$/.exec(id) ?? [];
   if (digits === undefined && id !== last) {
     const expected = 'an id from this cluster, a revision, or 0 for all files';
     throw new Problem('ERR_BAD_ARGUMENT', `"from" must be ${expected}, not "${id.slice(0, 80)}"`);
   }
   const revision = Number(digits ?? 0);
   if (revision === 0 || (cluster !== undefined && cluster !== session.clusterEpochId)) return null;
+  if (scope !== undefined) return { revision, scopeId: Number.parseInt(scope, 16) };
   // A bare revision that this cluster has not reached yet must come from another cluster.
-  return cluster !== undefined || revision <= (await now()) ? revision : null;
+  return cluster !== undefined || revision <= (await now()) ? { revision } : null;
 }
 
 class HttpWatch {
@@ -64,6 +69,8 @@ class HttpWatch {
   readonly #output: StreamedResponse;
   /** The client has been sent every change up to this revision. */
   #sentThroughRevision = 0;
+  /** The scope of the client's copy. Only a watch of transactions lists the files again if it changes. */
+  #scopeId: number | undefined;
   /** The last revision of the log entry of which only some changes have been sent, or 0. */
   #openEntryEnd = 0;
   /** True once a long poll has a change, and waits only for the rest of its entry. */
@@ -90,7 +97,7 @@ class HttpWatch {
     });
   }
 
-  async run(from: number | null): Promise<void> {
+  async run(from: WatchStart | null): Promise<void> {
     const { connection, response } = this.#exchange;
     const { clock } = connection;
     const end =
@@ -127,15 +134,22 @@ class HttpWatch {
   }
 
   /** Resolves with the error that ended the watch, or `null` when a long poll is complete. */
-  async #stream(from: number | null): Promise<Problem | null> {
+  async #stream(from: WatchStart | null): Promise<Problem | null> {
     for (let next = from; ; next = null) {
       if (next === null) {
         await this.#sendAllFiles();
         if (this.#longPollTimeoutMs !== null) return null;
-      } else this.#sentThroughRevision = next;
+      } else {
+        this.#sentThroughRevision = next.revision;
+        this.#setScopeId(next.scopeId);
+      }
       const problem = await this.#streamChanges();
       if (problem?.code !== 'ERR_COMPACTED') return problem;
     }
+  }
+
+  #setScopeId(scopeId = this.#exchange.session.client.scopeId): void {
+    if (this.#format.marksTransactions) this.#scopeId = scopeId;
   }
 
   /** Sends all matching files, for a client that cannot catch up from the history. */
@@ -145,6 +159,7 @@ class HttpWatch {
       const { revision } = await session.request({ kind: 'rev', tag: session.nextTag() });
       // A client that is disconnected during the listing must start again.
       this.#sentThroughRevision = 0;
+      this.#setScopeId();
       // This event is sent together with the first files, so that an invalid glob can still produce
       // an HTTP error status.
       let next = this.#format.formatControlEvent({ event: 'forgotten', revision }, this.#resumeId);
@@ -154,7 +169,15 @@ class HttpWatch {
         return this.#output.write(text);
       };
       try {
-        await writePages(this.#exchange, this.#glob, revision, this.#format.formatFile, writeFiles);
+        const { formatFile } = this.#format;
+        await writePages(
+          this.#exchange,
+          this.#glob,
+          revision,
+          formatFile,
+          writeFiles,
+          this.#scopeId,
+        );
       } catch (error) {
         if (error instanceof Problem && error.code === 'ERR_COMPACTED') continue;
         throw error;
@@ -178,9 +201,10 @@ class HttpWatch {
       };
       const [glob, from] = [this.#glob, this.#sentThroughRevision + 1];
       const marksEntries = this.#format.marksTransactions || this.#longPollTimeoutMs !== null;
+      const scopeId = this.#scopeId;
       this.#openEntryEnd = 0;
       session.watch(
-        { kind: 'watch', tag, glob, from, credits, previous: false, marksEntries },
+        { kind: 'watch', tag, glob, from, credits, previous: false, marksEntries, scopeId },
         this.#onReply,
       );
       const isOver = this.#finish === noop;
@@ -262,6 +286,6 @@ class HttpWatch {
   };
 
   get #resumeId(): string {
-    return this.#exchange.session.formatResumeId(this.#sentThroughRevision);
+    return this.#exchange.session.formatResumeId(this.#sentThroughRevision, this.#scopeId);
   }
 }

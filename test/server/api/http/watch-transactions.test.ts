@@ -1,7 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { put } from '../../../../src/client/index.ts';
 import { useRealNode } from '../../../cli/real-node.ts';
 import { until } from '../../../support/until.ts';
+import { TestNodes } from '../../daemon/support/test-nodes.ts';
+import { accessFile } from '../rpc/support/accounts.ts';
 import { ResponseStream, sendRequest } from './support/request.ts';
 
 const { address, client } = useRealNode();
@@ -51,4 +53,33 @@ test('a long poll never ends within an entry, however large', async () => {
     const all = [...lines, ...(lines.length === 301 ? await poll(lines.at(-1).id) : [])];
     expect(all.filter(({ event }) => event === 'set')).toHaveLength(1);
   }
+});
+
+test('with transactions, a change of permissions lists the files again, also after resuming', async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const secrets = { rw: 'operator', ro: '' };
+  const { address } = await nodes.start('node', { dataDirectory: null, secrets });
+  const operator = await nodes.clientWith({ addresses: [address], secret: secrets.rw });
+  const allow = (glob) => operator.set('/ctl/access/app', accessFile({ read: [glob] }, 'app.x'));
+  const change = () => operator.transact({ ifTrue: [put('/c/a', ''), put('/c/b', '')] });
+  const open = (query) =>
+    new ResponseStream({ port: Number(address.split(':')[1]) }, `/v1/watch?glob=/c/*&${query}`, {
+      authorization: 'Bearer app.x',
+    });
+  const read = async (stream, count) =>
+    (await stream.has(count)).map(({ code, event, path }) => path ?? code ?? event).join(' ');
+  await allow('/c/**');
+  await change();
+  const live = open('transactions&from=0');
+  const { id } = (await live.has(4))[3];
+  await allow('/c/a');
+  await change();
+  expect(await read(live, 7)).toBe('forgotten /c/a /c/b current forgotten /c/a current');
+  expect(await read(open(`transactions&from=${id}`), 3)).toBe('forgotten /c/a current');
+  expect(await read(open(`from=${id}`), 1)).toBe('/c/a');
+  expect(await read(open(`transactions&wait=0s&from=${live.values[6].id}`), 1)).toBe('current');
+  await allow('/other');
+  await change();
+  expect(await read(live, 8)).toMatch(/current ERR_ACCESS_DENIED$/);
 });
