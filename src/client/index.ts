@@ -15,7 +15,7 @@ export type { Config, ConfigOptions } from './config/config.ts';
 export { InvalidValueError, type Schema } from './config/schema.ts';
 export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
 export type { ListingOrEvent } from './data/changes.ts';
-export { streamChanges } from './data/changes.ts';
+export { streamChanges, walkTogether } from './data/changes.ts';
 export { adviseOnEtcdNamesakes } from './data/etcd-namesakes.ts';
 export type { FileChange, FollowedFile, FollowedFiles } from './data/follow.ts';
 export type { KeyOf, Keys, KeysOptions } from './data/keys.ts';

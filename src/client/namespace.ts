@@ -45,6 +45,7 @@ import {
 } from './config/schema.ts';
 import { type Event, FileContent, WalkedFile } from './data/bodies.ts';
 import { cancellableIterator } from './data/cancellable-iterator.ts';
+import { registerChangesSource } from './data/changes.ts';
 import { type FollowedFiles, followFiles } from './data/follow.ts';
 import type { Listing } from './data/listing.ts';
 import {
@@ -147,6 +148,10 @@ export class Namespace {
       watch: (...args) => this.watch(...args),
       firstPage: (...args) => readFirstPage(requests, prefix, ...args),
     };
+    registerChangesSource(this, {
+      walk: (...args) => this.#walk(...args),
+      watch: (glob, ...rest) => this.#watches.startGrouped(`Cannot watch ${glob}`, glob, ...rest),
+    });
     bindMethods(this);
   }
 
@@ -771,6 +776,10 @@ export class Namespace {
    * `after` resumes at a later revision.
    */
   walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
+    return this.#walk(glob, options);
+  }
+
+  #walk(glob: string, options: ListOptions, onScopeId?: (id: number) => void): Listing<WalkedFile> {
     const captured = captureOptions(options, listRules);
     const action = `Cannot walk ${checkString(glob, 'glob')}`;
     const prefix = this.#prefix;
@@ -781,6 +790,7 @@ export class Namespace {
         const after = part.after && prefix.prepend(part.after);
         const request = { kind: 'walk', glob: prefix.prepend(glob), ...part, after } as const;
         const page = await this.#requests.read(action, request, captured, freshness);
+        onScopeId?.(page.scopeId ?? 0);
         return { ...page, items: page.files.map((file) => new WalkedFile(prefix.strip(file))) };
       },
     );
@@ -831,7 +841,8 @@ export class Namespace {
   /**
    * Yields a map of the files that match `glob`, first with their current state and again after
    * every write or transaction that changes them. The same `Map` is updated in place, and its
-   * `changes` lists the differences. If missed changes have been compacted, the files are read again.
+   * `changes` lists the differences. If missed changes have been compacted, or the client's read
+   * permissions change, the files are read again.
    *
    * Ends when you leave the loop or abort the signal.
    *

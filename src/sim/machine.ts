@@ -52,6 +52,8 @@ export type MachineDeps = {
   readonly store: SimStore | null;
   /** Receives the status reports of the node's backup copier. */
   readonly onCopyReport: (report: CopyReport) => void;
+  /** Enables client accounts. */
+  readonly sha256?: (text: string) => string;
 };
 
 /** The observed state of a running node instance. */
@@ -358,7 +360,7 @@ export class Machine {
   // The node's environment
 
   #createEnvironment(process: SimProcess): Environment {
-    const { world, net, observer } = this.#deps;
+    const { world, net, observer, sha256 } = this.#deps;
     const prng = world.createPrng(`life ${this.name} ${this.#instanceCount++}`);
     const openedAtMs = world.nowMs;
     let name: InstanceId | null = null;
@@ -371,6 +373,7 @@ export class Machine {
         seed: () => prng.below(2 ** 32),
       },
       hostname: this.name,
+      ...(sha256 && { sha256 }),
       rethrowsInternalErrors: true,
       openDisk: () => Promise.resolve(new MountedDisk(this.disk, process)),
       createLinks: (of) => {

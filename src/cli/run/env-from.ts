@@ -1,7 +1,7 @@
 // Implements `--env-from`: follows directories in the cluster and reports them as variables.
 import type { VariableSource } from '../../agent/supervisor/index.ts';
 import { limits, timerMsMax, truncateForMessage } from '../../base/index.ts';
-import type { Client } from '../../client/index.ts';
+import { type Client, walkTogether } from '../../client/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClusterPath } from '../files/listing.ts';
@@ -125,13 +125,12 @@ async function readAtOneRevision(
   paths: readonly string[],
   signal: AbortSignal,
 ): Promise<EnvDirectory[]> {
-  const options = { revision: await client.revision({ signal }), signal };
-  return Promise.all(
-    paths.map(async (path) => {
-      const files = await client.walk(`${path}/**`, options).toArray();
-      return { path, files: new Map(files.map((file) => [file.path, file])) };
-    }),
-  );
+  const globs = paths.map((path) => `${path}/**`);
+  const listings = await walkTogether(client, globs, { signal });
+  return paths.map((path, i) => ({
+    path,
+    files: new Map(listings[i]?.map((file) => [file.path, file])),
+  }));
 }
 
 /**

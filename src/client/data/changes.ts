@@ -1,14 +1,75 @@
+import { ClusterError, must } from '../../base/index.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import type { EventOptions, ListOptions, WatchOptions } from '../types.ts';
 import type { Event, WalkedFile } from './bodies.ts';
 import type { Listing } from './listing.ts';
 
-export type ChangesClient = {
-  rev(options: EventOptions): Promise<number>;
-  walk(glob: string, options: ListOptions): Listing<WalkedFile>;
-  watch(glob: string, options: WatchOptions): AsyncIterable<Event>;
-  watchTransactions(glob: string, options: WatchOptions): AsyncIterable<readonly Event[]>;
+/** A `Namespace` or a `Client`. */
+export type ChangesClient = { rev(options: EventOptions): Promise<number> };
+
+/**
+ * `walk` and `watchTransactions` with scope ids. A node filters both by the client's current read
+ * permissions, which the id identifies, so results with different ids must not be combined.
+ */
+type ChangesSource = {
+  /** Calls `onScopeId` for each page, including empty ones. */
+  walk(glob: string, options: ListOptions, onScopeId: (id: number) => void): Listing<WalkedFile>;
+  /** @throws ERR_COMPACTED once the client's scope id is another one. */
+  watch(glob: string, options: WatchOptions, scopeId?: number): AsyncIterable<readonly Event[]>;
 };
+
+/** Keeps the sources out of the public type of `Namespace`. */
+const sourceByClient = new WeakMap<ChangesClient, ChangesSource>();
+
+export function registerChangesSource(client: ChangesClient, source: ChangesSource): void {
+  sourceByClient.set(client, source);
+}
+
+/** Reads and watches with the read permissions that its first page had. */
+class SingleScopeReader {
+  readonly #source: ChangesSource;
+  #scopeId: number | undefined;
+  #hasMixedScopes = false;
+
+  constructor(client: ChangesClient) {
+    this.#source = must(sourceByClient.get(client), 'a namespace must have registered its source');
+  }
+
+  /** Call `checkScope` before you use the files. */
+  walk(glob: string, options: ListOptions): Listing<WalkedFile> {
+    return this.#source.walk(glob, options, (id) => {
+      this.#scopeId ??= id;
+      if (id !== this.#scopeId) this.#hasMixedScopes = true;
+    });
+  }
+
+  /** @throws ERR_COMPACTED if the permissions differed between the pages so far. */
+  checkScope(): void {
+    if (this.#hasMixedScopes)
+      throw new ClusterError('ERR_COMPACTED', "The client's permissions changed during a listing");
+  }
+
+  watch(glob: string, options: WatchOptions): AsyncIterable<readonly Event[]> {
+    return this.#source.watch(glob, options, this.#scopeId);
+  }
+}
+
+/**
+ * Returns the files of each glob, all at one revision and with the same permissions.
+ *
+ * @throws ERR_COMPACTED if that failed and the caller should retry.
+ */
+export async function walkTogether(
+  client: ChangesClient,
+  globs: readonly string[],
+  options: EventOptions,
+): Promise<WalkedFile[][]> {
+  const reader = new SingleScopeReader(client);
+  const at = { ...options, revision: await client.rev(options) };
+  const files = await Promise.all(globs.map((glob) => reader.walk(glob, at).toArray()));
+  reader.checkScope();
+  return files;
+}
 
 /** Delays the retry after a temporary error, for a client whose requests may fail at once. */
 export type BeforeRetry = (signal: AbortSignal | undefined) => Promise<void>;
@@ -28,7 +89,8 @@ const catchUpBytes = 4 * 1024 * 1024;
 
 /**
  * Yields the files that match `glob`, then the changes of each transaction. If missed changes have been
- * compacted, yields all files again. Ends only when the signal is aborted or on a permanent error.
+ * compacted, or the client's read permissions change, yields all files again. Ends only when the signal
+ * is aborted or on a permanent error.
  */
 export async function* streamChanges(
   client: ChangesClient,
@@ -43,7 +105,7 @@ export async function* streamChanges(
       const files = await scan.readAll(beforeRetry);
       if (isAborted()) return;
       yield [{ kind: 'all', files }];
-      yield* client.watchTransactions(glob, { ...options, from: scan.revision + 1 });
+      yield* scan.watchLaterChanges();
     } catch (error) {
       if (!isAborted() && !isRetryable(error)) throw error;
     }
@@ -57,6 +119,7 @@ export async function* streamChanges(
  */
 class ConsistentScan {
   readonly #client: ChangesClient;
+  readonly #reader: SingleScopeReader;
   readonly #glob: string;
   readonly #options: EventOptions;
   readonly #files: WalkedFile[] = [];
@@ -66,16 +129,21 @@ class ConsistentScan {
 
   constructor(client: ChangesClient, glob: string, options: EventOptions) {
     this.#client = client;
+    this.#reader = new SingleScopeReader(client);
     this.#glob = glob;
     this.#options = options;
   }
 
-  /** The revision of the files that `readAll` returned. */
-  get revision(): number {
-    return this.#replayedThroughRevision ?? 0;
+  get #nextRevision(): number {
+    return (this.#replayedThroughRevision ?? 0) + 1;
   }
 
-  /** @throws ERR_COMPACTED if events were lost, in which case the scan must start again. */
+  /** Yields the transactions that follow the result of `readAll`. */
+  watchLaterChanges(): AsyncIterable<readonly Event[]> {
+    return this.#reader.watch(this.#glob, { ...this.#options, from: this.#nextRevision });
+  }
+
+  /** @throws ERR_COMPACTED if events were lost or the permissions changed, in which case the scan must start again. */
   async readAll(beforeRetry: BeforeRetry | undefined): Promise<readonly KnownFile[]> {
     while (!(await this.#tryWalkRemaining())) await beforeRetry?.(this.#options.signal);
     const events = this.#lastEventByPath;
@@ -86,7 +154,7 @@ class ConsistentScan {
   /** Returns false if the walk was interrupted and can resume. */
   async #tryWalkRemaining(): Promise<boolean> {
     const options = this.#options;
-    const listing = this.#client.walk(this.#glob, { ...options, after: this.#files.at(-1)?.path });
+    const listing = this.#reader.walk(this.#glob, { ...options, after: this.#files.at(-1)?.path });
     for (let count = 0, bytes = 0; ; ) {
       let next: IteratorResult<WalkedFile, undefined>;
       try {
@@ -95,6 +163,7 @@ class ConsistentScan {
         if (options.signal?.aborted === true || !isRetryable(error)) throw error;
         return false;
       }
+      this.#reader.checkScope();
       const at = listing.at ?? 0;
       this.#replayedThroughRevision ??= at;
       if (at > this.#replayedThroughRevision) await this.#replayEventsThrough(at);
@@ -118,10 +187,11 @@ class ConsistentScan {
   }
 
   async #replayEventsThrough(to: number): Promise<void> {
-    const from = this.revision + 1;
+    const from = this.#nextRevision;
     if (to < from) return;
-    for await (const event of this.#client.watch(this.#glob, { ...this.#options, from, to })) {
-      if (event.kind !== 'nop') this.#lastEventByPath.set(event.path, event);
+    for await (const events of this.#reader.watch(this.#glob, { ...this.#options, from, to })) {
+      for (const event of events)
+        if (event.kind !== 'nop') this.#lastEventByPath.set(event.path, event);
     }
     this.#replayedThroughRevision = to;
   }

@@ -38,6 +38,8 @@ type WatchPlan = {
   readonly includesPreviousBody: boolean;
   /** If true, the items are the events of one log entry, and otherwise single events. */
   readonly groupsByEntry: boolean;
+  /** If set, the watch fails with ERR_COMPACTED unless the client has this scope id. */
+  readonly scopeId?: number | undefined;
   /** The first revision to include, or `null` for the one after `getCurrentRevision`. */
   readonly fromRevision: number | null;
   /** The last revision to include, or `null` for no end. */
@@ -147,7 +149,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
   }
 
   createRequest(tag: number, connection: Connection): NativeRequest {
-    const { glob, groupsByEntry, includesPreviousBody } = this.#plan;
+    const { glob, groupsByEntry, includesPreviousBody, scopeId } = this.#plan;
     const credits = this.#freeCapacity;
     assert(credits >= 0, 'N3: a watch must not buffer more events than its capacity');
     this.#activeRequest = { connection, tag };
@@ -159,7 +161,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
       from: this.#nextRevision,
       credits,
       previous: includesPreviousBody,
-      ...(groupsByEntry && { marksEntries: true }),
+      ...(groupsByEntry && { marksEntries: true, scopeId }),
     };
   }
 
@@ -319,8 +321,13 @@ export class Watches {
     return new Watch(this.#requests.deps, plan).start();
   }
 
-  startGrouped(errorPrefix: string, glob: string, options: WatchOptions): Watch<readonly Event[]> {
-    const plan = { ...this.#createPlan(errorPrefix, glob, options), groupsByEntry: true };
+  startGrouped(
+    errorPrefix: string,
+    glob: string,
+    options: WatchOptions,
+    scopeId?: number,
+  ): Watch<readonly Event[]> {
+    const plan = { ...this.#createPlan(errorPrefix, glob, options), groupsByEntry: true, scopeId };
     return new Watch<readonly Event[]>(this.#requests.deps, plan).start();
   }
 

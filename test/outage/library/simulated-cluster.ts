@@ -7,6 +7,7 @@ import { Machine } from '../../../src/sim/machine.ts';
 import { createSimDial } from '../../../src/sim/net/dial.ts';
 import { SimNet } from '../../../src/sim/net/net.ts';
 import { clientsAddress } from '../../../src/sim/net/network.ts';
+import { sha256 } from '../../server/api/rpc/support/accounts.ts';
 import { silentLogger } from '../../server/api/rpc/support/silent.ts';
 import { Stage } from '../../sim/stage.ts';
 import type { Cluster } from '../states.ts';
@@ -54,12 +55,14 @@ export class SimulatedCluster extends Stage implements Cluster {
       };
     },
   };
+  readonly #secret: string;
   #clientCount = 0;
   #earlierDirectories = [];
   #failure = null;
 
   constructor(seed = 1, options = {}) {
     super(seed);
+    this.#secret = options.secrets?.rw ?? '';
     this.machines = addresses.map(
       (address, i) =>
         new Machine('ABC'.charAt(i), address, {
@@ -69,6 +72,7 @@ export class SimulatedCluster extends Stage implements Cluster {
           observer: noObserver,
           options: { ...nodeOptions, ...options },
           store: null,
+          sha256,
           getClockPace: () => ({ startMs: 0, rate: 1, pollMs: 0 }),
           onCopyReport: () => {},
           onExit: (_, error) => this.#fail(error),
@@ -206,7 +210,11 @@ export class SimulatedCluster extends Stage implements Cluster {
 
   async untilServing(voterCount = 1) {
     for (const address of addresses) {
-      const { client } = this.createClient({ addresses: [address], onlyThese: true });
+      const { client } = this.createClient({
+        addresses: [address],
+        onlyThese: true,
+        secret: this.#secret,
+      });
       const isServing = async () =>
         (await client.revision()) > 0 &&
         (await client.members()).membership.voters.length >= voterCount;
