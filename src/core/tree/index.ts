@@ -137,6 +137,7 @@ export { defaultTreeLimits, emptyTree } from './state.ts';
 export { runSteps, type Steps } from './steps.ts';
 export { FileMap } from './storage/file-map.ts';
 export { isLargeValue, isResidentPath, largePartBytes } from './storage/large-values.ts';
+export { SlabAllocator } from './storage/slabs.ts';
 export type { CompactEvent, ValueLocation, ValueSource } from './storage/stored.ts';
 export {
   bodyLength,
@@ -189,6 +190,7 @@ export {
   newestVersion,
   rosterVersion,
   sessionsVersion,
+  sparseHistoryVersion,
 } from './types.ts';
 export {
   commandGrowth,

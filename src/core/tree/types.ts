@@ -239,6 +239,8 @@ export const compactKeysVersion = 6;
 export const etcdMirrorVersion = 6;
 /** The behaviour version that added the `lengthMs` of a `count`. */
 export const expiringCountVersion = 7;
+/** The behaviour version from which a saved history may have gaps, which earlier releases cannot read. */
+export const sparseHistoryVersion = 7;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 7;
 

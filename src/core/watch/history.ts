@@ -7,11 +7,21 @@ import {
   type WriteSource,
 } from '../../base/index.ts';
 import type { Glob, Path } from '../paths/index.ts';
-import { type Event, eventBodyBytes, type File, type TreeState, type View } from '../tree/index.ts';
+import {
+  type Command,
+  type Event,
+  eventBodyBytes,
+  type File,
+  StoredEvent,
+  type TreeState,
+  type View,
+} from '../tree/index.ts';
 import { EtcdTimeline, type SavedEtcdTimeline } from './etcd-timeline.ts';
 import { PastEvents } from './past-events.ts';
 import { PastViews } from './past-views.ts';
 import { type PinStep, Pins } from './pins.ts';
+import { isCounterEntry, isTransient } from './routine.ts';
+import { type SourcedEvent, SparseEvents } from './sparse-events.ts';
 
 export type HistoryOptions = {
   /** `sweep` evicts the views that are at least this many revisions behind the latest. */
@@ -30,6 +40,15 @@ export type HistoryOptions = {
   readonly eventRetentionSweeps: number;
   /** The size limit for events whose views have been evicted. */
   readonly eventBytesMax: number;
+  /** If true, routine events make way for older ones at that limit. See `History.sparse`. */
+  readonly dropsRoutineFirst?: boolean;
+};
+
+type SavedSparseEvents = {
+  /** Latest first. */
+  readonly events: readonly SourcedEvent[];
+  readonly startRevision: number;
+  readonly startSeconds: number;
 };
 
 /** The history that leads up to a snapshot. */
@@ -38,7 +57,10 @@ export type SavedHistory = {
   readonly events: readonly Event[];
   /** The source of each event. */
   readonly sources: readonly (WriteSource | undefined)[];
+  /** True for each event that was routine when it was saved. */
+  readonly routineFlags: readonly boolean[];
   readonly startSeconds: number;
+  readonly sparse: SavedSparseEvents | null;
   readonly etcdTimeline: SavedEtcdTimeline;
 };
 
@@ -64,12 +86,17 @@ export class History {
   #startRevision = 0;
   #startSeconds = 0;
   #events = new PastEvents(0);
+  #sparse = new SparseEvents(0, 0);
   #views: PastViews | null = null;
   #pins = new Pins(0);
   #oldestRevision = 0;
   /** The size of the revisions that have views, and of the older events. */
   #readableRevisionsBytes = 0;
   #viewlessEventBytes = 0;
+  /** The part of `#viewlessEventBytes` that is routine. */
+  #routineBytes = 0;
+  /** The size of the contiguous events that are not routine, with or without a view. */
+  #notableBytes = 0;
   /** The latest revision and the oldest readable revision, as of earlier sweeps. */
   #viewExpiryDelayLine: DelayedValue | null = null;
   #eventExpiryDelayLine = new DelayedValue(0);
@@ -101,17 +128,29 @@ export class History {
 
   #restartAt(state: TreeState, saved?: SavedHistory): void {
     const { revision } = state;
-    const { events = [], sources = [], startSeconds = 0 } = saved ?? {};
+    const { events = [], sources = [], routineFlags = [], startSeconds = 0 } = saved ?? {};
     const earlier = events.slice(1).reverse();
     this.#startRevision = revision - events.length;
     this.#startSeconds = startSeconds;
     this.#events = new PastEvents(revision - earlier.length);
     const laterEventCounts = countLaterEvents(sources);
+    this.#viewlessEventBytes = this.#routineBytes = this.#notableBytes = 0;
     for (const event of earlier) {
       const age = revision - event.revision;
-      this.#events.push(event, sources[age], laterEventCounts[age] ?? age);
+      const laterCount = laterEventCounts[age] ?? age;
+      this.#pushEvent(event.revision, event, sources[age], laterCount, routineFlags[age] === true);
+      this.#countAsViewless(event.revision);
     }
-    this.#events.push(events[0] ?? state.lastEvent, sources[0], 0);
+    this.#pushEvent(
+      revision,
+      events[0] ?? state.lastEvent,
+      sources[0],
+      0,
+      routineFlags[0] === true,
+    );
+    this.#sparse = restoreSparseEvents(
+      saved?.sparse ?? { events: [], startRevision: this.#startRevision, startSeconds },
+    );
     this.#views = new PastViews(state, {
       get: (key) => this.current.leases.get(key),
       scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
@@ -119,20 +158,31 @@ export class History {
     this.#pins = new Pins(this.#options.bytesMax / 2);
     this.#oldestRevision = revision;
     this.#readableRevisionsBytes = viewBytes + this.#events.sizeAt(revision);
-    this.#viewlessEventBytes = earlier.reduce(
-      (sum, event) => sum + estimateRetainedEvent(event),
-      0,
-    );
     this.#resetRetentionDelays();
     this.#current = state;
     this.#currentStateFirstRevision = revision;
+  }
+
+  #pushEvent(
+    revision: number,
+    event: Event | null,
+    source: WriteSource | ChangeTag | undefined,
+    laterEventCount: number,
+    isCounter: boolean,
+  ): void {
+    const isRoutine =
+      this.#options.dropsRoutineFirst === true &&
+      event !== null &&
+      (isCounter || isTransient(event));
+    this.#events.push(event, source, laterEventCount, isRoutine);
+    if (!isRoutine) this.#notableBytes += eventBytes + this.#events.sizeAt(revision);
   }
 
   /**
    * Adds the events of one change and the resulting state. A read at any of their revisions returns
    * that state, so the change appears atomic.
    */
-  push(state: TreeState, events: readonly Event[], tag?: ChangeTag): void {
+  push(state: TreeState, events: readonly Event[], tag?: ChangeTag, command?: Command): void {
     const before = this.current;
     const bytesBefore = this.#readableRevisionsBytes;
     let newest = before.revision;
@@ -140,10 +190,11 @@ export class History {
     this.#events.recordIfBulkDelete(events);
     const source =
       tag !== undefined && events.length > 1 ? { tag, firstRevision: newest + 1 } : tag;
+    const isCounter = isCounterEntry(command, events, tag);
     for (const event of events) {
       newest++;
       assert(event.revision === newest, 'T1: the history must have no gaps');
-      this.#events.push(event, source, state.revision - newest);
+      this.#pushEvent(newest, event, source, state.revision - newest, isCounter);
       this.#readableRevisionsBytes += viewBytes + this.#events.sizeAt(newest);
     }
     assert(state.revision === newest, 'T1: the last event must have the revision of the state');
@@ -172,7 +223,21 @@ export class History {
 
   /** The estimated size of the retained revisions and events, including their values. */
   get bytes(): number {
-    return this.#readableRevisionsBytes + (this.#views?.bytes ?? 0) + this.#viewlessEventBytes;
+    const olderBytes = this.#viewlessEventBytes + this.#sparse.bytes;
+    return this.#readableRevisionsBytes + (this.#views?.bytes ?? 0) + olderBytes;
+  }
+
+  /** The estimated size of all retained events that are not routine. */
+  get notableBytes(): number {
+    return this.#notableBytes + this.#sparse.bytes;
+  }
+
+  /**
+   * The events up to `startRevision` that are not routine. They share `eventBytesMax`, but displace only
+   * as many bytes as the contiguous events spend on routine ones, so at most half. Watches never read them.
+   */
+  get sparse(): SparseEvents {
+    return this.#sparse;
   }
 
   /** The oldest readable revision. Its event is also retained. */
@@ -180,7 +245,7 @@ export class History {
     return this.#oldestRevision as Revision;
   }
 
-  /** The oldest revision whose event is retained. All later events are retained too. */
+  /** The oldest revision of the contiguous events. */
   get oldestEventRevision(): Revision {
     return this.#events.oldestRevision as Revision;
   }
@@ -247,6 +312,44 @@ export class History {
     return this.#events.at(requested) ?? 'compacted';
   }
 
+  /** Returns the event at a revision, whether it is contiguous or sparse. */
+  findEvent(revision: number): Event | null {
+    const sparse = this.#sparse;
+    const event = this.#events.at(revision) ?? sparse.eventAt(sparse.findFirstAfter(revision - 1));
+    return event?.revision === revision ? event : null;
+  }
+
+  /** Returns the latest event up to `revision` that is not routine, whether it is contiguous or sparse. */
+  findNotableEvent(revision: number): SourcedEvent | null {
+    for (let at = revision; at > this.#startRevision; at--) {
+      const event = this.#events.isRoutineAt(at) ? null : this.#events.at(at);
+      if (event instanceof StoredEvent) return { event, source: this.sourceAt(at) };
+    }
+    return this.#sparse.at(this.#sparse.findFirstAfter(revision) - 1);
+  }
+
+  /**
+   * Yields the events up to `revision`: the contiguous ones, and then the sparse ones. In that order, it
+   * misses none that becomes sparse while the caller pauses, but may yield it twice.
+   */
+  *listEventsThrough(revision: number): Generator<Event, void> {
+    for (let at = this.#events.oldestRevision; at <= revision; at++) {
+      const event = this.#events.at(at);
+      if (event !== null) yield event;
+    }
+    const sparse = this.#sparse;
+    const end = sparse.findFirstAfter(revision);
+    for (let index = sparse.firstIndex; index < end; index++) {
+      const event = sparse.eventAt(index);
+      if (event !== null) yield event;
+    }
+  }
+
+  /** Returns true if a contiguous event will be dropped instead of becoming sparse. */
+  isRoutineAt(revision: number): boolean {
+    return this.#events.isRoutineAt(revision);
+  }
+
   /** Returns the last revision of the log entry that a retained event belongs to. */
   entryEndAt(revision: number): Revision {
     return this.#events.entryEndAt(revision) as Revision;
@@ -304,6 +407,7 @@ export class History {
    */
   sweep(wallSeconds = 0): void {
     this.#startSeconds ||= wallSeconds;
+    this.#sparse.startSeconds ||= wallSeconds;
     this.etcdTimeline.startSeconds ||= wallSeconds;
     this.#trimViewsTo(this.#options.revisionsMax);
     const expiredBefore =
@@ -314,7 +418,8 @@ export class History {
       this.#eventExpiryDelayLine.recordAndGetDelayed(this.oldestRevision),
       this.#pins.oldestRevision,
     );
-    while (this.#events.oldestRevision < readable) this.#evictOldestEvent();
+    this.#sparse.dropBefore(readable);
+    while (this.#events.oldestRevision < readable) this.#evictOldestEvent(false);
   }
 
   #resetRetentionDelays(): void {
@@ -346,22 +451,47 @@ export class History {
     const size = this.#events.sizeAt(this.#oldestRevision);
     const event = this.#pins.isEmpty ? null : this.#events.at(this.#oldestRevision);
     if (event !== null) this.#pins.recordCompacted(event);
+    this.#countAsViewless(this.#oldestRevision);
     this.#pastViews.evict(this.#oldestRevision++);
     if (this.#oldestRevision >= this.#currentStateFirstRevision) this.#pastViews.clear();
     this.#readableRevisionsBytes -= viewBytes + size;
-    this.#viewlessEventBytes += eventBytes + size;
-    while (this.#viewlessEventBytes > this.#options.eventBytesMax) this.#evictOldestEvent();
+    while (this.#viewlessEventBytes + this.#sparse.bytes > this.#options.eventBytesMax) {
+      if (this.#sparse.bytes > this.#routineBytes) this.#sparse.dropOldest();
+      else this.#evictOldestEvent(this.#routineBytes > 0);
+    }
   }
 
-  #evictOldestEvent(): void {
-    assert(
-      this.#events.oldestRevision < this.oldestRevision,
-      'the event of a readable revision must be retained',
-    );
-    this.#viewlessEventBytes -= eventBytes + this.#events.sizeAt(this.#events.oldestRevision);
-    this.#startRevision = this.#events.oldestRevision;
-    this.#startSeconds = this.#events.shift() || this.#startSeconds;
+  #countAsViewless(revision: number): void {
+    const bytes = eventBytes + this.#events.sizeAt(revision);
+    this.#viewlessEventBytes += bytes;
+    if (this.#events.isRoutineAt(revision)) this.#routineBytes += bytes;
   }
+
+  /** Evicts the oldest contiguous event. Unless `keepsSparse`, no earlier event remains either. */
+  #evictOldestEvent(keepsSparse: boolean): void {
+    const events = this.#events;
+    const revision = events.oldestRevision;
+    assert(revision < this.oldestRevision, 'the event of a readable revision must be retained');
+    const bytes = eventBytes + events.sizeAt(revision);
+    const isRoutine = events.isRoutineAt(revision);
+    this.#viewlessEventBytes -= bytes;
+    if (isRoutine) this.#routineBytes -= bytes;
+    else this.#notableBytes -= bytes;
+    // The last event of a snapshot is at `startRevision`, because it lacks the file that it replaced.
+    const isKept = keepsSparse && !isRoutine && revision > this.#startRevision;
+    const event = isKept ? events.at(revision) : null;
+    if (event instanceof StoredEvent) this.#sparse.push(event, events.sourceAt(revision), bytes);
+    this.#startRevision = revision;
+    this.#startSeconds = events.shift() || this.#startSeconds;
+    if (!keepsSparse) this.#sparse.restartAfter(revision, this.#startSeconds);
+  }
+}
+
+function restoreSparseEvents(saved: SavedSparseEvents): SparseEvents {
+  const sparse = new SparseEvents(saved.startRevision, saved.startSeconds);
+  for (const { event, source } of saved.events.toReversed())
+    sparse.push(event, source, estimateRetainedEvent(event));
+  return sparse;
 }
 
 /**

@@ -2,7 +2,8 @@
 // matches events against globs and delivers them, with bounded work per event loop iteration. A
 // watcher receives every matching event from its start revision onwards, once and in order, or is
 // told that history was compacted (invariants W1, W2). `scanPastChanges` reads the history for an
-// undo, and `listHistoryBlocks` encodes it for the next start.
+// undo, and `listHistoryBlocks` encodes it for the next start. An undo may also read older, sparse
+// events, which omit the routine ones and say so (W3).
 export type { HistoryOptions, SavedHistory } from './history.ts';
 export { History } from './history.ts';
 export {

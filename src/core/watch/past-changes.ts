@@ -1,5 +1,6 @@
 // Pages through the changes after a point in the past. Those of etcd keys come from the etcd history
 // where that reaches further back than the node's events, as it does after a very large deletion.
+// A query that allows gaps reads the sparse events until it reaches one of those complete sources.
 import { limits, must, noLease, type WriteSource } from '../../base/index.ts';
 import { etcdDirectory, etcdKeyToPath, type Glob, type Path } from '../paths/index.ts';
 import {
@@ -17,6 +18,8 @@ export type PastChangesQuery = {
   /** The meaning of `after`, which `oldest` ignores. A time is in Unix milliseconds. */
   readonly unit: 'revision' | 'etcdRevision' | 'time' | 'oldest';
   readonly after: number;
+  /** If given, the page ends at this revision at the latest. */
+  readonly through?: number;
   /** If true, the scan may start where the history omits routine events. */
   readonly allowsGaps?: boolean | undefined;
   readonly mayRead?: (path: Path) => boolean;
@@ -28,6 +31,8 @@ export type PastEvent = Authorship & {
   readonly revision: number;
   readonly isLeased: boolean;
   readonly source: WriteSource | undefined;
+  /** The written file. As with the replaced one, use only its body. */
+  readonly file: File | null;
   /** Use only the body of `file`. A snapshot of the etcd history omits its other fields. */
   readonly previous: {
     readonly file: File;
@@ -61,16 +66,18 @@ export function* scanPastChanges(
   const after = yield* scanStart(history, query, isEtcdOnly);
   if (typeof after === 'string') return after;
   if (after > history.current.revision) return 'future';
-  const completeAfter = findOldestStart(history, isEtcdOnly);
-  if (after < completeAfter) return 'compacted';
-  const source = after >= history.startRevision ? readEvents : readEtcdChanges;
-  const changes = source(history, after);
+  if (after < findOldestStart(history, isEtcdOnly, query.allowsGaps)) return 'compacted';
+  const boundary = { completeAfter: findOldestStart(history, isEtcdOnly) };
+  const changes = readChanges(history, after, isEtcdOnly, boundary);
+  const last = Math.max(after, query.through ?? Number.POSITIVE_INFINITY);
   const events: PastEvent[] = [];
+  const toPage = (through: number): PastChangesPage => ({ after, through, ...boundary, events });
   let [steps, bytes] = [0, 0];
   for (;;) {
     const { done, value: event } = changes.next();
-    if (done === true) return { after, through: event, completeAfter, events };
+    if (done === true) return toPage(Math.min(event, last));
     const { kind, path, previous, revision } = event;
+    if (revision > last) return toPage(last);
     if ((kind === 'set' || previous !== null) && glob.matches(path) && mayRead?.(path) !== false) {
       events.push(event);
       bytes += path.length + bodyLength(previous?.file);
@@ -78,8 +85,7 @@ export function* scanPastChanges(
     const cost = 1 + glob.matchCost(path) * stepsPerMatchCost;
     steps += cost;
     const isFull = events.length >= limits.pageEntriesMax || bytes >= limits.batchBytesMax;
-    if (isFull || steps >= limits.historyPageSteps)
-      return { after, through: revision, completeAfter, events };
+    if (isFull || steps >= limits.historyPageSteps) return toPage(revision);
     yield cost;
   }
 }
@@ -87,29 +93,59 @@ export function* scanPastChanges(
 /** Converts the query's starting point to a revision of the tree. */
 function* scanStart(
   history: History,
-  { after, unit }: PastChangesQuery,
+  { after, allowsGaps, unit }: PastChangesQuery,
   isEtcdOnly: boolean,
 ): Scan<number | 'compacted' | 'future'> {
   const { current, etcdTimeline } = history;
   const etcdRevision = current.etcd?.revision ?? 0;
   if (unit === 'revision') return after;
-  if (unit === 'oldest') return findOldestStart(history, isEtcdOnly);
+  if (unit === 'oldest') return findOldestStart(history, isEtcdOnly, allowsGaps);
   if (unit === 'etcdRevision')
     return after > etcdRevision ? 'future' : (etcdTimeline.at(after)?.treeRevision ?? 'compacted');
 
   const seconds = Math.floor(after / 1000);
-  const isEarlier = (time: number): boolean => time > 0 && time < seconds;
+  const start = yield* scanCompleteStart(history, seconds, isEtcdOnly);
+  return start === 'compacted' && allowsGaps ? yield* scanSparseStart(history, seconds) : start;
+}
+
+const isEarlier = (time: number, seconds: number): boolean => time > 0 && time < seconds;
+
+/** Returns the revision that precedes the writes at or after `seconds`. */
+function* scanCompleteStart(
+  history: History,
+  seconds: number,
+  isEtcdOnly: boolean,
+): Scan<number | 'compacted'> {
+  const { current, etcdTimeline } = history;
   const events = yield* scanBackTo(seconds, current.revision, (revision) => {
     const event = history.eventAt(revision);
     return revision < 1 || typeof event === 'string' ? null : event;
   });
   const { startRevision, startSeconds } = history;
-  const isCovered = events.isFound || startRevision === 0 || isEarlier(startSeconds);
+  const isCovered = events.isFound || startRevision === 0 || isEarlier(startSeconds, seconds);
   if (isCovered && events.revision >= startRevision) return events.revision;
   if (!isEtcdOnly) return 'compacted';
-  const commits = yield* scanBackTo(seconds, etcdRevision, (revision) => etcdTimeline.at(revision));
-  if (!commits.isFound && !isEarlier(etcdTimeline.startSeconds)) return 'compacted';
+  const commits = yield* scanBackTo(seconds, current.etcd?.revision ?? 0, (revision) =>
+    etcdTimeline.at(revision),
+  );
+  if (!commits.isFound && !isEarlier(etcdTimeline.startSeconds, seconds)) return 'compacted';
   return etcdTimeline.at(commits.revision)?.treeRevision ?? 'compacted';
+}
+
+/**
+ * Returns the revision of the last sparse event before `seconds`. The omitted events after it may be
+ * earlier or later than that time, so they must count as gaps.
+ */
+function* scanSparseStart(history: History, seconds: number): Scan<number | 'compacted'> {
+  const { sparse } = history;
+  const { isFound, revision: index } = yield* scanBackTo(seconds, sparse.endIndex - 1, (at) =>
+    sparse.eventAt(at),
+  );
+  const isCovered =
+    isFound || sparse.startRevision === 0 || isEarlier(sparse.startSeconds, seconds);
+  if (!isCovered || index < sparse.firstIndex - 1) return 'compacted';
+  const revision = sparse.eventAt(index)?.revision ?? sparse.startRevision;
+  return revision < history.startRevision ? revision : 'compacted';
 }
 
 /**
@@ -135,11 +171,10 @@ function* scanBackTo(
   }
 }
 
-/** Returns the oldest revision after which all changes are known. */
-function findOldestStart(
-  { current, etcdTimeline, startRevision }: History,
-  isEtcdOnly: boolean,
-): number {
+/** Returns the oldest revision after which all changes are known, or with `allowsGaps` all but routine ones. */
+function findOldestStart(history: History, isEtcdOnly: boolean, allowsGaps = false): number {
+  const { current, etcdTimeline } = history;
+  const { startRevision } = allowsGaps ? history.sparse : history;
   if (!isEtcdOnly || current.etcd === null) return startRevision;
   const { lastMixedRevision, oldestRevision } = etcdTimeline;
   const oldest = Math.max(oldestRevision, lastMixedRevision, current.etcd.compactRevision - 1);
@@ -148,6 +183,33 @@ function findOldestStart(
 
 /** Yields consecutive changes, and returns the revision through which they are complete. */
 type ChangeReader = Generator<PastEvent, number>;
+
+/**
+ * Reads the sparse events as far as necessary, and then a complete source. The start of that source moves
+ * on a busy node, so this updates `boundary`. A page that ended there would never catch up with it.
+ */
+function* readChanges(
+  history: History,
+  after: number,
+  isEtcdOnly: boolean,
+  boundary: { completeAfter: number },
+): ChangeReader {
+  const { sparse } = history;
+  let through = after;
+  for (let index = sparse.findFirstAfter(after); through < boundary.completeAfter; index++) {
+    const next = sparse.at(index);
+    if (next === null || next.event.revision > boundary.completeAfter) {
+      through = boundary.completeAfter;
+      break;
+    }
+    through = next.event.revision;
+    yield toPastEvent(next.event, next.source);
+    if (sparse !== history.sparse || through < sparse.startRevision) return through;
+    boundary.completeAfter = Math.max(boundary.completeAfter, findOldestStart(history, isEtcdOnly));
+  }
+  const read = through >= history.startRevision ? readEvents : readEtcdChanges;
+  return yield* read(history, through);
+}
 
 function* readEvents(history: History, after: number): ChangeReader {
   for (let through = after; ; through++) {
@@ -167,6 +229,7 @@ export function toPastEvent(event: StoredEvent, source: WriteSource | undefined)
     wallSeconds,
     isLeased: lease !== noLease,
     source,
+    file,
     previous: old && {
       file: old,
       created: old.created,
@@ -199,6 +262,7 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
           wallSeconds: commit.wallSeconds,
           isLeased: kv.etcdLease !== 0n,
           source,
+          file: kv.file,
           previous: previous && {
             file: must(previous.file, 'a replaced version must have a value'),
             created:

@@ -30,7 +30,7 @@ export class PastEvents {
   readonly #compactEvents: Ring<CompactEvent>;
   /** The replaced file of each event that is rebuilt on demand. */
   readonly #previousFiles: Ring<File>;
-  /** Caches each event's size, which is cheaper than reading an old event again. */
+  /** Twice each event's size, plus 1 if it is routine. That is cheaper than reading an old event again. */
   readonly #sizes: Ring<number>;
   /** A bare tag stands for a request with one event, which saves an object for most writes. */
   readonly #sources: Ring<WriteSource | ChangeTag>;
@@ -75,6 +75,7 @@ export class PastEvents {
     event: Event | null,
     source: WriteSource | ChangeTag | undefined,
     laterEventCount: number,
+    isRoutine: boolean,
   ): void {
     const { trace: compact, before } = event === null ? noTrace : compactEvent(event);
     if (event !== null && event.kind !== 'set' && event.revision > this.#lastBulkDeleteRevision) {
@@ -84,7 +85,8 @@ export class PastEvents {
     this.#previousFiles.push(before);
     this.#sources.push(source ?? null);
     this.#laterEventCounts.push(laterEventCount);
-    this.#sizes.push(event === null ? 0 : event.path.length + eventBodyBytes(event));
+    const size = event === null ? 0 : event.path.length + eventBodyBytes(event);
+    this.#sizes.push(2 * size + (isRoutine ? 1 : 0));
   }
 
   at(revision: number): Event | null {
@@ -131,7 +133,12 @@ export class PastEvents {
 
   /** Returns the combined size of the event's path and bodies, in bytes. */
   sizeAt(revision: number): number {
-    return must(this.#sizes.at(revision), 'the event must still be retained');
+    return must(this.#sizes.at(revision), 'the event must still be retained') >>> 1;
+  }
+
+  /** See `History.isRoutineAt`. */
+  isRoutineAt(revision: number): boolean {
+    return (this.#sizes.at(revision) ?? 0) % 2 === 1;
   }
 
   /** Evicts the oldest event, and returns its `wallSeconds`. */

@@ -12,18 +12,23 @@ import {
   eventFiles,
   type File,
   noAuthorship,
+  SlabAllocator,
   StoredEvent,
   StoredFile,
+  sparseHistoryVersion,
   type TreeState,
 } from '../tree/index.ts';
 import type { EtcdCommit } from './etcd-timeline.ts';
 import { estimateRetainedEvent, type History, type SavedHistory } from './history.ts';
 import { TagReader, TagWriter } from './saved-tags.ts';
+import type { SourcedEvent } from './sparse-events.ts';
 
-const blockKinds = { events: 1, start: 2, etcdCommits: 3 } as const;
+const blockKinds = { events: 1, start: 2, etcdCommits: 3, sparseEvents: 4 } as const;
 /** Added to the kind of a block whose records end with a tag. Releases up to 0.4.0 cannot read those. */
 const tagsFlag = 0x10;
 const eventKinds = ['set', 'delete', 'nop'] as const;
+/** Added to the kind of a routine event. Releases up to 0.5.0 cannot read those. */
+const routineFlag = 0x10;
 /** A block ends at either size, so that encoding it takes about a millisecond. */
 const blockBytes = 512 * 1024;
 const blockRecordsMax = 4096;
@@ -55,6 +60,8 @@ export function* listHistoryBlocks(
   yield* listCommitBlocks(history, end.etcdRevision, createBlock);
   yield* listEventBlocks(history, end.revision, bytesMax, createBlock);
 }
+
+type EventRecord = SourcedEvent & { readonly isRoutine: boolean };
 
 type BlockFactory = (
   kind: keyof typeof blockKinds,
@@ -88,34 +95,91 @@ function* listEventBlocks(
   bytesMax: number,
   createBlock: BlockFactory,
 ): Generator<HistoryBlock, void> {
-  let [revision, bytes] = [latest, 0];
-  let startSeconds = 0;
-  while (revision > history.startRevision && startSeconds === 0) {
-    const events: StoredEvent[] = [];
+  const hasSparse = history.current.behaviourVersion >= sparseHistoryVersion;
+  const { notableBytes } = history;
+  let [revision, bytes, routineBytes] = [latest, 0, 0];
+  let isFull = false;
+  while (revision > history.startRevision && !isFull) {
+    const records: EventRecord[] = [];
     const [first, endBytes] = [revision, bytes + blockBytes];
-    while (revision > history.startRevision && startSeconds === 0 && bytes < endBytes) {
-      const event = history.eventAt(revision--);
+    for (; revision > history.startRevision && bytes < endBytes; revision--) {
+      const event = history.eventAt(revision);
       if (!(event instanceof StoredEvent)) return;
-      bytes += estimateRetainedEvent(event);
-      if (bytes <= bytesMax) events.push(event);
-      else startSeconds = event.wallSeconds;
+      const size = estimateRetainedEvent(event);
+      const isRoutine = hasSparse && history.isRoutineAt(revision);
+      if (isRoutine) routineBytes += size;
+      // Unlike in memory, the events of readable revisions count. They must not displace the sparse ones.
+      const olderNotableBytes = Math.max(0, notableBytes - (bytes + size - routineBytes));
+      isFull = bytes + size + Math.min(routineBytes, olderNotableBytes) > bytesMax;
+      if (isFull) break;
+      bytes += size;
+      records.push({ event, source: history.sourceAt(revision), isRoutine });
     }
-    const files = events.flatMap((event) => eventFiles(event, true));
-    const sources = events.map((event) => history.sourceAt(event.revision));
-    yield createBlock('events', first, files, (writer, authors, tags) => {
-      for (const [i, event] of events.entries()) {
-        writeEvent(writer, authors, event);
-        tags?.writeSource(writer, sources[i], event.revision);
+    yield createBlock('events', first, listFiles(records), (writer, authors, tags) => {
+      for (const { event, isRoutine, source } of records) {
+        writeEvent(writer, authors, event, isRoutine);
+        tags?.writeSource(writer, source, event.revision);
       }
     });
   }
-  yield createBlock('start', revision, [], (writer) =>
-    writer.varint(startSeconds || history.startSeconds),
-  );
+  const startSeconds = findSecondsThrough(history, revision);
+  yield createBlock('start', revision, [], (writer) => writer.varint(startSeconds));
+  if (hasSparse) yield* listSparseBlocks(history, revision, bytesMax - bytes, createBlock);
 }
 
-function writeEvent(writer: ByteWriter, authors: AuthorWriter, event: StoredEvent): void {
-  writer.byte(eventKinds.indexOf(event.kind));
+/** Returns the time of the last write by a client up to `revision`, or a later one. */
+function findSecondsThrough(history: History, revision: number): number {
+  for (let at = revision; at > history.startRevision; at--) {
+    const seconds = history.findEvent(at)?.wallSeconds ?? 0;
+    if (seconds > 0) return seconds;
+  }
+  return history.startSeconds;
+}
+
+/** Each block has all events but the routine ones in a range of revisions. */
+function* listSparseBlocks(
+  history: History,
+  latest: number,
+  bytesMax: number,
+  createBlock: BlockFactory,
+): Generator<HistoryBlock, void> {
+  let bytes = 0;
+  for (let through = latest; through > history.sparse.startRevision && bytes <= bytesMax; ) {
+    const records: SourcedEvent[] = [];
+    let next = history.findNotableEvent(through);
+    for (const endBytes = bytes + blockBytes; next !== null && bytes < endBytes; ) {
+      bytes += estimateRetainedEvent(next.event);
+      if (bytes > bytesMax) break;
+      records.push(next);
+      next = history.findNotableEvent(next.event.revision - 1);
+    }
+    const first = through;
+    const start = next?.event.revision ?? history.sparse.startRevision;
+    const startSeconds = next?.event.wallSeconds ?? history.sparse.startSeconds;
+    if (start === first) return;
+    yield createBlock('sparseEvents', first, listFiles(records), (writer, authors, tags) => {
+      writer.varint(first - start);
+      writer.varint(startSeconds);
+      for (const { event, source } of records) {
+        writer.varint(first - event.revision);
+        writeEvent(writer, authors, event, false);
+        tags?.writeSource(writer, source, event.revision);
+      }
+    });
+    through = start;
+  }
+}
+
+const listFiles = (records: readonly SourcedEvent[]): File[] =>
+  records.flatMap(({ event }) => eventFiles(event, true));
+
+function writeEvent(
+  writer: ByteWriter,
+  authors: AuthorWriter,
+  event: StoredEvent,
+  isRoutine: boolean,
+): void {
+  writer.byte(eventKinds.indexOf(event.kind) | (isRoutine ? routineFlag : 0));
   writer.text(event.path);
   authors.write(writer, event);
   for (const file of [event.file, event.previousFile]) {
@@ -134,13 +198,16 @@ function writeEvent(writer: ByteWriter, authors: AuthorWriter, event: StoredEven
 export class SavedHistoryDecoder implements SavedHistory {
   readonly events: StoredEvent[] = [];
   readonly sources: (WriteSource | undefined)[] = [];
+  readonly routineFlags: boolean[] = [];
   startSeconds = 0;
+  sparse: { events: SourcedEvent[]; startRevision: number; startSeconds: number } | null = null;
   readonly etcdTimeline = { commits: [] as EtcdCommit[], lastMixedRevision: 0 };
   readonly #end: HistoryEnd;
   readonly #expiredSeconds: number;
   readonly #reader = new ByteReader((reason) => {
     throw new ClusterError('ERR_DISK_CORRUPT', `invalid block: ${reason}`);
   });
+  readonly #slabs = new SlabAllocator();
   #authors = new AuthorReader();
   #tags: TagReader | null = null;
   #bytesLeft: number;
@@ -161,6 +228,7 @@ export class SavedHistoryDecoder implements SavedHistory {
     const kind = flaggedKind & ~tagsFlag;
     this.#tags = kind === flaggedKind ? null : new TagReader();
     if (kind === blockKinds.events) return this.#readEvents(block, latest);
+    if (kind === blockKinds.sparseEvents) return this.#readSparseEvents(block, latest);
     if (kind === blockKinds.etcdCommits) this.#readCommits(latest);
     else if (kind !== blockKinds.start) reader.fail(`unknown kind ${kind}`);
     else if (this.events.length > 0) this.startSeconds = reader.varint();
@@ -185,35 +253,75 @@ export class SavedHistoryDecoder implements SavedHistory {
   }
 
   #readEvents(block: Uint8Array, latest: number): boolean {
-    const reader = this.#reader;
-    for (let revision = latest; reader.remainingBytes > 0; revision--) {
-      const kind = eventKinds[reader.byte()] ?? reader.fail('unknown event');
-      const [path, authorship] = [reader.text() as Path, this.#readAuthorship()];
-      const [file, previous] = [this.#readFile(block), this.#readFile(block)];
-      const source = this.#tags?.readSource(reader, revision);
+    if (this.sparse !== null) return false;
+    for (let revision = latest; this.#reader.remainingBytes > 0; revision--) {
+      const { event, isRoutine, source } = this.#readEvent(block, revision);
       const expected = this.#end.revision - this.events.length;
       // A crash may have prevented the snapshot for which these events were saved.
       if (revision > expected) continue;
       if (revision < Math.max(1, expected)) return false;
-      const event = new StoredEvent(kind, path, revision as Revision, file, previous, authorship);
-      this.#bytesLeft -= estimateRetainedEvent(event);
-      if (this.#bytesLeft < 0 || (event.by !== null && event.wallSeconds < this.#expiredSeconds)) {
+      if (!this.#admit(event)) {
         this.startSeconds = event.wallSeconds;
         return false;
       }
       this.events.push(event);
       this.sources.push(source);
+      this.routineFlags.push(isRoutine);
     }
     return true;
   }
 
-  #readFile(block: Uint8Array): File | null {
+  #readSparseEvents(block: Uint8Array, latest: number): boolean {
+    const reader = this.#reader;
+    const [start, startSeconds] = [latest - reader.varint(), reader.varint()];
+    if (start < 0) reader.fail('invalid range of revisions');
+    const startRevision = this.#end.revision - this.events.length;
+    this.sparse ??= { events: [], startRevision, startSeconds: this.startSeconds };
+    const { sparse } = this;
+    if (latest < sparse.startRevision) return false;
+    while (reader.remainingBytes > 0) {
+      const revision = latest - reader.varint();
+      if (revision <= start) reader.fail('an event is outside its range');
+      const { event, source } = this.#readEvent(block, revision);
+      if (revision > sparse.startRevision) continue;
+      const isAdmitted = this.#admit(event);
+      sparse.startRevision = isAdmitted ? revision - 1 : revision;
+      sparse.startSeconds = event.wallSeconds;
+      if (!isAdmitted) return false;
+      sparse.events.push({ event, source });
+    }
+    if (start <= sparse.startRevision)
+      Object.assign(sparse, { startRevision: start, startSeconds });
+    return true;
+  }
+
+  /** Returns false if the event exceeds the size or the age. */
+  #admit(event: StoredEvent): boolean {
+    this.#bytesLeft -= estimateRetainedEvent(event);
+    return this.#bytesLeft >= 0 && (event.by === null || event.wallSeconds >= this.#expiredSeconds);
+  }
+
+  #readEvent(block: Uint8Array, revision: number): EventRecord {
+    const reader = this.#reader;
+    const flaggedKind = reader.byte();
+    const kind = eventKinds[flaggedKind & ~routineFlag] ?? reader.fail('unknown event');
+    const isRoutine = (flaggedKind & routineFlag) !== 0;
+    const [path, authorship] = [reader.text() as Path, this.#readAuthorship()];
+    const [file, previous] = [this.#readFile(block, isRoutine), this.#readFile(block, isRoutine)];
+    const source = this.#tags?.readSource(reader, revision);
+    const event = new StoredEvent(kind, path, revision as Revision, file, previous, authorship);
+    return { event, source, isRoutine };
+  }
+
+  #readFile(block: Uint8Array, isRoutine: boolean): File | null {
     const reader = this.#reader;
     const changed = reader.varint() as Revision;
     if (changed === 0) return null;
     const [created, lease] = [reader.varint() as Revision, reader.varint() as LeaseId];
     const { by, wallSeconds } = this.#readAuthorship();
-    const body = block.subarray(reader.skip(reader.varint()), reader.offset);
+    const [start, end] = [reader.skip(reader.varint()), reader.offset];
+    // An event that becomes sparse must not keep the routine ones of its block in memory.
+    const body = isRoutine ? block.subarray(start, end) : this.#slabs.copy(block, start, end);
     return new StoredFile(body, created, changed, lease, by, wallSeconds);
   }
 

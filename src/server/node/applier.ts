@@ -28,6 +28,7 @@ import { type EntryResult, EntryRunner } from './entry-runner.ts';
 import type { DigestExchange } from './integrity/digest-exchange.ts';
 import { digestEveryEntries } from './integrity/digest-exchange.ts';
 import type { LeaderLeases } from './leases/leases.ts';
+import { areEventsForUndo } from './options.ts';
 import type { EntryValues } from './values/entry-values.ts';
 import type { KeyGuard } from './writes/key-guard.ts';
 import type { Writes } from './writes/writes.ts';
@@ -85,6 +86,7 @@ export class Applier {
       bytesMax: deps.memory.historyBytes,
       eventRetentionSweeps: deps.options.eventSeconds,
       eventBytesMax: deps.memory.historyEventBytes,
+      dropsRoutineFirst: areEventsForUndo(deps.options.eventSeconds),
     });
     this.history.resetTo(state, savedHistory);
     this.watchHub = new WatchHub(this.history, (task) => deps.clock.soon(task));
@@ -299,9 +301,10 @@ export class Applier {
     this.#setState(state);
     const newTerm = entry.term > this.#applied.term;
     this.#applied = { index: entry.index, term: entry.term };
-    const changeTag = change.body.kind === 'command' ? change.body.envelope.changeTag : undefined;
+    const envelope = change.body.kind === 'command' ? change.body.envelope : undefined;
+    const changeTag = envelope?.changeTag;
     if (skippedEventsPrefix === undefined) {
-      this.history.push(state, events, changeTag);
+      this.history.push(state, events, changeTag, envelope?.command);
       if (events.length > 0) this.watchHub.publish(events);
     } else {
       this.history.skip(state, events, changeTag);

@@ -157,3 +157,7 @@ export type NodeEvents = {
    */
   readonly onLineageChange: (lineage: Lineage) => void;
 };
+
+/** Returns false if events only let a watch move to another node, and expire too soon for an undo. */
+export const areEventsForUndo = (eventSeconds: number): boolean =>
+  eventSeconds > limits.historyEventSeconds;

@@ -13,7 +13,7 @@ import {
 import type { HistoryStore, Logger, Timer } from '../../../io/interfaces/index.ts';
 import type { Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
-import type { NodeOptions } from '../options.ts';
+import { areEventsForUndo, type NodeOptions } from '../options.ts';
 
 type HistorySaverDeps = CommonDeps & {
   readonly applier: { readonly history: History; readonly isFrozen: boolean };
@@ -22,9 +22,6 @@ type HistorySaverDeps = CommonDeps & {
 };
 
 type SaveRequest = HistoryEnd & { readonly lineage: Lineage };
-
-/** Events that only let a watch move to another node expire too soon to be worth saving. */
-const isWorthSaving = (eventSeconds: number): boolean => eventSeconds > limits.historyEventSeconds;
 
 /** Saves the history along with each snapshot, or later if that would write too much. */
 export class HistorySaver {
@@ -40,7 +37,7 @@ export class HistorySaver {
   /** Call when a snapshot of `state` is started. */
   request(state: TreeState): void {
     const { lineage } = state;
-    if (lineage === null || !isWorthSaving(this.#deps.options.eventSeconds)) return;
+    if (lineage === null || !areEventsForUndo(this.#deps.options.eventSeconds)) return;
     this.#pendingRequest = { ...toHistoryEnd(state), lineage };
     if (this.#runningSave === null && this.#throttleTimer === null) this.#startPending();
   }
@@ -106,7 +103,7 @@ export async function loadHistory(
   }: Partial<Pick<NodeOptions, 'eventSeconds' | 'memory'>>,
   { logger, wallMs }: { readonly logger: Logger; readonly wallMs: number },
 ): Promise<SavedHistory | undefined> {
-  if (state.lineage === null || !isWorthSaving(eventSeconds)) return undefined;
+  if (state.lineage === null || !areEventsForUndo(eventSeconds)) return undefined;
   const decoder = new SavedHistoryDecoder(
     state,
     memory.historyEventBytes,

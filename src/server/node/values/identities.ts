@@ -56,9 +56,8 @@ export function* listValues(state: TreeState, history: History): Generator<Named
         if (previous !== null) yield { ...nameVersion(previous), replacedAt: kv.modRevision };
     }
   }
-  for (let at = history.oldestEventRevision as number; at <= revision; at++) {
-    const event = history.eventAt(at);
-    if (typeof event === 'string') continue;
+  for (const event of history.listEventsThrough(revision)) {
+    const at = event.revision;
     for (const file of eventFiles(event, true)) {
       const currentAt = file.changed === at ? at : at - 1;
       yield {
@@ -83,10 +82,8 @@ const nameVersion = ({ key, modRevision, file }: EtcdVersion): NamedFile => ({
 
 /** Returns the body of the event that wrote `file`. Events that were loaded at startup have their own. */
 export function findInEvents(history: History, file: StoredFile): Uint8Array | undefined {
-  const event = history.eventAt(file.changed);
-  return typeof event !== 'string' && eventFiles(event, false).every(isLoaded)
-    ? event.body
-    : undefined;
+  const event = history.findEvent(file.changed);
+  return event !== null && eventFiles(event, false).every(isLoaded) ? event.body : undefined;
 }
 
 /** Returns this node's file for a value that a peer named, or `null` if it no longer has one. */
@@ -123,9 +120,8 @@ function findFile(state: TreeState, history: History | null, identity: ValueIden
   const view = history.viewAt(currentAt);
   const candidates = typeof view === 'string' ? [] : [view.files.get(path)];
   for (const revision of [changed, currentAt + 1]) {
-    const event = history.eventAt(revision);
-    if (typeof event !== 'string' && event.path === path)
-      candidates.push(...eventFiles(event, true));
+    const event = history.findEvent(revision);
+    if (event?.path === path) candidates.push(...eventFiles(event, true));
   }
   return candidates.find((file) => file?.changed === changed) ?? null;
 }

@@ -137,10 +137,11 @@ export class ValueMaintenance {
     const { applier, valueWork } = this.#deps;
     const recent = new Set<StoredFile>();
     // On a full disk, deleting data must free its space before the history expires.
-    const oldest = this.#deps.diskSpace.isFull ? revision : applier.history.oldestEventRevision;
-    for (let at = oldest; at <= revision; at++) {
-      const event = applier.history.eventAt(at);
-      for (const file of typeof event === 'string' ? [] : eventFiles(event, true))
+    const events = this.#deps.diskSpace.isFull
+      ? [applier.history.findEvent(revision)]
+      : applier.history.listEventsThrough(revision);
+    for (const event of events) {
+      for (const file of event === null ? [] : eventFiles(event, true))
         if (file instanceof StoredFile && file.source !== null) recent.add(file);
       if (valueWork.isSliceOver && !(await valueWork.pause())) return false;
     }

@@ -1,0 +1,95 @@
+import { assert, must, Ring, type WriteSource } from '../../base/index.ts';
+import type { StoredEvent } from '../tree/index.ts';
+
+export type SourcedEvent = {
+  readonly event: StoredEvent;
+  readonly source: WriteSource | undefined;
+};
+
+/**
+ * The events that precede the contiguous history, without the routine ones. Each has an index, which
+ * stays the same until it is dropped.
+ */
+export class SparseEvents {
+  readonly #events = new Ring<StoredEvent>(0);
+  readonly #sources = new Ring<WriteSource>(0);
+  readonly #sizes = new Ring<number>(0);
+  #bytes = 0;
+  #startRevision: number;
+  /** No retained or dropped event up to `startRevision` was written after this Unix time. 0 if unknown. */
+  startSeconds: number;
+
+  constructor(startRevision: number, startSeconds: number) {
+    this.#startRevision = startRevision;
+    this.startSeconds = startSeconds;
+  }
+
+  /** Only routine events are missing after this revision. */
+  get startRevision(): number {
+    return this.#startRevision;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get firstIndex(): number {
+    return this.#events.firstIndex;
+  }
+
+  get endIndex(): number {
+    return this.#events.endIndex;
+  }
+
+  eventAt(index: number): StoredEvent | null {
+    return this.#events.at(index);
+  }
+
+  at(index: number): SourcedEvent | null {
+    const event = this.#events.at(index);
+    return event && { event, source: this.#sources.at(index) ?? undefined };
+  }
+
+  /** Returns the index of the first event after `revision`, or else `endIndex`. */
+  findFirstAfter(revision: number): number {
+    let { firstIndex: low, endIndex: high } = this.#events;
+    while (low < high) {
+      const middle = Math.floor((low + high) / 2);
+      if (this.#revisionAt(middle) > revision) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+
+  push(event: StoredEvent, source: WriteSource | undefined, bytes: number): void {
+    const latest = this.#events.at(this.endIndex - 1)?.revision ?? this.#startRevision;
+    assert(event.revision > latest, 'W3: sparse events must follow their start, in order');
+    this.#events.push(event);
+    this.#sources.push(source ?? null);
+    this.#sizes.push(bytes);
+    this.#bytes += bytes;
+  }
+
+  dropOldest(): void {
+    const { revision, wallSeconds } = must(this.#events.shift(), 'an event must be retained');
+    this.#sources.shift();
+    this.#bytes -= this.#sizes.shift() ?? 0;
+    this.#startRevision = revision;
+    this.startSeconds = wallSeconds || this.startSeconds;
+  }
+
+  dropBefore(revision: number): void {
+    while (this.#bytes > 0 && this.#revisionAt(this.firstIndex) < revision) this.dropOldest();
+  }
+
+  /** Drops all events, and starts after `revision`. */
+  restartAfter(revision: number, seconds: number): void {
+    while (this.#bytes > 0) this.dropOldest();
+    this.#startRevision = revision;
+    this.startSeconds = seconds;
+  }
+
+  #revisionAt(index: number): number {
+    return must(this.#events.at(index), 'the index must be retained').revision;
+  }
+}

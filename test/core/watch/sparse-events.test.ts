@@ -1,0 +1,272 @@
+// The older part of the history, which omits routine events.
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { createPrng, leaseId, limits, utf8 } from '../../../src/base/index.ts';
+import { Glob } from '../../../src/core/paths/glob.ts';
+import { internAuthor, newestVersion } from '../../../src/core/tree/index.ts';
+import { estimateRetainedEvent } from '../../../src/core/watch/history.ts';
+import {
+  History,
+  listHistoryBlocks,
+  SavedHistoryDecoder,
+  scanPastChanges,
+  toHistoryEnd,
+} from '../../../src/core/watch/index.ts';
+import { SparseEvents } from '../../../src/core/watch/sparse-events.ts';
+import { scale } from '../../support/scale.ts';
+import { Driver } from '../tree/driver.ts';
+import { put, txn } from '../tree/etcd/support.ts';
+
+const ann = internAuthor('ann', '::1');
+const eventBytesMax = 8000;
+const options = {
+  revisionsMax: 3,
+  bytesMax: 3000,
+  eventRetentionSweeps: 5,
+  eventBytesMax,
+  dropsRoutineFirst: true,
+};
+
+const set = (path, size = 1, more = {}) => ({
+  kind: 'set',
+  path,
+  body: utf8('1'.repeat(size)),
+  guard: -1,
+  ...more,
+});
+const del = (path) => ({ kind: 'delete', path, guard: -1 });
+const count = (path) => ({ kind: 'count', path, delta: 1, guard: -1 });
+const together = (...ifTrue) => ({ kind: 'transaction', compares: [], ifTrue, ifFalse: [] });
+
+/** A history, and a list of all events as its model. Each entry takes one second. */
+class Site {
+  readonly driver = new Driver(undefined, false);
+  readonly model = [];
+  history = new History(options);
+  seconds = 100;
+  readonly lease;
+
+  constructor(version = newestVersion) {
+    this.driver.found({}, {}, version);
+    this.driver.authorship = { by: ann, wallSeconds: this.seconds };
+    this.lease = leaseId(
+      this.driver.command({ kind: 'grant', lengthMs: 60_000, window: 0 }).state.appliedIndex,
+    );
+    this.history.resetTo(this.driver.state);
+  }
+
+  /** `routinePaths` matches the paths of the events that the history may omit. */
+  apply(command, routinePaths = /^$/, tag = 7) {
+    this.driver.authorship = { by: ann, wallSeconds: ++this.seconds };
+    const { events, state } = this.driver.command(command);
+    this.history.push(state, events, tag, command);
+    for (const event of events) {
+      const isVoid = event.kind !== 'set' && event.previous === null;
+      this.model.push({ event, tag, isVoid, isRoutine: isVoid || routinePaths.test(event.path) });
+    }
+    return state.revision;
+  }
+
+  count(times) {
+    for (let i = 0; i < times; i++) this.apply(count('/n'), /./);
+  }
+
+  save() {
+    const blocks = listHistoryBlocks(this.history, toHistoryEnd(this.driver.state), eventBytesMax);
+    return Array.from(blocks, ({ encode }) => encode());
+  }
+
+  restart(blocks = this.save(), expiredSeconds = 0) {
+    const decoder = new SavedHistoryDecoder(this.driver.state, eventBytesMax, expiredSeconds);
+    blocks.every((block) => decoder.push(block));
+    this.history = new History(options);
+    this.history.resetTo(this.driver.state, decoder);
+  }
+
+  /** Reads all pages. `onPause` runs whenever the scan pauses. */
+  read(query, onPause = () => {}) {
+    const scan = scanPastChanges(this.history, {
+      glob: new Glob('/**'),
+      after: 0,
+      allowsGaps: true,
+      ...query,
+    });
+    let step = scan.next();
+    for (; !step.done; step = scan.next()) onPause();
+    const page = step.value;
+    if (typeof page === 'string' || page.through >= this.history.current.revision) return page;
+    const rest = this.read({ ...query, unit: 'revision', after: page.through }, onPause);
+    if (typeof rest === 'string') return rest;
+    const completeAfter = rest.completeAfter > rest.after ? rest.completeAfter : page.completeAfter;
+    return { ...rest, after: page.after, completeAfter, events: [...page.events, ...rest.events] };
+  }
+
+  /** Verifies that a page has every change that it claims to have, and no other. */
+  verify({ after, completeAfter, events }, { isExact = true } = {}) {
+    const found = new Set(events.map(({ revision }) => revision));
+    const expected = this.model.filter(
+      ({ event: { revision }, isRoutine, isVoid }) =>
+        !isVoid &&
+        revision > after &&
+        (revision > completeAfter || !isRoutine || (!isExact && found.has(revision))),
+    );
+    expect(
+      events
+        .map(
+          ({ file, path, previous, revision, source }) =>
+            `${revision} ${path} ${file?.body ?? ''} ${previous?.file.body ?? null} ${source.tag}`,
+        )
+        .join('\n'),
+    ).toBe(
+      expected
+        .map(
+          ({ event: { body, path, previous, revision }, tag }) =>
+            `${revision} ${path} ${body} ${previous} ${tag}`,
+        )
+        .join('\n'),
+    );
+  }
+}
+
+const sumSizes = (events) => events.reduce((sum, event) => sum + estimateRetainedEvent(event), 0);
+
+test('the history omits only routine events, says where, and stays within its space', () => {
+  const spy = vi.spyOn(limits, 'pageEntriesMax', 'get').mockReturnValue(7);
+  onTestFinished(() => spy.mockRestore());
+  let sparseCount = 0;
+  for (let seed = 0; seed < scale(100, 3); seed++) {
+    const prng = createPrng(seed + 1000 * Number(process.env['RANDOM_SEED'] ?? 1));
+    const site = new Site();
+    const { lease } = site;
+    const file = () => `/f${prng.below(4)}`;
+    const routine = [
+      () => site.count(1),
+      () => site.apply(set('/leased', prng.below(200), { lease }), /./),
+      () => site.apply(del('/leased'), /./),
+      () => site.apply({ kind: 'nop' }),
+      () => site.apply(together(set('/leased', 1, { lease }), count('/n')), /./),
+    ];
+    const notable = [
+      () => site.apply(set(file(), prng.below(200))),
+      () => site.apply(del(file())),
+      () => site.apply(count('/n'), /^$/, '1:0000000a'),
+      () =>
+        site.apply(
+          together(count('/n'), set(file()), set('/leased', 1, { lease }), del('/leased')),
+          /leased/,
+        ),
+      () => {
+        site.apply(set('/taken'));
+        site.apply(together(count('/n'), set('/taken', 1, { lease })));
+        site.apply(del('/taken'), /./);
+      },
+    ];
+    for (let round = 0; round < 25; round++) {
+      const notablePercent = [0, 5, 20, 90][prng.below(4)];
+      for (let i = prng.below(25); i >= 0; i--)
+        (prng.below(100) < notablePercent ? notable : routine)[prng.below(5)]();
+      if (prng.below(6) === 0) site.restart();
+
+      const { history, model } = site;
+      const all = site.read({ unit: 'oldest' });
+      site.verify(all);
+      site.verify(site.read({ unit: 'oldest', allowsGaps: false }));
+      sparseCount += history.sparse.endIndex - history.sparse.firstIndex;
+      const viewless = [...history.listEventsThrough(history.oldestRevision - 1)];
+      expect(sumSizes(viewless)).toBeLessThanOrEqual(eventBytesMax);
+      // A watch loses at most half of the space, and an undo no more than rounding does.
+      const sizeAfter = (revision) =>
+        sumSizes(model.map(({ event }) => event).filter((event) => event.revision > revision));
+      const first = model[0]?.event.revision ?? 0;
+      if (history.startRevision >= first)
+        expect(sizeAfter(history.startRevision)).toBeGreaterThan(eventBytesMax / 2 - 1000);
+      if (all.after >= first) expect(sizeAfter(all.after)).toBeGreaterThan(eventBytesMax - 1000);
+
+      const seconds = site.seconds - prng.below(100);
+      const since = site.read({ unit: 'time', after: 1000 * seconds });
+      if (since === 'compacted') continue;
+      site.verify(since);
+      for (const { event } of model)
+        if (event.wallSeconds >= seconds) expect(event.revision).toBeGreaterThan(since.after);
+      for (const event of since.events)
+        if (event.revision <= since.completeAfter)
+          expect(event.wallSeconds).toBeGreaterThanOrEqual(seconds);
+    }
+  }
+  expect(sparseCount).toBeGreaterThan(100);
+});
+
+describe('a deletion that counters have pushed out', () => {
+  function setUp(version = newestVersion) {
+    const site = new Site(version);
+    site.apply(set('/a'));
+    const deleted = site.apply(del('/a'));
+    site.count(60);
+    const find = (query = { unit: 'oldest' }) =>
+      site.read(query).events?.find(({ revision }) => revision === deleted);
+    return { deleted, find, site };
+  }
+
+  test('is visible only to a reader that allows gaps', () => {
+    const { deleted, find, site } = setUp();
+    expect(find()).toMatchObject({ kind: 'delete', previous: { revision: deleted - 1 } });
+    expect(find({ unit: 'time', after: 102_000 })).toBeDefined();
+    expect(find({ unit: 'oldest', mayRead: () => false })).toBeUndefined();
+    expect(site.history.eventAt(deleted)).toBe('compacted');
+    for (const query of [
+      { unit: 'revision', after: deleted - 1 },
+      { unit: 'time', after: 102_000 },
+    ])
+      expect(site.read({ ...query, allowsGaps: false })).toBe('compacted');
+  });
+
+  test('expires with age, also across a restart', () => {
+    const [running, restarted] = [setUp(), setUp()];
+    for (let i = 0; i <= options.eventRetentionSweeps; i++) running.site.history.sweep();
+    restarted.site.restart(undefined, 103);
+    for (const { deleted, site } of [running, restarted])
+      expect(site.read({ unit: 'revision', after: deleted - 1 })).toBe('compacted');
+  });
+
+  test('is saved only once earlier releases cannot open the directory', () => {
+    for (const version of [6, 7]) {
+      const { find, site } = setUp(version);
+      site.restart();
+      expect(find() !== undefined).toBe(version === 7);
+    }
+  });
+
+  test('is not loaded across a gap in the saved history', () => {
+    const { find, site } = setUp();
+    site.restart(site.save().slice(-1));
+    expect(find()).toBeUndefined();
+  });
+
+  test('is read with the right boundary while the history moves', () => {
+    const { site } = setUp();
+    site.apply(set('/b'));
+    site.count(20);
+    let pauses = 0;
+    site.verify(
+      site.read({ unit: 'oldest' }, () => site.count(pauses++ < 5 ? 7 : 0)),
+      { isExact: false },
+    );
+  });
+});
+
+test('the etcd history is preferred to a history with gaps', () => {
+  const site = new Site();
+  site.apply({ kind: 'etcd', action: { kind: 'enable', historyBytesMax: 2 ** 20 } });
+  site.apply({ kind: 'etcd', action: { kind: 'grant', id: 1n, ttlSeconds: 10 } });
+  const after = site.driver.state.revision;
+  site.apply({ kind: 'etcd', action: txn(put('/a', '1'), put('/b', '1', { lease: 1n })) });
+  site.count(60);
+  const page = site.read({ glob: new Glob('/etcd/**'), unit: 'revision', after });
+  expect([page.events.length, page.completeAfter <= after]).toEqual([2, true]);
+  expect(
+    site.read({ unit: 'revision', after }).events.filter(({ path }) => path !== '/n'),
+  ).toHaveLength(1);
+});
+
+test('W3: a sparse event cannot precede the start', () => {
+  expect(() => new SparseEvents(5, 0).push({ revision: 5 }, undefined, 1)).toThrow(/W3/);
+});
