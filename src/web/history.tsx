@@ -45,6 +45,12 @@ function renderAuthor(by: HistoryEntry['by']) {
   );
 }
 
+const renderGapNotice = (revision: number) => (
+  <li key="gaps" class="gaps dim">
+    Up to revision {formatNumber(revision)}, the history omits counters and files with a lease.
+  </li>
+);
+
 type ChangeProps = {
   readonly entry: HistoryEntry;
   /** The selected path, which may be a directory above the entry's. */
@@ -213,22 +219,24 @@ export class History extends Component<HistoryProps, HistoryState> {
   /** Joins two adjacent pages, and drops the entries beyond `entriesMax` at the other end. */
   merge(known: HistoryPage | null, page: HistoryPage, isOlder: boolean): HistoryPage {
     if (known === null) this.isDetached = false;
-    if (known === null || (!isOlder && page.from > known.to + 1)) return page;
+    if (known === null || (!isOlder && (page.from > known.to + 1 || page.gapsThrough > 0)))
+      return page;
     if (isOlder) {
       const entries = [...known.entries, ...page.entries];
       this.isDetached ||= entries.length > entriesMax;
-      return { ...page, to: known.to, entries: entries.slice(-entriesMax) };
+      const gapsThrough = Math.max(known.gapsThrough, page.gapsThrough);
+      return { ...page, to: known.to, gapsThrough, entries: entries.slice(-entriesMax) };
     }
     const entries = [...page.entries, ...known.entries];
     const last = entries[entriesMax - 1];
     if (last === undefined) return { ...known, to: page.to, entries };
     const from = last.revision;
-    return { to: page.to, from, isOldest: false, entries: entries.slice(0, entriesMax) };
+    return { ...known, to: page.to, from, isOldest: false, entries: entries.slice(0, entriesMax) };
   }
 
   refresh = () => this.load(this.isDetached ? 'latest' : 'newer');
 
-  renderEnd({ entries, from, isOldest }: HistoryPage) {
+  renderEnd({ entries, from, gapsThrough, isOldest }: HistoryPage) {
     if (!isOldest)
       return (
         <p>
@@ -240,8 +248,8 @@ export class History extends Component<HistoryProps, HistoryState> {
     if (from <= 1)
       return (
         <p class="dim end">
-          {entries.length === 0 ? 'No changes' : 'No earlier changes'} since the cluster was
-          created.
+          No {gapsThrough > 0 ? 'other ' : entries.length > 0 && 'earlier '}changes since the
+          cluster was created.
         </p>
       );
     return (
@@ -259,7 +267,10 @@ export class History extends Component<HistoryProps, HistoryState> {
     const changeByRevision = new Map(bulkChanges.map((change) => [change.lastRevision, change]));
     const renderUndo = (change: BulkChange | undefined) =>
       change ? (
-        <li key={-change.lastRevision} class="bulk">
+        <li
+          key={-change.lastRevision}
+          class={change.isDeletion && !change.isGuess ? 'bulk deletion' : 'bulk'}
+        >
           <span>
             Several files were {change.isDeletion ? 'deleted' : 'changed'} together
             {change.isGuess && ' (a guess)'}.
@@ -281,6 +292,16 @@ export class History extends Component<HistoryProps, HistoryState> {
         isRevertible={canEdit(entry.path) && !hasForeignLease}
       />
     );
+    const renderRows = (entries: readonly HistoryEntry[]) =>
+      entries.flatMap((entry) =>
+        [renderUndo(changeByRevision.get(entry.revision)), renderEntry(entry)].flat(),
+      );
+    const { entries = [], from = 0, gapsThrough = 0 } = page ?? {};
+    const rows = [
+      ...renderRows(entries.filter((entry) => entry.revision > gapsThrough)),
+      ...(gapsThrough > 0 && gapsThrough >= from ? [renderGapNotice(gapsThrough)] : []),
+      ...renderRows(entries.filter((entry) => entry.revision <= gapsThrough)),
+    ];
     return (
       <section class="history" aria-labelledby="history-title">
         <div class="title">
@@ -297,11 +318,9 @@ export class History extends Component<HistoryProps, HistoryState> {
             </span>
           )}
         </div>
-        {page !== null && page.entries.length > 0 && (
+        {rows.length > 0 && (
           <ol key="list" ref={this.list}>
-            {page.entries.flatMap((entry) =>
-              [renderUndo(changeByRevision.get(entry.revision)), renderEntry(entry)].flat(),
-            )}
+            {rows}
           </ol>
         )}
         {error !== '' && <p class="message bad">Cannot load the history: {error}</p>}

@@ -56,6 +56,8 @@ export const webLimits = {
   /** The past changes in one page of a history, and the revisions that are searched in one step. */
   webPastEvents: 25,
   webPastRevisions: 2000,
+  /** A history offers to undo a change without an id if it overwrote or deleted this many files. Fewer look routine. */
+  webUnnamedChangeFilesMin: 10,
   /** Files that are counted for the confirmation of a recursive deletion. It then says "more than". */
   webCountedFilesMax: 100_000,
   /**

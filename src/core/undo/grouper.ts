@@ -17,6 +17,8 @@ export type Change = Span & {
   requestCount: number;
   writtenCount: number;
   deletedCount: number;
+  /** The writes and deletions that discarded a value. */
+  replacedCount: number;
   /** `null` if it deletes nothing. */
   deletions: Span | null;
 };
@@ -95,6 +97,7 @@ export class ChangeGrouper {
     for (const record of records) {
       extend(change, record);
       change[record.kind === 'set' ? 'writtenCount' : 'deletedCount'] += 1;
+      if (record.previous !== null) change.replacedCount += 1;
       if (record.kind === 'set') continue;
       change.deletions ??= openSpan(record);
       extend(change.deletions, record);
@@ -119,7 +122,7 @@ export class ChangeGrouper {
   }
 
   #open(id: string | null, first: WriteRecord): Change {
-    const counts = { requestCount: 0, writtenCount: 0, deletedCount: 0 };
+    const counts = { requestCount: 0, writtenCount: 0, deletedCount: 0, replacedCount: 0 };
     const change = { id, ...openSpan(first), ...counts, deletions: null };
     this.#onOpened(change);
     return change;

@@ -3,6 +3,7 @@ import { limits, must } from '../../../base/index.ts';
 import {
   compileGlob,
   controlDirectory,
+  etcdDirectory,
   isBelow,
   type Path,
   rootPath,
@@ -16,53 +17,40 @@ import {
   isSupervisorRecord,
   toWriteRecord,
 } from '../../../core/undo/index.ts';
-import type { ClientNode, PastEvent } from '../../node/index.ts';
+import type { ClientNode } from '../../node/index.ts';
+import { type RevisionRange, scanRetainedEvents } from './retained-events.ts';
 import type { BulkChange } from './route-types.ts';
 
-type RevisionRange = { readonly min: number; readonly max: number };
-
-/** Returns the changes with several files among the revisions from `min` to `max`. */
+/** Returns the changes in a range of revisions that may be an operator's mistake. */
 export function* scanBulkChanges(
   node: ClientNode,
   directory: Path,
   range: RevisionRange,
 ): Scan<BulkChange[]> {
+  const glob = must(compileGlob(`${directory === rootPath ? '' : directory}/**`), 'a valid glob');
   const changes: Change[] = [];
   const grouper = new ChangeGrouper((change) => changes.push(change));
-  yield* scanRange(node, directory, range, (event) => {
+  let count = 0;
+  yield* scanRetainedEvents(node, glob, range, (event) => {
+    if (isBelow(event.path, controlDirectory)) return true;
     if (!isSupervisorRecord(event.path)) grouper.add(toWriteRecord(event));
+    return ++count < limits.webUndoFilesMax;
   });
   grouper.finish();
-  return changes
-    .filter((change) => countFiles(change) > 1)
-    .map((change) => ({
-      lastRevision: change.last.revision,
-      isDeletion: change.writtenCount === 0,
-      isGuess: isGuess(change),
-    }));
+  return changes.filter(isWorthOffering).map((change) => ({
+    lastRevision: change.last.revision,
+    isDeletion: change.writtenCount === 0,
+    isGuess: isGuess(change),
+  }));
 }
 
-/** Visits up to `limits.webUndoFilesMax` writes below `directory`, and skips those that the history has lost. */
-function* scanRange(
-  node: ClientNode,
-  directory: Path,
-  { max, min }: RevisionRange,
-  visit: (event: PastEvent) => void,
-): Scan<void> {
-  const glob = must(compileGlob(`${directory === rootPath ? '' : directory}/**`), 'a valid glob');
-  const last = Math.min(max, node.view().revision);
-  let count = 0;
-  for (let after = min - 1; after < last; ) {
-    let page = yield* node.scanPastChanges({ glob, unit: 'revision', after, allowsGaps: true });
-    if (page === 'compacted')
-      page = yield* node.scanPastChanges({ glob, unit: 'oldest', after, allowsGaps: true });
-    if (typeof page === 'string') return;
-    for (const event of page.events) {
-      if (isBelow(event.path, controlDirectory)) continue;
-      if (event.revision > last || ++count > limits.webUndoFilesMax) return;
-      visit(event);
-      yield 1;
-    }
-    after = page.through;
-  }
+/** Programs write a few files together all the time, and name no change. */
+function isWorthOffering(change: Change): boolean {
+  const { first, id, pathPrefix, replacedCount, writtenCount } = change;
+  if (countFiles(change) < 2) return false;
+  // Before `finish-upgrade`, commands have no id either.
+  if (id !== null || first.source === undefined) return true;
+  // An operator cannot name a change through the etcd API.
+  if (writtenCount === 0 && pathPrefix.startsWith(`${etcdDirectory}/`)) return true;
+  return replacedCount >= limits.webUnnamedChangeFilesMin;
 }

@@ -2,13 +2,21 @@ import { limits, must, type Revision } from '../../../base/index.ts';
 import {
   compileGlob,
   controlDirectory,
+  etcdDirectory,
   type Glob,
   isBelow,
   type Path,
 } from '../../../core/paths/index.ts';
-import { type Event, eventFiles, type Scan, wasLeased } from '../../../core/tree/index.ts';
-import type { ClientNode } from '../../node/index.ts';
+import {
+  type Event,
+  eventFiles,
+  type File,
+  type Scan,
+  wasLeased,
+} from '../../../core/tree/index.ts';
+import type { ClientNode, PastEvent } from '../../node/index.ts';
 import type { HistoryEntry, HistoryPage } from './messages.ts';
+import { type RevisionRange, scanRetainedEvents } from './retained-events.ts';
 
 const everything = must(compileGlob('/**'), '/** is a valid glob');
 
@@ -19,11 +27,29 @@ const isAtOrBelow = (path: Path, directory: Path): boolean =>
 const hasPrevious = (event: Event): boolean =>
   eventFiles(event, true).length > eventFiles(event, false).length;
 
-/** Returns the event at `revision`, or `null` if it was compacted or the client may not read it. */
-export function findEvent(node: ClientNode, revision: number): Event | null {
+/** The files before and after a change. */
+type FileChange = { readonly before: File | null; readonly after: File | null };
+
+/** Returns the change at `revision`, or `null` if it was compacted or the client may not read it. */
+export function* scanFileChange(node: ClientNode, revision: number): Scan<FileChange | null> {
   if (revision > node.view().revision) return null;
   const past = node.findPastEvent(everything, revision as Revision, 1);
-  return past.kind === 'found' && past.event.revision === revision ? past.event : null;
+  if (past.kind === 'found' && past.event.revision === revision) {
+    const files = eventFiles(past.event, true);
+    const after = past.event.kind === 'set' ? files.shift() : null;
+    return { before: files[0] ?? null, after: after ?? null };
+  }
+  let change: FileChange | null = null;
+  yield* scanRetainedEvents(
+    node,
+    everything,
+    { min: revision, max: revision },
+    ({ file, previous }) => {
+      change = { before: previous?.file ?? null, after: file };
+      return false;
+    },
+  );
+  return change;
 }
 
 /**
@@ -33,7 +59,7 @@ export function findEvent(node: ClientNode, revision: number): Event | null {
 export function* scanHistory(
   node: ClientNode,
   path: Path,
-  range: { readonly min: number; readonly max: number },
+  range: RevisionRange,
 ): Scan<HistoryPage> {
   const glob = must(compileGlob(`${path}**`), 'a path followed by ** is a valid glob');
   // The members' heartbeats under /ctl would crowd out everything else in the root's history.
@@ -52,13 +78,48 @@ export function* scanHistory(
     entries.push(...window.entries.reverse());
     isOldest = window.start > start || start === 1;
     from = window.start;
-    const last = entries[limits.webPastEvents - 1];
-    if (last !== undefined && entries.length > limits.webPastEvents) {
-      entries.length = limits.webPastEvents;
-      return { entries, from: last.revision, to, isOldest: false };
-    }
+    if (entries.length > limits.webPastEvents) return toFullPage(entries, to, 0);
   }
-  return { entries, from, to, isOldest };
+  if (from <= range.min || includesControl) return { entries, from, to, isOldest, gapsThrough: 0 };
+
+  const older = yield* scanOlderEntries(node, path, { min: range.min, max: from - 1 });
+  const gapsThrough = older.from < from ? from - 1 : 0;
+  entries.push(...older.entries.reverse());
+  if (entries.length > limits.webPastEvents) return toFullPage(entries, to, gapsThrough);
+  return {
+    entries,
+    from: older.from,
+    to,
+    isOldest: older.from > range.min || older.from === 1,
+    gapsThrough,
+  };
+}
+
+function toFullPage(all: readonly HistoryEntry[], to: number, gapsThrough: number): HistoryPage {
+  const entries = all.slice(0, limits.webPastEvents);
+  const from = must(entries.at(-1), 'a full page must have entries').revision;
+  return { entries, from, to, isOldest: false, gapsThrough: gapsThrough < from ? 0 : gapsThrough };
+}
+
+/** Reads the last changes of a range that the history has only with gaps. */
+function* scanOlderEntries(
+  node: ClientNode,
+  path: Path,
+  range: RevisionRange,
+): Scan<{ entries: HistoryEntry[]; from: number }> {
+  // A narrower glob would also read the etcd history, whose changes `scanFileChange` cannot find.
+  const prefix = isBelow(path, etcdDirectory) ? etcdDirectory : path;
+  const glob = must(compileGlob(`${prefix}**`), 'a path followed by ** is a valid glob');
+  const events: PastEvent[] = [];
+  const from = yield* scanRetainedEvents(node, glob, range, (event) => {
+    if (isAtOrBelow(event.path, path)) events.push(event);
+    if (events.length > limits.webPastEvents + 1) events.shift();
+    return true;
+  });
+  const entries = events
+    .filter(({ revision }) => revision >= from)
+    .map((event) => toEntry(event, event.previous !== null, event.previous?.isLeased === true));
+  return { entries, from };
 }
 
 /** Reads the revisions from `start` up to but excluding `end`. The result starts later after a compaction. */
@@ -79,7 +140,8 @@ function* scanWindow(
       continue;
     }
     next = past.kind === 'none' ? past.nextRevision : past.event.revision + 1;
-    if (past.kind === 'found' && isShown(past.event)) window.entries.push(toEntry(past.event));
+    if (past.kind === 'found' && isShown(past.event))
+      window.entries.push(toEntry(past.event, hasPrevious(past.event), wasLeased(past.event)));
     // One entry beyond a page shows that there are more.
     if (window.entries.length > limits.webPastEvents + 1) window.entries.shift();
     yield next - before;
@@ -87,13 +149,16 @@ function* scanWindow(
   return window;
 }
 
-function toEntry(event: Event): HistoryEntry {
-  const { by, kind, path, revision, wallSeconds } = event;
+function toEntry(
+  { by, kind, path, revision, wallSeconds }: Event | PastEvent,
+  existed: boolean,
+  wasLeased: boolean,
+): HistoryEntry {
   return {
     revision,
     path,
-    kind: kind === 'delete' ? 'deleted' : hasPrevious(event) ? 'changed' : 'created',
+    kind: kind === 'delete' ? 'deleted' : existed ? 'changed' : 'created',
     by: by && { name: by.name, address: by.address, timeMs: wallSeconds * 1000 },
-    wasLeased: wasLeased(event),
+    wasLeased,
   };
 }

@@ -7,7 +7,7 @@ export { scanBulkChanges } from './bulk-changes.ts';
 export { HistoryGoneError, scanUndo, scanWrites } from './changes.ts';
 export { findEtcdFacts } from './etcd-facts.ts';
 export { previewBody, searchBody } from './excerpts.ts';
-export { findEvent, scanHistory } from './history.ts';
+export { scanFileChange, scanHistory } from './history.ts';
 export { compileLegacyGlob, LegacyEventStream } from './legacy-event-stream.ts';
 export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';

@@ -357,4 +357,6 @@ export type HistoryPage = {
   readonly to: number;
   /** True if this node retains nothing before `from`. */
   readonly isOldest: boolean;
+  /** Up to this revision, the page omits counters and files with a lease. 0 if it omits nothing. */
+  readonly gapsThrough: number;
 };

@@ -2,19 +2,13 @@
 // filtered by the client's permissions, and may change in any release.
 import { limits, must } from '../../../../base/index.ts';
 import { compileGlob, rootPath } from '../../../../core/paths/index.ts';
-import {
-  eventFiles,
-  fileAt,
-  listMatches,
-  type Scan,
-  scanEach,
-} from '../../../../core/tree/index.ts';
+import { fileAt, listMatches, type Scan, scanEach } from '../../../../core/tree/index.ts';
 import { formatWrittenBy } from '../../../../protocol/native/index.ts';
-import { scanHistory } from '../index.ts';
+import { scanFileChange, scanHistory } from '../index.ts';
 import {
   type JsonRoute,
+  notInHistory,
   type RouteRequest,
-  readEvent,
   readPath,
   readRevision,
   toJson,
@@ -56,15 +50,14 @@ function* readHistory({ node, query }: RouteRequest): Scan<ScanResult> {
 }
 
 /** Returns a file's body before and after the change at a revision. */
-function* readChange(request: RouteRequest): Scan<ScanResult> {
-  const event = readEvent(request);
-  yield 1;
+function* readChange({ node, query }: RouteRequest): Scan<ScanResult> {
+  const revision = readRevision(query, 'revision');
+  const change = yield* scanFileChange(node, revision);
+  if (change === null) throw notInHistory(revision);
+  const { after, before } = change;
   return toJson(
-    (bodies) => {
-      const after = event.kind === 'set' ? bodies.shift() : null;
-      return { before: bodies[0] ?? null, after };
-    },
-    eventFiles(event, true),
+    (bodies) => ({ before: before && bodies[0], after: after && bodies.at(-1) }),
+    [before, after].filter((file) => file !== null),
   );
 }
 

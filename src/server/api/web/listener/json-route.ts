@@ -2,11 +2,11 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { limits } from '../../../../base/index.ts';
 import { type Path, parsePath } from '../../../../core/paths/index.ts';
-import type { Event, File, Scan } from '../../../../core/tree/index.ts';
+import type { File, Scan } from '../../../../core/tree/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
 import { Problem, parseTarget } from '../../http/index.ts';
 import type { Server } from '../../rpc/index.ts';
-import { findEtcdFacts, findEvent } from '../index.ts';
+import { findEtcdFacts } from '../index.ts';
 import { respondWithScan, type ScanResult } from './scan-response.ts';
 
 export type RouteRequest = {
@@ -49,14 +49,6 @@ export const readPath = (query: URLSearchParams): Path => toPath(query.get('path
 
 export const notInHistory = (revision: number): Problem =>
   new Problem('ERR_COMPACTED', `Revision ${revision} is not in this node's history`);
-
-/** Returns the event that the parameter `revision` names. */
-export function readEvent({ node, query }: RouteRequest): Event {
-  const revision = readRevision(query, 'revision');
-  const event = findEvent(node, revision);
-  if (event === null) throw notInHistory(revision);
-  return event;
-}
 
 const headers = {
   'content-type': 'application/json',
