@@ -59,7 +59,10 @@ export async function readHistory(
   };
 }
 
-/** Returns the oldest revision whose change is retained. */
+export const describeGaps = (completeAfter: number): string =>
+  `up to revision ${completeAfter}, the history omits counters and files with a lease`;
+
+/** Returns the oldest revision from which on all changes are retained. */
 export async function findOldestRevision(client: Client): Promise<number> {
   try {
     await client.wait('/**', 1);
@@ -118,3 +121,44 @@ export async function findRevisionAtTime(
     `Cannot read the state at that time: changes before revision ${from} have been compacted; "--at ${last}" shows the oldest available state`,
   );
 }
+
+/** Returns true if the history has the changes after `revision`, except perhaps those of counters and leased files. */
+export async function reachesBackTo(client: Client, revision: number): Promise<boolean> {
+  if ((await findOldestRevision(client)) <= revision + 1) return true;
+  const query = {
+    glob: '/',
+    unit: 'oldest',
+    after: 0,
+    includesBodies: false,
+    allowsGaps: true,
+  } as const;
+  try {
+    return (await client.admin.history(query)).after <= revision;
+  } catch (error) {
+    if (isTooOld(error)) return false;
+    throw error;
+  }
+}
+
+/** Yields the changes before revision `end` that only the history with gaps has. */
+export async function* readChangesBefore(
+  client: Client,
+  glob: string,
+  end: number,
+): AsyncGenerator<PastChange> {
+  try {
+    const { after, changes, getCompleteAfter } = await readHistory(client, glob, null, false, {
+      allowsGaps: true,
+    });
+    if (getCompleteAfter() === after) return;
+    for await (const change of changes) {
+      if (change.revision >= end) return;
+      yield change;
+    }
+  } catch (error) {
+    if (!isTooOld(error)) throw error;
+  }
+}
+
+const isTooOld = (error: unknown): boolean =>
+  error instanceof ClusterError && error.code === 'ERR_UNKNOWN_VERB';

@@ -9,7 +9,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { byHelp, formatAuthor, recordJson } from '../output/records.ts';
-import { findOldestRevision, findTimeOfRevision } from '../retained-history.ts';
+import { findOldestRevision, findTimeOfRevision, readChangesBefore } from '../retained-history.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { parseTimeOption } from '../times/time-option.ts';
 import { printPastFiles } from './history-at.ts';
@@ -52,18 +52,20 @@ ${byHelp}`,
     const path = checkPathArgument(given);
     const at = lastGiven(context.flags, 'at');
     if (at !== null) return printPastFiles(context, path, at);
-    const matchesFilter = createEventFilter(context);
+    const createFilter = parseFilterFlags(context);
+    const matchesFilter = createFilter();
     const client = await connect();
     const to = await client.rev();
     const from = to === 0 ? 1 : await findOldestRevision(client);
     const isGlob = /[*?]/.test(path);
     const root = path.replace(/\/+$/, '');
-    const matchesPath = (event: Event): boolean =>
+    const glob = isGlob ? path : `${root || '/'}**`;
+    const matchesPath = (event: Pick<Event, 'kind' | 'path'>): boolean =>
       event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
     const rows: string[][] = [];
     let count = 0;
     const deletedPaths = new Set<string>();
-    for await (const event of client.watch(isGlob ? path : `${root || '/'}**`, { from, to })) {
+    for await (const event of client.watch(glob, { from, to })) {
       if (!matchesPath(event) || !matchesFilter(event)) continue;
       count++;
       // The cluster itself deletes only files with a lease, which must not be restored.
@@ -73,8 +75,15 @@ ${byHelp}`,
       else rows.push(toRow(event));
     }
     if (!isJson) await print(formatTable(rows), null);
-    if (count === 0) printNotice(`doozer: no matching changes to ${path} in the retained history`);
-    if (count === 0) await warnIfEtcdKey(context, path);
+    let olderCount = 0;
+    if (from > 1) {
+      const matchesOlder = createFilter();
+      for await (const change of readChangesBefore(client, glob, from))
+        if (matchesPath(change) && matchesOlder(change)) olderCount++;
+    }
+    if (count + olderCount === 0)
+      printNotice(`doozer: no matching changes to ${path} in the retained history`);
+    if (count + olderCount === 0) await warnIfEtcdKey(context, path);
     if (deletedPaths.size > 0 && !isClusterPath(path))
       printNotice(
         `doozer: to list the deletions that can be undone, run: ${formatDoozerCommand(context, 'undo', path)}`,
@@ -87,25 +96,34 @@ ${byHelp}`,
           : `: ${formatElapsed(Date.now() - sinceMs)} ago, at ${formatTimestamp(sinceMs)}`;
       printNotice(`doozer: the retained history starts at revision ${from}${when}`);
     }
+    if (olderCount > 0)
+      printNotice(
+        `doozer: ${olderCount} earlier ${olderCount === 1 ? 'change is' : 'changes are'} retained only for an undo, without those of counters and files with a lease; see: ${formatDoozerCommand(context, 'undo', path)}`,
+      );
     return status.done;
   },
 };
 
-/** Creates the filter for --by and --since. */
-function createEventFilter({ flags, printNotice }: CommandContext): (event: Event) => boolean {
+/** Reads --by and --since. The result creates a filter for one series of changes, oldest first. */
+function parseFilterFlags({
+  flags,
+  printNotice,
+}: CommandContext): () => (event: Pick<Event, 'by'>) => boolean {
   const names = allGiven(flags, 'by');
   const since = lastGiven(flags, 'since');
   const sinceMs = since === null ? 0 : parseSince(since, printNotice);
-  // The cluster's own changes have no timestamp, so they count as being as recent as the change
-  // before them.
-  let isRecent = since === null;
-  return ({ by }) => {
-    isRecent ||= (by?.time ?? 0) >= sinceMs;
-    return (
-      isRecent &&
-      (names.length === 0 ||
-        names.some((candidate) => candidate === by?.name || candidate === by?.address))
-    );
+  return () => {
+    // The cluster's own changes have no timestamp, so they count as being as recent as the change
+    // before them.
+    let isRecent = since === null;
+    return ({ by }) => {
+      isRecent ||= (by?.time ?? 0) >= sinceMs;
+      return (
+        isRecent &&
+        (names.length === 0 ||
+          names.some((candidate) => candidate === by?.name || candidate === by?.address))
+      );
+    };
   };
 }
 

@@ -2,7 +2,7 @@
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import { maskSecrets } from '../process/process-name.ts';
-import { findOldestRevision } from '../retained-history.ts';
+import { reachesBackTo } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** What a command is about to do. */
@@ -55,11 +55,11 @@ export async function withUndo<T>(
   const result = await work(printUndo);
   if (id === null && moved) return result;
   // The change has succeeded, so a failure of this check must not fail the command.
-  const oldest = await findOldestRevision(client).catch((error: unknown) => {
-    if (error instanceof ClusterError) return 1;
+  const isRetained = await reachesBackTo(client, revision).catch((error: unknown) => {
+    if (error instanceof ClusterError) return true;
     throw error;
   });
-  if (oldest > revision + 1) {
+  if (!isRetained) {
     const otherwise = moved
       ? `; without one, run: ${formatDoozerCommand(context, ...listWordsWithoutId(change, revision))}`
       : '';

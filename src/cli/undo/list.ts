@@ -6,6 +6,7 @@ import {
   countFiles,
   formatChangeName,
   formatRange,
+  isGuess,
   mayPredate,
   type Span,
 } from '../../core/undo/index.ts';
@@ -16,7 +17,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output/output.ts';
 import { formatAuthor } from '../output/records.ts';
-import { readHistory } from '../retained-history.ts';
+import { describeGaps, readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { Selection } from './selection.ts';
@@ -32,7 +33,13 @@ export async function listChanges(
   selection: Selection,
 ): Promise<void> {
   const { flags, isJson, printNotice, terminal } = context;
-  const { after, changes } = await readHistory(source, selection.enclosingGlob, null, false);
+  const { after, changes, getCompleteAfter } = await readHistory(
+    source,
+    selection.enclosingGlob,
+    null,
+    false,
+    { allowsGaps: true },
+  );
   const all: Change[] = [];
   const grouper = new ChangeGrouper((change) => all.push(change));
   for await (const record of changes) if (selection.isListed(record.path)) grouper.add(record);
@@ -63,6 +70,7 @@ export async function listChanges(
     printNotice(
       `doozer: warning: change ${formatChangeName(incomplete)} may have begun before the history`,
     );
+  if (getCompleteAfter() > after) printNotice(`doozer: ${describeGaps(getCompleteAfter())}`);
   if (after > 0)
     printNotice(
       `doozer: the history starts after revision ${after}; --to can read earlier states from the backup`,
@@ -82,7 +90,9 @@ async function adviseOnNamespace(
   source: Client,
   name: string,
 ): Promise<void> {
-  const { changes } = await readHistory(source, namespacePath(name), null, true);
+  const { changes } = await readHistory(source, namespacePath(name), null, true, {
+    allowsGaps: true,
+  });
   const revision = await findRevisionBeforeDeletion(changes);
   const to = revision === null ? 'TIME' : `doozer:${revision}`;
   const goal = revision === null ? 'an earlier state' : 'its state before it was deleted';
@@ -123,8 +133,6 @@ const toDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/'
 const formatPlace = ({ pathPrefix }: Span, fileCount: number): string =>
   fileCount === 1 ? pathPrefix : toDirectory(pathPrefix);
 
-const isGuess = ({ id }: Change): boolean => id === null;
-
 function describeWrites({ deletedCount, writtenCount }: Change): string {
   if (writtenCount === 0) return `deleted ${formatFileCount(deletedCount)}`;
   return `wrote ${formatFileCount(writtenCount)}${deletedCount === 0 ? '' : `, deleted ${deletedCount}`}`;
@@ -155,7 +163,8 @@ function toJsonLines(change: Change): string {
     path: formatPlace(span, fileCount),
     ...writtenByField(span.first.by),
     id: formatChangeName(change),
-    guess: isGuess(change),
+    // Unlike in the table, a single transaction counts too, as in release 0.5.0.
+    guess: change.id === null,
     deleted: deletedCount,
   });
   const line = jsonLine(toFields(change, writtenCount === 0 ? 'del' : 'set', countFiles(change)));

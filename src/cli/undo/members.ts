@@ -6,13 +6,14 @@ import type { CommandContext } from '../subcommand.ts';
 const memberTimeoutMs = 3000;
 
 /**
- * Calls `use` with the node whose history of `glob` starts first, and with the revision of that start.
- * A node that joined or fell behind recently has less history than the others.
+ * Calls `use` with the node whose history of `glob` starts first. A node that joined or fell behind
+ * recently has less history than the others. That history is complete after the revision `start`, and
+ * has all but the changes of counters and leased files after `startWithGaps`.
  */
 export async function withLongestHistory<T>(
   context: CommandContext,
   glob: string,
-  use: (source: Client, start: number | null) => Promise<T>,
+  use: (source: Client, start: number | null, startWithGaps: number | null) => Promise<T>,
 ): Promise<T> {
   const client = await context.connect();
   const { membership } = await client.admin.members();
@@ -24,13 +25,17 @@ export async function withLongestHistory<T>(
   try {
     const [longest] = (
       await keepFulfilled(
-        [client, ...others].map(async (source) => ({
-          source,
-          start: (await readHistory(source, glob, null, false)).after,
-        })),
+        [client, ...others].map(async (source) => {
+          const history = await readHistory(source, glob, null, false, { allowsGaps: true });
+          return { source, start: history.getCompleteAfter(), startWithGaps: history.after };
+        }),
       )
-    ).sort((a, b) => a.start - b.start);
-    return await use(longest?.source ?? client, longest?.start ?? null);
+    ).sort((a, b) => a.startWithGaps - b.startWithGaps || a.start - b.start);
+    return await use(
+      longest?.source ?? client,
+      longest?.start ?? null,
+      longest?.startWithGaps ?? null,
+    );
   } finally {
     await Promise.all(others.map((other) => other.close()));
   }

@@ -1,0 +1,101 @@
+// A deletion that a busy counter has pushed out of the contiguous history, on a real node.
+import { readFileSync } from 'node:fs';
+import { afterEach, expect, it, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { reachesBackTo } from '../../../src/cli/retained-history.ts';
+import {
+  readMetric,
+  sampleValue,
+  tinyValueCache,
+  valueFiles,
+} from '../../server/daemon/support/disk-values.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { eventually } from '../../support/until.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+const nodes = new TestNodes();
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await nodes.end();
+});
+
+async function start() {
+  const daemon = await nodes.start('a', {
+    minVoters: 1,
+    eventSeconds: 3600,
+    snapshotEveryBytes: 20_000,
+    logKeptBytes: 0,
+    web: '127.0.0.1:0',
+    isWebAddressExplicit: true,
+    ...tinyValueCache,
+  });
+  async function run(line: string) {
+    const terminal = new FakeTerminal('', { DOOZER_URI: daemon.address });
+    await doozer(line.split(' '), terminal);
+    return terminal;
+  }
+  const get = async (url: string) => (await fetch(`http://${daemon.webAddress}${url}`)).json();
+  return { client: await nodes.client(daemon), daemon, get, run };
+}
+
+it('lists a deletion behind the gaps, with its values, also after a restart', async () => {
+  vi.spyOn(limits, 'historyEventBytesMax', 'get').mockReturnValue(80_000);
+  vi.spyOn(limits, 'historyBytesMax', 'get').mockReturnValue(20_000);
+  let node = await start();
+  const lease = await node.client.grant(60_000);
+  // Values of the lease fill the same value files, so that those are cleaned.
+  const writeLeased = () => node.client.set('/leased', sampleValue(9, 10_000), { lease });
+  await writeLeased();
+  for (let n = 0; n < 3; n++) await node.client.set(`/config/${n}`, sampleValue(n));
+  await node.client.deleteTree('/config');
+  const revision = await node.client.revision();
+  await Promise.all(Array.from({ length: 300 }, () => node.client.count('/hits', 1)));
+  const countSnapshots = () => readMetric(node.daemon, 'doozer_snapshots_written_total');
+  for (const goal = (await countSnapshots()) + 6; (await countSnapshots()) < goal; )
+    await writeLeased();
+  // The cleaner may be moving the value.
+  await eventually(() => {
+    const stored = valueFiles(nodes.data('a')).map((file) => readFileSync(file));
+    expect(stored.some((bytes) => bytes.includes(sampleValue(2)))).toBe(true);
+  });
+
+  for (const isRestarted of [false, true]) {
+    if (isRestarted) {
+      await node.client.close();
+      await node.daemon.stop();
+      node = await start();
+    }
+    const query = {
+      glob: '/config/*',
+      unit: 'revision',
+      after: revision - 3,
+      includesBodies: true,
+    } as const;
+    await expect(node.client.admin.history(query)).rejects.toMatchObject({ code: 'ERR_COMPACTED' });
+    const page = await node.client.admin.history({ ...query, allowsGaps: true });
+    expect(page.changes.at(-1)?.previous?.body).toEqual(sampleValue(2));
+    expect(page.completeAfter).toBeGreaterThan(revision);
+    expect(await reachesBackTo(node.client, revision - 3)).toBe(true);
+
+    const list = await node.run('undo /config');
+    expect(list.output).toContain('deleted 3 files');
+    expect(list.errors).toContain('the history omits counters and files with a lease');
+    expect(await node.run('history --json /config')).toMatchObject({
+      output: '',
+      errors: expect.stringContaining('6 earlier changes'),
+    });
+    expect((await node.run(`history --at ${revision - 3} /config/0`)).errors).toContain(
+      'compacted',
+    );
+
+    const { entries, gapsThrough } = await node.get('/$history?path=/config');
+    expect([entries.length, gapsThrough > revision]).toEqual([6, true]);
+    expect(await node.get(`/$change?revision=${entries[0].revision}`)).toEqual({
+      before: Buffer.from(sampleValue(2)).toString('base64'),
+      after: null,
+    });
+    const { changes } = await node.get(`/$changes?path=/config&min=1&max=${revision}`);
+    expect(changes).toMatchObject([{ isDeletion: true }]);
+  }
+});
