@@ -136,10 +136,14 @@ async function transfer(
     isMove && existingRevisionByPath.size === 0
       ? { moved: { source, target, hasLeases } }
       : {
-          ...(isMove && { deletedGlob: `${directoryPrefix(source)}**` }),
+          ...(isMove &&
+            (isDirectory
+              ? { deletedGlob: `${directoryPrefix(source)}**` }
+              : { deletedPaths: [source] })),
           overwrittenPaths: targetPaths.filter((path) => existingRevisionByPath.has(path)),
           addedPaths: targetPaths.filter((path) => !existingRevisionByPath.has(path)),
         };
+  const isHintNeeded = isDirectory || existingRevisionByPath.has(target);
   let [omitted, leased] = [0, 0];
 
   async function* steps(): AsyncGenerator<FileChangeStep> {
@@ -161,7 +165,7 @@ async function transfer(
       yield isMove ? { write: { ...write, lease }, remove: { path, revision } } : { write };
     }
   }
-  const { isAtomic, count } = await withUndo(context, isDirectory ? change : {}, () =>
+  const { isAtomic, count } = await withUndo(context, isHintNeeded ? change : {}, () =>
     applySteps(context, steps(), {
       name: isMove ? 'the move' : 'the copy',
       resumeAdvice: `run: doozer ${isMove ? 'mv -T' : 'cp -rT'} ${source} ${target}`,
