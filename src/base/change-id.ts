@@ -1,7 +1,6 @@
 // The id that a command, a bulk call or a web action attaches to its writes, so that an undo can find
 // exactly those. It has the form REVISION:NONCE. All of the writes follow that revision, which tells
 // a reader where to start, and whether a history is long enough to hold them all.
-import type { Prng } from './prng.ts';
 
 /** What a write records of its sender: the id of a change, or else a number for the connection. */
 export type ChangeTag = string | number;
@@ -29,10 +28,49 @@ export const changeIdHint = 'an id such as 41:0a1b2c3d';
 export const formatChangeId = (afterRevision: number, nonce: number): string =>
   `${afterRevision}:${nonce.toString(16).padStart(8, '0')}`;
 
-export const drawChangeNonce = (prng: Prng, importsLists: boolean): number =>
-  importsLists
-    ? listImportNonceMin + prng.below(changeNonceLimit - listImportNonceMin)
-    : prng.below(listImportNonceMin);
+/**
+ * What a change is for, which the first digit of its nonce records. No release up to 0.5.0 uses these
+ * digits. `undoes` is the sender of the one change that it reverts.
+ */
+export type ChangePurpose = 'command' | 'listImport' | 'revert' | { readonly undoes: ChangeTag };
+
+const purposeDigits = { command: 'c', undo: 'd', revert: 'e' } as const;
+
+/** @param random  a whole number below `changeNonceLimit`. */
+export function createChangeNonce(purpose: ChangePurpose, random: number): number {
+  if (purpose === 'listImport')
+    return listImportNonceMin + (random % (changeNonceLimit - listImportNonceMin));
+  const digits =
+    typeof purpose === 'string'
+      ? purposeDigits[purpose] + toHex(random, 7)
+      : purposeDigits.undo + hashChangeTag(purpose.undoes) + toHex(random, 2);
+  return Number.parseInt(digits, 16);
+}
+
+const toHex = (value: number, length: number): string =>
+  (value % 16 ** length).toString(16).padStart(length, '0');
+
+/** Returns the five digits by which an undo's id names its target. */
+export function hashChangeTag(tag: ChangeTag): string {
+  let hash = 0x811c9dc5;
+  for (const character of String(tag)) hash = Math.imul(hash ^ character.charCodeAt(0), 0x01000193);
+  return toHex((hash ^ (hash >>> 20)) >>> 0, 5);
+}
+
+const getPurposeDigit = (tag: ChangeTag | undefined): string | undefined =>
+  typeof tag === 'string' ? tag.at(-8) : undefined;
+
+/** Returns the `hashChangeTag` of the change that `tag` undoes, or `null` if it undoes no single one. */
+export const getUndoneHash = (tag: ChangeTag | undefined): string | null =>
+  getPurposeDigit(tag) === purposeDigits.undo ? String(tag).slice(-7, -2) : null;
+
+/** Returns true for a change that returns files to earlier versions. */
+export const isUndo = (tag: ChangeTag | undefined): boolean =>
+  getUndoneHash(tag) !== null || getPurposeDigit(tag) === purposeDigits.revert;
+
+/** Returns true for a run of `doozer` from release 0.6.0 on, and for any undo. */
+export const isCommand = (tag: ChangeTag): boolean =>
+  getPurposeDigit(tag) === purposeDigits.command || isUndo(tag) || isListImport(tag);
 
 export function isListImport(tag: ChangeTag): boolean {
   if (typeof tag !== 'string') return false;

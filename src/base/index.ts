@@ -25,14 +25,19 @@ export {
   utf8,
 } from './bytes.ts';
 export {
+  type ChangePurpose,
   type ChangeTag,
   changeIdHint,
   changeNonceLimit,
-  drawChangeNonce,
+  createChangeNonce,
   formatChangeId,
   getRevisionBeforeChange,
+  getUndoneHash,
+  hashChangeTag,
   isChangeId,
+  isCommand,
   isListImport,
+  isUndo,
   listImportNonceMin,
   type WriteSource,
 } from './change-id.ts';

@@ -8,6 +8,7 @@ import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/fl
 import { getNumberFlag } from './arguments/numbers.ts';
 import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
 import { suggestName } from './arguments/suggest-name.ts';
+import { beginChange } from './begin-change.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { errorJson, errorText, exitStatusFor, formatErrorLine } from './output/errors.ts';
@@ -188,7 +189,7 @@ async function open(
       throw withDefaultAddressHint(error, flags, terminal);
     },
   );
-  client.admin.beginChange();
+  beginChange(client, 'command');
   return client;
 }
 

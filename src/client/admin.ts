@@ -146,21 +146,28 @@ export class Admin {
    */
   async history(query: HistoryQuery, options: CallOptions = {}): Promise<HistoryPage> {
     const request = { ...query, kind: 'history' } as const;
-    const { after, changes, completeAfter, through } = await this.#send(
+    const { after, changes, completeAfter, reader, through } = await this.#send(
       'Cannot read the history',
       request,
       options,
     );
-    return { after, through, changes, ...(completeAfter !== undefined && { completeAfter }) };
+    return {
+      after,
+      through,
+      changes,
+      ...(completeAfter !== undefined && { completeAfter }),
+      ...(reader && { reader }),
+    };
   }
 
   /**
    * Makes this client's later writes one change, which `doozer undo` reverts together, until the next
-   * call. Use another client for writes that do not belong to it. `doozer import` sets `importsLists`,
-   * which lets a later import replace the numbered files that the change creates.
+   * call. Use another client for writes that do not belong to it. Leave `nonce` to the `doozer` command,
+   * which records a change's purpose in that part of the id.
    */
-  beginChange(options?: { readonly importsLists?: boolean }): void {
-    this.#requests.beginChange(options?.importsLists === true);
+  beginChange(options?: { readonly nonce?: number }): void {
+    const nonce = options?.nonce;
+    this.#requests.beginChange(typeof nonce === 'number' ? nonce >>> 0 : undefined);
   }
 
   /**

@@ -134,10 +134,11 @@ export const transact = (
 async function applyGuarded(
   operation: { operation: string; path: string } & Record<string, unknown>,
   revision: number,
+  change: Change | undefined,
 ): Promise<number> {
   const { path } = operation;
   const compares = [{ compare: 'changed', path, revision }];
-  const result = await transact({ compares, ifTrue: [operation] });
+  const result = await transact({ compares, ifTrue: [operation] }, change);
   if (result.succeeded) return result.revision;
   throw new RequestError('conflict', `${path} was changed in the meantime`);
 }
@@ -147,14 +148,18 @@ export function writeFile(
   path: string,
   body: Uint8Array | string,
   { revision, lease = 0 }: { revision: number; lease?: number },
+  change?: Change,
 ): Promise<number> {
   const bytes = typeof body === 'string' ? new TextEncoder().encode(body) : body;
   const bodyBase64 = btoa(toBinaryString(bytes));
-  return applyGuarded({ operation: 'set', path, bodyBase64, lease }, revision);
+  return applyGuarded({ operation: 'set', path, bodyBase64, lease }, revision, change);
 }
 
-export const deleteFile = (path: string, { revision }: { revision: number }): Promise<number> =>
-  applyGuarded({ operation: 'del', path }, revision);
+export const deleteFile = (
+  path: string,
+  { revision }: { revision: number },
+  change?: Change,
+): Promise<number> => applyGuarded({ operation: 'del', path }, revision, change);
 
 /** Describes a failed write, and whether it may have been applied. */
 export function describeFailure(error: unknown): string {

@@ -318,13 +318,13 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await site.client.lock('/gone/lock', { lengthMs: 600_000 });
     await site.client.deleteTree('/gone');
     await pressAt('/gone', 'Undo deletion');
-    await waitFor('dialog:has-text("change to 60 files"):has-text("1 file with a lease")');
+    await waitFor('dialog:has-text("change to 60 files"):has-text("it has or had a lease")');
     await set('/gone/5', 'newer');
     await set('/gone/7/below', 'newer');
     await page.click('dialog .confirm');
-    await waitForNotice('Undid 57 of 60 files');
+    await waitForNotice('Undid 57 of 61 files');
     expect(await page.textContent('.notice')).toMatch(
-      /Skipped 2 .* Skipped 1 .*doozer undo \/gone/,
+      /\/gone\/lock.*\/gone\/5, \/gone\/7: .*\/gone\/30: .*doozer undo \/gone .* --force/,
     );
     expect(await readAll('/gone')).toEqual({ ...before, 5: 'newer', '7/below': 'newer' });
   });
@@ -358,8 +358,29 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await set('/moved/from', 'in the way');
     await pressAt('/moved', 'Undo change');
     await page.click('dialog .confirm');
-    await waitForNotice('Kept 1 that the change created');
+    await waitForNotice('Skipped /moved/to/a: the only copy');
     expect(await readAll('/moved')).toEqual({ from: 'in the way', 'to/a': 'only copy' });
+  });
+
+  test('warns before it discards a moved value, and names the skipped file with its values', async () => {
+    const mover = await site.node.connect();
+    for (const name of 'ab') await mover.set(`/shifted/from/${name}`, `real ${name}`);
+    mover.admin.beginChange();
+    for (const name of 'ab') {
+      await mover.set(`/shifted/to/${name}`, `real ${name}`);
+      await mover.delete(`/shifted/from/${name}`);
+    }
+    await set('/shifted/from/a', 'default');
+    await pressAt('/shifted', 'Undo change');
+    await waitFor('dialog .message:has-text("discards /shifted/to/a, which may be the last copy")');
+    expect(await page.textContent('dialog .skipped')).toMatch(
+      /skip \/shifted\/from\/a: it was changed again later.*now default was real a/,
+    );
+    await page.click('dialog .skipped summary');
+    await waitFor('dialog .skipped .diff');
+    await page.click('dialog .confirm');
+    await waitForNotice('Undid 3 of 4 files. Skipped /shifted/from/a');
+    expect(await page.textContent('.notice')).toContain('--force');
   });
 
   test('does not report success if the history lacks the start of the change', async () => {

@@ -38,6 +38,8 @@ export const processLimits = {
   timeCharactersMax: 200,
   /** Changed files in one `doozer undo`. With more, the command fails and changes nothing. */
   undoFilesMax: 2_000_000,
+  /** The later writes to a file that an undo follows. With more, the file counts as changed again. */
+  undoLaterWritesMax: 1000,
   /** The bodies that `doozer undo` keeps in memory. With more, they move to a temporary file. */
   undoMemoryBytes: 16 * mib,
   /**

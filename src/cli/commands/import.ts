@@ -2,6 +2,7 @@ import { limits, truncateForMessage } from '../../base/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
+import { beginChange } from '../begin-change.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
@@ -123,7 +124,7 @@ another client writes an affected file meanwhile.`,
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
     const client = await context.connect();
-    client.admin.beginChange({ importsLists: contents.lengthByListPath.size > 0 });
+    beginChange(client, contents.lengthByListPath.size > 0 ? 'listImport' : 'command');
     const { changes, mergedLists, replacedLists } = await planImport(client, path, contents, {
       isDryRun,
       prunes,

@@ -18,6 +18,16 @@ export const undo: Subcommand = {
       description: 'undo only this change, such as 41:0a1b2c3d or 42-57',
     },
     {
+      name: 'last',
+      valuePlaceholder: null,
+      description: 'undo your latest command that is not undone yet',
+    },
+    {
+      name: 'force',
+      valuePlaceholder: null,
+      description: 'also restore the files that were changed again later',
+    },
+    {
       name: 'deleted',
       valuePlaceholder: null,
       description: 'only restore deleted files, and leave all existing ones alone',
@@ -58,7 +68,9 @@ were created. The old state comes from the history, or else from the backup. For
 etcd:REVISION or doozer:REVISION, because the two are counted separately.
 
 Without --to, lists the recent changes. Each command is one change. For clients that do not name their changes, such as
-etcd's, the list guesses from their pauses. --change undoes one change, and skips the files that were changed again later.
+etcd's, the list guesses from their pauses. --change undoes one change, and skips the files that were changed again later,
+unless those changes have been undone. --last chooses the latest command with your name and address; repeat it to step
+further back.
 
 The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
 "doozer run", and files with a lease, such as locks. It prints the commands that finish an interrupted undo and that reverse
@@ -70,6 +82,7 @@ With --json, each line of the plan is {"path", "action"}, where the action is re
 "event", "files", "path", "by", "id", "guess", "deleted"}. A change that both writes and deletes is preceded by a line, with
 "part": true, for its deletions.`,
   examples: [
+    'doozer undo --last',
     'doozer undo /config',
     'doozer undo /config --change 41:0a1b2c3d',
     "doozer undo /config --to '10 minutes ago'",

@@ -9,7 +9,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { FileCollector } from './collector.ts';
 import { collectChanges } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
-import type { UndoPlan } from './plan.ts';
+import type { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 
 /** @throws ClusterError if the two together do not have all writes since the change began. */
@@ -17,7 +17,7 @@ export async function planChangeFromBackup(
   context: CommandContext,
   { lineage, url }: { readonly url: string; readonly lineage: Lineage },
   { id, selection }: { readonly id: string; readonly selection: Selection },
-  plan: UndoPlan,
+  plan: CommandPlan,
 ): Promise<void> {
   const { replayBackupWrites } = await import('../backup/stored-state.ts');
   const store = await openBackupStoreAt(url, context);
@@ -32,7 +32,7 @@ export async function planChangeFromBackup(
       (record, readPrevious) => collector.add(record, readPrevious),
     );
     const { enclosingGlob } = selection;
-    await withLongestHistory(context, enclosingGlob, async (source, start) => {
+    await withLongestHistory(context, enclosingGlob, async (source, _, start) => {
       if (start !== null && start > end) {
         throw new ClusterError(
           'ERR_COMPACTED',
@@ -40,9 +40,9 @@ export async function planChangeFromBackup(
         );
       }
       const rest = { kind: 'revision', revision: end } as const;
-      const { changes } = await readHistory(source, enclosingGlob, rest, true);
-      await collectChanges(changes, selection, collector);
+      const history = await readHistory(source, enclosingGlob, rest, true, { allowsGaps: true });
+      await collectChanges(history, selection, collector, plan);
     });
-    await collector.finish(context);
+    await collector.finish(context, selection, query.revision);
   });
 }

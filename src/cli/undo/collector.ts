@@ -1,24 +1,29 @@
 // Collects the files to undo from a series of writes. The first write to undo holds a file's old version.
-import { type ChangedFile, ChangedFiles, type WriteRecord } from '../../core/undo/index.ts';
+import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/index.ts';
+import { walkResuming } from '../files/listing.ts';
 import type { ProgressReporter } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { checkFileCount, type PastFile, type UndoPlan } from './plan.ts';
+import { type CommandPlan, checkFileCount, fingerprintBody, type PastFile } from './plan.ts';
+import type { Selection } from './selection.ts';
 
 const concurrentReadsMax = 32;
 
+type CollectedFile = {
+  readonly file: ChangedFile;
+  readonly past: PastFile | null;
+  /** True if the file did not exist before, and was created without a lease. */
+  readonly isNew: boolean;
+};
+
 export class FileCollector {
-  readonly #plan: UndoPlan;
+  readonly #plan: CommandPlan;
   /** Selects the writes of one change. `null` selects all. */
   readonly #matches: ((record: WriteRecord) => boolean) | null;
   readonly #show: ProgressReporter;
-  readonly #files = new ChangedFiles();
-  /** The old version of each file, in the order of `#files`. */
-  readonly #versions: (PastFile | null)[] = [];
-  /** The files that did not exist before, and were created without a lease. */
-  readonly #createdFiles = new Set<ChangedFile>();
+  readonly #fileByPath = new Map<string, CollectedFile>();
 
   constructor(
-    plan: UndoPlan,
+    plan: CommandPlan,
     matches: ((record: WriteRecord) => boolean) | null,
     show: ProgressReporter,
   ) {
@@ -29,43 +34,58 @@ export class FileCollector {
 
   /** Takes the writes to the selected files, oldest first and up to the present. */
   async add(record: WriteRecord, readPrevious: () => Promise<Uint8Array>): Promise<void> {
-    const file = this.#files.add(record, this.#matches?.(record) ?? true);
-    if (file === null) return;
-    const { size } = this.#files.byPath;
+    const { isLeased, path, previous } = record;
+    const known = this.#fileByPath.get(path)?.file;
+    if (known !== undefined) {
+      if (this.#matches === null || !known.needsValues) return known.skip(record);
+      const replaced = previous && fingerprintBody(await readPrevious());
+      return known.follow(record, this.#matches(record), replaced);
+    }
+    if (this.#matches?.(record) === false) return;
+    const past = previous && (await this.#plan.storeVersion(previous, await readPrevious()));
+    if (this.#matches !== null) this.#plan.undoneSenders.add(toSenderKey(record));
+    const isNew = past === null && !isLeased;
+    const { size } = this.#fileByPath.set(path, { file: new ChangedFile(record), past, isNew });
     checkFileCount(size);
     this.#show(() => `${size} changed files found`);
-    const { past } = file;
-    this.#versions.push(
-      past && {
-        created: past.created,
-        isLeased: past.isLeased,
-        body: await this.#plan.bodies.add(await readPrevious()),
-      },
-    );
-    if (past === null && !record.isLeased) this.#createdFiles.add(file);
   }
 
-  /** Compares the collected files with the cluster, and adds them to the plan. */
-  async finish({ connect }: CommandContext): Promise<void> {
-    const client = await connect();
-    const files = [...this.#files.byPath.values()];
+  /** Compares the collected files with the cluster, and adds them to the plan. They follow the revision `after`. */
+  async finish({ connect }: CommandContext, selection: Selection, after: number): Promise<void> {
+    const [client, plan] = [await connect(), this.#plan];
+    const hasGaps = plan.gapsEndRevision > 0;
+    const files = [...this.#fileByPath.values()];
     for (let at = 0; at < files.length; at += concurrentReadsMax) {
       const batch = files.slice(at, at + concurrentReadsMax);
       const found = await Promise.all(
-        batch.map(async ({ latestRevision, path }) =>
-          latestRevision === 0 ? null : client.get(path),
+        batch.map(async ({ file }) =>
+          file.latestRevision === 0 && !hasGaps ? null : client.get(file.path),
         ),
       );
-      for (const [i, file] of batch.entries()) {
-        const { isChangedLater, latestRevision, path } = file;
-        const [current = null, version = null] = [found[i], this.#versions[at + i]];
-        const isOneChange = this.#matches !== null;
-        const isJustChanged = isOneChange && (current?.revision ?? 0) !== latestRevision;
-        if (!isOneChange && current === null && this.#createdFiles.has(file))
-          this.#plan.addCreatedAndDeleted(path);
-        await this.#plan.add(path, version, current, isChangedLater || isJustChanged);
+      for (const [i, { file, isNew, past }] of batch.entries()) {
+        const current = await plan.storeCurrent(found[i] ?? null);
+        const planned = { path: file.path, past, current };
+        if (this.#matches !== null) plan.add(planned, file.isChangedLater(current));
+        else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
+          if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');
+        } else {
+          if (current === null && isNew) plan.addCreatedAndDeleted(file.path);
+          plan.add(planned, false);
+        }
       }
       this.#show(() => `${at} of ${files.length} files compared`);
+    }
+    if (!hasGaps || this.#matches !== null || plan.options.isOnlyDeleted) return;
+    // All writes to these counters are in the gaps.
+    const seen = new Set<string>();
+    for (const { glob, matches } of selection.selectors) {
+      for await (const file of walkResuming((path) => client.walk(glob.text, { after: path }))) {
+        const { lease, path, revision } = file;
+        const isOmitted = revision > after && revision <= plan.gapsEndRevision && !lease;
+        if (!isOmitted || !matches(path) || this.#fileByPath.has(path) || seen.has(path)) continue;
+        seen.add(path);
+        plan.skip({ path, past: null, current: await plan.storeCurrent(file) }, 'historyGap');
+      }
     }
   }
 }

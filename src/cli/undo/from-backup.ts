@@ -8,7 +8,7 @@ import type { PastPoint } from '../backup/restore-point.ts';
 import { walkResuming } from '../files/listing.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { UndoPlan } from './plan.ts';
+import type { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 
 /** Returns the state of the cluster `lineage` at `target`. The caller must close its values. */
@@ -34,7 +34,7 @@ export async function planFromBackup(
   context: CommandContext,
   restored: RestoredState,
   { selectors }: Selection,
-  plan: UndoPlan,
+  plan: CommandPlan,
 ): Promise<void> {
   const { walkRestoredFiles } = await import('../../server/backup/index.ts');
   const client = await context.connect();
@@ -54,12 +54,13 @@ export async function planFromBackup(
           selectors.find(({ matches }) => matches(path)) !== selector
         )
           continue;
-        const past = stored && {
-          created: stored.created,
-          isLeased: stored.lease !== 0,
-          body: await plan.bodies.add(stored.body),
-        };
-        await plan.add(path, past, current);
+        const past =
+          stored &&
+          (await plan.storeVersion(
+            { created: stored.created, isLeased: stored.lease !== 0 },
+            stored.body,
+          ));
+        plan.add({ path, past, current: await plan.storeCurrent(current) }, false);
       }
     }
     for (const { etcdTwins } of plan.unchangedArguments) {

@@ -2,13 +2,12 @@
 import { must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { ChangeMatcher, type WriteRecord } from '../../core/undo/index.ts';
-import type { PastChange } from '../../protocol/native/index.ts';
 import type { PastPoint } from '../backup/restore-point.ts';
 import { withProgress } from '../output/progress.ts';
-import { readHistory } from '../retained-history.ts';
+import { type RetainedHistory, readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { FileCollector } from './collector.ts';
-import type { UndoPlan } from './plan.ts';
+import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 import type { Selection } from './selection.ts';
 
@@ -21,23 +20,27 @@ export function planFromHistory(
   context: CommandContext,
   source: Client,
   request: UndoRequest,
-  plan: UndoPlan,
+  plan: CommandPlan,
+  allowsGaps: boolean,
 ): Promise<number> {
   const { selection, target } = request;
   return withProgress(context.terminal, async (show) => {
     const collector = new FileCollector(plan, await createMatcher(source, request), show);
-    const { after, changes } = await readHistory(source, selection.enclosingGlob, target, true);
-    await collectChanges(changes, selection, collector);
-    await collector.finish(context);
-    return after;
+    const history = await readHistory(source, selection.enclosingGlob, target, true, {
+      allowsGaps,
+    });
+    await collectChanges(history, selection, collector, plan);
+    await collector.finish(context, selection, history.after);
+    return history.after;
   });
 }
 
-/** `changes` must include their bodies. */
+/** The changes must include their bodies. */
 export async function collectChanges(
-  changes: AsyncIterable<PastChange>,
+  { after, changes, getCompleteAfter }: RetainedHistory,
   { matches }: Selection,
   collector: FileCollector,
+  plan: CommandPlan,
 ): Promise<void> {
   for await (const change of changes) {
     if (matches(change.path))
@@ -45,6 +48,7 @@ export async function collectChanges(
         must(change.previous?.body ?? undefined, 'bodies must have been requested'),
       );
   }
+  plan.gapsEndRevision = getCompleteAfter() > after ? getCompleteAfter() : 0;
 }
 
 async function createMatcher(
@@ -55,7 +59,9 @@ async function createMatcher(
   const preview = async (start: PastPoint | null): Promise<ChangeMatcher> => {
     const matcher = new ChangeMatcher(change);
     if (matcher.lastPreviewRevision === 0) return matcher;
-    const { changes } = await readHistory(source, selection.enclosingGlob, start, false);
+    const { changes } = await readHistory(source, selection.enclosingGlob, start, false, {
+      allowsGaps: true,
+    });
     for await (const record of changes) {
       if (record.revision > matcher.lastPreviewRevision) break;
       matcher.preview(record, selection.isListed(record.path));

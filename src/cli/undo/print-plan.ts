@@ -1,8 +1,9 @@
+import { describeAction, type SkipReason, skipReasons } from '../../core/undo/index.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { formatBody, toText } from '../formats/format.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { describeAction, type PlannedChange, type UndoPlan } from './plan.ts';
+import type { CommandPlan, PlannedChange } from './plan.ts';
 
 /** Except in a dry run, the plan shows this many files for each action, and this much of each diff. */
 const preview = { fileCount: 10, lineCount: 12, lineLength: 160 };
@@ -11,39 +12,27 @@ const changedLinesMax = 1000;
 
 const actions = ['restore', 'revert', 'delete'] as const;
 
-const skipReasons = {
-  leased: 'has or had a lease',
-  changedLater: 'was changed again later',
-  createdLater: 'was deleted, but did not exist yet at that time',
-  supervisor: 'belongs to "doozer run"',
-  conflict: 'was changed during the undo, or another file is in its way',
-  lastCopy: 'has the value of a file that could not be restored',
-} as const;
-
 const shortenedSkips = [
   ['leased', 'with a lease'],
   ['supervisor', 'of "doozer run"'],
   ['createdLater', 'that did not exist yet'],
+  ['historyGap', 'counters'],
 ] as const;
 
-export const formatSkipped = (
-  path: string,
-  reason: keyof typeof skipReasons,
-  isJson: boolean,
-): string =>
+export const formatSkipped = (path: string, reason: SkipReason, isJson: boolean): string =>
   isJson ? jsonLine({ path, action: 'skip', reason }) : `skip ${path}: it ${skipReasons[reason]}\n`;
 
-export function summarisePlan({ changes, skippedCount }: UndoPlan): string {
+export function summarisePlan({ changes, skipped }: CommandPlan): string {
   const counts = actions.map(
     (action) =>
       `${changes.filter((change) => describeAction(change) === action).length} to ${action}`,
   );
-  return `${counts.join(', ')}, ${skippedCount} skipped`;
+  return `${counts.join(', ')}, ${skipped.length} skipped`;
 }
 
 export async function printPlan(
   { isJson, terminal }: CommandContext,
-  plan: UndoPlan,
+  plan: CommandPlan,
   isDryRun: boolean,
 ): Promise<void> {
   const shownMax = isDryRun || isJson ? Number.POSITIVE_INFINITY : preview.fileCount;
@@ -57,18 +46,20 @@ export async function printPlan(
       yield formatRest(changes.length, `to ${action}`);
     }
     for (const [reason, what] of shortenedSkips) {
-      const paths = plan.skippedPaths[reason];
-      for (const path of paths.slice(0, shownMax)) yield formatSkipped(path, reason, isJson);
-      yield formatRest(paths.length, what);
+      const files = plan.listSkipped(reason);
+      for (const { path } of files.slice(0, shownMax)) yield formatSkipped(path, reason, isJson);
+      yield formatRest(files.length, what);
     }
-    for (const path of plan.skippedPaths.changedLater)
-      yield formatSkipped(path, 'changedLater', isJson);
+    for (const [i, file] of plan.listSkipped('changedLater').entries()) {
+      yield formatSkipped(file.path, 'changedLater', isJson);
+      if (!isJson && i < shownMax) yield await formatKeptValues(plan, file, isDryRun);
+    }
   }
   await writeBuffered(terminal, formatAll());
 }
 
 async function formatChange(
-  { bodies }: UndoPlan,
+  { bodies }: CommandPlan,
   change: PlannedChange,
   { isDryRun, isJson }: { readonly isDryRun: boolean; readonly isJson: boolean },
 ): Promise<string> {
@@ -86,6 +77,17 @@ async function formatChange(
     });
   const lines = await diffBodies(before, after);
   return `${[`${action} ${path}`, ...(isDryRun ? lines : shorten(lines))].join('\n  ')}\n`;
+}
+
+async function formatKeptValues(
+  { bodies }: CommandPlan,
+  { current, past }: PlannedChange,
+  isDryRun: boolean,
+): Promise<string> {
+  const format = async (version: PlannedChange['past']): Promise<string> =>
+    version === null ? 'no file' : formatBody(await bodies.read(version.body));
+  const lines = [`now: ${await format(current)}`, `was: ${await format(past)}`];
+  return (isDryRun ? lines : shorten(lines)).map((line) => `  ${line}\n`).join('');
 }
 
 async function diffBodies(before: Uint8Array | null, after: Uint8Array | null): Promise<string[]> {

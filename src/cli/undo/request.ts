@@ -8,6 +8,7 @@ import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { findLastCommand } from './last-command.ts';
 import { isEtcdSelector, type Selection } from './selection.ts';
 
 export type UndoRequest = {
@@ -19,15 +20,27 @@ export type UndoRequest = {
   readonly bareRevision: string | null;
 };
 
-/** Parses --to or --change. Returns `null` if neither is given. */
-export function parseUndoRequest(
+/** Parses --to, --change or --last. Returns `null` if none is given. */
+export async function parseUndoRequest(
   context: CommandContext,
   selection: Selection,
-): UndoRequest | null {
+): Promise<UndoRequest | null> {
   const { flags } = context;
-  const [to, change] = [lastGiven(flags, 'to'), parseChange(context)];
-  if (to !== null && change !== null)
+  const [to, named, isLast] = [
+    lastGiven(flags, 'to'),
+    parseChange(context),
+    isFlagOn(flags, 'last'),
+  ];
+  if (to !== null && named !== null)
     throw new CliError('doozer: give either --to or --change', status.usage);
+  if (isLast && (to ?? named) !== null)
+    throw new CliError(
+      `doozer: give either --last or --${to === null ? 'change' : 'to'}`,
+      status.usage,
+    );
+  const change: ChangeReference | null = isLast
+    ? { kind: 'id', id: await findLastCommand(context, selection) }
+    : named;
   if (to !== null) {
     rejectChangeId(to);
     const bareRevision = isBareRevision(to) ? to.trim() : null;
@@ -37,10 +50,10 @@ export function parseUndoRequest(
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
     return { selection, target, change, bareRevision: null };
   }
-  const unused = ['yes', 'deleted'].find((name) => isFlagOn(flags, name));
+  const unused = ['yes', 'deleted', 'force'].find((name) => isFlagOn(flags, name));
   if (unused === undefined) return null;
   throw new CliError(
-    `doozer: --${unused} needs --to or --change, as in --to 1h; omit it to list the recent changes`,
+    `doozer: --${unused} needs --to or --change, as in --to 1h, or --last; omit it to list the recent changes`,
     status.usage,
   );
 }

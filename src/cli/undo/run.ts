@@ -1,26 +1,24 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
+import { describeGaps } from '../../core/undo/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
+import { beginChange } from '../begin-change.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
-import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
+import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
-import { checkEmptyPlan, checkNoneBlockedByLease } from './empty-plan.ts';
+import { UndoCommands } from './commands.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
 import { verifyKubernetesObjects } from './kubernetes/verify.ts';
 import { listChanges } from './list.ts';
 import { withLongestHistory } from './members.ts';
-import { UndoPlan } from './plan.ts';
+import { CommandPlan } from './plan.ts';
 import { formatSkipped, printPlan, summarisePlan } from './print-plan.ts';
-import {
-  formatChange,
-  parseChange,
-  parseUndoRequest,
-  rejectChangeId,
-  type UndoRequest,
-} from './request.ts';
-import { parseSelection, type Selection } from './selection.ts';
+import { checkEmptyPlan, checkNoneBlockedByLease, reportOutcome } from './remainder.ts';
+import { parseChange, parseUndoRequest, rejectChangeId, type UndoRequest } from './request.ts';
+import { parseSelection } from './selection.ts';
 import { fillPlan, type PlanOrigin } from './sources.ts';
 import { checkArguments } from './unmatched-arguments.ts';
 import { warnAboutPlan } from './warnings.ts';
@@ -28,8 +26,8 @@ import { warnAboutPlan } from './warnings.ts';
 export async function runUndo(context: CommandContext, paths: readonly string[]): Promise<number> {
   const { flags, printNotice, terminal } = context;
   for (const path of paths) rejectChangeId(path);
-  const selection = parseSelection(context, isIdAlone(context, paths) ? ['/'] : paths);
-  const request = parseUndoRequest(context, selection);
+  const selection = parseSelection(context, needsNoPath(context, paths) ? ['/'] : paths);
+  const request = await parseUndoRequest(context, selection);
   if (request === null) {
     await withLongestHistory(context, selection.enclosingGlob, (source) =>
       listChanges(context, source, selection),
@@ -37,12 +35,18 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     return status.done;
   }
   const isDryRun = isFlagOn(flags, 'dry-run');
-  const plan = new UndoPlan(await BodyStore.open(terminal), selection, isFlagOn(flags, 'deleted'));
+  const plan = new CommandPlan(await BodyStore.open(terminal), selection, {
+    isOneChange: request.change !== null,
+    isOnlyDeleted: isFlagOn(flags, 'deleted'),
+    isForced: context.isForced,
+  });
   try {
     const { revision, source } = await fillPlan(context, request, plan);
     await checkArguments(context, request, plan);
     await printPlan(context, plan, isDryRun);
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
+    if (plan.gapsEndRevision > 0)
+      printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
     await checkKubernetesPlan(context, plan, revision);
@@ -50,41 +54,51 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
     }
+    const commands = new UndoCommands(context, request, revision);
     if (plan.changes.length === 0) {
-      checkEmptyPlan(request, plan);
+      checkEmptyPlan(commands, plan);
       if (plan.notDeletedCount > 0 && plan.unchangedCount === 0)
         printNotice(
           `doozer: warning: --deleted ignores ${formatFileCount(plan.notDeletedCount)} that changed in other ways; omit it to undo that`,
         );
-      printNotice('doozer: nothing to undo');
+      if (await confirmRewrites(context, plan)) {
+        await beginUndo(context, plan);
+        await applyRewrites(context, commands, plan);
+      }
+      reportOutcome(context, commands, plan, []);
       return status.done;
     }
     await confirm(context, plan);
-    const result = await applyPlan(context, request, revision, plan);
+    await beginUndo(context, plan);
+    const conflicts = await applyPlan(context, commands, plan);
+    await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
+    reportOutcome(context, commands, plan, conflicts);
+    await verifyKubernetesObjects(context, plan, revision);
     checkNoneBlockedByLease(plan);
-    return result;
+    return conflicts.length === 0 ? status.done : status.mismatch;
   } finally {
     await plan.bodies.close();
   }
 }
 
-/** An id needs no path, because it selects its files by itself. */
-const isIdAlone = (context: CommandContext, paths: readonly string[]): boolean =>
+/** An id and --last select their files by themselves. */
+const needsNoPath = (context: CommandContext, paths: readonly string[]): boolean =>
   paths.length === 0 &&
   ['etcd-prefix', 'kubernetes-namespace'].every((name) => !allGiven(context.flags, name).length) &&
-  parseChange(context)?.kind === 'id';
+  (isFlagOn(context.flags, 'last') || parseChange(context)?.kind === 'id');
 
 /** --to does not restore a file that was created after the target, which the user may not expect. */
 function adviseOnLaterFiles(
   context: CommandContext,
   { change, selection }: UndoRequest,
   source: PlanOrigin['source'],
-  { changes, createdAndDeletedCount, skippedPaths }: UndoPlan,
+  plan: CommandPlan,
 ): void {
   if (change !== null) return;
   const list = formatDoozerCommand(context, 'undo', ...selection.words);
   const count =
-    skippedPaths.createdLater.length + (changes.length === 0 ? createdAndDeletedCount : 0);
+    plan.listSkipped('createdLater').length +
+    (plan.changes.length === 0 ? plan.createdAndDeletedCount : 0);
   if (count > 0)
     context.printNotice(
       `doozer: warning: this does not restore ${formatFileCount(count)} that did not exist yet; give a later state, or choose the deletion from: ${list}`,
@@ -95,57 +109,76 @@ function adviseOnLaterFiles(
     );
 }
 
-async function confirm({ flags, terminal }: CommandContext, { changes }: UndoPlan): Promise<void> {
+async function confirm(
+  { flags, terminal }: CommandContext,
+  { changes }: CommandPlan,
+): Promise<void> {
   if (isFlagOn(flags, 'yes')) return;
   if (terminal.prompt === undefined)
     throw new CliError(
       'Error: there is no terminal to confirm the undo; nothing was changed; add --yes',
     );
-  const answer = await terminal.prompt(`Change ${formatFileCount(changes.length)}? [y/N] `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was changed');
+  if (!isYes(await terminal.prompt(`Change ${formatFileCount(changes.length)}? [y/N] `)))
+    throw new CliError('doozer: nothing was changed');
 }
 
-/** Without an id, a reversal for all of `/` would also discard every later write in the cluster. */
-function narrowSelection({ matches, words }: Selection, { changes }: UndoPlan): readonly string[] {
-  const scopes = findScopes(changes.map(({ path }) => path));
-  const selectsSubtrees = !words.some((word) => /[*?]|^--kubernetes-namespace$/.test(word));
-  return selectsSubtrees && scopes.every(matches) ? scopes : words;
+const isYes = (answer: string): boolean => /^y(es)?$/i.test(answer.trim());
+
+/** These writes change no value, so a script without --yes succeeds without them. */
+async function confirmRewrites(
+  { flags, terminal }: CommandContext,
+  { rewrites }: CommandPlan,
+): Promise<boolean> {
+  if (rewrites.length === 0) return false;
+  const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone? [y/N] `;
+  return isFlagOn(flags, 'yes') || isYes((await terminal.prompt?.(question)) ?? '');
 }
 
+async function beginUndo(
+  { connect }: CommandContext,
+  { undoneSenders }: CommandPlan,
+): Promise<void> {
+  const [undoes, other] = undoneSenders;
+  beginChange(await connect(), undoes === undefined || other !== undefined ? 'revert' : { undoes });
+}
+
+/** Returns the paths that could not be written. */
 async function applyPlan(
   context: CommandContext,
-  { change, selection }: UndoRequest,
-  revision: number,
-  plan: UndoPlan,
-): Promise<number> {
-  const { flags, isJson, printNotice, terminal } = context;
-  const backupWords = flags.given.flatMap(([name, value]) =>
-    name.startsWith('backup') ? [`--${name}`, value] : [],
-  );
-  const formatUndo = (...words: string[]): string =>
-    formatDoozerCommand(context, 'undo', ...words, ...backupWords);
+  commands: UndoCommands,
+  plan: CommandPlan,
+): Promise<string[]> {
+  const { isJson, printNotice, terminal } = context;
   const client = await context.connect();
   const latest = await client.revision();
-  const ownId = client.admin.getChangeId();
-  const reversal = ownId === null ? ['--to', `doozer:${latest}`] : ['--change', ownId];
+  const paths = [...plan.changes, ...plan.rewrites].map(({ path }) => path);
   printNotice(
-    `doozer: to undo this, run: ${formatUndo(...narrowSelection(selection, plan), ...reversal)}`,
+    `doozer: to undo this, run: ${commands.formatReversal(paths, client.admin.getChangeId(), latest)}`,
   );
-  // "10 minutes ago" would mean another state in a second run.
-  const target =
-    change === null ? ['--to', `doozer:${revision}`] : ['--change', formatChange(change)];
-  let conflictCount = 0;
-  const { count } = await applySteps(context, plan.listSteps(), {
+  const conflicts: string[] = [];
+  await applySteps(context, plan.readSteps(), {
     name: 'the undo',
-    resumeAdvice: `run: ${formatUndo(...selection.words, ...target, ...(isFlagOn(flags, 'deleted') ? ['--deleted'] : []))}`,
+    resumeAdvice: `run: ${commands.formatRepeated()}`,
     stepCount: plan.changes.length,
     onConflict: (path, isDependent) => {
-      conflictCount++;
+      conflicts.push(path);
       return terminal.write(formatSkipped(path, isDependent ? 'lastCopy' : 'conflict', isJson));
     },
   });
-  const skipped = conflictCount === 0 ? '' : `, and ${conflictCount} skipped because of a conflict`;
-  printNotice(`doozer: undone: ${formatFileCount(count - conflictCount)} changed${skipped}`);
-  await verifyKubernetesObjects(context, plan, revision);
-  return conflictCount === 0 ? status.done : status.mismatch;
+  return conflicts;
+}
+
+async function applyRewrites(
+  context: CommandContext,
+  commands: UndoCommands,
+  plan: CommandPlan,
+): Promise<void> {
+  // Without an id, the history would not show these writes as an undo.
+  if ((await context.connect()).admin.getChangeId() === null) return;
+  const steps = plan.readSteps(plan.rewrites.map((file) => ({ file, dependsOn: undefined })));
+  await applySteps({ ...context, printNotice: () => undefined }, steps, {
+    name: 'the undo',
+    resumeAdvice: `run: ${commands.formatRepeated()}`,
+    onConflict: async () => undefined,
+  });
 }

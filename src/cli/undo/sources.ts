@@ -11,7 +11,7 @@ import { planChangeFromBackup } from './change-from-backup.ts';
 import { planFromBackup, readTargetState } from './from-backup.ts';
 import { planFromHistory } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
-import type { UndoPlan } from './plan.ts';
+import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
 export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revision: number };
@@ -20,14 +20,8 @@ export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revis
 export async function fillPlan(
   context: CommandContext,
   request: UndoRequest,
-  plan: UndoPlan,
+  plan: CommandPlan,
 ): Promise<PlanOrigin> {
-  const tryHistory = (source: Client): Promise<number | null> =>
-    planFromHistory(context, source, request, plan).catch((error: unknown) => {
-      const code = error instanceof ClusterError ? error.code : null;
-      if (code === 'ERR_COMPACTED' || code === 'ERR_UNKNOWN_VERB') return null;
-      throw error;
-    });
   const { change } = request;
   if (
     change?.kind === 'id' &&
@@ -36,31 +30,61 @@ export async function fillPlan(
     throw new CliError(
       `Error: change ${change.id} is later than this cluster's revision; check the id, and that --address names the right cluster`,
     );
-  let historyReason =
-    'no node responded with a history; those before release 0.4.0 offer only "doozer history --at"';
-  const revision =
-    (await tryHistory(await context.connect())) ??
-    (await withLongestHistory(context, request.selection.enclosingGlob, async (source, start) => {
-      const found = await tryHistory(source);
-      if (found === null && start !== null)
-        historyReason = await describeShortHistory(source, request, start);
-      return found;
-    }));
-  if (revision !== null) return { source: 'history', revision };
+  // The gaps of a history can hide a counter's earlier value, but no write of a named change.
+  const history = await fillFromHistory(context, request, plan, change !== null);
+  if (typeof history === 'number') return { source: 'history', revision: history };
+  try {
+    return { source: 'backup', revision: await fillFromBackup(context, request, plan) };
+  } catch (error) {
+    if (!(error instanceof NoBackupError)) throw error;
+    const last = change === null ? await fillFromHistory(context, request, plan, true) : history;
+    if (typeof last === 'string')
+      throw new CliError(
+        `Error: neither the history nor the backup provides ${describeTarget(request)}; nothing was changed\n  history: ${last}\n  backup: ${error.message}`,
+      );
+    context.printNotice(`doozer: no backup provides that state: ${error.message}`);
+    return { source: 'history', revision: last };
+  }
+}
 
-  const fail = (backupReason: string): never => {
-    throw new CliError(
-      `Error: neither the history nor the backup provides ${describeTarget(request)}; nothing was changed\n  history: ${historyReason}\n  backup: ${backupReason}`,
-    );
-  };
-  return { source: 'backup', revision: await fillFromBackup(context, request, plan, fail) };
+/** Thrown before anything is added to the plan. */
+class NoBackupError extends Error {}
+
+function fail(reason: string): never {
+  throw new NoBackupError(reason);
+}
+
+/** Returns the revision of the target, or else the reason why no member's history has it. */
+async function fillFromHistory(
+  context: CommandContext,
+  request: UndoRequest,
+  plan: CommandPlan,
+  allowsGaps: boolean,
+): Promise<number | string> {
+  const tryHistory = (source: Client): Promise<number | null> =>
+    planFromHistory(context, source, request, plan, allowsGaps).catch((error: unknown) => {
+      const code = error instanceof ClusterError ? error.code : null;
+      if (code === 'ERR_COMPACTED' || code === 'ERR_UNKNOWN_VERB') return null;
+      throw error;
+    });
+  return (
+    (await tryHistory(await context.connect())) ??
+    withLongestHistory(
+      context,
+      request.selection.enclosingGlob,
+      async (source, _, start) =>
+        (await tryHistory(source)) ??
+        (start === null
+          ? 'no node responded with a history; those before release 0.4.0 offer only "doozer history --at"'
+          : describeShortHistory(source, request, start)),
+    )
+  );
 }
 
 async function fillFromBackup(
   context: CommandContext,
   { change, selection, target }: UndoRequest,
-  plan: UndoPlan,
-  fail: (reason: string) => never,
+  plan: CommandPlan,
 ): Promise<number> {
   const client = await context.connect();
   const url =
@@ -109,7 +133,9 @@ async function describeShortHistory(
 ): Promise<string> {
   let [first, last] = [0, 0];
   if (change?.kind === 'id') {
-    const { changes } = await readHistory(source, selection.enclosingGlob, null, false);
+    const { changes } = await readHistory(source, selection.enclosingGlob, null, false, {
+      allowsGaps: true,
+    });
     for await (const record of changes) {
       if (record.source?.tag !== change.id || !isUndoable(record)) continue;
       if (selection.isListed(record.path))

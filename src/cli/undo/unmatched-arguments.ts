@@ -7,7 +7,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { UndoPlan } from './plan.ts';
+import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 import type { SelectedArgument } from './selection.ts';
 
@@ -19,7 +19,7 @@ import type { SelectedArgument } from './selection.ts';
 export async function checkArguments(
   context: CommandContext,
   { change, selection, target }: UndoRequest,
-  plan: UndoPlan,
+  plan: CommandPlan,
 ): Promise<void> {
   const client = await context.connect();
   const problems: string[] = [];
@@ -41,8 +41,9 @@ export async function checkArguments(
       change.kind === 'id'
         ? `change ${change.id} wrote none of these files`
         : `no change to these files starts at revision ${change.first}, and an id includes the part after its colon`;
+    const gaps = plan.gapsEndRevision === 0 ? '' : ', unless they were counters or had a lease';
     throw new CliError(
-      `Error: ${reason}; ${problems[0] ?? `to list all changes, run: ${listAll}`}`,
+      `Error: ${reason}${gaps}; ${problems[0] ?? `to list all changes, run: ${listAll}`}`,
     );
   }
   const isAllWrong = isEtcdMeant || emptyCount === selection.arguments.length;
@@ -78,7 +79,8 @@ async function hasChanges(
   start: PastPoint | null,
 ): Promise<boolean> {
   try {
-    for await (const record of (await readHistory(client, glob, start, false)).changes)
+    for await (const record of (await readHistory(client, glob, start, false, { allowsGaps: true }))
+      .changes)
       if (matches(record.path) && isUndoable(record)) return true;
     return false;
   } catch (error) {

@@ -1,18 +1,15 @@
 // Warns about a plan that probably does more than the user wants.
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { findUndoObstacle } from '../../client/index.ts';
-import { isCounterSetBack, isSupervisorRecord, isUndoable } from '../../core/undo/index.ts';
+import { isUndoable, listPlanWarnings } from '../../core/undo/index.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { UndoPlan } from './plan.ts';
+import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
-const shownPathsMax = 5;
-/** No counter has a longer value. */
-const counterBytesMax = 20;
 /** What the history needs for a change, besides its path and values. */
 const eventBytes = 256;
 
@@ -20,24 +17,10 @@ const eventBytes = 256;
 export async function warnAboutPlan(
   context: CommandContext,
   request: UndoRequest,
-  plan: UndoPlan,
+  plan: CommandPlan,
 ): Promise<void> {
   const warn = (text: string): void => context.printNotice(`doozer: warning: ${text}`);
-  const counters = await findCounters(plan);
-  if (counters.length > 0)
-    warn(
-      `this lowers the number in ${formatPaths(counters)}; a counter would issue the same numbers again`,
-    );
-  const records = plan.changes.map(({ path }) => path).filter(isSupervisorRecord);
-  if (records.length > 0)
-    warn(
-      `if ${formatPaths(records)} belongs to "doozer run", changing it makes the program load older data at its next start`,
-    );
-  const lastCopies = await findLastCopies(plan);
-  if (lastCopies.length > 0)
-    warn(
-      `this discards ${formatPaths(lastCopies)}, which may be the last copy of a moved file whose old path is skipped`,
-    );
+  for (const warning of listPlanWarnings(plan)) warn(warning);
   const rest = await checkUnselectedWrites(context, request, plan);
   if (rest !== null) warn(rest);
   if (request.change !== null) return;
@@ -47,10 +30,6 @@ export async function warnAboutPlan(
     warn(await describeEmptyName(context, path, plan));
 }
 
-const formatPaths = (paths: readonly string[]): string =>
-  paths.slice(0, shownPathsMax).join(', ') +
-  (paths.length > shownPathsMax ? ` and ${paths.length - shownPathsMax} more` : '');
-
 /**
  * Returns a warning if the paths omit a part of the change.
  *
@@ -59,14 +38,16 @@ const formatPaths = (paths: readonly string[]): string =>
 async function checkUnselectedWrites(
   context: CommandContext,
   { change, selection, target }: UndoRequest,
-  plan: UndoPlan,
+  plan: CommandPlan,
 ): Promise<string | null> {
   if (change?.kind !== 'id' || selection.words.includes('/')) return null;
   const isDeleting = plan.changes.some(({ past }) => past === null);
   const advice = `to undo all of it, run: ${formatDoozerCommand(context, 'undo', '--change', change.id)}`;
   let warning: string | null = null;
   try {
-    const { changes } = await readHistory(await context.connect(), '/**', target, false);
+    const { changes } = await readHistory(await context.connect(), '/**', target, false, {
+      allowsGaps: true,
+    });
     for await (const record of changes) {
       const { kind, path, source } = record;
       if (source?.tag !== change.id || selection.matches(path) || isClusterPath(path)) continue;
@@ -85,30 +66,11 @@ async function checkUnselectedWrites(
   return warning;
 }
 
-async function findLastCopies(plan: UndoPlan): Promise<string[]> {
-  const skipped = new Set(Object.values(plan.skippedPaths).flat());
-  const moves = [...(await plan.findMoves())];
-  return moves.filter(([, source]) => skipped.has(source)).map(([{ path }]) => path);
-}
-
-async function findCounters({ bodies, changes }: UndoPlan): Promise<string[]> {
-  const paths: string[] = [];
-  for (const { current, past, path } of changes) {
-    if (current === null || current.body.length > counterBytesMax) continue;
-    // A deleted counter starts again from 0. A number that was written only once is rarely a counter.
-    if (past === null ? current.created === current.revision : past.body.length > counterBytesMax)
-      continue;
-    const before = past === null ? Buffer.from('0') : await bodies.read(past.body);
-    if (isCounterSetBack(before, await bodies.read(current.body))) paths.push(path);
-  }
-  return paths;
-}
-
 /** Returns a warning if the plan deletes most of the selected files, as a much too early target does. */
 async function describeMassDeletion(
   { connect }: CommandContext,
   { bareRevision, selection }: UndoRequest,
-  { changes }: UndoPlan,
+  { changes }: CommandPlan,
 ): Promise<string | null> {
   const deleted = new Set(changes.filter(({ past }) => past === null).map(({ path }) => path));
   const kept = new Set(changes.filter(({ past }) => past !== null).map(({ path }) => path));
@@ -130,7 +92,7 @@ async function describeMassDeletion(
 async function describeEmptyName(
   { connect }: CommandContext,
   given: string,
-  { changes }: UndoPlan,
+  { changes }: CommandPlan,
 ): Promise<string> {
   const suspicion = `"${given}" ends in an empty name, as when a variable is not set`;
   const remedy = `If you mean all of it, write ${formatShellCommand([given.slice(0, -1)])}`;

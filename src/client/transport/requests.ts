@@ -1,7 +1,7 @@
 import {
   type ClusterError,
-  drawChangeNonce,
   formatChangeId,
+  listImportNonceMin,
   type Revision,
 } from '../../base/index.ts';
 import {
@@ -45,7 +45,7 @@ export class Requests {
   #highestSeenRevision = 0;
   #rollbackController = new AbortController();
   /** The change that all writes belong to. Its id is created late, so that it has a recent revision. */
-  #change: { id: string | null; readonly importsLists: boolean } | null = null;
+  #change: { id: string | null; readonly nonce: number | undefined } | null = null;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
     this.pendingWork = new PendingWork(deps.clock);
@@ -81,22 +81,22 @@ export class Requests {
     controller.abort(reason);
   }
 
-  beginChange(importsLists: boolean): void {
-    this.#change = { id: null, importsLists };
+  beginChange(nonce: number | undefined): void {
+    this.#change = { id: null, nonce };
   }
 
   getChangeId(): string | null {
     if (this.#change === null) return null;
-    this.#change.id ??= this.createChangeId(this.#change.importsLists);
+    this.#change.id ??= this.createChangeId(this.#change.nonce);
     return this.#change.id;
   }
 
   /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
-  createChangeId(importsLists = false): string | null {
+  createChangeId(nonce?: number): string | null {
     const { connections, prng } = this.deps;
     if (connections.behaviourVersion < changeTagsVersion) return null;
     const revision = Math.max(this.#highestSeenRevision, connections.welcomeRevision);
-    return formatChangeId(revision, drawChangeNonce(prng, importsLists));
+    return formatChangeId(revision, nonce ?? prng.below(listImportNonceMin));
   }
 
   createCall<Kind extends RequestKind>(

@@ -1,7 +1,8 @@
 // The rules of an undo, which the command and the web view share. `ChangeGrouper` turns the history
-// into a list of changes, `ChangeMatcher` finds the writes of one, `ChangedFiles` follows their files
-// to the present, and `decideUndo` and `orderUndo` say what to write.
-export { type ChangedFile, ChangedFiles } from './changed-files.ts';
+// into a list of changes, `ChangeMatcher` finds the writes of one, `ChangedFile` follows each of their
+// files to the present, and `UndoPlan` says what to write. The callers only read records and bodies.
+export { ChangedFile } from './changed-file.ts';
+export { type Fingerprint, toFingerprint } from './fingerprint.ts';
 export {
   type Change,
   ChangeGrouper,
@@ -22,5 +23,14 @@ export {
   parseChangeReference,
 } from './matcher.ts';
 export { isSupervisorRecord } from './own-records.ts';
+export {
+  describeAction,
+  type PlannedFile,
+  type PlanOptions,
+  type SkipReason,
+  skipReasons,
+  UndoPlan,
+  type Version,
+} from './plan.ts';
 export { type PastVersion, toWriteRecord, type WriteRecord } from './record.ts';
-export { decideUndo, isCounterSetBack, orderUndo, type UndoDecision } from './rules.ts';
+export { describeGaps, formatPaths, listPlanWarnings } from './warnings.ts';

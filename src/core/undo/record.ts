@@ -3,6 +3,9 @@ import type { WriteSource } from '../../base/index.ts';
 /** A version of a file, without its body. */
 export type PastVersion = { readonly created: number; readonly isLeased: boolean };
 
+/** `revision` is 0 or missing if the source does not record it. */
+type ReplacedVersion = PastVersion & { readonly revision?: number | undefined };
+
 /** A write or deletion in the history or the backup. */
 export type WriteRecord = {
   readonly kind: 'set' | 'delete';
@@ -12,7 +15,7 @@ export type WriteRecord = {
   readonly isLeased: boolean;
   /** `time` is in Unix milliseconds. */
   readonly by: { readonly name: string; readonly address: string; readonly time: number } | null;
-  readonly previous: PastVersion | null;
+  readonly previous: ReplacedVersion | null;
   readonly source?: WriteSource | undefined;
 };
 
@@ -30,7 +33,11 @@ export function toWriteRecord(write: TreeWrite): WriteRecord {
     revision,
     isLeased,
     by: by && { name: by.name, address: by.address, time: wallSeconds * 1000 },
-    previous: previous && { created: previous.created, isLeased: previous.isLeased },
+    previous: previous && {
+      created: previous.created,
+      isLeased: previous.isLeased,
+      revision: previous.revision,
+    },
     source,
   };
 }

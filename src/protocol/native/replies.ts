@@ -11,6 +11,7 @@ import {
   oneOf,
   optionalSince,
   orNull,
+  record,
   revision,
   signed,
   sinceVersion,
@@ -269,6 +270,7 @@ const kinds = {
     through: whole,
     changes: list(pastChange),
     completeAfter: optionalSince(14, whole),
+    reader: optionalSince(14, record({ name: text, address: text })),
   }),
   /** Reply to `lostValues`. See `LostValuesPage`. */
   lostValues: kind(32, {

@@ -245,6 +245,8 @@ export type HistoryPage = {
    * node is too old to omit any.
    */
   readonly completeAfter?: number | undefined;
+  /** The author that the node would record for this client. Absent from nodes up to release 0.5.0. */
+  readonly reader?: Omit<WrittenBy, 'time'> | undefined;
 };
 
 /** A write or deletion in the history. */

@@ -1,3 +1,4 @@
+import { changeNonceLimit, createChangeNonce, formatChangeId } from '../../base/index.ts';
 import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
 import { deleteFile, describeFailure, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
@@ -16,7 +17,11 @@ export async function revert({ kind, path, revision, wasLeased }: HistoryEntry):
     const name = formatPath(path);
     if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
     const run = async () => {
-      await (before === null ? deleteFile(path, version) : writeFile(path, before, version));
+      const nonce = createChangeNonce('revert', Math.floor(Math.random() * changeNonceLimit));
+      const change = { id: formatChangeId(Math.max(revision, version.revision), nonce) };
+      await (before === null
+        ? deleteFile(path, version, change)
+        : writeFile(path, before, version, change));
       if (before === null) return `Deleted ${name}.`;
       return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
     };

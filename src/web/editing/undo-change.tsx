@@ -1,130 +1,102 @@
-// Undoes all files of a change, however few of them the history on the page lists. The node plans it.
-import type { ReplacedPage, UndoSummary } from '../../server/api/web/page-types/index.ts';
-import { beginChange, type Change, getJson, RequestError, transact } from '../api.ts';
+// Shows the node's plan for undoing a whole change, applies it, and reports what is left.
+import { Component, type TargetedEvent } from 'preact';
+import { errorMessage } from '../../base/index.ts';
+import type { Excerpt, UndoRow, UndoSummary } from '../../server/api/web/page-types/index.ts';
+import { getJson } from '../api.ts';
+import { Diff } from '../diff.tsx';
 import { formatPath } from '../etcd-keys.ts';
 import { formatCount, formatNumber, formatTime } from '../format.ts';
-import { splitIntoBatches, toPartialFailure } from './batches.ts';
+import { renderExcerpt } from '../search/previews.tsx';
+import { readChange, readPath } from '../stored.ts';
+import { toPartialFailure } from './batches.ts';
 import { confirmAction, notify } from './confirm.tsx';
-import { canEdit } from './file-actions.tsx';
+import { formatUndoCommand, UndoRun } from './undo-steps.ts';
 
-/** `revision` is the file's expected revision, or 0 if it must not exist. */
-export type Step = { path: string; bodyBase64: string; revision: number; isDeletion: boolean };
+const namedPathsMax = 5;
 
-/** The state that a second attempt in the same dialog continues from. `steps` is `null` until it is read. */
-export type Progress = { change: Change; steps: Step[] | null; applied: Set<Step> };
-
-/** Reads all old values first, because the undo's own writes may push them out of the history. */
-async function readSteps({
-  directory,
-  firstRevision,
-  lastRevision,
-  sender,
-  steps,
-}: UndoSummary): Promise<Step[]> {
-  const query = new URLSearchParams({ path: directory, sender, max: String(lastRevision) });
-  const fileByRevision = new Map<number, ReplacedPage['files'][number]>();
-  let min: number | null = firstRevision;
-  while (min !== null) {
-    const page: ReplacedPage = await getJson(`/$replaced?${query}&min=${min}`);
-    for (const file of page.files) fileByRevision.set(file.revision, file);
-    min = page.next;
-  }
-  return steps.map(([source, revision]) => {
-    const file = fileByRevision.get(source);
-    if (file === undefined) throw new RequestError('rejected', 'The change is no longer readable');
-    const { bodyBase64, path } = file;
-    return { path, bodyBase64: bodyBase64 ?? '', revision, isDeletion: bodyBase64 === null };
-  });
+function formatPaths(paths: readonly string[], count = paths.length): string {
+  const named = paths.slice(0, namedPathsMax).map(formatPath);
+  return (
+    named.join(', ') +
+    (count > named.length ? ` and ${formatNumber(count - named.length)} more` : '')
+  );
 }
 
-/** Applies the steps whose files are unchanged, and finds the others by halving the batch. */
-async function applyBatch(
-  steps: Step[],
-  change: Change,
-  onApplied: (steps: Step[]) => void,
-): Promise<void> {
-  const compares = steps.map(({ path, revision }) => ({ compare: 'changed', path, revision }));
-  const ifTrue = steps.map(({ bodyBase64, isDeletion, path }) =>
-    isDeletion ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
-  );
-  try {
-    if ((await transact({ compares, ifTrue }, change)).succeeded) return onApplied(steps);
-  } catch (error) {
-    if (!(error instanceof RequestError && [409, 412].includes(error.status))) throw error;
-  }
-  if (steps.length === 1) return;
-  const middle = steps.length >>> 1;
-  await applyBatch(steps.slice(0, middle), change, onApplied);
-  await applyBatch(steps.slice(middle), change, onApplied);
+const countSkipped = ({ skippedCounts }: UndoSummary): number =>
+  Object.values(skippedCounts).reduce((sum, count) => sum + count);
+
+function describeMissingStart(undo: UndoSummary): string {
+  const command = undo.name.includes(':')
+    ? formatUndoCommand(undo)
+    : `doozer undo ${undo.directory} --deleted --to TIME`;
+  return `This node's history may lack the start of the change. To use the backup, run "${command}".`;
+}
+
+/** Returns a sentence for each reason why a file is not as it was before the change. */
+function describeRemainder(undo: UndoSummary, run: UndoRun): string[] {
+  const { skippedCounts, skips } = undo;
+  const describeSkips = (reason: keyof typeof skippedCounts, why: string): string | false => {
+    const paths = skips.filter((skip) => skip.reason === reason).map(({ path }) => path);
+    const count = skippedCounts[reason];
+    const names = paths.length === 0 ? formatCount(count, 'file') : formatPaths(paths, count);
+    return count > 0 && `Skipped ${names}: ${why}.`;
+  };
+  const describe = (paths: readonly string[], why: string): string | false =>
+    paths.length > 0 && `Skipped ${formatPaths(paths)}: ${why}.`;
+  const failed = run.listPaths('conflict', 'tooLarge', 'lastCopy');
+  const options =
+    skippedCounts.changedLater + run.listPaths('conflict').length > 0 ? ['--force'] : [];
+  return [
+    describeSkips('changedLater', 'changed again later'),
+    describeSkips('leased', 'a file with a lease may be a lock'),
+    describeSkips('supervisor', 'a record of "doozer run"'),
+    describe(
+      run.listPaths('conflict'),
+      'changed meanwhile, not writable, or blocked by a file that must be removed first',
+    ),
+    describe(run.listPaths('tooLarge'), 'about 1 MiB or more'),
+    describe(run.listPaths('lastCopy'), 'the only copy of a file that did not return'),
+    skippedCounts.changedLater + failed.length > 0 &&
+      `To restore them anyway, run "${formatUndoCommand(undo, ...options)}".`,
+    undo.mayPredateHistory && describeMissingStart(undo),
+  ].filter((sentence) => sentence !== false);
 }
 
 async function apply(
   undo: UndoSummary,
-  progress: Progress,
-  excluded: Set<string>,
+  run: UndoRun,
+  excludedPaths: ReadonlySet<string>,
   showProgress: (text: string) => void,
 ): Promise<string | null> {
-  const { applied, change } = progress;
-  progress.steps ??= await readSteps(undo);
-  const steps = progress.steps.filter((step) => applied.has(step) || !excluded.has(step.path));
-  let tooLargeCount = 0;
-  const formatProgress = () =>
-    `Undid ${formatNumber(applied.size)} of ${formatCount(steps.length, 'file')}`;
-  const applyAll = async (some: Step[]) => {
-    const writable = some.filter((step) => !applied.has(step) && canEdit(step.path));
-    for (const batch of splitIntoBatches(writable, ({ path }) => [path, path])) {
-      if (batch.isTooLarge) tooLargeCount += 1;
-      else
-        await applyBatch(batch.files, change, (written) => {
-          for (const step of written) applied.add(step);
-          showProgress(formatProgress());
-        });
-    }
+  const countApplied = (): number => run.listPaths('applied').length;
+  const formatProgress = (): string => {
+    const total = run.steps.length - run.listPaths('excluded').length + countSkipped(undo);
+    return `Undid ${formatNumber(countApplied())} of ${formatCount(total, 'file')}`;
   };
-  const writesEnd = steps.findLastIndex(({ isDeletion }) => !isDeletion) + 1;
-  let keptCount = 0;
   try {
-    await applyAll(steps.slice(0, writesEnd));
-    // If a moved file cannot return, its new path has the only copy.
-    if (steps.some((step) => step.revision === 0 && !applied.has(step)))
-      keptCount = steps.length - writesEnd;
-    else await applyAll(steps.slice(writesEnd));
+    await run.apply(excludedPaths, () => showProgress(formatProgress()));
   } catch (error) {
-    throw applied.size === 0 ? error : toPartialFailure(error, formatProgress());
+    throw countApplied() === 0 ? error : toPartialFailure(error, formatProgress());
   }
-  if (applied.size === steps.length && !undo.mayPredateHistory)
-    return `Undid the change to ${formatCount(applied.size, 'file')}.`;
-  const otherCount = steps.length - applied.size - tooLargeCount - keptCount;
-  const sentences = [
-    `${formatProgress()}.`,
-    otherCount > 0 &&
-      `Skipped ${formatNumber(otherCount)} that changed meanwhile or are not writable.`,
-    tooLargeCount > 0 &&
-      `Skipped ${formatNumber(tooLargeCount)} of about 1 MiB or more; run "doozer undo ${undo.directory} --change ${undo.name}".`,
-    keptCount > 0 &&
-      `Kept ${formatNumber(keptCount)} that the change created, because some that it deleted could not return.`,
-    undo.mayPredateHistory && describeMissingStart(undo),
-  ];
-  notify(sentences.filter(Boolean).join(' '), 'bad');
+  const remainder = describeRemainder(undo, run);
+  if (remainder.length === 0)
+    return run.steps.length === 0
+      ? 'The change is marked as undone.'
+      : `Undid the change to ${formatCount(countApplied(), 'file')}.`;
+  notify([`${formatProgress()}.`, ...remainder].join(' '), 'bad');
   return null;
 }
 
-function describeMissingStart({ directory, isGuess, name }: UndoSummary): string {
-  const options = isGuess ? '--deleted --to TIME' : `--change ${name}`;
-  return `This node's history may lack the start of the change. To use the backup, run "doozer undo ${directory} ${options}".`;
-}
-
 function renderWarnings(undo: UndoSummary) {
-  const { counterPaths, deletionCount, hasFilesElsewhere, isGuess, samples } = undo;
+  const { deletionCount, hasFilesElsewhere, isGuess, samples, warnings } = undo;
   return [
     deletionCount > 0 &&
-      `This deletes ${formatCount(deletionCount, 'file')} that the change created.${isGuess ? ' A file that it moved here may not return to its old path.' : ''}`,
+      `This deletes ${formatCount(deletionCount, 'file')} that the change created.${undo.name.includes(':') ? '' : ' A file that it moved here may not return to its old path.'}`,
     isGuess &&
       'The client did not name its change, so this is a guess: the writes that it sent without a pause.',
     hasFilesElsewhere &&
       'The change also has files outside this directory. To include them, undo it from a directory further up.',
-    counterPaths.length > 0 &&
-      `This lowers the number in ${counterPaths.slice(0, 5).map(formatPath).join(', ')}. A counter would issue the same numbers again.`,
+    ...warnings.map((text) => `${text[0]?.toUpperCase()}${text.slice(1)}.`),
     samples.some(({ path }) => path.startsWith('/etcd/registry/')) && (
       <>
         Kubernetes may delete restored objects again. Use <code>doozer undo</code>, which checks
@@ -135,6 +107,102 @@ function renderWarnings(undo: UndoSummary) {
   ].map((text) => text && <p class="message">{text}</p>);
 }
 
+const renderValue = (excerpt: Excerpt | null) => (
+  <span class="excerpt mono">
+    {renderExcerpt(
+      excerpt === null
+        ? { description: 'no file' }
+        : 'text' in excerpt && excerpt.text === ''
+          ? { description: 'empty' }
+          : excerpt,
+    )}
+  </span>
+);
+
+type ValuesState = {
+  readonly bodies: { readonly before: Uint8Array | null; readonly after: Uint8Array | null } | null;
+  readonly error: string;
+};
+
+/** The start of both values, which expands to their whole difference. */
+class Values extends Component<{ readonly row: UndoRow }, ValuesState> {
+  override state: ValuesState = { bodies: null, error: '' };
+
+  onToggle = async ({ currentTarget }: TargetedEvent<HTMLDetailsElement>) => {
+    if (!currentTarget.open) return;
+    const { path, revision } = this.props.row;
+    try {
+      const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
+      this.setState({ bodies: { before: version.bytes, after: before }, error: '' });
+    } catch (error) {
+      this.setState({ error: errorMessage(error) });
+    }
+  };
+
+  render() {
+    const { current, past, path } = this.props.row;
+    const { bodies, error } = this.state;
+    return (
+      <details class="values" onToggle={this.onToggle}>
+        <summary>
+          <span class="dim">now</span> {renderValue(current)} <span class="dim">was</span>{' '}
+          {renderValue(past)}
+        </summary>
+        {bodies !== null ? (
+          <Diff path={path} {...bodies} />
+        ) : (
+          <p class={error === '' ? 'dim' : 'message bad'}>{error || 'loading'}</p>
+        )}
+      </details>
+    );
+  }
+}
+
+function renderPlan(undo: UndoSummary) {
+  const { by, name, rewrites, samples, skips, steps } = undo;
+  const [moreSteps, moreSkips] = [steps.length - samples.length, countSkipped(undo) - skips.length];
+  return (
+    <>
+      <p>
+        Change <span class="mono">{name}</span>
+        {by && (
+          <>
+            , by {by.name || 'anonymous'} <span class="dim">{by.address}</span> at{' '}
+            {formatTime(new Date(by.time))}
+          </>
+        )}
+        .
+      </p>
+      <div class="choices">
+        {skips.map((row) => (
+          <div class="skipped">
+            <span class="mono">skip {formatPath(row.path)}</span>: it {row.text}
+            <Values row={row} />
+          </div>
+        ))}
+        {samples.map((row) => (
+          <div>
+            <label class="mono choice">
+              <input type="checkbox" name={row.path} defaultChecked /> {row.action}{' '}
+              {formatPath(row.path)}
+            </label>
+            <Values row={row} />
+          </div>
+        ))}
+      </div>
+      {moreSteps > 0 && <p>This also changes {formatCount(moreSteps, 'file')} beyond this list.</p>}
+      {moreSkips > 0 && <p>It skips {formatCount(moreSkips, 'file')} beyond this list.</p>}
+      {steps.length === 0 && (
+        <p>
+          The change wrote the same value again to {formatCount(rewrites.length, 'file')}. This only
+          marks it as undone.
+        </p>
+      )}
+      {renderWarnings(undo)}
+    </>
+  );
+}
+
 /**
  * @param shown The directory on the page.
  * @param revision Any write of the change.
@@ -143,61 +211,27 @@ export async function undoChange(shown: string, revision: number): Promise<void>
   const undo = await getJson<UndoSummary>(
     `/$undo?path=${encodeURIComponent(shown)}&revision=${revision}`,
   );
-  const { by, directory, name, samples, skippedCounts, steps } = undo;
+  const { directory, rewrites, samples, steps } = undo;
   if (undo.isTooLarge)
     return notify(
-      `This change is too large for the page. Run "doozer undo ${directory} --change ${name}".`,
+      `This change is too large for the page. Run "${formatUndoCommand(undo)}".`,
       'bad',
     );
-  const skipped = [
-    skippedCounts.leased > 0 && `${formatCount(skippedCounts.leased, 'file')} with a lease`,
-    skippedCounts.changedLater > 0 &&
-      `${formatCount(skippedCounts.changedLater, 'file')} changed again later`,
-  ]
-    .filter(Boolean)
-    .join(', and ');
-  if (steps.length === 0 && undo.mayPredateHistory)
-    return notify(describeMissingStart(undo), 'bad');
-  if (steps.length === 0)
-    return skipped === ''
+  const run = new UndoRun(undo);
+  if (steps.length + rewrites.length === 0) {
+    const remainder = describeRemainder(undo, run);
+    return remainder.length === 0
       ? notify(`This change is already undone below ${formatPath(directory)}.`)
-      : notify(`Nothing can be undone. Skipped: ${skipped}.`, 'bad');
-  const progress: Progress = { change: beginChange(), steps: null, applied: new Set() };
+      : notify(['Nothing can be undone.', ...remainder].join(' '), 'bad');
+  }
   await confirmAction({
-    title: `Undo the change to ${formatCount(steps.length, 'file')} below ${formatPath(directory)}?`,
-    body: (
-      <>
-        <p>
-          Change <span class="mono">{name}</span>
-          {by && (
-            <>
-              , by {by.name || 'anonymous'} <span class="dim">{by.address}</span> at{' '}
-              {formatTime(new Date(by.time))}
-            </>
-          )}
-          .
-        </p>
-        <div class="choices">
-          {samples.map(({ action, path }) => (
-            <label class="mono choice">
-              <input type="checkbox" name={path} defaultChecked /> {action} {formatPath(path)}
-            </label>
-          ))}
-        </div>
-        {steps.length > samples.length && (
-          <p>
-            This also changes {formatCount(steps.length - samples.length, 'file')} beyond this list.
-          </p>
-        )}
-        {skipped !== '' && <p class="dim">Skipped: {skipped}.</p>}
-        {renderWarnings(undo)}
-      </>
-    ),
+    title: `Undo the change to ${formatCount(steps.length || rewrites.length, 'file')} below ${formatPath(directory)}?`,
+    body: renderPlan(undo),
     action: 'Undo',
     isWide: true,
     run: (form, showProgress) => {
       const excluded = new Set(samples.map(({ path }) => path).filter((path) => !form.has(path)));
-      return apply(undo, progress, excluded, showProgress);
+      return apply(undo, run, excluded, showProgress);
     },
   });
 }

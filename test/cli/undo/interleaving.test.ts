@@ -1,4 +1,4 @@
-// Interleaves the commands of several clients on one machine, and compares their hints with a model.
+// Interleaves commands, undos and undos of undos with other clients, and compares them with a model.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
@@ -10,6 +10,7 @@ import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { scale } from '../../support/scale.ts';
 import { eventually } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
+import { Scenario } from './scenario.ts';
 
 const nodes = new TestNodes();
 afterEach(async () => {
@@ -18,124 +19,13 @@ afterEach(async () => {
 });
 
 const writeKinds = new Set(['set', 'delete', 'deleteTree', 'transact', 'count']);
-const commandsPerSeed = 8;
-const undosPerSeed = 2;
-
-type Version = { body: string; revision: number };
-type Command = { line: string; hint?: string };
-type Write = { command: Command; path: string; before: string | undefined };
-
-/** Learns who wrote what by reading all files after each request, and so never sees an id. */
-class Scenario {
-  readonly writes: Write[] = [];
-  readonly commands: Command[] = [];
-  files = new Map<string, Version>();
-  readonly #running: Command[] = [];
-  #isInterleaving = true;
-
-  constructor(
-    readonly root: string,
-    readonly prng,
-    readonly address: string,
-    readonly worker,
-  ) {}
-
-  async aroundWrite<T>(send: () => Promise<T>): Promise<T> {
-    const command = this.#running.at(-1);
-    if (command === undefined) return send();
-    if (this.#isInterleaving && this.#running.length === 1 && this.prng.below(3) === 0)
-      await this.runRandom();
-    try {
-      return await send();
-    } finally {
-      const before = this.files;
-      const found = await this.worker.walk(`${this.root}/**`).toArray();
-      this.files = new Map(found.map((f) => [f.path, { body: f.text(), revision: f.revision }]));
-      for (const path of new Set([...before.keys(), ...this.files.keys()])) {
-        if (before.get(path)?.revision !== this.files.get(path)?.revision)
-          this.writes.push({ command, path, before: before.get(path)?.body });
-      }
-    }
-  }
-
-  async #run(line: string, work: (command: Command) => Promise<unknown>): Promise<void> {
-    const command = { line };
-    this.commands.push(command);
-    this.#running.push(command);
-    await work(command);
-    this.#running.pop();
-  }
-
-  async runLine(line: string, input = ''): Promise<string> {
-    const terminal = new FakeTerminal(input, { DOOZER_URI: this.address });
-    await this.#run(line, async (command) => {
-      await doozer(line.split(' '), terminal);
-      command.hint = /to undo this, run: doozer (.*)/.exec(terminal.errors)?.[1];
-    });
-    return terminal.errors;
-  }
-
-  #pick = (items) => items[this.prng.below(items.length)];
-  #directory = () => `${this.root}/${this.#pick('abc')}`;
-  #file = () => `${this.#directory()}/${this.#pick('uvwxyz')}`;
-  #value = () => `v${this.prng.below(4)}`;
-  #document = () =>
-    JSON.stringify(
-      Object.fromEntries(
-        [...'uvwxyz'].filter(() => this.prng.below(3) > 0).map((name) => [name, this.#value()]),
-      ),
-    );
-
-  async fill(): Promise<void> {
-    for (const name of 'ab') await this.runLine(`import ${this.root}/${name}`, this.#document());
-  }
-
-  runRandom(): Promise<unknown> {
-    const { worker } = this;
-    return this.#pick([
-      () => this.runLine(`import ${this.#directory()} --yes`, this.#document()),
-      () => this.runLine(`import ${this.#directory()} --prune --yes`, this.#document()),
-      () => this.runLine(`rm -r ${this.#directory()}`),
-      () => this.runLine(`del --prefix ${this.#directory()}/`),
-      () => this.runLine(`cp -rT ${this.#directory()} ${this.#directory()}`),
-      () => this.runLine(`mv -T ${this.#directory()} ${this.#directory()}`),
-      () => this.runLine(`put ${this.#file()} ${this.#value()}`),
-      () => this.#run('set', () => worker.set(this.#file(), this.#value())),
-      () => this.#run('set', () => worker.set(this.#file(), this.#value())),
-      () => this.#run('delete', () => worker.delete(this.#file())),
-    ])();
-  }
-
-  /** Runs the hint of a random command that has written something. Returns the notices, if there is one. */
-  async checkRandomHint(): Promise<string | null> {
-    this.#isInterleaving = false;
-    const candidates = this.commands.filter(
-      (one) => one.hint && this.writes.some(({ command }) => command === one),
-    );
-    if (candidates.length === 0) return null;
-    const target = this.#pick(candidates);
-    const expected = toBodies(this.files);
-    for (const { path } of this.writes.filter(({ command }) => command === target)) {
-      const writes = this.writes.filter((write) => write.path === path);
-      const since = writes.slice(writes.findIndex(({ command }) => command === target));
-      if (!since.every(({ command }) => command === target)) continue;
-      if (since[0].before === undefined) delete expected[path];
-      else expected[path] = since[0].before;
-    }
-    const notices = await this.runLine(`${target.hint} --yes`);
-    expect(toBodies(this.files), `${target.line}, undone with ${target.hint}`).toEqual(expected);
-    return notices;
-  }
-}
-
-const toBodies = (files: Map<string, Version>) =>
-  Object.fromEntries([...files].map(([path, { body }]) => [path, body]));
+const stepsPerSeed = 12;
 
 it.each([
-  ['history', scale(400, 10)],
-  ['backup', scale(60, 4)],
+  ['history', scale(100, 8)],
+  ['backup', scale(20, 3)],
 ])(
-  "a hint reverts exactly its command's writes, from the %s",
+  'undos stack, and revert exactly what is in force, from the %s',
   async (source, seedCount) => {
     const url = nodes.data('store');
     const program = join(import.meta.dirname, '../../../bin/doozerd.js');
@@ -148,7 +38,13 @@ it.each([
     const daemon = await nodes.start('a', {
       minVoters: 1,
       ...(source === 'history'
-        ? { dataDirectory: null, eventSeconds: 3600 }
+        ? {
+            dataDirectory: null,
+            eventSeconds: 3600,
+            web: '127.0.0.1:0',
+            isWebAddressExplicit: true,
+            webEdit: true,
+          }
         : {
             backup: { url, keyFile: null, everyMs: 50, keep, program },
             historyRevisions,
@@ -163,16 +59,26 @@ it.each([
     const { runCall } = Requests.prototype;
     vi.spyOn(Requests.prototype, 'runCall').mockImplementation(function (request, call) {
       const send = () => runCall.call(this, request, call);
-      return active && writeKinds.has(request.kind) ? active.aroundWrite(send) : send();
+      return active && writeKinds.has(request.kind)
+        ? active.aroundWrite(send, this.getChangeId())
+        : send();
     });
 
     const scenarios = Array.from(
       { length: seedCount },
-      (_, seed) => new Scenario(`/seed${seed}`, createPrng(seed), daemon.address, worker),
+      (_, seed) => new Scenario(`/seed${seed}`, createPrng(seed), daemon, worker),
     );
+    const initialBodies = new Map<Scenario, Record<string, string>>();
+    const usesWeb = ({ prng }: Scenario) => source === 'history' && prng.below(3) === 0;
     for (active of scenarios) {
       await active.fill();
-      for (let n = 0; n < commandsPerSeed; n++) await active.runRandom();
+      initialBodies.set(active, active.bodies);
+      for (let n = 0; n < stepsPerSeed; n++) {
+        const isMine = active.prng.below(5) > 0;
+        const recent = active.listUndoable().slice(-4);
+        if (recent.length === 0 || active.prng.below(5) < 3) await active.runRandom(isMine);
+        else await active.undo(active.pick(recent), isMine, usesWeb(active));
+      }
     }
     if (source === 'backup') {
       const after = await worker.revision();
@@ -185,12 +91,25 @@ it.each([
         expect(await doozer(['backup', 'get', url, '/filler/a'], terminal)).toBe(0);
       });
     }
-    let count = 0;
+    const counts = { fromSource: 0, exclusive: 0, restored: 0, changed: 0 };
     for (active of scenarios) {
-      for (let n = 0; n < undosPerSeed; n++)
-        if ((await active.checkRandomHint())?.includes(`from the ${source}`)) count++;
+      const others = active.commands.filter(({ isMine }) => !isMine);
+      const shared = new Set(others.flatMap(({ writes }) => [...writes.keys()]));
+      const mine = active.listUndoable().filter(({ isMine }) => isMine);
+      for (const command of mine.toReversed()) {
+        const notices = await active.undo(command, true, usesWeb(active));
+        if (notices.includes(`from the ${source}`)) counts.fromSource++;
+      }
+      for (const path of new Set(mine.flatMap(({ writes }) => [...writes.keys()]))) {
+        if (shared.has(path)) continue;
+        expect(active.bodies[path], path).toBe(initialBodies.get(active)[path]);
+        counts.exclusive++;
+      }
+      counts.restored += active.counts.restored;
+      counts.changed += active.counts.changed;
     }
-    expect(count).toBeGreaterThanOrEqual(seedCount);
+    for (const [name, count] of Object.entries(counts))
+      expect(count, name).toBeGreaterThanOrEqual(seedCount);
   },
   scale(900_000, 120_000),
 );

@@ -305,7 +305,7 @@ describe('changes', () => {
     await fill(dir, { a: '2' });
     expect(await run(hint)).toMatchObject({
       status: 1,
-      errors: expect.stringContaining('use --to'),
+      errors: expect.stringContaining('--force'),
     });
   });
 });
@@ -350,7 +350,7 @@ describe('mistakes', () => {
 
   it.each([
     ['temporary', ['put DIR/temporary x', 'rm DIR/temporary'], 0, 'does not restore 1 file'],
-    ['recreated', ['rm DIR/a', 'put DIR/a 2'], 1, 'use --to without --deleted'],
+    ['recreated', ['rm DIR/a', 'put DIR/a 2'], 1, '--deleted --force'],
   ])(
     'with --deleted, a %s file (%j) gives status %i and an explanation',
     async (_, lines, status, warning) => {
@@ -473,6 +473,8 @@ it.each([
   ['undo /a// --to 1', 'invalid path or glob'],
   ['undo /ctl/access --to 1', 'managed by the cluster'],
   ['undo /a --yes', 'needs --to or --change'],
+  ['undo /a --force', 'needs --to or --change'],
+  ['undo --last --to 1h', 'either --last or --to'],
   ['undo /a --to 1 --change 2', 'either --to or --change'],
   ['undo /a --to soon', 'expected a revision or a valid time'],
   ['undo /a --to 2999-01-01', 'in the future'],

@@ -5,7 +5,7 @@
 import { isFlagOn } from '../../arguments/flags.ts';
 import { CliError } from '../../output/cli-error.ts';
 import type { CommandContext } from '../../subcommand.ts';
-import type { UndoPlan } from '../plan.ts';
+import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { findControllerManagerState } from './controller-manager.ts';
 import { findOrphans } from './missing-owners.ts';
@@ -21,7 +21,7 @@ const overrideFlag = 'skip-controller-check';
  */
 export async function checkKubernetesPlan(
   context: CommandContext,
-  plan: UndoPlan,
+  plan: CommandPlan,
   revision: number,
 ): Promise<void> {
   for (const { past, path } of plan.changes) {

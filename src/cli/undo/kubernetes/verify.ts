@@ -10,7 +10,7 @@ import { rethrowWithUnknownEffect } from '../../output/errors.ts';
 import { jsonLine } from '../../output/output.ts';
 import { formatBar, withProgress } from '../../output/progress.ts';
 import type { CommandContext } from '../../subcommand.ts';
-import type { UndoPlan } from '../plan.ts';
+import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { isNamespacePath } from './namespaces.ts';
 import { parseMetadata } from './objects.ts';
@@ -32,7 +32,7 @@ const progressIntervalMs = 100;
  */
 export async function verifyKubernetesObjects(
   context: CommandContext,
-  plan: UndoPlan,
+  plan: CommandPlan,
   revision: number,
 ): Promise<void> {
   const { connect, isJson, printNotice, terminal } = context;

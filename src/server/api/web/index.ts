@@ -4,7 +4,7 @@
 // Updates are batched and bounded, so that open pages cannot stall the node.
 
 export { scanBulkChanges } from './bulk-changes.ts';
-export { HistoryGoneError, scanUndo, scanWrites } from './changes.ts';
+export { HistoryGoneError, scanUndoScope, scanWrites } from './changes.ts';
 export { findEtcdFacts } from './etcd-facts.ts';
 export { previewBody, searchBody } from './excerpts.ts';
 export { scanFileChange, scanHistory } from './history.ts';
@@ -21,7 +21,9 @@ export type {
   PreviewPage,
   ReplacedPage,
   SearchPage,
+  UndoSummary,
 } from './route-types.ts';
 export { toSessionFacts } from './session-facts.ts';
 export { uiDirectory } from './ui-directory.ts';
+export { scanPlan } from './undo-plan.ts';
 export type { WebSink } from './viewer.ts';

@@ -48,7 +48,35 @@ export type BulkChange = {
   readonly isGuess: boolean;
 };
 
-export type UndoSummary = {
+/**
+ * The write whose replaced version returns, and the file's current revision or 0. If this discards the
+ * value of a moved file, the position of the step that restores its source follows.
+ */
+export type UndoStep = readonly [number, number, number?];
+
+/** `revision` is the write that replaced `past`. An excerpt is `null` where the file does not exist. */
+export type UndoRow = {
+  readonly path: string;
+  readonly revision: number;
+  readonly current: Excerpt | null;
+  readonly past: Excerpt | null;
+};
+
+export type UndoPlanSummary = {
+  /** In order. */
+  readonly steps: readonly UndoStep[];
+  /** See `UndoPlan.rewrites`. */
+  readonly rewrites: readonly UndoStep[];
+  /** The first `limits.webRows` steps, and as many skipped files. */
+  readonly samples: readonly (UndoRow & { readonly action: 'restore' | 'revert' | 'delete' })[];
+  readonly skips: readonly (UndoRow & { readonly reason: string; readonly text: string })[];
+  readonly deletionCount: number;
+  readonly skippedCounts: Readonly<Record<'leased' | 'changedLater' | 'supervisor', number>>;
+  readonly counterPaths: readonly string[];
+  readonly warnings: readonly string[];
+};
+
+export type UndoSummary = UndoPlanSummary & {
   /** The directory that the plan covers. For a move, it is the root instead of the requested one. */
   readonly directory: string;
   /** The value for `doozer undo --change`. */
@@ -59,16 +87,8 @@ export type UndoSummary = {
   readonly firstRevision: number;
   readonly lastRevision: number;
   readonly by: { readonly name: string; readonly address: string; readonly time: number } | null;
-  /** In order: the write whose replaced version returns, and the file's current revision or 0. */
-  readonly steps: readonly (readonly [number, number])[];
-  /** The first `limits.webRows` steps. */
-  readonly samples: readonly {
-    readonly path: string;
-    readonly action: 'restore' | 'revert' | 'delete';
-  }[];
-  readonly deletionCount: number;
-  readonly skippedCounts: { readonly leased: number; readonly changedLater: number };
-  readonly counterPaths: readonly string[];
+  /** The id for the undo's own writes. */
+  readonly undoId: string;
   /** If true, there are no steps. See `limits.webUndoFilesMax`. */
   readonly isTooLarge: boolean;
   readonly hasFilesElsewhere: boolean;

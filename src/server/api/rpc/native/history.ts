@@ -1,5 +1,6 @@
 import { ClusterError, must } from '../../../../base/index.ts';
 import { compileGlob } from '../../../../core/paths/index.ts';
+import type { Author } from '../../../../core/tree/index.ts';
 import type { NativeReply, NativeRequest, PastChange } from '../../../../protocol/native/index.ts';
 import type { ClientNode, PastEvent } from '../../../node/index.ts';
 import { type ReadScan, UnloadedOutcome } from '../common/read-queue.ts';
@@ -10,6 +11,7 @@ type HistoryRequest = Extract<NativeRequest, { readonly kind: 'history' }>;
 export function* scanHistoryPage(
   request: HistoryRequest,
   scanPastChanges: ClientNode['scanPastChanges'],
+  reader: Author,
 ): ReadScan<NativeReply | ClusterError> {
   const { tag, unit, includesBodies, allowsGaps } = request;
   const glob = must(compileGlob(request.glob), 'the glob must have been validated');
@@ -27,7 +29,7 @@ export function* scanHistoryPage(
   const { after, completeAfter, events, through } = page;
   const build = (): NativeReply => {
     const changes = events.map((event) => toPastChange(event, includesBodies));
-    return { kind: 'history', tag, after, through, changes, completeAfter };
+    return { kind: 'history', tag, after, through, changes, completeAfter, reader };
   };
   const files = includesBodies ? events.flatMap(({ previous }) => previous?.file ?? []) : [];
   if (files.length === 0) return build();

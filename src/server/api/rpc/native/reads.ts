@@ -16,7 +16,7 @@ import {
   parsePath,
   rootPath,
 } from '../../../../core/paths/index.ts';
-import type { CursorCache } from '../../../../core/tree/index.ts';
+import type { Author, CursorCache } from '../../../../core/tree/index.ts';
 import {
   bodyLength,
   type File,
@@ -57,6 +57,7 @@ export type NativeReadContext = ReadContext & {
   /** Returns the latest state, which may be newer than `view`. */
   readonly getLatestView: () => View;
   readonly scanPastChanges: ClientNode['scanPastChanges'];
+  readonly author: Author;
   readonly serverLimits: ServerLimits;
   readonly entriesMax: number;
   /** Older clients treat an empty page as the end of the listing. */
@@ -110,7 +111,7 @@ export function* scanNativeRead(
     case 'usage':
       return yield* scanUsagePage(request, read);
     case 'history':
-      return yield* scanHistoryPage(request, read.scanPastChanges);
+      return yield* scanHistoryPage(request, read.scanPastChanges, read.author);
     default:
       throw new AssertionError(`only reads are served from a view, not ${request.kind}`);
   }
@@ -367,6 +368,7 @@ export class NativeReadQueue {
             getViewAgeMs: this.#createViewAgeGetter(request),
             getLatestView: this.#getLatestView,
             scanPastChanges: (query) => client.node.scanPastChanges(query),
+            author: client.author,
             acceptsEmptyPages,
             serverLimits: client.limits,
             entriesMax: client.limits.pageEntriesMax,

@@ -2,10 +2,10 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { limits } from '../../../../base/index.ts';
 import { type Path, parsePath } from '../../../../core/paths/index.ts';
-import type { File, Scan } from '../../../../core/tree/index.ts';
+import type { File } from '../../../../core/tree/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
 import { Problem, parseTarget } from '../../http/index.ts';
-import type { Server } from '../../rpc/index.ts';
+import type { ResponseScan, Server } from '../../rpc/index.ts';
 import { findEtcdFacts } from '../index.ts';
 import { respondWithScan, type ScanResult } from './scan-response.ts';
 
@@ -17,7 +17,7 @@ export type RouteRequest = {
 };
 
 export type JsonRoute = {
-  readonly scan: (request: RouteRequest) => Scan<ScanResult>;
+  readonly scan: (request: RouteRequest) => ResponseScan<ScanResult>;
   readonly workingBytes: number;
 };
 

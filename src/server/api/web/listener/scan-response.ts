@@ -17,7 +17,7 @@ export type ScanRoute = {
   readonly headers: OutgoingHttpHeaders;
   /** The typical memory of the scan, and of its response without values. */
   readonly workingBytes: number;
-  readonly scan: () => Scan<ScanResult>;
+  readonly scan: () => ResponseScan<ScanResult>;
 };
 
 /** A value is in memory both as it is and in base64. */

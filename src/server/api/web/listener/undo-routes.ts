@@ -1,15 +1,30 @@
 // The routes with which the web view undoes a change. The page then writes through the HTTP API.
-import { limits } from '../../../../base/index.ts';
+import { hash, randomInt } from 'node:crypto';
+import {
+  changeNonceLimit,
+  createChangeNonce,
+  formatChangeId,
+  limits,
+} from '../../../../base/index.ts';
 import { bodyLength, type Scan } from '../../../../core/tree/index.ts';
-import { toSenderKey } from '../../../../core/undo/index.ts';
+import {
+  countFiles,
+  type Fingerprint,
+  formatChangeName,
+  isGuess,
+  toFingerprint,
+  toSenderKey,
+} from '../../../../core/undo/index.ts';
 import type { PastEvent } from '../../../node/index.ts';
-import { estimates } from '../../rpc/index.ts';
+import { estimates, type ResponseScan } from '../../rpc/index.ts';
 import {
   HistoryGoneError,
   type ReplacedPage,
   scanBulkChanges,
-  scanUndo,
+  scanPlan,
+  scanUndoScope,
   scanWrites,
+  type UndoSummary,
 } from '../index.ts';
 import {
   type JsonRoute,
@@ -27,10 +42,30 @@ function* readBulkChanges({ node, query }: RouteRequest): Scan<ScanResult> {
   return toJson(() => ({ changes }));
 }
 
-function* readUndo({ node, query }: RouteRequest): Scan<ScanResult> {
+const fingerprint = (body: Uint8Array): Fingerprint =>
+  toFingerprint(body, (long) => hash('sha256', long, 'binary'));
+
+function* readUndo({ node, query }: RouteRequest): ResponseScan<ScanResult> {
   const revision = readRevision(query, 'revision');
-  const summary = yield* scanUndo(node, readPath(query), revision);
-  if (summary === null) throw notInHistory(revision);
+  const found = yield* scanUndoScope(node, readPath(query), revision);
+  if (found === null) throw notInHistory(revision);
+  const { change, ...scope } = found;
+  const { first, last } = change;
+  const isTooLarge = countFiles(change) > limits.webUndoFilesMax;
+  const sender = toSenderKey(first);
+  const nonce = createChangeNonce({ undoes: sender }, randomInt(changeNonceLimit));
+  const summary: UndoSummary = {
+    ...(yield* scanPlan({ node, fingerprint }, scope.directory, isTooLarge ? null : change)),
+    ...scope,
+    name: formatChangeName(change),
+    isGuess: isGuess(change),
+    sender,
+    firstRevision: first.revision,
+    lastRevision: last.revision,
+    by: first.by,
+    undoId: formatChangeId(node.view().revision, nonce),
+    isTooLarge,
+  };
   return toJson(() => summary);
 }
 

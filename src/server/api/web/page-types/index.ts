@@ -40,6 +40,7 @@ export type {
   PreviewPage,
   ReplacedPage,
   SearchPage,
+  UndoRow,
   UndoSummary,
 } from '../route-types.ts';
 export type { SessionFacts } from '../session-facts.ts';

@@ -1,0 +1,60 @@
+// The commands that an undo prints: to reverse it, to finish it, and to restore what it has skipped.
+import { isFlagOn } from '../arguments/flags.ts';
+import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { formatChange, type UndoRequest } from './request.ts';
+import type { Selection } from './selection.ts';
+
+export class UndoCommands {
+  readonly #context: CommandContext;
+  readonly #selection: Selection;
+  readonly #targetWords: readonly string[];
+  readonly #needsForce: boolean;
+
+  /** @param revision  the state of --to, since "10 minutes ago" would mean another one in a second run. */
+  constructor(context: CommandContext, { change, selection }: UndoRequest, revision: number) {
+    const isOnlyDeleted = isFlagOn(context.flags, 'deleted');
+    this.#context = context;
+    this.#selection = selection;
+    this.#targetWords = [
+      ...(change === null ? ['--to', `doozer:${revision}`] : ['--change', formatChange(change)]),
+      ...(isOnlyDeleted ? ['--deleted'] : []),
+    ];
+    this.#needsForce = change !== null || isOnlyDeleted;
+  }
+
+  formatRepeated(): string {
+    return this.formatForPaths(this.#selection.words);
+  }
+
+  formatForced(): string {
+    const force = this.#needsForce ? ['--force'] : [];
+    return this.#format(...this.#selection.words, ...this.#targetWords, ...force);
+  }
+
+  formatForPaths(paths: readonly string[]): string {
+    return this.#format(
+      ...paths,
+      ...this.#targetWords,
+      ...(this.#context.isForced ? ['--force'] : []),
+    );
+  }
+
+  /** Without an id, a reversal for all of `/` would also discard every later write in the cluster. */
+  formatReversal(changedPaths: readonly string[], id: string | null, latest: number): string {
+    const { matches, words } = this.#selection;
+    const scopes = findScopes(changedPaths);
+    const selectsSubtrees = !words.some((word) => /[*?]|^--kubernetes-namespace$/.test(word));
+    return this.#format(
+      ...(selectsSubtrees && scopes.every(matches) ? scopes : words),
+      ...(id === null ? ['--to', `doozer:${latest}`] : ['--change', id]),
+    );
+  }
+
+  #format(...words: readonly string[]): string {
+    const backupWords = this.#context.flags.given.flatMap(([name, value]) =>
+      name.startsWith('backup') ? [`--${name}`, value] : [],
+    );
+    return formatDoozerCommand(this.#context, 'undo', ...words, ...backupWords);
+  }
+}

@@ -1,0 +1,83 @@
+// Reports what an undo has left as it was, and how to restore that anyway.
+import { formatPaths } from '../../core/undo/index.ts';
+import { formatFileCount } from '../files/listing.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import type { UndoCommands } from './commands.ts';
+import type { CommandPlan } from './plan.ts';
+
+const listPaths = (files: readonly { readonly path: string }[]): string[] =>
+  files.map(({ path }) => path);
+
+/** `conflicts` are the files that could not be written. */
+export function reportOutcome(
+  { printNotice }: CommandContext,
+  commands: UndoCommands,
+  plan: CommandPlan,
+  conflicts: readonly string[],
+): void {
+  const changed = `${formatFileCount(plan.changes.length - conflicts.length)} changed`;
+  const left = [...conflicts, ...listLeftPaths(plan)];
+  if (left.length === 0) {
+    printNotice(
+      plan.changes.length === 0 ? 'doozer: nothing to undo' : `doozer: undone: ${changed}`,
+    );
+    return;
+  }
+  const outcome =
+    plan.changes.length > conflicts.length ? `partly undone: ${changed}` : 'no file changed';
+  printNotice(`doozer: ${outcome}; ${formatFileCount(left.length)} skipped: ${formatPaths(left)}`);
+  for (const advice of listAdvice(commands, plan, conflicts)) printNotice(`doozer: ${advice}`);
+}
+
+/** A file that did not exist in the requested state is not missing from it. */
+const listLeftPaths = ({ skipped }: CommandPlan): string[] =>
+  skipped.filter(({ reason }) => reason !== 'createdLater').map(({ file }) => file.path);
+
+function listAdvice(
+  commands: UndoCommands,
+  plan: CommandPlan,
+  conflicts: readonly string[],
+): string[] {
+  const changed = [...conflicts, ...listPaths(plan.listSkipped('changedLater'))];
+  const records = listPaths(plan.listSkipped('supervisor'));
+  return [
+    plan.listSkipped('leased').length > 0 &&
+      'an undo never restores or deletes a file with a lease, because it may be a lock',
+    plan.listSkipped('historyGap').length > 0 &&
+      'only a backup has the earlier values of counters; name one with --backup',
+    records.length > 0 &&
+      `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
+    conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
+    changed.length > 0 &&
+      `to restore ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,
+  ].filter((advice) => advice !== false);
+}
+
+/**
+ * A plan without changes is a success only if some files already are as the user wants them.
+ *
+ * @throws CliError with advice, if the plan skips all that the user asked for.
+ */
+export function checkEmptyPlan(commands: UndoCommands, plan: CommandPlan): void {
+  checkNoneBlockedByLease(plan);
+  if (plan.unchangedCount > 0) return;
+  const fail = (reason: string): never => {
+    const advice = listAdvice(commands, plan, []).join('; ');
+    throw new CliError(`Error: nothing was undone, because ${reason}; ${advice}`, status.not);
+  };
+  if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
+  if (plan.listSkipped('historyGap').length > 0) fail('the history no longer has these counters');
+  if (plan.options.isOneChange && plan.skipped.length > 0) fail('all of its files were skipped');
+}
+
+/** @throws CliError if a permanent file could not return. */
+export function checkNoneBlockedByLease(plan: CommandPlan): void {
+  const blocked = plan.listSkipped('leased').filter(({ past }) => past?.isLeased === false);
+  if (blocked.length === 0) return;
+  throw new CliError(
+    `Error: cannot restore ${formatFileCount(blocked.length)} whose path now has a file with a lease; unless that is a lock in use, delete it and undo with --force`,
+    status.mismatch,
+    { effect: plan.changes.length === 0 ? 'none' : 'unknown' },
+  );
+}

@@ -1,0 +1,220 @@
+// Runs random commands and undos of several clients on one machine, and predicts the result of each undo.
+import { expect } from 'vitest';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+/** `authors` are the commands whose result this is. The model never compares values to find them. */
+type Version = { body: string | undefined; authors: Command[] };
+type Write = { before: Version; isInterrupted: boolean };
+export type Command = {
+  line: string;
+  isMine: boolean;
+  writes: Map<string, Write>;
+  target?: Command;
+  id?: string;
+  hint?: string;
+  revision?: number;
+};
+
+export class Scenario {
+  readonly commands: Command[] = [];
+  /** The number of undone files, by what had happened to them since the command. */
+  readonly counts = { untouched: 0, restored: 0, changed: 0 };
+  readonly #versions = new Map<string, Version>();
+  readonly #lastWriters = new Map<string, Command>();
+  readonly #running: Command[] = [];
+  #files = new Map<string, { body: string; revision: number }>();
+  #isUndoing = false;
+
+  constructor(
+    readonly root: string,
+    readonly prng,
+    readonly node: { address: string; webAddress?: string },
+    readonly worker,
+  ) {}
+
+  get bodies(): Record<string, string> {
+    return Object.fromEntries([...this.#files].map(([path, { body }]) => [path, body]));
+  }
+
+  /** Learns who wrote what by reading all files after each request. */
+  async aroundWrite<T>(send: () => Promise<T>, id: string | null): Promise<T> {
+    const command = this.#running.at(-1);
+    if (command === undefined) return send();
+    if (!this.#isUndoing && this.#running.length === 1 && this.prng.below(6) === 0)
+      await this.runRandom(false);
+    try {
+      return await send();
+    } finally {
+      command.id = id ?? command.id;
+      const before = this.#files;
+      const found = await this.worker.walk(`${this.root}/**`).toArray();
+      this.#files = new Map(found.map((f) => [f.path, { body: f.text(), revision: f.revision }]));
+      for (const path of new Set([...before.keys(), ...this.#files.keys()])) {
+        const file = this.#files.get(path);
+        if (before.get(path)?.revision === file?.revision) continue;
+        command.revision = await this.worker.revision();
+        if (!this.#isUndoing)
+          this.#recordWrite(command, path, { body: file?.body, authors: [command] });
+      }
+    }
+  }
+
+  #getVersion(path: string): Version {
+    return this.#versions.get(path) ?? { body: undefined, authors: [] };
+  }
+
+  #recordWrite(command: Command, path: string, after: Version): void {
+    const [known, current] = [command.writes.get(path), this.#getVersion(path)];
+    const isInterrupted =
+      known !== undefined && (known.isInterrupted || !current.authors.includes(command));
+    command.writes.set(path, { before: known?.before ?? current, isInterrupted });
+    this.#versions.set(path, after);
+    this.#lastWriters.set(path, command);
+  }
+
+  async #run(line: string, isMine: boolean, work: (command: Command) => Promise<unknown>) {
+    const command: Command = { line, isMine, writes: new Map() };
+    this.commands.push(command);
+    this.#running.push(command);
+    await work(command);
+    this.#running.pop();
+    return command;
+  }
+
+  async #runCli(line: string, input = ''): Promise<FakeTerminal> {
+    const terminal = new FakeTerminal(input, { DOOZER_URI: this.node.address });
+    await doozer(line.split(' '), terminal);
+    return terminal;
+  }
+
+  #runLine = (line: string, isMine: boolean, input = '') =>
+    this.#run(line, isMine, async (command) => {
+      command.hint = findHint((await this.#runCli(line, input)).errors);
+    });
+
+  pick = (items) => items[this.prng.below(items.length)];
+  #directory = () => `${this.root}/${this.pick('abc')}`;
+  #file = () => `${this.#directory()}/${this.pick('wxyz')}`;
+  #value = () => this.pick(['v0', 'v1', 'v2', 'a value that is long enough to be hashed']);
+  #document = () =>
+    JSON.stringify(
+      Object.fromEntries(
+        [...'wxyz'].filter(() => this.prng.below(3) > 0).map((name) => [name, this.#value()]),
+      ),
+    );
+
+  /** Writes the initial files, and forgets who did. */
+  async fill(): Promise<void> {
+    for (const name of 'ab')
+      await this.#runLine(`import ${this.root}/${name}`, false, this.#document());
+    this.commands.length = 0;
+  }
+
+  runRandom(isMine: boolean): Promise<unknown> {
+    const { worker } = this;
+    const run = (line: string, input = '') => this.#runLine(line, isMine, input);
+    if (!isMine && this.prng.below(3) > 0)
+      return this.#run('program', false, () =>
+        this.prng.below(3) > 0
+          ? worker.set(this.#file(), this.#value())
+          : worker.delete(this.#file()),
+      );
+    return this.pick([
+      () => run(`import ${this.#directory()} --yes`, this.#document()),
+      () => run(`import ${this.#directory()} --prune --yes`, this.#document()),
+      () => run(`rm -r ${this.#directory()}`),
+      () => run(`del --prefix ${this.#directory()}/`),
+      () => run(`cp -rT ${this.#directory()} ${this.#directory()}`),
+      () => run(`mv -T ${this.#directory()} ${this.#directory()}`),
+      () => run(`mv -T ${this.#file()} ${this.#file()}`),
+      () => run(`put ${this.#file()} ${this.pick(['v0', 'v1'])}`),
+    ])();
+  }
+
+  /** The commands and undos that have written something. */
+  listUndoable = (): Command[] => this.commands.filter(({ id, revision }) => id && revision);
+
+  /** Undoes `target`, and compares the files and the report with the model. Returns the notices. */
+  async undo(target: Command, isMine: boolean, usesWeb: boolean): Promise<string> {
+    const before = this.bodies;
+    const line = `${target.hint ?? `undo --change ${target.id}`} --yes`;
+    let notices = '';
+    let skipped: string[] = [];
+    this.#isUndoing = true;
+    const undo = await this.#run(`undo of (${target.line})`, isMine, async (command) => {
+      if (usesWeb) skipped = await this.#undoOnWeb(target);
+      else {
+        const { errors, output } = await this.#runCli(line);
+        [notices, command.hint] = [errors, findHint(errors)];
+        skipped = output.match(/(?<=^skip )[^:]+/gm) ?? [];
+      }
+    });
+    this.#isUndoing = false;
+    undo.target = target;
+    const undos = this.commands.filter((command) => command.target === target);
+
+    const [expected, expectedSkips] = [{ ...before }, [] as string[]];
+    for (const [path, write] of target.writes) {
+      const isInForce = !write.isInterrupted && this.#getVersion(path).authors.includes(target);
+      const isUntouched = this.#lastWriters.get(path) === target;
+      this.counts[isInForce ? (isUntouched ? 'untouched' : 'restored') : 'changed'] += 1;
+      const { authors, body } = write.before;
+      if (isInForce) this.#recordWrite(undo, path, { body, authors: [...authors, ...undos] });
+      if (isInForce && body === undefined) delete expected[path];
+      else if (isInForce) expected[path] = body;
+      else if (before[path] !== body) expectedSkips.push(path);
+    }
+    const story = `${this.commands.map((command) => command.line).join('\n')}\n${notices}`;
+    expect([this.bodies, skipped.sort()], story).toEqual([expected, expectedSkips.sort()]);
+    if (!usesWeb) {
+      expect(notices.includes('--force'), story).toBe(skipped.length > 0);
+      if (skipped.length > 0) expect(notices, story).not.toContain('doozer: undone');
+    }
+    return notices;
+  }
+
+  /** Checks that the node's plan is the command's, and applies it. Returns the skipped paths. */
+  async #undoOnWeb({ id, revision, writes }: Command): Promise<string[]> {
+    const request = async (url: string, init = {}) =>
+      (await fetch(`http://${this.node.webAddress}${url}`, init)).json();
+    const { changes } = await this.worker.admin.history({
+      glob: `${this.root}/**`,
+      unit: 'revision',
+      after: Number.parseInt(id, 10),
+      includesBodies: false,
+    });
+    const first = changes.find(({ source }) => source?.tag === id).revision;
+    const plan = await request(`/$undo?path=${this.root}&revision=${first}`);
+
+    const { errors, output } = await this.#runCli(`undo --change ${id} --dry-run --json`);
+    const toLine = ({ action, path, reason }) => `${reason ?? action} ${path}`;
+    const lines = (output.match(/.+/g) ?? []).map((text) => toLine(JSON.parse(text)));
+    expect([...plan.samples, ...plan.skips].map(toLine).sort()).toEqual(lines.sort());
+    expect(plan.warnings).toEqual(errors.match(/(?<=warning: ).*(?="\})/g) ?? []);
+    for (const { current, past, path } of [...plan.samples, ...plan.skips])
+      expect([current?.text, past?.text]).toEqual([
+        this.bodies[path],
+        writes.get(path).before.body,
+      ]);
+
+    const { files } = await request(
+      `/$replaced?path=${this.root}&sender=${plan.sender}&min=${first}&max=${revision}`,
+    );
+    for (const [source, current] of [...plan.steps, ...plan.rewrites]) {
+      const { bodyBase64, path } = files.find((file) => file.revision === source);
+      const body = JSON.stringify({
+        compares: [{ compare: 'changed', path, revision: current }],
+        ifTrue: [
+          bodyBase64 === null ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
+        ],
+      });
+      const headers = { 'doozer-console': '1', 'doozer-change': plan.undoId };
+      const send = () => request('/$api/v1/transaction', { method: 'POST', headers, body });
+      expect(await this.aroundWrite(send, plan.undoId)).toMatchObject({ succeeded: true });
+    }
+    return plan.skips.map(({ path }) => path);
+  }
+}
+
+const findHint = (errors: string) => /to undo this, run: doozer (.*)/.exec(errors)?.[1];
