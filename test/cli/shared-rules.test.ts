@@ -1,10 +1,8 @@
 // The rules that the command line and the web view share. Each case runs through both.
-
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { summariseBackup } from '../../src/cli/backup/status.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import type { Client, Lease } from '../../src/client/index.ts';
-import { permitsPath } from '../../src/core/paths/index.ts';
 import type { BackupHealth } from '../../src/protocol/native/index.ts';
 import { toBackupFacts } from '../../src/server/api/web/backup-facts.ts';
 import type { Daemon } from '../../src/server/daemon/index.ts';
@@ -79,14 +77,6 @@ describe('the holders of a lock', () => {
   const reader: Join = (path, body) => client.readLock(path, options(body));
   const writer: Join = (path, body) => client.writeLock(path, options(body));
   const permit: Join = (path, body) => client.semaphore(path, 3, options(body));
-  /** A client that has not rewritten its entry yet, because its process is busy. */
-  const busy =
-    (permits: number): Join =>
-    async (path, body) => {
-      const lease = await client.grant(600_000);
-      const entry = await client.create(`${path}/`, body, { lease });
-      await client.set(permitsPath(entry.path, permits), '', { lease });
-    };
   const candidate: Join = (path, body) => client.campaign(path, body, { signal: waiting.signal });
   const unleased: Join = (path, body) => client.create(`${path}/`, body);
   const http: Join = (path, body) => send('PUT', `${node.address}/v1/tree${path}?length=9m`, body);
@@ -102,7 +92,6 @@ describe('the holders of a lock', () => {
     ['a writer before readers', '/rw/writer', [writer], [reader, reader]],
     ['readers before a writer', '/rw/readers', [reader, reader], [writer, reader]],
     ['a semaphore', '/lock/permits', [permit, permit, permit], [permit]],
-    ['a semaphore of busy clients', '/lock/busy', [busy(3), busy(3), busy(3)], [busy(3), busy(4)]],
     ['an election', '/election/boss', [candidate], [candidate]],
     ['a lock taken over HTTP', '/lock/curl', [http], []],
     ['an etcd lock, whose oldest key holds', '/etcd/m', [etcd(255)], [etcd(16)], [etcd(17, 'abc')]],
@@ -115,8 +104,7 @@ describe('the holders of a lock', () => {
     for (const [, path, holders, waiters, others = []] of cases) {
       for (const join of holders) await join(path, 'holds');
       for (const join of waiters) {
-        const count = async () =>
-          (await client.walk(`${path}/**`).toArray()).filter((file) => file.text() !== '').length;
+        const count = async () => (await client.walk(`${path}/**`).toArray()).length;
         const before = await count();
         join(path, 'waits').catch(() => {});
         await until(async () => (await count()) > before, 'the waiter has joined');

@@ -63,7 +63,7 @@ describe('a semaphore', () => {
     const { client, world } = begin();
     for (let i = 0; i < given.entries; i++) outcomeOf(client.semaphore('/s', given.before));
     await world.settle();
-    const earlier = world.cluster.paths('/s').slice(0, given.entries);
+    const earlier = world.cluster.paths('/s');
     const waiter = outcomeOf(client.semaphore('/s', given.after));
     await world.settle();
     while (earlier.length > given.after) world.cluster.delete(earlier.shift());
@@ -88,39 +88,28 @@ describe('a semaphore', () => {
     expect([order.length, world.cluster.paths('/s')]).toEqual([80, []]);
   });
 
-  describe.each(['its own', 'a shared'])('on %s lease', (kind) => {
-    it.each(['release', 'deletion', 'cancellation'])(
-      'stores its permits until its %s',
-      async (end) => {
-        const { client, world } = begin();
-        const options = kind === 'a shared' ? { lease: await client.grant(60_000) } : {};
-        const holder = await client.semaphore('/s', 1, options);
-        const held = [holder.path, `/s/doozer-permits/${holder.path.slice(3)}-1`];
-        expect(world.cluster.paths('/s')).toEqual(held);
-        const cancel = new AbortController();
-        const next = outcomeOf(
-          client.semaphore('/s', end === 'cancellation' ? 1 : 2, {
-            ...options,
-            signal: cancel.signal,
-          }),
-        );
-        await world.settle();
-        expect(world.cluster.paths('/s')).toHaveLength(4);
-        if (end === 'release') await next.of().release();
-        else if (end === 'deletion') world.cluster.delete(next.of().path);
-        else cancel.abort();
-        await world.settle();
-        expect(world.cluster.paths('/s')).toEqual(held);
-      },
-    );
+  it('marks a holder before the call resolves, and stores only the entries', async () => {
+    const { client, node, world } = begin();
+    const first = await client.semaphore('/s', 2);
+    world.fates('transact', 'slow');
+    const second = outcomeOf(client.semaphore('/s', 2));
+    await world.settle();
+    expect(second.of()).toBe('pending');
+    node.sendDelayedResponses();
+    await world.settle();
+    expect(world.cluster.paths('/s')).toEqual([first.path, second.of().path]);
   });
 
-  it('works if its permits cannot be stored', async () => {
+  it('leaves the queue if it is cancelled while it marks its entry', async () => {
     const { client, world } = begin();
-    world.cluster.set('/s/doozer-permits');
-    const permit = await client.semaphore('/s', 2, { lease: await client.grant(60_000) });
-    await permit.release();
-    expect(world.cluster.paths('/s')).toEqual(['/s/doozer-permits']);
+    const first = await client.semaphore('/s', 2);
+    world.fates('transact', 'mute');
+    const cancel = new AbortController();
+    const second = outcomeOf(client.semaphore('/s', 2, { signal: cancel.signal }));
+    await world.settle();
+    cancel.abort();
+    await world.settle();
+    expect([second.of().code, world.cluster.paths('/s')]).toEqual(['ERR_CANCELLED', [first.path]]);
   });
 
   it('rejects an invalid number of permits', async () => {

@@ -47,7 +47,7 @@ export const describeSharedLocks = (releases) =>
         for (const client of [released, current, current, released]) {
           const waiting = client.semaphore('/s', 2);
           await eventually(async () =>
-            expect(await current.walk('/s/*').toArray()).toHaveLength(3),
+            expect(await released.walk('/s/**').toArray()).toHaveLength(3),
           );
           expect(await Promise.race([waiting, current.nop().then(() => 'waits')])).toBe('waits');
           await permits.shift().release();

@@ -31,22 +31,15 @@ To take a lock from a holder, delete its file: doozer del PATH -1
 Exit status 1 if no lock is held.
 
 With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
-"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known, and
-"permits": NUMBER for a semaphore.`,
+"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
   run: async ({ connect, isJson, printNotice, print }, [name]) => {
     const directory = name === undefined ? '/lock' : parseSelection(name);
     const entries = await findLocks(await connect(), directory);
     const rows: string[][] = [];
-    for (const { file, isHeld, permits } of entries) {
+    for (const { file, isHeld } of entries) {
       if (isJson) {
         const value = bytesField('value', file.body);
-        await print('', {
-          path: file.path,
-          held: isHeld,
-          ...(permits !== undefined && { permits }),
-          ...value,
-          ...writtenByField(file.by),
-        });
+        await print('', { path: file.path, held: isHeld, ...value, ...writtenByField(file.by) });
       } else rows.push(toRow(file, isHeld));
     }
     if (entries.length === 0) {

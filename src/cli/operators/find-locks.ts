@@ -1,7 +1,6 @@
 import { ClusterError, type ErrorCode, noLease } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import {
-  addPermits,
   addToQueue,
   blockEnclosingLocks,
   type LockQueue,
@@ -9,37 +8,23 @@ import {
   locateEntry,
   type QueueEntry,
 } from '../../core/locks/index.ts';
-import {
-  comparePaths,
-  compileGlob,
-  isInEtcd,
-  type Path,
-  parsePermitsPath,
-  type StoredPermits,
-} from '../../core/paths/index.ts';
+import { comparePaths, compileGlob, isInEtcd, type Path } from '../../core/paths/index.ts';
 
 type WalkedEntry = QueueEntry & { readonly file: WalkedFile };
 
-type FoundEntry = {
-  readonly file: WalkedFile;
-  readonly isHeld: boolean;
-  /** Known only for the entry of a semaphore. */
-  readonly permits: number | undefined;
-};
-
 /** Returns the holders and waiters at or below the path or glob `selection`, in queue order. */
-export async function findLocks(client: Client, selection: string): Promise<FoundEntry[]> {
+export async function findLocks(
+  client: Client,
+  selection: string,
+): Promise<{ readonly file: WalkedFile; readonly isHeld: boolean }[]> {
   const queues = new Map<string, LockQueue<WalkedEntry>>();
   const seen = new Set<string>();
-  const storedPermits: StoredPermits[] = [];
   let etcdLeaseIds: ReadonlyMap<number, string | null> | undefined;
   const addFiles = async (files: AsyncIterable<WalkedFile>): Promise<void> => {
     for await (const file of files) {
       const { path, revision: changed, lease } = file;
       const created = file.etcdCreated ?? file.created;
       const isLeased = lease !== noLease;
-      const stored = isLeased ? parsePermitsPath(path) : null;
-      if (stored !== null) storedPermits.push(stored);
       if (isLeased && isInEtcd(path)) etcdLeaseIds ??= await readEtcdLeaseIds(client);
       const etcdLeaseId = etcdLeaseIds?.get(lease);
       const placement = locateEntry({ path, created, changed, isLeased, etcdLeaseId });
@@ -64,7 +49,6 @@ export async function findLocks(client: Client, selection: string): Promise<Foun
     if (belowGlob?.matches(glob as Path) !== true) await addReadable(glob);
   }
   for (const { first } of queues.values()) blockEnclosingLocks(queues, first);
-  for (const stored of storedPermits) addPermits(queues, stored);
 
   return [...queues.values()]
     .filter(({ first, isInUse }) => isInUse || selectionGlob?.matches(first.lock as Path))
@@ -73,11 +57,7 @@ export async function findLocks(client: Client, selection: string): Promise<Foun
       queue.entries
         .filter(({ path }) => selected.has(path))
         .sort((a, b) => a.token - b.token)
-        .map((entry) => ({
-          file: entry.file,
-          isHeld: queue.isHeldBy(entry),
-          permits: queue.permitsByToken.get(entry.token),
-        })),
+        .map((entry) => ({ file: entry.file, isHeld: queue.isHeldBy(entry) })),
     );
 }
 

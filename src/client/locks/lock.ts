@@ -1,5 +1,4 @@
 import { ClusterError, limits, rethrowAsPartial } from '../../base/index.ts';
-import { permitsPath } from '../../core/paths/index.ts';
 import { checkInteger } from '../arguments/arguments.ts';
 import type { Event } from '../data/bodies.ts';
 import { put } from '../data/transaction.ts';
@@ -133,7 +132,7 @@ export async function acquireReadWriteLock(
 // the entries before it, and counts their deletions. Every other waiter watches its predecessor, which
 // rewrites its own file once it holds a permit, so the cost of a release does not grow with the queue.
 // That chain breaks if the predecessor uses another number of permits, so those waiters also poll.
-// Each entry also stores its number of permits, only so that `doozer locks` and the web view can name the holders.
+// The rewrite also shows `doozer locks` and the web view that an entry other than the first holds a permit.
 
 /** The number of waiters that can count deletions. Each of them receives every release. */
 const countingWaitersMax = 32;
@@ -156,13 +155,22 @@ export async function acquirePermit(
   const entry = await QueueEntry.join(client, directory, options, options.signal);
   const glob = childPath(directory, '*');
   const headLength = permits + countingWaitersMax;
-  let hasOtherEntries = false;
-  let storing: Promise<void> | undefined;
   let recheckMs = recheckMsMin / 2;
 
+  /** Rewrites the entry. The permit is valid without that, so a failure does not fail the call. */
+  async function announcePermit(bounds: CallOptions): Promise<void> {
+    const { guard, lease, path } = entry;
+    const rewrite = async (callOptions?: CallOptions) =>
+      client.transact(
+        { compares: [guard], ifTrue: [put(path, options.body ?? '', { lease })] },
+        callOptions,
+      );
+    await client.cleanups
+      .runWithBackgroundRetries(Symbol(path), () => rewrite(bounds), rewrite)
+      .catch(() => undefined);
+  }
+
   async function findBlocker(bounds: CallOptions): Promise<QueueBlocker | null | 'missing'> {
-    storing ??= entry.createCompanion(permitsPath(entry.path, permits), bounds);
-    await storing;
     for (;;) {
       const { at: afterRevision, files } = await readEntries(client, glob, headLength, bounds);
       const position = files.findIndex(({ path }) => path >= entry.path);
@@ -173,8 +181,9 @@ export async function acquirePermit(
         return { glob, afterRevision, isRelevant };
       }
       if (position >= 0) {
-        hasOtherEntries = files.length > 1;
-        return files[position]?.created === entry.token ? null : 'missing';
+        if (files[position]?.created !== entry.token) return 'missing';
+        if (files.length > 1) await announcePermit(bounds);
+        return null;
       }
       const lastOfHead = files[headLength - 1];
       if (lastOfHead === undefined) return 'missing';
@@ -187,12 +196,6 @@ export async function acquirePermit(
   }
 
   await releaseOnError(entry, entry.waitWhileBlocked(findBlocker, options.signal));
-  if (hasOtherEntries) {
-    const { guard, lease, path } = entry;
-    const notify = async () =>
-      client.transact({ compares: [guard], ifTrue: [put(path, options.body ?? '', { lease })] });
-    client.cleanups.runWithBackgroundRetries(Symbol(path), notify).catch(() => undefined);
-  }
   return entry;
 }
 

@@ -4,7 +4,7 @@ import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { Event } from '../data/bodies.ts';
-import { type Compare, del, put, when } from '../data/transaction.ts';
+import { type Compare, del, when } from '../data/transaction.ts';
 import { type Lease, mayBeReissued } from '../leases/lease.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import type { CallOptions, Created, Reading, ReadOptions, WatchOptions } from '../types.ts';
@@ -135,8 +135,6 @@ export class QueueEntry implements Lock {
   #detachedFileDeletion: Promise<void> | undefined;
   /** Starts the watch on the entry's own file. `null` once it has fired. */
   #watchStartTimer: Timer | null;
-  /** A file that must be deleted with the entry, although their lease may continue. */
-  #companionPath: string | null = null;
   #isReleased = false;
   #onBlocked: QueueBounds['onBlocked'];
   /** The release that is under way or has succeeded. */
@@ -290,20 +288,6 @@ export class QueueEntry implements Lock {
     return predecessor === null;
   }
 
-  /**
-   * Creates an empty file that ends with this entry. It only informs operators, so a failure, as at
-   * the quota, is ignored.
-   */
-  async createCompanion(path: string, options: CallOptions): Promise<void> {
-    if (!this.#ownsLease) this.#companionPath = path;
-    const create = async () =>
-      this.#client.transact(
-        { compares: [this.guard], ifTrue: [put(path, '', { lease: this.lease })] },
-        options,
-      );
-    await create().catch(() => undefined);
-  }
-
   release(): Promise<void> {
     this.#releasePromise ??= this.#release().catch((error: unknown) => {
       this.#releasePromise = null;
@@ -349,22 +333,9 @@ export class QueueEntry implements Lock {
   #deleteFile(): Promise<void> {
     this.#watchStartTimer?.cancel();
     this.#ownFileWatchController.abort();
-    return this.#client.cleanups.runWithBackgroundRetries(this.path, async () => {
-      await this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] });
-      await this.#deleteCompanion();
-    });
-  }
-
-  /** A separate write, because a client that was not allowed to create the file cannot delete it either. */
-  async #deleteCompanion(): Promise<void> {
-    const path = this.#companionPath;
-    if (path === null) return;
-    try {
-      await this.#client.transact({ compares: [when.exists(path)], ifTrue: [del(path)] });
-    } catch (error) {
-      if (!(error instanceof ClusterError) || error.effect !== 'none' || isRetryable(error))
-        throw error;
-    }
+    return this.#client.cleanups.runWithBackgroundRetries(this.path, () =>
+      this.#client.transact({ compares: [this.guard], ifTrue: [del(this.path)] }),
+    );
   }
 
   /** Records that revoking the lease may leave the file, and deletes it if the lock is released. */
@@ -478,9 +449,8 @@ export class QueueEntry implements Lock {
     // waiter until the program notices that it lost the lock.
     const isGone = cause === undefined;
     if (isGone) forgetEntry(this.lease, this.path);
-    if (!isGone || this.lease.isLost) return;
-    if (this.#ownsLease) void this.lease.release().catch(() => undefined);
-    else if (this.#companionPath !== null) void this.#deleteFile().catch(() => undefined);
+    if (isGone && this.#ownsLease && !this.lease.isLost)
+      void this.lease.release().catch(() => undefined);
   }
 
   /** Returns the error for a waiter, which has done no work yet. */

@@ -1,10 +1,4 @@
-import {
-  isInEtcd,
-  type Path,
-  parsePermitsPath,
-  permitsGlob,
-  path as toPath,
-} from '../paths/index.ts';
+import { isInEtcd, type Path, path as toPath } from '../paths/index.ts';
 
 export const locksDirectory: Path = toPath('/lock');
 
@@ -50,8 +44,7 @@ export function locateEntry(file: EntryFile): EntryPlacement | null {
   }
   // Clients wait for every file with such a name, whether or not it has a lease.
   if (!/^[0-9]{16}$/.test(name)) {
-    const isLock =
-      isLeased && path.startsWith(`${locksDirectory}/`) && parsePermitsPath(path) === null;
+    const isLock = isLeased && path.startsWith(`${locksDirectory}/`);
     return isLock ? { ...plain, lock: path, kind: 'http', token: changed } : null;
   }
   const token = Number(name);
@@ -73,10 +66,10 @@ function toPlainKind(directory: string): LockKind {
   return directory.startsWith('/election/') ? 'election' : 'lock';
 }
 
-/** Returns globs that match all files that decide who holds the same lock. */
+/** Returns globs that match all entries that can block the same lock. */
 export function listQueueGlobs({ kind, lock }: EntryPlacement): string[] {
   if (kind === 'http') return [];
   if (kind === 'etcd') return [`${lock}/**`];
   if (kind === 'read-write') return [`${lock}/read/0*`, `${lock}/write/0*`];
-  return [lock === '/' ? '/0*' : `${lock}/0*`, permitsGlob(lock)];
+  return [lock === '/' ? '/0*' : `${lock}/0*`];
 }

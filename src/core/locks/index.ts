@@ -9,10 +9,4 @@ export {
   locateEntry,
   locksDirectory,
 } from './entry.ts';
-export {
-  addPermits,
-  addToQueue,
-  blockEnclosingLocks,
-  type LockQueue,
-  type QueueEntry,
-} from './queue.ts';
+export { addToQueue, blockEnclosingLocks, type LockQueue, type QueueEntry } from './queue.ts';

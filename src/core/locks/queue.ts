@@ -1,4 +1,3 @@
-import type { StoredPermits } from '../paths/index.ts';
 import { type EntryPlacement, locksDirectory } from './entry.ts';
 
 export type QueueEntry = EntryPlacement & { readonly path: string };
@@ -12,10 +11,7 @@ export class LockQueue<Entry extends QueueEntry> {
   isInUse = false;
   /** The oldest entry of the locks below this one, for which an etcd client waits too. */
   nestedToken = Number.POSITIVE_INFINITY;
-  /** The number of permits that each entry of a semaphore asked for. Clients up to 0.5.0 store none. */
-  readonly permitsByToken = new Map<number, number>();
   #firstWriterToken = Number.POSITIVE_INFINITY;
-  #sortedTokens: Float64Array | null = null;
 
   constructor(id: string, first: Entry) {
     this.id = id;
@@ -24,7 +20,6 @@ export class LockQueue<Entry extends QueueEntry> {
 
   add(entry: Entry): void {
     this.entries.push(entry);
-    this.#sortedTokens = null;
     this.isInUse ||= entry.hasOwner || entry.path.startsWith(`${locksDirectory}/`);
     if (entry.token < this.first.token) this.first = entry;
     if (entry.mode !== 'read')
@@ -34,15 +29,7 @@ export class LockQueue<Entry extends QueueEntry> {
   /** The first entry holds the lock, and so do permits and every reader ahead of all writers. */
   isHeldBy(entry: Entry): boolean {
     if (entry.token > this.nestedToken) return false;
-    if (entry === this.first || entry.token < this.#firstWriterToken) return true;
-    return entry.hasPermit || this.#isWithinPermits(entry);
-  }
-
-  #isWithinPermits({ token }: Entry): boolean {
-    const permits = this.permitsByToken.get(token);
-    if (permits === undefined) return false;
-    this.#sortedTokens ??= new Float64Array(this.entries.map((entry) => entry.token)).sort();
-    return token <= (this.#sortedTokens[permits - 1] ?? Number.POSITIVE_INFINITY);
+    return entry === this.first || entry.token < this.#firstWriterToken || entry.hasPermit;
   }
 }
 
@@ -56,14 +43,6 @@ export function addToQueue<Entry extends QueueEntry>(
   const queue = queues.get(id) ?? new LockQueue(id, entry);
   queues.set(id, queue);
   queue.add(entry);
-}
-
-/** Call after the entry with that token was added. */
-export function addPermits<Entry extends QueueEntry>(
-  queues: ReadonlyMap<string, LockQueue<Entry>>,
-  { lock, permits, token }: StoredPermits,
-): void {
-  queues.get(lock)?.permitsByToken.set(token, permits);
 }
 
 /** Call with the first entry of each queue, after all entries were added. */

@@ -33,7 +33,6 @@ export {
   pathSyntaxHint,
   rootPath,
 } from './path.ts';
-export { parsePermitsPath, permitsGlob, permitsPath, type StoredPermits } from './permits.ts';
 export {
   accessDirectory,
   awaitsSeedsName,

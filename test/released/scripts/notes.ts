@@ -36,7 +36,6 @@ export const notesTestedElsewhere: readonly (readonly [
   ["publishes this machine's address", 'known interfaces', 'client/instance-address'],
   ['`service.changes()` fails', 'a replaced cluster', 'outage/library'],
   ['`count` applies `ttlMs`', 'a release that applies it', 'client/leases/expiring-count'],
-  ['A semaphore has the subdirectory', 'clients of two releases', 'released/locks'],
   ['`follow` yields once for a transaction', 'failovers', 'outage/atomic-changes'],
   ['A local read that a starting or empty node', 'an outage', 'outage/library'],
   ['A stop that leaves [damaged files]', 'a full disk', 'server/data-directory/full-disk-exit'],

@@ -1,7 +1,6 @@
 // Finds the locks in the tree, through the leases of their holders and waiters.
 import { must, noLease } from '../../../../base/index.ts';
 import {
-  addPermits,
   addToQueue,
   blockEnclosingLocks,
   type EntryPlacement,
@@ -10,14 +9,7 @@ import {
   locateEntry,
   locksDirectory,
 } from '../../../../core/locks/index.ts';
-import {
-  compileGlob,
-  etcdPathToKey,
-  isInEtcd,
-  type Path,
-  parsePermitsPath,
-  type StoredPermits,
-} from '../../../../core/paths/index.ts';
+import { compileGlob, etcdPathToKey, isInEtcd, type Path } from '../../../../core/paths/index.ts';
 import {
   type File,
   leaseKey,
@@ -36,20 +28,12 @@ type Locks = Map<string, StoredQueue>;
 
 export function* scanLocks(context: ReportContext): Scan<Locks> {
   const locks: Locks = new Map();
-  const storedPermits: StoredPermits[] = [];
   yield* scanLeases(context, function* (lease) {
     for (const [path] of lease.files.entries()) {
-      const file = context.view.files.get(path);
-      const stored = file === undefined ? null : parsePermitsPath(path);
-      if (stored === null) addFile(context, locks, path, file);
-      else storedPermits.push(stored);
+      addFile(context, locks, path, context.view.files.get(path));
       yield 2;
     }
   });
-  for (const stored of storedPermits) {
-    addPermits(locks, stored);
-    yield 1;
-  }
   // A file without a lease blocks its queue too.
   const addUnleased = (glob: string) =>
     scanFiles(context, glob, (path, file) => {
@@ -132,7 +116,6 @@ export function* toLockRow(context: ReportContext, queue: StoredQueue): Scan<Loc
   }
   const holder = toLockEntry(context, queue, first);
   const waiters = entries.length - holders;
-  const isShared = holders > 1 || queue.permitsByToken.size > 0;
-  const kind = first.kind === 'lock' && isShared ? 'semaphore' : first.kind;
+  const kind = first.kind === 'lock' && holders > 1 ? 'semaphore' : first.kind;
   return { id: queue.id, path: first.lock, kind, holder, holders, waiters };
 }
