@@ -109,7 +109,7 @@ test('a cron job runs despite an invalid record, and again if its machine dies',
   expect(await run('cron').ended).toMatch(/^done, /);
 });
 
-test('a job that throws or crashes is retried, and then set aside', async () => {
+test('a job is set aside if it keeps throwing or crashing, or its count is invalid', async () => {
   const add = async (text, attempts) => {
     const { path } = await client.createNumbered('/jobs/todo/', text);
     await client.set(path.replace('todo', 'attempts'), `${attempts}`);
@@ -118,6 +118,8 @@ test('a job that throws or crashes is retried, and then set aside', async () => 
   expect(await run('queue+faulty', 'work').ended).toBe('does crash\n9');
   await client.revoke((await client.walk('/jobs/taken/*').toArray())[0].lease);
   await add('throw', 3);
+  const invalid = ['many', -1, Number.MAX_SAFE_INTEGER];
+  for (const attempts of invalid) await add('miscounted', attempts);
   await add('fine', 0);
   const worker = run('queue+faulty', 'work');
   await until(async () => (await client.stat('/jobs')) === null, 'no job is left');
@@ -127,6 +129,7 @@ test('a job that throws or crashes is retried, and then set aside', async () => 
     'crash',
     'Error: bad job',
     'throw',
+    ...invalid.flatMap(() => [expect.stringContaining('not a number of attempts'), 'miscounted']),
   ]);
   await worker.prints('attempt 5 of');
   expect(worker.lines().filter((line) => line.startsWith('does'))).toEqual([

@@ -57,8 +57,8 @@ async function runJobs(): Promise<never> {
         onChange = resolve;
       });
       const job = firstUnclaimed();
-      const attempt = job === undefined ? 0 : await claim(job, lease);
-      if (job !== undefined && attempt > 0) await run(job, attempt, lease);
+      const attempt = job === undefined ? null : await claim(job, lease);
+      if (job !== undefined && attempt !== null) await run(job, attempt, lease);
       await changed;
     }
   } finally {
@@ -74,16 +74,25 @@ function firstUnclaimed(): FollowedFile | undefined {
   return undefined;
 }
 
-/** Returns the number of this attempt, or 0 if another worker was faster. Counting first includes crashes. */
-async function claim({ path }: FollowedFile, lease: Lease): Promise<number> {
-  const decision = await client.transact({
-    compares: [when.exists(path), when.absent(claimPath(path))],
-    ifTrue: [put(claimPath(path), '', { lease }), count(attemptsPath(path), 1)],
-  });
-  return decision.succeeded ? decision.results[1].value : 0;
+/**
+ * Returns the number of this attempt, `null` if another worker was faster, or less than 1 if the stored number is
+ * invalid. Counting first includes crashes.
+ */
+async function claim({ path }: FollowedFile, lease: Lease): Promise<number | null> {
+  try {
+    const decision = await client.transact({
+      compares: [when.exists(path), when.absent(claimPath(path))],
+      ifTrue: [put(claimPath(path), '', { lease }), count(attemptsPath(path), 1)],
+    });
+    return decision.succeeded ? decision.results[1].value : null;
+  } catch (error) {
+    if (error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT') return 0;
+    throw error;
+  }
 }
 
 async function run(job: FollowedFile, attempt: number, lease: Lease): Promise<void> {
+  if (attempt < 1) return finish(job, `${attemptsPath(job.path)} was not a number of attempts`);
   if (attempt > attemptsMax) return finish(job, 'its last worker died');
   console.log(`does ${job.text()}`);
   try {
