@@ -59,6 +59,11 @@ export async function openConfig<Value>(
   const closing = new AbortController();
   for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
   const nextTurn = () => new Promise<void>((resolve) => clock.soon(resolve));
+  let lastWarning = '';
+  const onWarning = (message: string): void => {
+    if (message !== lastWarning) warnEachTime(message);
+    lastWarning = message;
+  };
   const parse = async (files: FollowedFiles): Promise<Value> => {
     const reject = (message: string) => new InvalidValueError([{ path, message }]);
     if (files.size > limits.configFilesMax)
@@ -66,7 +71,7 @@ export async function openConfig<Value>(
     const all = [...files.values()];
     if (all.length === 0 && (await isFile(client, directory, closing.signal)))
       throw reject('it is a file, not a directory; use getJson, or import its content');
-    return parseDirectory(schema, directory, all, nextTurn);
+    return parseDirectory(schema, directory, all, { nextTurn, onWarning });
   };
   const report =
     onError ?? ((error) => warnEachTime(`${path} keeps its last value: ${error.message}`));

@@ -1,146 +1,381 @@
-// A schema with a fallback, a coercion or a union may accept a string only by replacing or dropping
-// it. The file's value would then be lost without an error, so its other readings are tried too.
-import { combinedFilesMax, listConvertibleFiles, type Part, type Validate } from './parts.ts';
-import { readingsMax } from './readings.ts';
+// A schema with a fallback, a coercion or a union may accept a reading only by replacing or dropping
+// it. So each file that the schema reads must be shown to count: the output contains it, or an invalid
+// value in its place is rejected or changes the output. A file that does not count is tried in its
+// other readings, and is reported if none helps or the search reaches its limit.
+import {
+  groupBy,
+  listLossyFiles,
+  lossyFilesMax,
+  type Steps,
+  saveChoices,
+  searchCombinations,
+  searchTogether,
+} from './combinations.ts';
+import { Output } from './output.ts';
+import type { Attempt, Part, Validator } from './parts.ts';
+import { filterInTurns } from './turns.ts';
 
-/** Testing files one by one takes validations for each, so it is done only up to this many parts. */
-const testedPartsMax = 500;
+/** No type of a configuration accepts this. It is truthy, like the text that a coercion turns into `true`. */
+const invalid = (): void => undefined;
+
+/** Fewer files are cheaper to test one by one than together. */
+const jointTestFilesMin = 16;
+const namedPathsMax = 5;
+
+class LimitReached extends Error {}
 
 export async function avoidFallbacks<Value>(
   root: Part,
   first: Value,
-  validate: Validate<Value>,
-): Promise<Value> {
-  const value = await preferUnchanged(root, first, validate);
-  return root.listDescendants().length > testedPartsMax
-    ? value
-    : convertIgnored(root, value, validate);
-}
-
-/** Prefers a reading that the schema returns unchanged. This takes a few validations for all files together. */
-async function preferUnchanged<Value>(
-  root: Part,
-  first: Value,
-  validate: Validate<Value>,
-): Promise<Value> {
-  const isUnchanged = (file: Part, output: unknown): boolean =>
-    isSame(file.findIn(output), file.toValue());
-  const replaced = listConvertibleFiles(root).filter((file) => !isUnchanged(file, first));
-  const choices = new Map(replaced.map((file) => [file, file.choice]));
-  const revert = (file: Part): void => {
-    file.choice = choices.get(file) ?? file.choice;
-  };
-  let open = replaced;
-  // A schema may throw for a type that it does not expect.
-  const tryValidate = () => validate().catch(() => null);
-  for (let offset = 1; offset < readingsMax && open.length > 0; offset++) {
-    const tried = open.filter((file) => file.readings?.[file.choice + offset] !== undefined);
-    if (tried.length === 0) break;
-    for (const file of tried) file.choice += offset;
-    let attempt = await tryValidate();
-    if (attempt !== null && 'rejected' in attempt) {
-      for (const part of attempt.rejected.keys())
-        for (const file of part.listDescendants([part])) revert(file);
-      attempt = await tryValidate();
-    }
-    const output = attempt !== null && 'value' in attempt ? attempt.value : undefined;
-    open = open.filter((file) => !isUnchanged(file, output));
-    for (const file of open) revert(file);
+  validator: Validator<Value>,
+): Promise<{ readonly value: Value; readonly warning: string | null }> {
+  const search = new FallbackSearch(root, first, validator);
+  let problem =
+    'The schema ignores these stored values, probably for a fallback. Correct them if they are invalid';
+  try {
+    await search.run();
+  } catch (error) {
+    if (!(error instanceof LimitReached)) throw error;
+    problem =
+      'A fallback of the schema may have replaced these stored values, which are too many to check. Split the directory';
   }
-  const last = open.length === replaced.length ? null : await tryValidate();
-  return last !== null && 'value' in last ? last.value : first;
-}
-
-/** Compares a reading with what the schema made of it, which may have further keys. */
-function isSame(output: unknown, reading: unknown): boolean {
-  if (
-    typeof reading !== 'object' ||
-    reading === null ||
-    typeof output !== 'object' ||
-    output === null
-  )
-    return output === reading;
-  return Object.entries(reading).every(([key, value]) =>
-    isSame((output as Record<string, unknown>)[key], value),
+  const { output } = search;
+  const suspects = await filterInTurns(
+    search.suspects,
+    (part) => !output.mentions(part),
+    validator.nextTurn,
   );
+  const paths = suspects.slice(0, namedPathsMax).map(({ path }) => path);
+  const more = suspects.length > paths.length ? ` and ${suspects.length - paths.length} more` : '';
+  const warning = `${paths.join(', ')}${more}: ${problem}, or use a default instead of "catch" or "fallback"`;
+  return { value: output.value, warning: suspects.length > 0 ? warning : null };
 }
 
-/** Converts the files whose text has no effect on the result. This also works if the schema transforms them. */
-async function convertIgnored<Value>(
-  root: Part,
-  first: Value,
-  validate: Validate<Value>,
-): Promise<Value> {
-  let best = first;
-  const tryValidate = () =>
-    validate().then(
-      (attempt) => ('value' in attempt ? attempt : null),
-      () => null,
+/** Parts whose readings are searched together, and the part at which the output shows the result. */
+type Group = { readonly parts: readonly Part[]; readonly place: Part };
+
+class FallbackSearch<Value> {
+  /** The output for the choices that have been accepted. */
+  output: Output<Value>;
+  /** The parts that are not known to count. */
+  suspects: Part[] = [];
+  readonly #root: Part;
+  readonly #validator: Validator<Value>;
+  #validationsLeft: number;
+  /** False if the output changes by itself, as with a random default. */
+  #isRepeatable = true;
+  readonly #cleared = new Set<Part>();
+  readonly #retriedAsText = new Set<Part>();
+  readonly #searchedGroups = new Set<string>();
+
+  constructor(root: Part, first: Value, validator: Validator<Value>) {
+    this.output = new Output(first);
+    this.#root = root;
+    this.#validator = validator;
+    this.#validationsLeft = validator.validationsMax;
+  }
+
+  async run(): Promise<void> {
+    do {
+      await this.#findSuspects();
+      await this.#clearStrict();
+      await this.#clearEffective();
+    } while (this.suspects.length > 0 && (await this.#convertSuspects()));
+  }
+
+  /** Returns `null` if the schema throws, as it may for a type that it does not expect. */
+  async #attempt(read?: Set<Part>): Promise<Attempt<Value> | null> {
+    if (this.#validationsLeft-- <= 0) throw new LimitReached();
+    return this.#validator.validate(read).catch(() => null);
+  }
+
+  /** Offers `substitutes`, or else an invalid value, in place of the parts. */
+  async #attemptWithout(
+    parts: readonly Part[],
+    substitutes?: ReadonlyMap<Part, unknown>,
+  ): Promise<Attempt<Value> | null> {
+    for (const part of parts) part.substitute = substitutes?.get(part) ?? invalid;
+    const attempt = await this.#attempt();
+    for (const part of parts) part.substitute = null;
+    return attempt;
+  }
+
+  #clear(parts: Iterable<Part>): void {
+    for (const part of parts) this.#cleared.add(part);
+    this.suspects = this.suspects.filter((part) => !this.#cleared.has(part));
+  }
+
+  async #findSuspects(): Promise<void> {
+    // The schema has rejected an earlier reading of a file with messages, so no fallback covers it.
+    const isOpen = (part: Part): boolean =>
+      !this.#cleared.has(part) && part.messages.length === 0 && !this.output.contains(part);
+    const all = this.#root.listDescendants([this.#root]);
+    const open = await this.#filter(all, (part) => part.readings !== null && isOpen(part));
+    this.suspects = open;
+    if (open.length === 0) return;
+    const read = new Set([this.#root]);
+    if ((await this.#attempt(read)) === null) return;
+    // A directory may be ignored as a whole, because it is offered as a list instead of an object.
+    const isLeaf = ({ children }: Part) => ![...children.values()].some((one) => read.has(one));
+    this.suspects = await this.#filter(
+      all,
+      (part) =>
+        read.has(part) &&
+        (part.readings !== null || (part.children.size > 0 && isLeaf(part))) &&
+        isOpen(part),
     );
-  const isIgnored = async (file: Part): Promise<boolean> => {
-    if (file.choice !== 0 || isSame(file.findIn(best), file.toValue())) return false;
-    file.substitute = `not ${String(file.toValue())}`;
-    const attempt = await tryValidate();
-    file.substitute = null;
-    return attempt !== null && describe(attempt.value) === describe(best);
-  };
-  const tryChoice = async (files: readonly Part[], choice: number): Promise<boolean> => {
-    for (const file of files) file.choice = choice;
-    const attempt = await tryValidate();
-    if (attempt !== null && describe(attempt.value) !== describe(best)) {
-      best = attempt.value;
+  }
+
+  /** Clears the parts for which the schema rejects an invalid value. Usually, those are all. */
+  async #clearStrict(): Promise<void> {
+    while (this.suspects.length > 0) {
+      const attempt = await this.#attemptWithout(this.suspects);
+      if (attempt === null || 'value' in attempt) return;
+      const strict = this.suspects.filter((part) => attempt.rejected.has(part));
+      if (strict.length === 0) return;
+      this.#clear(strict);
+    }
+  }
+
+  /** Clears the parts for which an invalid value changes the result. */
+  async #clearEffective(): Promise<void> {
+    if (this.suspects.length === 0) return;
+    const again = toOutput(await this.#attempt());
+    this.#isRepeatable &&= again !== null && !this.output.differs(again, this.#root);
+    if (await this.#areIgnored(this.suspects)) return;
+    const groups = this.suspects.map((part) => this.#toGroup([part], part));
+    for (const batch of toBatches(groups)) {
+      if (batch.length < jointTestFilesMin) continue;
+      await this.#clearStable(await this.#testJointly(batch.flatMap(({ parts }) => parts)));
+    }
+    await this.#clearStable(await this.#bisect(this.suspects));
+  }
+
+  /** Clears `parts`, unless the output has meanwhile changed by itself, as with the time. */
+  async #clearStable(parts: readonly Part[]): Promise<void> {
+    if (parts.length === 0) return;
+    const again = toOutput(await this.#attempt());
+    this.#clear(
+      await this.#filter(parts, (part) => again !== null && !this.#showsEffect(again, part)),
+    );
+  }
+
+  #filter<Item>(items: readonly Item[], isKept: (item: Item) => boolean): Promise<Item[]> {
+    return filterInTurns(items, isKept, this.#validator.nextTurn);
+  }
+
+  /** A part may have an effect elsewhere, but only a repeatable output can show that. */
+  #showsEffect(other: Output<Value>, part: Part): boolean {
+    return this.output.differs(other, this.#isRepeatable ? this.#root : part);
+  }
+
+  async #areIgnored(parts: readonly Part[]): Promise<boolean> {
+    const other = toOutput(await this.#attemptWithout(parts));
+    return other !== null && !parts.some((part) => this.#showsEffect(other, part));
+  }
+
+  /** Returns the effective parts. Each validation can show that many are ignored, but only that one is effective. */
+  async #bisect(parts: readonly Part[]): Promise<Part[]> {
+    if (parts.length === 0 || (await this.#areIgnored(parts))) return [];
+    if (parts.length === 1) return [...parts];
+    const size = Math.ceil(parts.length / 8);
+    const effective: Part[] = [];
+    for (let start = 0; start < parts.length; start += size)
+      effective.push(...(await this.#bisect(parts.slice(start, start + size))));
+    return effective;
+  }
+
+  /**
+   * Returns the parts whose place in the output changes exactly when they are replaced. The bits of
+   * their indexes select the replaced parts, so that none can pass through the effect of another.
+   */
+  async #testJointly(parts: Part[], substitutes?: ReadonlyMap<Part, unknown>): Promise<Part[]> {
+    let passed = parts;
+    for (let bit = 1; bit < Math.max(2, parts.length) && passed.length > 0; bit *= 2) {
+      for (const expected of [0, bit]) {
+        const chosen = new Set(parts.filter((_, i) => (i & bit) === expected));
+        const attempt = await this.#attemptWithout([...chosen], substitutes);
+        if (attempt === null) return [];
+        const other = toOutput(attempt);
+        const isAffected = (part: Part): boolean =>
+          other === null ? isRejected(attempt, part) : this.output.differs(other, part);
+        passed = await this.#filter(passed, (part) => isAffected(part) === chosen.has(part));
+      }
+    }
+    return passed;
+  }
+
+  #toGroup(parts: readonly Part[], top: Part): Group {
+    return { parts, place: this.output.locate(top) };
+  }
+
+  /** Returns true after a change. The extent of a fallback is unknown, so this tries each directory. */
+  async #convertSuspects(): Promise<boolean> {
+    const groupAt = (toTop: (part: Part) => Part): Group[] =>
+      [...groupBy(this.suspects, toTop)].map(([top, parts]) => this.#toGroup(parts, top));
+    const locate = (part: Part): Part => this.output.locate(part);
+    if (await this.#searchNew(groupAt(locate))) return true;
+    const singles = groupAt((part) => part);
+    if (await this.#searchNew(singles)) return true;
+    for (const batch of toBatches(singles))
+      if (await this.#clearEqualToFallback(batch)) return true;
+    const depthMax = this.suspects.reduce((max, { keys }) => Math.max(max, keys.length), 0);
+    for (let depth = depthMax - 1; depth >= 0; depth--) {
+      const groups = groupAt((part) => part.findAncestor(depth));
+      if (await this.#searchNew(groups)) return true;
+    }
+    return false;
+  }
+
+  async #searchNew(groups: readonly Group[]): Promise<boolean> {
+    const isNew = ({ parts, place }: Group): boolean => {
+      const key = [place.path, ...parts.map(({ choice, path }) => `${path} ${choice}`)].join('\n');
+      return this.#searchedGroups.size < this.#searchedGroups.add(key).size;
+    };
+    let isChanged = false;
+    for (const batch of toBatches(await this.#filter(groups, isNew)))
+      if (await this.#search(batch)) isChanged = true;
+    return isChanged;
+  }
+
+  /** Keeps the choices that change the output, or that it already contains. Returns false if there are none. */
+  async #search(batch: readonly Group[]): Promise<boolean> {
+    await this.#validator.nextTurn();
+    const restore = saveChoices(batch.flatMap(({ parts }) => parts.flatMap(addFiles)));
+    let hasFailed = false;
+    const validate = async (): Promise<Output<Value> | null> => {
+      const output = toOutput(await this.#attempt());
+      hasFailed ||= output === null;
+      return output;
+    };
+    const searches = batch.map((group) => ({
+      steps: searchCombinations(
+        group.parts.flatMap(addFiles),
+        this.#validator.validationsMax / 5,
+        this.output.value,
+      ),
+      isSolved: (other: Output<Value> | null) =>
+        other !== null &&
+        (this.output.differs(other, group.place) ||
+          group.parts.every((part) => other.contains(part))),
+    }));
+    const solved = await searchTogether(searches, validate, this.#validator.nextTurn);
+    const output = solved.size > 0 ? await validate() : null;
+    if (output !== null) {
+      await this.#undoLossyConversions(batch, output);
+      // A failure may have hidden the solutions of other groups.
+      if (hasFailed && solved.size < batch.length) this.#searchedGroups.clear();
       return true;
     }
-    for (const file of files) file.choice = 0;
-    return false;
-  };
-  const convertOne = async (file: Part): Promise<boolean> => {
-    for (let choice = 1; choice < (file.readings?.length ?? 0); choice++)
-      if (await tryChoice([file], choice)) return true;
-    return false;
-  };
-  const ignored: Part[] = [];
-  for (const file of listConvertibleFiles(root))
-    if ((await isIgnored(file)) && !(await convertOne(file))) ignored.push(file);
-  // A fallback for a whole object ends only when all of its files are right.
-  for (const siblings of groupByDirectory(ignored)) {
-    const files: Part[] = [];
-    for (const file of siblings) if (await isIgnored(file)) files.push(file);
-    if (files.length < 2) continue;
-    const count = files.length > combinedFilesMax ? 1 : 2 ** files.length - 1;
-    for (let textMask = 0; textMask < count; textMask++)
-      if (
-        await tryChoice(
-          files.filter((_, i) => ((textMask >> i) & 1) === 0),
-          1,
-        )
-      )
-        break;
+    restore();
+    if (!hasFailed || batch.length === 1) return false;
+    // One group's reading has made the validation fail for all.
+    const half = batch.length >> 1;
+    const isFirstChanged = await this.#search(batch.slice(0, half));
+    return (await this.#search(batch.slice(half))) || isFirstChanged;
   }
-  return best;
-}
 
-/** Groups files by the first level below the configuration's directory. */
-function groupByDirectory(files: readonly Part[]): Part[][] {
-  const groups = new Map<string, Part[]>();
-  for (const file of files) {
-    const name = file.keys.length > 1 ? (file.keys[0] ?? '') : '';
-    groups.set(name, [...(groups.get(name) ?? []), file]);
-  }
-  return [...groups.values()];
-}
-
-/** Returns text that differs for different results, as far as JSON can show that. */
-function describe(value: unknown): string {
-  try {
-    return JSON.stringify(value, (_, part: unknown) =>
-      typeof part === 'bigint'
-        ? `${part}n`
-        : part instanceof Map || part instanceof Set
-          ? [...part]
-          : part,
+  /** Accepts `converted`, or an output for which the search has converted fewer files. */
+  async #undoLossyConversions(batch: readonly Group[], converted: Output<Value>): Promise<void> {
+    const places = new Map(
+      batch.flatMap(({ parts, place }) =>
+        parts.flatMap(addFiles).map((file) => [file, place] as const),
+      ),
     );
-  } catch {
-    return 'circular';
+    let lossy = listLossyFiles([...places.keys()].filter((file) => !this.#retriedAsText.has(file)));
+    // Among many, a file that stays a number or a boolean is taken to be one.
+    if (lossy.length > lossyFilesMax)
+      lossy = lossy.filter((files) =>
+        files.some((file) => typeof file.findIn(converted.value) === 'string'),
+      );
+    let best = converted;
+    for (const files of lossy) {
+      for (const file of files) this.#retriedAsText.add(file);
+      const restore = saveChoices(files);
+      for (const file of files) file.choice = 0;
+      const other = toOutput(await this.#attempt());
+      if (
+        other !== null &&
+        files.every((file) => this.output.differs(other, places.get(file) ?? file))
+      )
+        best = other;
+      else restore();
+    }
+    this.output = best;
   }
+
+  /**
+   * Clears the files for which a value near one of their readings has an effect, because that reading
+   * then merely equals the fallback. Returns true if choosing those readings has changed the output.
+   */
+  async #clearEqualToFallback(batch: readonly Group[]): Promise<boolean> {
+    const files = batch.flatMap(({ parts }) => parts);
+    const substitutes = new Map<Part, unknown>();
+    const choices = new Map<Part, number>();
+    function* trySimilarValues(file: Part): Steps {
+      for (const [choice, reading] of file.readings?.entries() ?? []) {
+        for (const value of listSimilarValues(reading)) {
+          file.substitute = value;
+          const isEffective = yield;
+          file.substitute = null;
+          if (!isEffective) continue;
+          substitutes.set(file, value);
+          choices.set(file, choice);
+          return true;
+        }
+      }
+      return false;
+    }
+    const searches = files.map((file) => ({
+      steps: trySimilarValues(file),
+      isSolved: (other: Output<Value> | null) => other !== null && this.output.differs(other, file),
+    }));
+    await searchTogether(
+      searches,
+      async () => toOutput(await this.#attempt()),
+      this.#validator.nextTurn,
+    );
+    const equal = await this.#testJointly([...substitutes.keys()], substitutes);
+    if (equal.length === 0) return false;
+    const restore = saveChoices(equal);
+    for (const file of equal) file.choice = choices.get(file) ?? 0;
+    const output = toOutput(await this.#attempt());
+    if (output === null) {
+      restore();
+      return false;
+    }
+    const isChanged = this.output.differs(output, this.#root);
+    this.output = output;
+    await this.#clearStable(equal);
+    return isChanged && equal.some((file) => this.#cleared.has(file));
+  }
+}
+
+const toOutput = <Value>(attempt: Attempt<Value> | null): Output<Value> | null =>
+  attempt !== null && 'value' in attempt ? new Output(attempt.value) : null;
+
+const isRejected = (attempt: Attempt<unknown>, part: Part): boolean =>
+  'rejected' in attempt && part.keys.some((_, i) => attempt.rejected.has(part.findAncestor(i + 1)));
+
+/** Returns a file alone, or a directory with its files. */
+const addFiles = (part: Part): Part[] =>
+  part.readings !== null
+    ? [part]
+    : part.listDescendants([part]).filter((one) => one === part || one.readings !== null);
+
+/** Splits groups into batches whose places do not overlap, so that they can share validations. */
+function toBatches(groups: readonly Group[]): Group[][] {
+  const counts = new Map<Part, number>();
+  const batches = groupBy(groups, ({ place }) => {
+    const count = counts.get(place) ?? 0;
+    counts.set(place, count + 1);
+    return `${place.keys.length} ${count}`;
+  });
+  return [...batches.values()];
+}
+
+function listSimilarValues(reading: unknown): unknown[] {
+  if (typeof reading === 'number') return [reading + 1, reading - 1];
+  if (typeof reading === 'boolean') return [!reading];
+  return typeof reading === 'string' ? [`${reading}0`] : [];
 }

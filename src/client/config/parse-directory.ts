@@ -1,54 +1,81 @@
 // Turns the files of a directory into the object that a schema expects. Files have no types, and a
 // Standard Schema cannot be inspected, so each part that the schema rejects is tried in its next form.
+import {
+  listLossyFiles,
+  type Steps,
+  saveChoices,
+  searchCombinations,
+  searchTogether,
+} from './combinations.ts';
 import { avoidFallbacks } from './fallbacks.ts';
 import {
+  type Attempt,
   buildParts,
-  combinedFilesMax,
   findRejectedParts,
-  listConvertibleFiles,
   type Part,
   type Rejected,
   type StoredFile,
-  type Validate,
+  type Validator,
 } from './parts.ts';
 import { readingsMax } from './readings.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
+import type { NextTurn } from './turns.ts';
 
 /** Ends the search for a schema that reports ever deeper missing keys. */
 const extraRoundsMax = 100;
 
+/** Each search for readings ends after this many validations, or after it has validated this many parts. */
+const searchValidationsMax = 5000;
+const searchPartsMax = 3_000_000;
+
+type ParseHooks = {
+  /** Awaited between steps, so that a large directory does not block the event loop. */
+  readonly nextTurn?: NextTurn;
+  /** Receives a message if the value may contain a fallback in place of a stored value. */
+  readonly onWarning?: (message: string) => void;
+};
+
 /**
- * Returns the value of the `files` below `directory`, which has no trailing slash. It reads `files`
- * at once, and awaits `nextTurn` before each validation.
+ * Returns the value of the `files` below `directory`, which has no trailing slash.
  *
  * @throws InvalidValueError, or what the schema throws.
  */
 export async function parseDirectory<Value>(
   schema: Schema<Value>,
   directory: string,
-  files: Iterable<StoredFile>,
-  nextTurn?: () => Promise<void>,
+  files: readonly StoredFile[],
+  { nextTurn = () => Promise.resolve(), onWarning }: ParseHooks = {},
 ): Promise<Value> {
-  const root = buildParts(directory, files);
-  const validate: Validate<Value> = async () => {
-    await nextTurn?.();
-    const result = await schema['~standard'].validate(root.toValue());
+  const root = await buildParts(directory, files, nextTurn);
+  const validate = async (read?: Set<Part>): Promise<Attempt<Value>> => {
+    await nextTurn();
+    const input = root.toValue(read);
+    await nextTurn();
+    const result = await schema['~standard'].validate(input);
+    await nextTurn();
     return result.issues
-      ? { rejected: findRejectedParts(root, result.issues) }
+      ? { rejected: await findRejectedParts(root, result.issues, nextTurn) }
       : { value: result.value };
   };
+  const partCount = root.listDescendants().length;
+  const validationsMax = Math.min(searchValidationsMax, Math.ceil(searchPartsMax / partCount));
+  const validator = { validate, validationsMax, nextTurn };
   const combined = new Set<Part>();
   // A schema may report only one issue at a time.
-  for (let roundsLeft = extraRoundsMax + readingsMax * root.listDescendants().length; ; ) {
+  for (let roundsLeft = extraRoundsMax + readingsMax * partCount; ; ) {
     const attempt = await validate();
-    if ('value' in attempt)
-      return avoidFallbacks(root, checkInvented(root, attempt.value), validate);
+    if ('value' in attempt) {
+      const first = checkInvented(root, attempt.value);
+      const { value, warning } = await avoidFallbacks(root, first, validator);
+      if (warning !== null) onWarning?.(warning);
+      return value;
+    }
     if (roundsLeft-- > 0 && advanceChoices(attempt.rejected)) continue;
     const error = toError(attempt.rejected);
     const parts = [...attempt.rejected.keys()];
     if (parts.length === 0 || parts.some((part) => combined.has(part))) throw error;
     for (const part of parts) combined.add(part);
-    if (!(await combineReadings(parts, validate))) throw error;
+    if (!(await combineReadings(parts, validator))) throw error;
   }
 }
 
@@ -72,27 +99,32 @@ function advanceChoices(rejected: Rejected): boolean {
   return open.size > 0;
 }
 
-/** Tries the files below each part in their first two readings. Returns false if a part stays rejected. */
+/** A union may not say which file it rejects, so this combines the readings below each part. Returns false if that fails. */
 async function combineReadings(
   parts: readonly Part[],
-  validate: Validate<unknown>,
+  { validate, validationsMax, nextTurn }: Validator<unknown>,
 ): Promise<boolean> {
-  let open = parts.map((part) => ({ part, files: listConvertibleFiles(part) }));
-  for (let textMask = 0; open.length > 0; textMask++) {
-    for (const { files } of open) {
-      if (
-        files.length === 0 ||
-        textMask >= (files.length > combinedFilesMax ? 1 : 2 ** files.length)
-      )
-        return false;
-      for (const [i, file] of files.entries()) file.choice = (textMask >> i) & 1 ? 0 : 1;
+  const rejectedParts = new Set(parts);
+  const groups = parts
+    .map((part) => part.listDescendants([part]))
+    // Searches must not share files.
+    .filter((group) => !group.some((part, i) => i > 0 && rejectedParts.has(part)));
+  function* search(files: readonly Part[]): Steps {
+    // An invalid value costs the whole search, and should be reported soon.
+    if (!(yield* searchCombinations(files, validationsMax / 5))) return false;
+    for (const lossy of listLossyFiles(files)) {
+      const restore = saveChoices(lossy);
+      for (const file of lossy) file.choice = 0;
+      if (!(yield)) restore();
     }
-    const attempt = await validate();
-    if ('value' in attempt) return true;
-    const { rejected } = attempt;
-    open = open.filter(({ part }) => part.listDescendants([part]).some((one) => rejected.has(one)));
+    return true;
   }
-  return true;
+  const searches = groups.map((group) => ({
+    steps: search(group.filter(({ readings }, i) => i > 0 && readings !== null)),
+    isSolved: (attempt: Attempt<unknown>) =>
+      'value' in attempt || !group.some((part) => attempt.rejected.has(part)),
+  }));
+  return (await searchTogether(searches, validate, nextTurn)).size === searches.length;
 }
 
 /** Rejects a missing key that the schema has coerced from an empty list or object, such as `[]` to 0. */

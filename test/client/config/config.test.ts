@@ -112,6 +112,16 @@ test('a schema that throws causes a warning, and closing the client ends the cha
   expect(config.value.home.host).toBe('a');
 });
 
+test('a value that a fallback replaces causes one warning', async () => {
+  await fill('/caught', { port: 'x', name: 'a' });
+  const warnings = collectWarnings();
+  const schema = z.object({ port: z.number().catch(80), name: z.string() });
+  using config = await client().config('/caught', schema);
+  await client().set('/caught/name', 'b');
+  await until(() => config.value.name === 'b');
+  expect(warnings).toEqual([expect.stringMatching(/^\/caught\/port: The schema ignores/)]);
+});
+
 test.each([
   ['/missing', login, /^Invalid value at \/missing\/user: .*\n {2}\/missing\/pin: /],
   ['/file', z.object({}), /at \/file: it is a file, not a directory/],

@@ -1,22 +1,41 @@
 import * as v from 'valibot';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
+import { avoidFallbacks } from '../../../src/client/config/fallbacks.ts';
 import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
+import { buildParts } from '../../../src/client/config/parts.ts';
 
-const parse = (schema, files: Record<string, string | Uint8Array>) =>
+/** Fails on a warning, unless the caller handles it. */
+const parse = (schema, files: Record<string, string | Uint8Array>, hooks = {}) =>
   parseDirectory(
     schema,
     '/c',
     Object.entries(files).map(([name, body]) => ({ path: `/c/${name}`, body: Buffer.from(body) })),
+    { onWarning: expect.unreachable, ...hooks },
   );
+
+/** Returns the files that `doozer import` writes for `value`. */
+const toFiles = (value: object, prefix = '') =>
+  Object.entries(value).flatMap(([key, child]) =>
+    typeof child === 'object' ? toFiles(child, `${prefix}${key}/`) : [[prefix + key, `${child}`]],
+  );
+const parseImport = (schema, value: object, hooks = {}) =>
+  parse(schema, Object.fromEntries(toFiles(value)), hooks);
+const toRecord = (length: number, toValue: (i: number) => unknown) =>
+  Object.fromEntries(Array.from({ length }, (_, i) => [`k${i}`, toValue(i)]));
 
 const libraries = {
   zod: {
     ...z,
     withDefault: (schema, value) => schema.default(value),
     fallback: (schema, value) => schema.catch(value),
+    map: (schema, change) => schema.transform(change),
   },
-  valibot: { ...v, withDefault: v.optional },
+  valibot: {
+    ...v,
+    withDefault: v.optional,
+    map: (schema, change) => v.pipe(schema, v.transform(change)),
+  },
 };
 
 describe.each(Object.entries(libraries))('with %s', (_, s) => {
@@ -111,6 +130,57 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
     });
   });
 
+  const timeout = s.map(s.fallback(s.number(), 30), (seconds) => seconds * 1000);
+  const server = s.object({ port: s.number(), pin: s.string(), isOn: s.boolean() });
+  const servers = Array.from({ length: 5 }, (_, port) => ({ port, pin: `0${port}`, isOn: true }));
+  const wrap = (schema) => s.map(schema, (value) => ({ value }));
+  test.each([
+    [
+      'among 500 other files',
+      s.object({ timeout, names: s.array(s.string()) }),
+      { timeout: 5, names: Array(500).fill('a') },
+    ],
+    ['in each of many files', s.record(s.string(), timeout), toRecord(40, (i) => i)],
+    ['around a list', s.fallback(s.array(server), []), servers],
+    ['around each item', s.array(wrap(s.fallback(server, {}))), servers],
+    [
+      'around twelve files',
+      wrap(s.fallback(s.object({ ...toRecord(11, () => s.number()), pin: s.string() }), {})),
+      { ...toRecord(11, (i) => i), pin: '123' },
+    ],
+    [
+      'around a record of numbered keys',
+      s.object({ a: s.fallback(s.record(s.string(), s.number()), {}) }),
+      { a: { 0: 1, 1: 2 } },
+    ],
+    [
+      'within another',
+      s.fallback(s.object({ timeout, n: s.fallback(s.number(), 0), port: s.number() }), {
+        timeout: 30_000,
+        n: 1,
+        port: 1,
+      }),
+      { timeout: 30, n: 5, port: 1 },
+    ],
+    ['that equals the stored value', wrap(s.object({ timeout })), { timeout: 30 }],
+  ])('a fallback %s replaces no valid value', async (_, schema, stored) => {
+    expect(await parseImport(schema, stored)).toEqual(schema['~standard'].validate(stored).value);
+  });
+
+  test.each([
+    ['an invalid value', s.object({ timeout }), { timeout: 'soon', unknown: 1 }, '/c/timeout'],
+    [
+      'a value that it cannot make valid',
+      s.fallback(s.object({ tags: s.array(s.string()), port: s.number() }), {}),
+      { tags: [], port: 1 },
+      '/c/port',
+    ],
+  ])('warns if a fallback replaces %s', async (_, schema, stored, path) => {
+    const onWarning = vi.fn();
+    await parseImport(schema, stored, { onWarning });
+    expect(onWarning.mock.calls).toEqual([[expect.stringMatching(`^${path}: .* use a default`)]]);
+  });
+
   test('many unions are solved together', async () => {
     const item = s.union([
       s.object({ path: s.string() }),
@@ -197,7 +267,6 @@ test('a fallback that is transformed, or covers an object, does not replace vali
       .number()
       .catch(30)
       .transform((seconds) => seconds * 1000),
-    invalid: z.number().max(1).catch(0),
     db: db.catch({ port: 0, size: 0, pin: '' }),
     cache: z.union([host.extend({ port: z.number() }), host]).transform((at) => ({ at })),
   });
@@ -208,12 +277,39 @@ test('a fallback that is transformed, or covers an object, does not replace vali
     'cache/host': 'a',
     'cache/port': '3',
   };
-  expect(await parse(schema, { ...files, timeout: '5', invalid: '7' })).toEqual({
+  expect(await parse(schema, { ...files, timeout: '5' })).toEqual({
     timeout: 5000,
-    invalid: 0,
     db: { port: 1, size: 2, pin: '123' },
     cache: { at: { host: 'a', port: 3 } },
   });
+});
+
+test('a guess converts no file needlessly', async () => {
+  const db = z.object({ pin: z.coerce.string(), port: z.number() });
+  const schema = z.object({ a: db.catch({}), b: z.union([z.object({ path: z.string() }), db]) });
+  const stored = { a: { pin: '007', port: 1 }, b: { pin: '007', port: 1 } };
+  expect(await parseImport(schema, stored)).toEqual(stored);
+});
+
+test('a search that reaches its limit names the files that it has not checked', async () => {
+  const root = await buildParts('/c', [{ path: '/c/a', body: Buffer.from('1') }], async () => {});
+  const validator = { validate: async () => ({ value: {} }), validationsMax: 0 };
+  const { warning } = await avoidFallbacks(root, {}, validator);
+  expect(warning).toMatch(/^\/c\/a: .* too many to check/);
+});
+
+test('the event loop runs while the files of a large directory are read', async () => {
+  const steps = [];
+  const read = (i) => ({
+    path: `/c/${i}`,
+    get body() {
+      if (i % 2000 === 0) steps.push('read');
+      return new Uint8Array();
+    },
+  });
+  const files = Array.from({ length: 2001 }, (_, i) => read(i));
+  await parseDirectory(z.unknown(), '/c', files, { nextTurn: async () => steps.push('turn') });
+  expect(steps.join()).toContain('read,turn,read');
 });
 
 test('a schema may be asynchronous, and may ask for bytes', async () => {

@@ -1,0 +1,26 @@
+/** Resolves in the next iteration of the event loop. */
+export type NextTurn = () => Promise<void>;
+
+const itemsPerTurn = 2000;
+
+/** Like `filter`, but lets the event loop run during a long list. */
+export async function filterInTurns<Item>(
+  items: readonly Item[],
+  isKept: (item: Item) => boolean,
+  nextTurn: NextTurn,
+): Promise<Item[]> {
+  const kept: Item[] = [];
+  await visitInTurns(items, (item) => isKept(item) && kept.push(item), nextTurn);
+  return kept;
+}
+
+export async function visitInTurns<Item>(
+  items: readonly Item[],
+  visit: (item: Item) => unknown,
+  nextTurn: NextTurn,
+): Promise<void> {
+  for (let start = 0; start < items.length; start += itemsPerTurn) {
+    if (items.length > itemsPerTurn) await nextTurn();
+    for (const item of items.slice(start, start + itemsPerTurn)) visit(item);
+  }
+}
