@@ -68,6 +68,10 @@ export type SavedHistory = {
 const viewBytes = 512;
 /** The same estimate for an event whose view has been evicted. */
 const eventBytes = 256;
+/** The members' heartbeats stay below this share of a busy node's events. */
+const routineShareMin = 1 / 256;
+/** In the last sixteenth of the space, each new byte moves up to 16, which covers all that may become sparse. */
+const earlyMoveRatio = 16;
 
 export const estimateRetainedEvent = (event: Event): number =>
   eventBytes + event.path.length + eventBodyBytes(event);
@@ -455,9 +459,34 @@ export class History {
     this.#pastViews.evict(this.#oldestRevision++);
     if (this.#oldestRevision >= this.#currentStateFirstRevision) this.#pastViews.clear();
     this.#readableRevisionsBytes -= viewBytes + size;
-    while (this.#viewlessEventBytes + this.#sparse.bytes > this.#options.eventBytesMax) {
+    const { eventBytesMax } = this.#options;
+    while (this.#viewlessEventBytes + this.#sparse.bytes > eventBytesMax) {
       if (this.#sparse.bytes > this.#routineBytes) this.#sparse.dropOldest();
-      else this.#evictOldestEvent(this.#routineBytes > 0);
+      else this.#evictOldestEvent(this.#hasRoutineLoad);
+    }
+    if (this.#hasRoutineLoad) this.#moveEarly(earlyMoveRatio * (eventBytes + size));
+  }
+
+  /** False if routine events take too little space to be worth the cost of moving the others. */
+  get #hasRoutineLoad(): boolean {
+    return this.#routineBytes > this.#options.eventBytesMax * routineShareMin;
+  }
+
+  /**
+   * Makes the oldest events sparse shortly before the size limit. Moving them frees nothing, so at the
+   * limit a single write would have to move all that precede the next routine one.
+   */
+  #moveEarly(bytesMax: number): void {
+    const { eventBytesMax } = this.#options;
+    const freeBytes = eventBytesMax - this.#viewlessEventBytes - this.#sparse.bytes;
+    if (freeBytes > eventBytesMax / earlyMoveRatio) return;
+    const sparseBytesMax = Math.min(this.#routineBytes, this.#sparse.bytes + bytesMax);
+    for (;;) {
+      const revision = this.#events.oldestRevision;
+      const bytes = eventBytes + this.#events.sizeAt(revision);
+      if (this.#events.isRoutineAt(revision) || this.#sparse.bytes + bytes > sparseBytesMax) return;
+      if (this.#viewlessEventBytes - bytes < eventBytesMax / 2) return;
+      this.#evictOldestEvent(true);
     }
   }
 

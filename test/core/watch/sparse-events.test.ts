@@ -270,3 +270,17 @@ test('the etcd history is preferred to a history with gaps', () => {
 test('W3: a sparse event cannot precede the start', () => {
   expect(() => new SparseEvents(5, 0).push({ revision: 5 }, undefined, 1)).toThrow(/W3/);
 });
+
+test('no single write moves a long series of events', () => {
+  const site = new Site();
+  site.history = new History({ ...options, eventBytesMax: 100_000 });
+  site.history.resetTo(site.driver.state);
+  for (let i = 0; i < 150; i++) site.apply(set('/a'));
+  const { sparse } = site.history;
+  for (let i = 0; i < 260; i++) {
+    const before = sparse.endIndex;
+    site.count(1);
+    expect(sparse.endIndex - before).toBeLessThan(40);
+  }
+  expect([sparse.firstIndex, sparse.endIndex]).toEqual([0, 150]);
+});
