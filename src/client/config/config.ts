@@ -58,7 +58,10 @@ export async function openConfig<Value>(
   const directory = path.replace(/\/$/, '');
   const closing = new AbortController();
   for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
-  const nextTurn = () => new Promise<void>((resolve) => clock.soon(resolve));
+  const nextTurn = async (): Promise<void> => {
+    await new Promise<void>((resolve) => clock.soon(resolve));
+    if (closing.signal.aborted) throw toEndError(path, closing.signal);
+  };
   let lastWarning = '';
   const onWarning = (message: string): void => {
     if (message !== lastWarning) warnEachTime(message);
@@ -168,7 +171,10 @@ class LiveConfig<Value> implements Config<Value> {
     const parseLatest = async (): Promise<void> => {
       for (let files = waiting; files !== null; files = waiting) {
         waiting = null;
-        await parse(files).then((value) => this.#update(value), fail);
+        await parse(files).then(
+          (value) => this.#update(value),
+          (error: unknown) => this.#closing.signal.aborted || fail(error),
+        );
       }
       parsing = null;
     };

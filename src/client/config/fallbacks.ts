@@ -86,7 +86,9 @@ class FallbackSearch<Value> {
   /** Returns `null` if the schema throws, as it may for a type that it does not expect. */
   async #attempt(read?: Set<Part>): Promise<Attempt<Value> | null> {
     if (this.#validationsLeft-- <= 0) throw new LimitReached();
-    return this.#validator.validate(read).catch(() => null);
+    const { nextTurn, validate } = this.#validator;
+    // If the search was cancelled, `nextTurn` rejects again.
+    return validate(read).catch(() => nextTurn().then(() => null));
   }
 
   /** Offers `substitutes`, or else an invalid value, in place of the parts. */
@@ -277,31 +279,42 @@ class FallbackSearch<Value> {
 
   /** Accepts `converted`, or an output for which the search has converted fewer files. */
   async #undoLossyConversions(batch: readonly Group[], converted: Output<Value>): Promise<void> {
+    const fallback = this.output;
+    this.output = converted;
     const places = new Map(
       batch.flatMap(({ parts, place }) =>
         parts.flatMap(addFiles).map((file) => [file, place] as const),
       ),
     );
-    let lossy = listLossyFiles([...places.keys()].filter((file) => !this.#retriedAsText.has(file)));
-    // Among many, a file that stays a number or a boolean is taken to be one.
-    if (lossy.length > lossyFilesMax)
-      lossy = lossy.filter((files) =>
-        files.some((file) => typeof file.findIn(converted.value) === 'string'),
-      );
-    let best = converted;
-    for (const files of lossy) {
-      for (const file of files) this.#retriedAsText.add(file);
-      const restore = saveChoices(files);
-      for (const file of files) file.choice = 0;
-      const other = toOutput(await this.#attempt());
-      if (
-        other !== null &&
-        files.every((file) => this.output.differs(other, places.get(file) ?? file))
-      )
-        best = other;
-      else restore();
+    const toGroup = (file: Part): Group => ({ parts: [file], place: places.get(file) ?? file });
+    const lossy = listLossyFiles([...places.keys()].filter((one) => !this.#retriedAsText.has(one)));
+    for (const file of lossy.flat()) this.#retriedAsText.add(file);
+    const areFew = lossy.length <= lossyFilesMax;
+    if (areFew) for (const files of lossy) await this.#retryAsText(files.map(toGroup), fallback);
+    // Among many, a file that the output contains as a number or a boolean is taken to be one.
+    const doubtful = await this.#filter(
+      lossy.filter((files) => !areFew || files.length > 1).flat(),
+      (file) => file.choice > 0 && !this.output.contains(file),
+    );
+    for (const groups of toBatches(doubtful.map(toGroup))) {
+      if ((await this.#retryAsText(groups, fallback)) || groups.length === 1) continue;
+      for (const group of groups) await this.#retryAsText([group], fallback);
     }
-    this.output = best;
+  }
+
+  /** Keeps the text of the groups for which `fallback` does not return. Returns false if the validation fails. */
+  async #retryAsText(groups: readonly Group[], fallback: Output<Value>): Promise<boolean> {
+    const restoreAll = saveChoices(groups.flatMap(({ parts }) => parts));
+    const tries = groups.map(({ parts, place }) => ({ place, restore: saveChoices(parts) }));
+    for (const { parts } of groups) for (const file of parts) file.choice = 0;
+    const other = toOutput(await this.#attempt());
+    const failed = tries.filter(({ place }) => other === null || !fallback.differs(other, place));
+    for (const { restore } of failed) restore();
+    if (failed.length === tries.length) return other !== null;
+    const output = failed.length === 0 ? other : toOutput(await this.#attempt());
+    if (output === null) restoreAll();
+    else this.output = output;
+    return output !== null;
   }
 
   /**

@@ -1,4 +1,4 @@
-/** Resolves in the next iteration of the event loop. */
+/** Resolves in the next iteration of the event loop, or rejects to cancel the work. */
 export type NextTurn = () => Promise<void>;
 
 const itemsPerTurn = 2000;

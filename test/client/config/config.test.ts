@@ -122,6 +122,24 @@ test('a value that a fallback replaces causes one warning', async () => {
   expect(warnings).toEqual([expect.stringMatching(/^\/caught\/port: The schema ignores/)]);
 });
 
+test('close interrupts a search for readings, and reports nothing', async () => {
+  await fill('/closed', { port: '1' });
+  const warnings = collectWarnings();
+  let lateCount = 0;
+  const closeOnWord = (value) => {
+    if (value.port !== 'x' && lateCount === 0) return value;
+    lateCount++;
+    config.close();
+    return value;
+  };
+  const schema = z.preprocess(closeOnWord, z.object({ port: z.number().catch(80) }));
+  const config = await client().config('/closed', schema);
+  await client().set('/closed/port', 'x');
+  await until(() => lateCount > 0);
+  for (let i = 0; i < 20; i++) await new Promise(setImmediate);
+  expect([lateCount, config.error, warnings]).toEqual([1, null, []]);
+});
+
 test.each([
   ['/missing', login, /^Invalid value at \/missing\/user: .*\n {2}\/missing\/pin: /],
   ['/file', z.object({}), /at \/file: it is a file, not a directory/],

@@ -291,6 +291,27 @@ test('a guess converts no file needlessly', async () => {
   expect(await parseImport(schema, stored)).toEqual(stored);
 });
 
+const coded = z.object({ ...toRecord(33, () => z.boolean()), pin: z.coerce.string() });
+const listOf = (n) => z.array(z.object({ n }));
+test.each([
+  [
+    'many other conversions',
+    coded,
+    { ...toRecord(33, () => 'yes'), pin: '007' },
+    { pin: '007', k0: true },
+  ],
+  [
+    'many numbers of the same name',
+    z.object({ a: listOf(z.number()), b: listOf(z.coerce.string()) }),
+    { a: Array(33).fill({ n: '007' }), b: [{ n: '007' }] },
+    { b: [{ n: '007' }] },
+  ],
+])('a guess keeps a coerced string among %s', async (_, schema, stored, expected) => {
+  expect(await parseImport(schema.catch({}), stored)).toMatchObject(expected);
+  const wrapped = schema.catch({}).transform((value) => ({ value }));
+  expect(await parseImport(wrapped, stored)).toMatchObject({ value: expected });
+});
+
 test('a search that reaches its limit names the files that it has not checked', async () => {
   const root = await buildParts('/c', [{ path: '/c/a', body: Buffer.from('1') }], async () => {});
   const validator = { validate: async () => ({ value: {} }), validationsMax: 0 };
