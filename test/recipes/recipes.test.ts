@@ -120,8 +120,13 @@ test('a job is set aside if it keeps throwing or crashing, or its count is inval
   await add('throw', 3);
   const invalid = ['many', -1, Number.MAX_SAFE_INTEGER];
   for (const attempts of invalid) await add('miscounted', attempts);
+  const { path } = await client.createNumbered('/jobs/todo/', 'miscounted');
+  const stray = `${path.replace('todo', 'attempts')}/stray`;
+  await client.set(stray, '');
   await add('fine', 0);
   const worker = run('queue+faulty', 'work');
+  await until(async () => (await client.stat(path)) === null, 'the directory has failed its job');
+  await client.delete(stray);
   await until(async () => (await client.stat('/jobs')) === null, 'no job is left');
   const failed = await client.walk('/failed-jobs/**').toArray();
   expect(failed.map((file) => file.text())).toEqual([
@@ -129,7 +134,10 @@ test('a job is set aside if it keeps throwing or crashing, or its count is inval
     'crash',
     'Error: bad job',
     'throw',
-    ...invalid.flatMap(() => [expect.stringContaining('not a number of attempts'), 'miscounted']),
+    ...[...invalid, stray].flatMap(() => [
+      expect.stringContaining('not a number of attempts'),
+      'miscounted',
+    ]),
   ]);
   await worker.prints('attempt 5 of');
   expect(worker.lines().filter((line) => line.startsWith('does'))).toEqual([

@@ -86,7 +86,8 @@ async function claim({ path }: FollowedFile, lease: Lease): Promise<number | nul
     });
     return decision.succeeded ? decision.results[1].value : null;
   } catch (error) {
-    if (error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT') return 0;
+    const invalid = ['ERR_BAD_ARGUMENT', 'ERR_IS_DIRECTORY'];
+    if (error instanceof ClusterError && invalid.includes(error.code)) return 0;
     throw error;
   }
 }
@@ -116,8 +117,11 @@ async function finish({ body, path }: FollowedFile, failure?: string): Promise<v
     await retry(() => client.set(`${directory}/job`, body));
     await retry(() => client.set(`${directory}/error`, failure));
   }
-  const ifTrue = [del(path), del(claimPath(path)), del(attemptsPath(path))];
-  await retry(() => client.transact({ ifTrue }));
+  const ifFalse = [del(path), del(claimPath(path))];
+  // `del` would fail for a directory in place of the number of attempts.
+  const compares = [when.exists(attemptsPath(path))];
+  const ifTrue = [...ifFalse, del(attemptsPath(path))];
+  await retry(() => client.transact({ compares, ifTrue, ifFalse }));
 }
 
 async function retry<T>(step: () => Promise<T>): Promise<T> {
