@@ -9,10 +9,6 @@ import type { GatewayTable } from './table.ts';
 /** The interval and the timeout of the read that confirms that the table is current. */
 const confirmIntervalMs = 2000;
 const confirmTimeoutMs = 5000;
-/**
- * A path that no service can have, but that any client with read permission for /service may read.
- */
-const probePath = '/service/-';
 
 /**
  * Keeps the table in sync with the cluster until `signal` aborts. Uses two watches, because no glob
@@ -81,7 +77,7 @@ async function confirmPeriodically(
   while (!signal.aborted) {
     const sentAtMs = clock.now();
     try {
-      await client.stat(probePath, { signal, timeoutMs: confirmTimeoutMs });
+      await client.revision({ signal, timeoutMs: confirmTimeoutMs });
       table.markCurrentAt(sentAtMs);
     } catch (error) {
       // Ignore cluster errors: the failure shows up as an increasing table age.
