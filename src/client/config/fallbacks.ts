@@ -76,11 +76,25 @@ class FallbackSearch<Value> {
   }
 
   async run(): Promise<void> {
+    await this.#undoCoercedGuesses();
     do {
       await this.#findSuspects();
       await this.#clearStrict();
       await this.#clearEffective();
     } while (this.suspects.length > 0 && (await this.#convertSuspects()));
+  }
+
+  /** The guess for a union converts files of the same name together, even if some are coerced to strings. */
+  async #undoCoercedGuesses(): Promise<void> {
+    const { output } = this;
+    const isCoerced = (file: Part): boolean =>
+      file.choice > 0 &&
+      file.messages.length === 0 &&
+      typeof file.findIn(output.value) === 'string' &&
+      !output.contains(file);
+    const files = listLossyFiles(await this.#filter(this.#root.listDescendants(), isCoerced));
+    const groups = files.flat().map((file) => this.#toGroup([file], file));
+    if (groups.length > 0) await this.#retryAsText(groups, output);
   }
 
   /** Returns `null` if the schema throws, as it may for a type that it does not expect. */
@@ -302,7 +316,7 @@ class FallbackSearch<Value> {
     }
   }
 
-  /** Keeps the text of the groups for which `fallback` does not return. Returns false if the validation fails. */
+  /** Keeps the text of the groups whose place then differs from `fallback`. Returns false if the validation fails. */
   async #retryAsText(groups: readonly Group[], fallback: Output<Value>): Promise<boolean> {
     const restoreAll = saveChoices(groups.flatMap(({ parts }) => parts));
     const tries = groups.map(({ parts, place }) => ({ place, restore: saveChoices(parts) }));

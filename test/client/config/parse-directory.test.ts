@@ -308,6 +308,8 @@ test.each([
   ],
 ])('a guess keeps a coerced string among %s', async (_, schema, stored, expected) => {
   expect(await parseImport(schema.catch({}), stored)).toMatchObject(expected);
+  const union = z.union([z.object({ path: z.string() }), schema]);
+  expect(await parseImport(union, stored)).toMatchObject(expected);
   const wrapped = schema.catch({}).transform((value) => ({ value }));
   expect(await parseImport(wrapped, stored)).toMatchObject({ value: expected });
 });
