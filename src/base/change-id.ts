@@ -32,9 +32,14 @@ export const formatChangeId = (afterRevision: number, nonce: number): string =>
  * What a change is for, which the first digit of its nonce records. No release up to 0.5.0 uses these
  * digits. `undoes` is the sender of the one change that it reverts.
  */
-export type ChangePurpose = 'command' | 'listImport' | 'revert' | { readonly undoes: ChangeTag };
+export type ChangePurpose =
+  | 'command'
+  | 'listImport'
+  | 'revert'
+  | 'webRevert'
+  | { readonly undoes: ChangeTag };
 
-const purposeDigits = { command: 'c', undo: 'd', revert: 'e' } as const;
+const purposeDigits = { command: 'c', undo: 'd', revert: 'e', webRevert: 'f' } as const;
 
 /** @param random  a whole number below `changeNonceLimit`. */
 export function createChangeNonce(purpose: ChangePurpose, random: number): number {
@@ -66,11 +71,11 @@ export const getUndoneHash = (tag: ChangeTag | undefined): string | null =>
 
 /** Returns true for a change that returns files to earlier versions. */
 export const isUndo = (tag: ChangeTag | undefined): boolean =>
-  getUndoneHash(tag) !== null || getPurposeDigit(tag) === purposeDigits.revert;
+  /[d-f]/.test(getPurposeDigit(tag) ?? '');
 
-/** Returns true for a run of `doozer` from release 0.6.0 on, and for any undo. */
+/** Returns true for a run of `doozer` from release 0.6.0 on, and for the web view's undo of a change. */
 export const isCommand = (tag: ChangeTag): boolean =>
-  getPurposeDigit(tag) === purposeDigits.command || isUndo(tag) || isListImport(tag);
+  /[c-e]/.test(getPurposeDigit(tag) ?? '') || isListImport(tag);
 
 export function isListImport(tag: ChangeTag): boolean {
   if (typeof tag !== 'string') return false;

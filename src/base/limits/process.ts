@@ -40,6 +40,8 @@ export const processLimits = {
   undoFilesMax: 2_000_000,
   /** The later writes to a file that an undo follows. With more, the file counts as changed again. */
   undoLaterWritesMax: 1000,
+  /** The commands that `doozer undo --last` examines. If none has files left to undo, it fails. */
+  undoLastCommandsMax: 100,
   /** The bodies that `doozer undo` keeps in memory. With more, they move to a temporary file. */
   undoMemoryBytes: 16 * mib,
   /**

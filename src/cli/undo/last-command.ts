@@ -1,7 +1,7 @@
-// `doozer undo --last`: finds the user's latest command that has not been undone.
-import { getUndoneHash, hashChangeTag, isCommand, isUndo } from '../../base/index.ts';
+// `doozer undo --last`: finds the user's latest command that still has files to undo.
+import { getUndoneHash, hashChangeTag, isCommand, isUndo, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { isUndoable, type WriteRecord } from '../../core/undo/index.ts';
+import { getRevisionBefore, isUndoable, type WriteRecord } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -9,7 +9,10 @@ import { CliError, status } from '../output/cli-error.ts';
 import { formatAuthor } from '../output/records.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { BodyStore } from './body-store.ts';
 import { withLongestHistory } from './members.ts';
+import { CommandPlan } from './plan.ts';
+import { fillPlan } from './sources.ts';
 import type { Selection } from './selection.ts';
 
 type Author = { readonly name: string; readonly address: string };
@@ -17,7 +20,7 @@ type Author = { readonly name: string; readonly address: string };
 type NamedChange = {
   readonly id: string;
   readonly by: NonNullable<WriteRecord['by']>;
-  /** False if it changed only /ctl, files with a lease or the records of `doozer run`. */
+  /** False if it failed, or changed only /ctl, files with a lease or the records of `doozer run`. */
   isUndoable: boolean;
 };
 
@@ -47,13 +50,13 @@ export async function findLastCommand(
   const changes = await withLongestHistory(context, selection.enclosingGlob, (source) =>
     listNamedChanges(source, selection),
   );
-  const standing = listStanding(changes, isOwn);
-  const position = standing.findIndex((change) => change.isUndoable && isOwn(change));
-  const last = standing[position];
-  if (last === undefined) {
+  const standing = omitOwnUndos(changes, isOwn);
+  const candidates = standing.filter((change) => change.isUndoable && isOwn(change));
+  const last = await findFirstOpen(context, selection, candidates);
+  if (last === null) {
     const whose = reader === null ? '' : ` from ${formatAuthor({ ...reader, time: 0 })}`;
     throw new CliError(
-      `Error: the history has no command${whose} that is left to undo; to list all changes, run: ${formatUndo()}`,
+      `Error: the history has no recent command${whose} that is left to undo; to list all changes, run: ${formatUndo()}`,
       status.not,
     );
   }
@@ -61,7 +64,12 @@ export async function findLastCommand(
     `doozer: the last command is ${describe(last)}${isUndo(last.id) ? ', which was an undo' : ''}`,
   );
 
-  const later = standing.slice(0, position);
+  const undoneHashes = new Set(
+    changes.map(({ id, isUndoable }) => isUndoable && getUndoneHash(id)),
+  );
+  const later = standing
+    .slice(0, standing.indexOf(last))
+    .filter(({ id }) => !undoneHashes.has(hashChangeTag(id)));
   const doubt = describeDoubt(later, reader, isOwn);
   if (doubt !== null && isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run'))
     throw new CliError(
@@ -99,20 +107,36 @@ async function listNamedChanges(source: Client, selection: Selection): Promise<N
   return [...changeById.values()].reverse();
 }
 
-/** Omits the changes that were undone, and the undos of the user's commands, so that --last steps back. */
-function listStanding(
-  latestFirst: readonly NamedChange[],
+/** Omits the undos of the user's commands, so that a repeated --last steps back instead of redoing. */
+function omitOwnUndos(
+  changes: readonly NamedChange[],
   isOwn: (change: NamedChange) => boolean,
 ): NamedChange[] {
-  const ownHashes = new Set(latestFirst.filter(isOwn).map(({ id }) => hashChangeTag(id)));
-  const undoneHashes = new Set<string>();
-  return latestFirst.filter(({ id }) => {
-    if (undoneHashes.has(hashChangeTag(id))) return false;
-    const target = getUndoneHash(id);
-    if (target === null) return true;
-    undoneHashes.add(target);
-    return !ownHashes.has(target);
-  });
+  const ownHashes = new Set<string | null>(
+    changes.filter(isOwn).map(({ id }) => hashChangeTag(id)),
+  );
+  return changes.filter(({ id }) => !ownHashes.has(getUndoneHash(id)));
+}
+
+/** Only its plan shows whether a command is undone, because an undo may have failed or covered a part. */
+async function findFirstOpen(
+  context: CommandContext,
+  selection: Selection,
+  candidates: readonly NamedChange[],
+): Promise<NamedChange | null> {
+  for (const candidate of candidates.slice(0, limits.undoLastCommandsMax)) {
+    const change = { kind: 'id', id: candidate.id } as const;
+    const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
+    const options = { isOneChange: true, isOnlyDeleted: false, isForced: false };
+    const plan = new CommandPlan(await BodyStore.open(context.terminal), selection, options);
+    try {
+      await fillPlan(context, { selection, target, change, bareRevision: null }, plan);
+    } finally {
+      await plan.bodies.close();
+    }
+    if (plan.changes.length + plan.rewrites.length > 0) return candidate;
+  }
+  return null;
 }
 
 /** Returns why the user may mean another change, or `null`. */
@@ -124,8 +148,12 @@ function describeDoubt(
   if (reader === null)
     return 'cannot tell whose command that is, because the node is older than release 0.6.0';
   const own = later.find(isOwn);
-  if (own !== undefined)
-    return `a later command, ${describe(own)}, cannot be undone: it changed only files with a lease, /ctl or the records of "doozer run"`;
+  if (own !== undefined) {
+    const reason = own.isUndoable
+      ? 'its files were changed again'
+      : 'it failed, or changed only files with a lease, /ctl or the records of "doozer run"';
+    return `a later command, ${describe(own)}, cannot be undone: ${reason}`;
+  }
   // One machine can have another address for each node.
   const similar = later.find(
     ({ by, id, isUndoable }) => isUndoable && by.name === reader.name && isCommand(id),

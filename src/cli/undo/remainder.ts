@@ -50,7 +50,7 @@ function listAdvice(
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
     conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
     changed.length > 0 &&
-      `to restore ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,
+      `to undo the change to ${formatFileCount(changed.length)} anyway, and discard what was written later, run: ${commands.formatForced()}`,
   ].filter((advice) => advice !== false);
 }
 
@@ -61,13 +61,13 @@ function listAdvice(
  */
 export function checkEmptyPlan(commands: UndoCommands, plan: CommandPlan): void {
   checkNoneBlockedByLease(plan);
-  if (plan.unchangedCount > 0) return;
   const fail = (reason: string): never => {
     const advice = listAdvice(commands, plan, []).join('; ');
     throw new CliError(`Error: nothing was undone, because ${reason}; ${advice}`, status.not);
   };
-  if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
   if (plan.listSkipped('historyGap').length > 0) fail('the history no longer has these counters');
+  if (plan.unchangedCount > 0) return;
+  if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
   if (plan.options.isOneChange && plan.skipped.length > 0) fail('all of its files were skipped');
 }
 

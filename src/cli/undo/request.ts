@@ -38,6 +38,13 @@ export async function parseUndoRequest(
       `doozer: give either --last or --${to === null ? 'change' : 'to'}`,
       status.usage,
     );
+  const modifier = ['deleted', 'force'].find((name) => isFlagOn(flags, name));
+  // After a partial undo, the user would mean that command, but --last has moved on to the one before.
+  if (isLast && modifier !== undefined)
+    throw new CliError(
+      `doozer: --${modifier} cannot be combined with --last; name the change with --change`,
+      status.usage,
+    );
   const change: ChangeReference | null = isLast
     ? { kind: 'id', id: await findLastCommand(context, selection) }
     : named;
@@ -53,7 +60,7 @@ export async function parseUndoRequest(
   const unused = ['yes', 'deleted', 'force'].find((name) => isFlagOn(flags, name));
   if (unused === undefined) return null;
   throw new CliError(
-    `doozer: --${unused} needs --to or --change, as in --to 1h, or --last; omit it to list the recent changes`,
+    `doozer: --${unused} needs --to or --change, as in --to 1h${unused === 'yes' ? ', or --last' : ''}; omit it to list the recent changes`,
     status.usage,
   );
 }

@@ -1,13 +1,18 @@
 // Warns about a plan that probably does more than the user wants.
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
-import { findUndoObstacle } from '../../client/index.ts';
-import { isUndoable, listPlanWarnings } from '../../core/undo/index.ts';
+import { type Client, findUndoObstacle } from '../../client/index.ts';
+import {
+  type Fingerprint,
+  isUndoable,
+  listPlanWarnings,
+  type WriteRecord,
+} from '../../core/undo/index.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import type { CommandPlan } from './plan.ts';
+import { type CommandPlan, fingerprintBody } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
 /** What the history needs for a change, besides its path and values. */
@@ -43,27 +48,46 @@ async function checkUnselectedWrites(
   if (change?.kind !== 'id' || selection.words.includes('/')) return null;
   const isDeleting = plan.changes.some(({ past }) => past === null);
   const advice = `to undo all of it, run: ${formatDoozerCommand(context, 'undo', '--change', change.id)}`;
+  const revertedByPath = new Map(
+    plan.changes.map(({ current, path }) => [path, current?.fingerprint]),
+  );
   let warning: string | null = null;
+  let precedingValue: Fingerprint | undefined;
   try {
-    const { changes } = await readHistory(await context.connect(), '/**', target, false, {
+    const client = await context.connect();
+    const { changes } = await readHistory(client, '/**', target, false, {
       allowsGaps: true,
     });
     for await (const record of changes) {
       const { kind, path, source } = record;
+      // A move writes its target and then deletes its source.
+      const discarded = precedingValue;
+      precedingValue = source?.tag === change.id ? revertedByPath.get(path) : undefined;
       if (source?.tag !== change.id || selection.matches(path) || isClusterPath(path)) continue;
       if (!isUndoable(record)) continue;
-      if (isDeleting && kind === 'delete')
+      if (kind === 'delete' && (isDeleting || (await hasReplaced(client, record, discarded))))
         throw new CliError(
           `Error: the change also deleted ${path}, as a move does, so undoing only this part could delete the only copy; nothing was changed; ${advice}`,
         );
       warning ??= `this undoes only a part of the change, which also includes ${path}; ${advice}`;
-      if (!isDeleting) break;
     }
   } catch (error) {
     // The plan may come from a source that reaches further back.
     if (!(error instanceof ClusterError)) throw error;
   }
   return warning;
+}
+
+async function hasReplaced(
+  client: Client,
+  { path, revision }: WriteRecord,
+  value: Fingerprint | undefined,
+): Promise<boolean> {
+  if (value === undefined) return false;
+  const query = { glob: path, unit: 'revision', includesBodies: true, allowsGaps: true } as const;
+  const { changes } = await client.admin.history({ ...query, after: revision - 1 });
+  const body = changes[0]?.previous?.body;
+  return body instanceof Uint8Array && fingerprintBody(body) === value;
 }
 
 /** Returns a warning if the plan deletes most of the selected files, as a much too early target does. */

@@ -25,13 +25,15 @@ export class ChangedFile {
   /** Lacks the latest write, whose value only the next write or the present reveals. */
   #top: StackedVersion | null = null;
   #isLatestOwn = true;
+  #isLatestLeased: boolean;
   #latestTag: ChangeTag | undefined;
   #laterCount = 0;
   /** The version that each later change replaced, by `hashChangeTag`. */
   #replacedByChange: Map<string, StackedVersion> | null = null;
 
-  constructor({ kind, path, previous, revision, source }: WriteRecord) {
+  constructor({ isLeased, kind, path, previous, revision, source }: WriteRecord) {
     this.#undoneHash = getUndoneHash(source?.tag);
+    this.#isLatestLeased = isLeased;
     this.path = path;
     this.firstRevision = revision;
     this.pastRevision = previous?.revision ?? 0;
@@ -67,7 +69,8 @@ export class ChangedFile {
   }
 
   /** Takes a later write whose effect does not matter. */
-  skip({ kind, revision }: WriteRecord): void {
+  skip({ isLeased, kind, revision }: WriteRecord): void {
+    this.#isLatestLeased = isLeased;
     this.#latestRevision = kind === 'delete' ? 0 : revision;
   }
 
@@ -91,7 +94,9 @@ export class ChangedFile {
 
   /** Returns the version in force, given that the file had `value` at `revision`. */
   #findTop(revision: number, value: Value): StackedVersion {
-    if (revision !== this.#latestRevision)
+    // A history with gaps omits the end of a lease.
+    const isExpired = this.#isLatestOwn && this.#isLatestLeased && revision === 0;
+    if (revision !== this.#latestRevision && !isExpired)
       return { value, below: this.#findTop(this.#latestRevision, undefined) };
     if (this.#isLatestOwn) return { value, below: null };
     return this.#findRestored(value) ?? { value, below: this.#top };

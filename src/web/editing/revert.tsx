@@ -17,7 +17,7 @@ export async function revert({ kind, path, revision, wasLeased }: HistoryEntry):
     const name = formatPath(path);
     if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
     const run = async () => {
-      const nonce = createChangeNonce('revert', Math.floor(Math.random() * changeNonceLimit));
+      const nonce = createChangeNonce('webRevert', Math.floor(Math.random() * changeNonceLimit));
       const change = { id: formatChangeId(Math.max(revision, version.revision), nonce) };
       await (before === null
         ? deleteFile(path, version, change)

@@ -57,7 +57,7 @@ function describeRemainder(undo: UndoSummary, run: UndoRun): string[] {
     describe(run.listPaths('tooLarge'), 'about 1 MiB or more'),
     describe(run.listPaths('lastCopy'), 'the only copy of a file that did not return'),
     skippedCounts.changedLater + failed.length > 0 &&
-      `To restore them anyway, run "${formatUndoCommand(undo, ...options)}".`,
+      `To undo them anyway${run.listPaths('excluded').length > 0 ? ', along with the files that you unchecked' : ''}, run "${formatUndoCommand(undo, ...options)}".`,
     undo.mayPredateHistory && describeMissingStart(undo),
   ].filter((sentence) => sentence !== false);
 }

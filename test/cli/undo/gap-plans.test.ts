@@ -36,8 +36,17 @@ it('restores what the gaps do not affect, and names the counters that they do', 
   // Undoing this must not make the omitted increment look like the value of the copy.
   await run('put /app/reset 9');
   await run('undo --last --yes');
+  await client.set('/other', 'permanent');
+  const lease = await client.grant(60_000);
+  const owner = await nodes.client(daemon);
+  owner.admin.beginChange();
+  await owner.set('/other', 'brief', { lease: lease.id });
+  await lease.release();
   await Promise.all(Array.from({ length: 300 }, () => client.count('/app/busy', 1)));
 
+  expect(toPlan(await run(`undo --change ${owner.admin.getChangeId()} --yes`))).toEqual([
+    'restore /other',
+  ]);
   const ofDeletion = await run(`undo --change ${deletion} --dry-run`);
   expect(toPlan(ofDeletion)).toEqual([
     'restore /app/old/text',

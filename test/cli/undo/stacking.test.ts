@@ -55,7 +55,35 @@ it.each(['mv', 'cp'])('%s over a file prints the command that undoes it', async 
   expect(await read(dir)).toEqual({ a: 'right', b: 'other' });
 });
 
+it('refuses to revert only the file that a move overwrote', async () => {
+  await fill(dir, { b: 'other' });
+  await run(`mv ${dir}/a ${dir}/b`);
+  expect((await run(`undo ${dir}/b --last --yes`)).errors).toContain('could delete the only copy');
+  expect(await read(dir)).toEqual({ b: 'right' });
+});
+
 describe('--last', () => {
+  it('finishes an undo that failed or covered only a part', async () => {
+    await run(`put ${dir}/kept 1`);
+    await run(`rm ${dir}/a ${dir}/b`);
+    await fill(dir, { 'a/in-the-way': '' });
+    expect((await run(`undo ${dir}/b --last --yes`)).status).toBe(0);
+    expect((await run('undo --last --yes')).status).toBe(1);
+    await client().delete(`${dir}/a/in-the-way`);
+    expect((await run('undo --last --yes')).status).toBe(0);
+    expect(await read(dir)).toEqual({ a: 'right', b: 'right', kept: '1' });
+  });
+
+  it('passes over a command whose files were changed again only after asking', async () => {
+    await importAll('wrong');
+    await run(`put ${dir}/job 1`);
+    await client().delete(`${dir}/job`);
+    expect((await run('undo --last --yes')).errors).toContain('its files were changed again');
+    expect(await read(dir)).toEqual({ a: 'wrong', b: 'wrong' });
+    await run('undo --last', Object.assign(terminal(), { prompt: async () => 'y' }));
+    expect(await read(dir)).toEqual({ a: 'right', b: 'right' });
+  });
+
   it("steps back through the user's commands, and past the writes of programs", async () => {
     await importAll('wrong');
     await run(`put ${dir}/a wrong`);
@@ -75,7 +103,7 @@ describe('--last', () => {
     expect(await read(dir)).toEqual({ a: 'right', b: 'right' });
     expect(await run(`undo ${dir} --last --yes`)).toMatchObject({
       status: 1,
-      errors: expect.stringContaining('no command from 127.0.0.1'),
+      errors: expect.stringContaining('no recent command from 127.0.0.1'),
     });
   });
 
@@ -100,7 +128,7 @@ describe('--last', () => {
 
   it.each([
     ['an older node', undefined, 2, 'older than release 0.6.0'],
-    ['another user', { name: 'deploy', address: '127.0.0.1' }, 1, 'no command from'],
+    ['another user', { name: 'deploy', address: '127.0.0.1' }, 1, 'no recent command from'],
   ])('changes nothing for %s', async (_, reader, status, message) => {
     await importAll('wanted');
     const { history } = Admin.prototype;

@@ -474,6 +474,7 @@ it.each([
   ['undo /ctl/access --to 1', 'managed by the cluster'],
   ['undo /a --yes', 'needs --to or --change'],
   ['undo /a --force', 'needs --to or --change'],
+  ['undo --last --force', 'name the change with --change'],
   ['undo --last --to 1h', 'either --last or --to'],
   ['undo /a --to 1 --change 2', 'either --to or --change'],
   ['undo /a --to soon', 'expected a revision or a valid time'],
