@@ -8,7 +8,6 @@ import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { findLastCommand } from './last-command.ts';
 import { isEtcdSelector, type Selection } from './selection.ts';
 
 export type UndoRequest = {
@@ -24,6 +23,7 @@ export type UndoRequest = {
 export async function parseUndoRequest(
   context: CommandContext,
   selection: Selection,
+  findLastId: () => Promise<string>,
 ): Promise<UndoRequest | null> {
   const { flags } = context;
   const [to, named, isLast] = [
@@ -45,9 +45,7 @@ export async function parseUndoRequest(
       `doozer: --${modifier} cannot be combined with --last; name the change with --change`,
       status.usage,
     );
-  const change: ChangeReference | null = isLast
-    ? { kind: 'id', id: await findLastCommand(context, selection) }
-    : named;
+  const change: ChangeReference | null = isLast ? { kind: 'id', id: await findLastId() } : named;
   if (to !== null) {
     rejectChangeId(to);
     const bareRevision = isBareRevision(to) ? to.trim() : null;

@@ -12,6 +12,7 @@ import { BodyStore } from './body-store.ts';
 import { UndoCommands } from './commands.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
 import { verifyKubernetesObjects } from './kubernetes/verify.ts';
+import { findLastCommand } from './last-command.ts';
 import { listChanges } from './list.ts';
 import { withLongestHistory } from './members.ts';
 import { CommandPlan } from './plan.ts';
@@ -27,7 +28,9 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
   const { flags, printNotice, terminal } = context;
   for (const path of paths) rejectChangeId(path);
   const selection = parseSelection(context, needsNoPath(context, paths) ? ['/'] : paths);
-  const request = await parseUndoRequest(context, selection);
+  const request = await parseUndoRequest(context, selection, () =>
+    findLastCommand(context, selection),
+  );
   if (request === null) {
     await withLongestHistory(context, selection.enclosingGlob, (source) =>
       listChanges(context, source, selection),
