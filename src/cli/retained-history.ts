@@ -1,6 +1,6 @@
 // Queries the change history that the connected node retains.
 import { ClusterError } from '../base/index.ts';
-import { type Client, oldestRevision } from '../client/index.ts';
+import { type Client, type Event, oldestRevision } from '../client/index.ts';
 import type { HistoryQuery, PastChange } from '../protocol/native/index.ts';
 import type { PastPoint } from './backup/restore-point.ts';
 
@@ -74,6 +74,32 @@ export async function findOldestRevision(client: Client): Promise<number> {
   }
 }
 
+/**
+ * Yields the changes in `range`, which starts at the oldest revision. A full history drops that one before
+ * the watch begins, so this raises `range.from` until it has a first change.
+ */
+export async function* watchFromOldest(
+  client: Client,
+  glob: string,
+  range: { from: number; readonly to: number },
+): AsyncGenerator<Event> {
+  const first = range.from;
+  for (let hasYielded = false; ; ) {
+    try {
+      for await (const event of client.watch(glob, { ...range })) {
+        hasYielded = true;
+        yield event;
+      }
+      return;
+    } catch (error) {
+      const oldest = error instanceof ClusterError ? oldestRevision(error) : null;
+      if (hasYielded || oldest === null || oldest <= range.from || oldest > range.to) throw error;
+      // Skips as many as were dropped so far, because the history moves on during each attempt.
+      range.from = Math.min(range.to, 2 * oldest - first);
+    }
+  }
+}
+
 /** How many changes to scan for a timestamp. The cluster's own changes have none. */
 const untimedChangesMax = 1000;
 
@@ -86,11 +112,10 @@ export async function findTimeOfRevision(
   from: number,
   to: number,
 ): Promise<number | null> {
-  for await (const { by } of client.watch('/**', {
-    from,
-    to: Math.min(to, from + untimedChangesMax),
-  })) {
+  let count = 0;
+  for await (const { by } of watchFromOldest(client, '/**', { from, to })) {
     if (by) return by.time;
+    if (++count > untimedChangesMax) break;
   }
   return null;
 }
@@ -106,8 +131,9 @@ export async function findRevisionAtTime(
   { from, to }: { readonly from: number; readonly to: number },
 ): Promise<number> {
   let last = to;
-  let isKnown = from === 1;
-  for await (const { by, revision } of client.watch('/**', { from, to })) {
+  let isKnown = false;
+  const range = { from, to };
+  for await (const { by, revision } of watchFromOldest(client, '/**', range)) {
     if (!by) continue;
     if (by.time > ms) {
       last = revision - 1;
@@ -115,10 +141,10 @@ export async function findRevisionAtTime(
     }
     isKnown = true;
   }
-  if (isKnown) return last;
+  if (isKnown || range.from === 1) return last;
   throw new ClusterError(
     'ERR_COMPACTED',
-    `Cannot read the state at that time: changes before revision ${from} have been compacted; "--at ${last}" shows the oldest available state`,
+    `Cannot read the state at that time: changes before revision ${range.from} have been compacted; "--at ${last}" shows the oldest available state`,
   );
 }
 

@@ -9,7 +9,12 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { byHelp, formatAuthor, recordJson } from '../output/records.ts';
-import { findOldestRevision, findTimeOfRevision, readChangesBefore } from '../retained-history.ts';
+import {
+  findOldestRevision,
+  findTimeOfRevision,
+  readChangesBefore,
+  watchFromOldest,
+} from '../retained-history.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 import { parseTimeOption } from '../times/time-option.ts';
 import { printPastFiles } from './history-at.ts';
@@ -56,7 +61,7 @@ ${byHelp}`,
     const matchesFilter = createFilter();
     const client = await connect();
     const to = await client.rev();
-    const from = to === 0 ? 1 : await findOldestRevision(client);
+    const range = { from: to === 0 ? 1 : await findOldestRevision(client), to };
     const isGlob = /[*?]/.test(path);
     const root = path.replace(/\/+$/, '');
     const glob = isGlob ? path : `${root || '/'}**`;
@@ -65,7 +70,7 @@ ${byHelp}`,
     const rows: string[][] = [];
     let count = 0;
     const deletedPaths = new Set<string>();
-    for await (const event of client.watch(glob, { from, to })) {
+    for await (const event of watchFromOldest(client, glob, range)) {
       if (!matchesPath(event) || !matchesFilter(event)) continue;
       count++;
       // The cluster itself deletes only files with a lease, which must not be restored.
@@ -75,6 +80,7 @@ ${byHelp}`,
       else rows.push(toRow(event));
     }
     if (!isJson) await print(formatTable(rows), null);
+    const { from } = range;
     let olderCount = 0;
     if (from > 1) {
       const matchesOlder = createFilter();

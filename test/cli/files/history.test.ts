@@ -1,5 +1,6 @@
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { doozer } from '../../../src/cli/doozer.ts';
+import { Client } from '../../../src/client/index.ts';
 import { internAuthor } from '../../../src/core/tree/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../../client/fake-server.ts';
@@ -96,6 +97,25 @@ describe('doozer history', () => {
     expect(rest).toEqual({ status: 2, output: '' });
     expect(errors).toContain('before revision 2 have been compacted; "--at 1" shows');
     expect(await run(['history', '-at', '1', '/a'])).toEqual(result(0, 'old'));
+  });
+
+  it('starts later if a full history drops its oldest change before the listing begins', async () => {
+    server.node.reportsProgress = true;
+    cluster.authorship = { by: internAuthor('ann', '10.0.0.7'), wallSeconds: 1_700_000_000 };
+    for (let n = 1; n <= 12; n++) cluster.set('/a', `${n}`);
+    cluster.oldest = 2;
+    const { watch } = Client.prototype;
+    const spy = vi.spyOn(Client.prototype, 'watch').mockImplementation(function (...args) {
+      cluster.oldest += 1;
+      return watch.apply(this, args);
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect(await run(['history', '/a'])).toMatchObject({
+      status: 0,
+      output: expect.stringMatching(/^\S+ +4 /),
+      errors: expect.stringContaining('starts at revision 4'),
+    });
+    expect(await run(['history', '-at', '0s', '/a'])).toMatchObject({ status: 0, output: '12' });
   });
 
   it('rejects a relative path with a suggestion', async () => {
