@@ -33,11 +33,11 @@ const omittedTests = [
 ];
 /**
  * Each of these needs a process without the remains of other tests, which would count in a measurement
- * of the heap, or schedule their work on a fake clock.
+ * of the heap or of system calls, or schedule their work on a fake clock.
  */
 const isolatedTests = filesUnder('test', '.test.ts').filter(
   (file) =>
-    file.endsWith('/estimates.test.ts') ||
+    /\/(estimates|range-reader)\.test\.ts$/.test(file) ||
     readFileSync(`${import.meta.dirname}/${file}`, 'utf8').includes('useFakeTimers'),
 );
 /** These start no processes or real clusters, and do not need the bundles. */

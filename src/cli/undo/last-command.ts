@@ -12,8 +12,8 @@ import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
 import { withLongestHistory } from './members.ts';
 import { CommandPlan } from './plan.ts';
-import { fillPlan } from './sources.ts';
 import type { Selection } from './selection.ts';
+import { fillPlan } from './sources.ts';
 
 type Author = { readonly name: string; readonly address: string };
 

@@ -33,7 +33,7 @@ async function start() {
   async function run(line: string) {
     const terminal = new FakeTerminal('', { DOOZER_URI: daemon.address });
     await doozer(line.split(' '), terminal);
-    return terminal;
+    return { output: terminal.output, errors: terminal.errors };
   }
   const get = async (url: string) => (await fetch(`http://${daemon.webAddress}${url}`)).json();
   return { client: await nodes.client(daemon), daemon, get, run };
@@ -48,8 +48,9 @@ it('lists a deletion behind the gaps, with its values, also after a restart', as
   const writeLeased = () => node.client.set('/leased', sampleValue(9, 10_000), { lease });
   await writeLeased();
   for (let n = 0; n < 3; n++) await node.client.set(`/config/${n}`, sampleValue(n));
+  const from = (await node.client.revision()) + 1;
   await node.client.deleteTree('/config');
-  const revision = await node.client.revision();
+  const { revision } = await node.client.wait('/config/2', from);
   await Promise.all(Array.from({ length: 300 }, () => node.client.count('/hits', 1)));
   const countSnapshots = () => readMetric(node.daemon, 'doozer_snapshots_written_total');
   for (const goal = (await countSnapshots()) + 6; (await countSnapshots()) < goal; )

@@ -51,6 +51,6 @@ test.runIf(process.platform === 'linux')('reads nearby ranges with one call', as
   }));
   const before = countReads();
   await disk.readRanges(ranges);
-  // Other tests in this process read too.
+  // Starting a thread reads too.
   expect(countReads() - before).toBeLessThan(ranges.length / 4);
 });
