@@ -1,4 +1,4 @@
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
@@ -115,14 +115,16 @@ test('a member finds a flipped bit and a missing file without a request, and rep
   await awaitSnapshot(victim);
   await victim.stop();
   damage(nodes.data('1'), sampleValue(50));
-  rmSync(valueFiles(nodes.data('1'))[0]);
+  const [removed] = valueFiles(nodes.data('1'));
+  const removedCount = Math.floor(statSync(removed).size / sampleValue(0).length);
+  rmSync(removed);
   const problem = { file: expect.stringMatching(/^values/) };
   expect(await check('1')).toMatchObject({ verdict: 'damaged', problems: [problem, problem] });
   const wal = { ...options.wal, valueScrubIntervalMs: 0 };
   const restarted = await nodes.start('1', { ...options, wal, listen: victim.address });
   await until(
-    async () => (await readMetric(restarted, 'doozer_values_repaired_total')) > 0,
-    'a repair',
+    async () => (await readMetric(restarted, 'doozer_values_repaired_total')) > removedCount,
+    'both repairs',
   );
   await expectData(await only(restarted));
   await until(async () => (await snapshotsWritten(restarted)) >= 1, 'the snapshot is replaced');
