@@ -90,11 +90,15 @@ class FallbackSearch<Value> {
     const isCoerced = (file: Part): boolean =>
       file.choice > 0 &&
       file.messages.length === 0 &&
-      typeof file.findIn(output.value) === 'string' &&
+      // A transformation may have moved the string.
+      ['string', 'undefined'].includes(typeof file.findIn(output.value)) &&
       !output.contains(file);
     const files = listLossyFiles(await this.#filter(this.#root.listDescendants(), isCoerced));
     const groups = files.flat().map((file) => this.#toGroup([file], file));
-    if (groups.length > 0) await this.#retryAsText(groups, output);
+    // The warning names these if the search reaches its limit.
+    this.suspects = files.flat();
+    await this.#retryEachAsText(groups, output);
+    this.suspects = [];
   }
 
   /** Returns `null` if the schema throws, as it may for a type that it does not expect. */
@@ -310,7 +314,11 @@ class FallbackSearch<Value> {
       lossy.filter((files) => !areFew || files.length > 1).flat(),
       (file) => file.choice > 0 && !this.output.contains(file),
     );
-    for (const groups of toBatches(doubtful.map(toGroup))) {
+    await this.#retryEachAsText(doubtful.map(toGroup), fallback);
+  }
+
+  async #retryEachAsText(all: readonly Group[], fallback: Output<Value>): Promise<void> {
+    for (const groups of toBatches(all)) {
       if ((await this.#retryAsText(groups, fallback)) || groups.length === 1) continue;
       for (const group of groups) await this.#retryAsText([group], fallback);
     }

@@ -310,6 +310,8 @@ test.each([
   expect(await parseImport(schema.catch({}), stored)).toMatchObject(expected);
   const union = z.union([z.object({ path: z.string() }), schema]);
   expect(await parseImport(union, stored)).toMatchObject(expected);
+  const wrappedUnion = union.transform((value) => ({ value }));
+  expect(await parseImport(wrappedUnion, stored)).toMatchObject({ value: expected });
   const wrapped = schema.catch({}).transform((value) => ({ value }));
   expect(await parseImport(wrapped, stored)).toMatchObject({ value: expected });
 });
