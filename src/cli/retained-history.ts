@@ -59,9 +59,6 @@ export async function readHistory(
   };
 }
 
-export const describeGaps = (completeAfter: number): string =>
-  `up to revision ${completeAfter}, the history omits counters and files with a lease`;
-
 /** Returns the oldest revision from which on all changes are retained. */
 export async function findOldestRevision(client: Client): Promise<number> {
   try {

@@ -4,6 +4,7 @@ import {
   type Change,
   ChangeGrouper,
   countFiles,
+  describeGaps,
   formatChangeName,
   formatRange,
   isGuess,
@@ -17,7 +18,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output/output.ts';
 import { formatAuthor } from '../output/records.ts';
-import { describeGaps, readHistory } from '../retained-history.ts';
+import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { Selection } from './selection.ts';
