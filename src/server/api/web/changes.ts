@@ -1,5 +1,5 @@
 // Finds the change that a write in the node's history belongs to.
-import { must } from '../../../base/index.ts';
+import { getRevisionBeforeChange, must } from '../../../base/index.ts';
 import {
   compileGlob,
   controlDirectory,
@@ -118,8 +118,10 @@ function* scanKindsElsewhere(
   return kinds;
 }
 
-type UndoScope = {
+export type UndoScope = {
   readonly change: Change;
+  /** Also precedes the change's files with a lease, which `change.first` ignores. */
+  readonly after: number;
   readonly directory: Path;
   readonly hasFilesElsewhere: boolean;
   readonly mayPredateHistory: boolean;
@@ -140,10 +142,13 @@ export function* scanUndoScope(
   const kindsElsewhere = yield* scanKindsElsewhere(node, directory, change.id);
   if (change.writtenCount > 0 && kindsElsewhere.has('delete'))
     return yield* scanUndoScope(node, rootPath, revision);
+  const { first, id } = change;
+  const mayPredateHistory = mayPredate(change, historyStart);
   return {
     change,
+    after: id === null || mayPredateHistory ? first.revision - 1 : getRevisionBeforeChange(id),
     directory,
     hasFilesElsewhere: kindsElsewhere.size > 0,
-    mayPredateHistory: mayPredate(change, historyStart),
+    mayPredateHistory,
   };
 }

@@ -74,6 +74,8 @@ export type UndoPlanSummary = {
   readonly skippedCounts: Readonly<Record<'leased' | 'changedLater' | 'supervisor', number>>;
   readonly counterPaths: readonly string[];
   readonly warnings: readonly string[];
+  /** If true, there are no steps. See `limits.webUndoFilesMax`. */
+  readonly isTooLarge: boolean;
 };
 
 export type UndoSummary = UndoPlanSummary & {
@@ -89,8 +91,6 @@ export type UndoSummary = UndoPlanSummary & {
   readonly by: { readonly name: string; readonly address: string; readonly time: number } | null;
   /** The id for the undo's own writes. */
   readonly undoId: string;
-  /** If true, there are no steps. See `limits.webUndoFilesMax`. */
-  readonly isTooLarge: boolean;
   readonly hasFilesElsewhere: boolean;
   readonly mayPredateHistory: boolean;
 };

@@ -3,8 +3,8 @@ import { limits, noLease } from '../../../base/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
 import { bodyLength, type File } from '../../../core/tree/index.ts';
 import {
-  type Change,
   ChangedFile,
+  countFiles,
   describeAction,
   describeGaps,
   type Fingerprint,
@@ -19,7 +19,7 @@ import {
 } from '../../../core/undo/index.ts';
 import type { ClientNode } from '../../node/index.ts';
 import type { ResponseScan } from '../rpc/index.ts';
-import { scanPages } from './changes.ts';
+import { scanPages, type UndoScope } from './changes.ts';
 import { previewBody } from './excerpts.ts';
 import type { Excerpt, UndoPlanSummary, UndoRow, UndoStep } from './route-types.ts';
 
@@ -34,15 +34,11 @@ type PlanDeps = {
 /** Hashing or masking this many bytes costs one step of a scan. */
 const bytesPerStep = 256;
 
-/** `change` is `null` for an empty plan. */
-export function* scanPlan(
-  deps: PlanDeps,
-  directory: Path,
-  change: Change | null,
-): ResponseScan<UndoPlanSummary> {
+export function* scanPlan(deps: PlanDeps, scope: UndoScope): ResponseScan<UndoPlanSummary> {
   const options = { isOneChange: true, isOnlyDeleted: false, isForced: false };
   const plan = new UndoPlan<WebFile>({ ...options, isProtected: isSupervisorRecord });
-  const gapsEnd = change === null ? 0 : yield* fillPlan(deps, directory, change, plan);
+  const isSmall = countFiles(scope.change) <= limits.webUndoFilesMax;
+  const gapsEnd = isSmall ? yield* fillPlan(deps, scope, plan) : null;
   const steps = plan.listSteps();
   const positionByPath = new Map(steps.map(({ file }, position) => [file.path, position]));
   const shown = steps.slice(0, limits.webRows).map(({ file }) => file);
@@ -67,7 +63,8 @@ export function* scanPlan(
       supervisor: plan.listSkipped('supervisor').length,
     },
     counterPaths: plan.listLoweredCounters().slice(0, limits.webRows),
-    warnings: [...(gapsEnd === 0 ? [] : [describeGaps(gapsEnd)]), ...listPlanWarnings(plan)],
+    warnings: [...(gapsEnd ? [describeGaps(gapsEnd)] : []), ...listPlanWarnings(plan)],
+    isTooLarge: gapsEnd === null,
   };
 }
 
@@ -78,16 +75,20 @@ function toStep({ current, firstRevision }: WebFile, dependency?: number): UndoS
     : [firstRevision, revision, dependency];
 }
 
-/** Returns the revision up to which the history has gaps, or 0. */
+/**
+ * Returns the revision up to which the history has gaps, or 0. If the change has too many files, returns
+ * `null` and leaves the plan empty.
+ */
 function* fillPlan(
   { fingerprint, node }: PlanDeps,
-  directory: Path,
-  change: Change,
+  { after, change, directory }: UndoScope,
   plan: UndoPlan<WebFile>,
-): ResponseScan<number> {
+): ResponseScan<number | null> {
   const collected = new Map<string, { file: ChangedFile; past: Version<File> | null }>();
+  // `countFiles` omits the files with a lease, which the plan must list too.
+  const collectedMax = 2 * limits.webUndoFilesMax;
   let gapsEnd = 0;
-  yield* scanPages(node, directory, { after: change.first.revision - 1 }, function* (page) {
+  yield* scanPages(node, directory, { after }, function* (page) {
     if (page.completeAfter > page.after) gapsEnd = page.completeAfter;
     const touched = new Set<string>();
     const relevant = page.events.flatMap((event) => {
@@ -113,9 +114,9 @@ function* fillPlan(
       }
       yield 1;
     }
-    // A change's files with a lease do not count towards its size.
-    return collected.size <= 2 * limits.webUndoFilesMax;
+    return collected.size <= collectedMax;
   });
+  if (collected.size > collectedMax) return null;
 
   const all = [...collected.values()];
   for (let at = 0; at < all.length; at += limits.webRows) {

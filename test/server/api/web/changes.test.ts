@@ -1,5 +1,6 @@
 // The plans with which the web view undoes a change.
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { limits } from '../../../../src/base/index.ts';
 import { type Client, del, put } from '../../../../src/client/connect/index.ts';
 import type { Daemon } from '../../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../daemon/support/test-nodes.ts';
@@ -68,4 +69,18 @@ test('a part of a deletion can be undone alone', async () => {
     lines: ['restore /part/a'],
     hasFilesElsewhere: true,
   });
+});
+
+test('a plan names the leased files that come first, and is empty if they are too many', async () => {
+  const lease = await other.grant(60_000);
+  await other.set('/mixed/permanent', '');
+  for (const name of 'abc') await other.set(`/mixed/${name}`, '', { lease });
+  writer.admin.beginChange();
+  const { revision } = await writer.transact({
+    ifTrue: ['a', 'b', 'c', 'permanent'].map((name) => del(`/mixed/${name}`)),
+  });
+  expect((await plan('/mixed', revision)).skippedCounts.leased).toBe(3);
+  const spy = vi.spyOn(limits, 'webUndoFilesMax', 'get').mockReturnValue(1);
+  onTestFinished(() => spy.mockRestore());
+  expect(await plan('/mixed', revision)).toMatchObject({ isTooLarge: true, lines: [] });
 });

@@ -8,7 +8,6 @@ import {
 } from '../../../../base/index.ts';
 import { bodyLength, type Scan } from '../../../../core/tree/index.ts';
 import {
-  countFiles,
   type Fingerprint,
   formatChangeName,
   isGuess,
@@ -49,14 +48,15 @@ function* readUndo({ node, query }: RouteRequest): ResponseScan<ScanResult> {
   const revision = readRevision(query, 'revision');
   const found = yield* scanUndoScope(node, readPath(query), revision);
   if (found === null) throw notInHistory(revision);
-  const { change, ...scope } = found;
+  const { change, directory, hasFilesElsewhere, mayPredateHistory } = found;
   const { first, last } = change;
-  const isTooLarge = countFiles(change) > limits.webUndoFilesMax;
   const sender = toSenderKey(first);
   const nonce = createChangeNonce({ undoes: sender }, randomInt(changeNonceLimit));
   const summary: UndoSummary = {
-    ...(yield* scanPlan({ node, fingerprint }, scope.directory, isTooLarge ? null : change)),
-    ...scope,
+    ...(yield* scanPlan({ node, fingerprint }, found)),
+    directory,
+    hasFilesElsewhere,
+    mayPredateHistory,
     name: formatChangeName(change),
     isGuess: isGuess(change),
     sender,
@@ -64,7 +64,6 @@ function* readUndo({ node, query }: RouteRequest): ResponseScan<ScanResult> {
     lastRevision: last.revision,
     by: first.by,
     undoId: formatChangeId(node.view().revision, nonce),
-    isTooLarge,
   };
   return toJson(() => summary);
 }
