@@ -42,7 +42,7 @@ END
       doozer lock job -- sh -c '
         doozer lock --try job -- echo twice; echo "status $?"
         doozer locks --json'`,
-    varies: /\d{4,}|(?<=pid )\d+/g,
+    varies: /\d{4,}|(?<=pid |^(?!status )\S+ )\d+/g,
   },
   {
     name: 'find the leader of an election',
