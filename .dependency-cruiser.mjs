@@ -1,6 +1,6 @@
-// Import rules derived from tools/architecture.mjs. Each rule's comment is printed with its violations.
+// Import rules derived from tools/lib/architecture.mjs. Each rule's comment is printed with its violations.
 // docs/internals/architecture.md explains the layers.
-import { entryPoints, modules, modulesOfKind, nestedModules } from './tools/architecture.mjs';
+import { entryPoints, modules, modulesOfKind, nestedModules } from './tools/lib/architecture.mjs';
 
 /** Matches the files of a module, without those of modules nested in it. */
 function filesOf(name) {
@@ -23,7 +23,7 @@ const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', f
 const moduleRules = Object.entries(modules).flatMap(([name, { may, npm }]) => [
   rule(
     `module-${name}`,
-    `src/${name} may import only: ${may.join(', ') || 'nothing'}. To change that, edit tools/architecture.mjs and explain why.`,
+    `src/${name} may import only: ${may.join(', ') || 'nothing'}. To change that, edit tools/lib/architecture.mjs and explain why.`,
     { path: filesOf(name) },
     { path: '^src/', pathNot: [name, ...may].map(filesOf) },
   ),

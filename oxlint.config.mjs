@@ -1,7 +1,7 @@
 // Rules that need type information or depend on the module kind. Biome handles formatting, general
 // lint rules, tests and tools.
-import { moduleOf, modules } from './tools/architecture.mjs';
-import { filesUnder } from './tools/files.mjs';
+import { moduleOf, modules } from './tools/lib/architecture.mjs';
+import { filesUnder } from './tools/lib/files.mjs';
 
 // Files are listed one by one, because a glob cannot tell a subdirectory from a nested module.
 const filesOfKind = (...kinds) =>

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
-import { codeCacheEnv, filesUnder } from './tools/files.mjs';
+import { codeCacheEnv, filesUnder } from './tools/lib/files.mjs';
 
 const tier = process.env['TEST_TIER'];
 /** `npm run sim:mutants` points this at a copy of the build with a known bug. */

@@ -11,8 +11,8 @@ import { runCases } from './bench/run.mjs';
 import { readEtcdVersion } from './bench/systems/etcd.mjs';
 import { formatPairedTable, formatTable } from './bench/table.mjs';
 import { installPeers, prepareLoadTools } from './bench/toolchain.mjs';
-import { ensureBuilt } from './ensure.mjs';
-import { top } from './files.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
+import { top } from './lib/files.mjs';
 
 const logProgress = (line) => console.error(line);
 

@@ -5,9 +5,9 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { compiler, ensureInstalled } from './ensure.mjs';
-import { filesUnder, top } from './files.mjs';
-import { isGlobalInstall, rejectLinkToTemporaryClone } from './global-install.mjs';
+import { isGlobalInstall, rejectLinkToTemporaryClone } from './build/global-install.mjs';
+import { compiler, ensureInstalled } from './lib/ensure.mjs';
+import { filesUnder, top } from './lib/files.mjs';
 
 const compiled = ['src', 'firedrills'];
 const outputs = ['.js', '.js.map', '.d.ts'];
@@ -59,14 +59,14 @@ writeIfChanged('dist/package.json', readFileSync(join(top, 'package.json')));
 announce('bundling the web view, the library and the programs');
 // The bundlers are imported on use, because esbuild may only just have been installed.
 await updateDirectory(webOutput, '.web-bundled', [webSource, 'src/base', 'src/core'], async () =>
-  (await import('./bundle-web.mjs')).bundleWeb(),
+  (await import('./build/bundle-web.mjs')).bundleWeb(),
 );
 if (!process.argv.includes('--no-bundles'))
   await updateDirectory('dist/lib', '.bundled', ['dist/src'], bundlePackage);
 
 async function bundlePackage() {
   const read = (file) => [basename(file), readFileSync(join(top, file))];
-  return (await import('./bundle.mjs')).bundle(new Map(filesUnder(webOutput, '').map(read)));
+  return (await import('./build/bundle.mjs')).bundle(new Map(filesUnder(webOutput, '').map(read)));
 }
 
 /** Fills `directory` with the files that `create` returns by name, unless its stamp is current. */
@@ -86,7 +86,8 @@ function hashFiles(directories) {
   const hash = createHash('sha256');
   for (const file of [
     ...directories.flatMap((directory) => filesUnder(directory, '')),
-    ...filesUnder('tools', '.mjs').filter((name) => /^tools\/(build|bundle|licences)/.test(name)),
+    'tools/build.mjs',
+    ...filesUnder('tools/build', '.mjs'),
     'package.json',
     'node_modules/.package-lock.json',
   ]) {

@@ -4,8 +4,8 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { top } from './files.mjs';
-import { runAll } from './run-all.mjs';
+import { top } from './lib/files.mjs';
+import { runAll } from './lib/run-all.mjs';
 
 const unknown = process.argv.slice(2).filter((word) => word !== '--no-tests');
 if (unknown.length > 0) {
@@ -14,8 +14,9 @@ if (unknown.length > 0) {
 }
 
 const { scripts } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
+const isAlias = (command) => command.startsWith('npm run check:');
 const jobs = Object.entries(scripts)
-  .filter(([name]) => name.startsWith('check:'))
+  .filter(([name, command]) => name.startsWith('check:') && !isAlias(command))
   .map(([name, command]) => ({ name, command }));
 
 const began = performance.now();

@@ -13,8 +13,8 @@ import {
   here,
   listTestIds,
 } from './conformance/suites.mjs';
-import { ensureBuilt } from './ensure.mjs';
-import { top } from './files.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
+import { top } from './lib/files.mjs';
 
 /** More failures than this are not caused by a busy machine. */
 const repeatedMax = 40;

@@ -1,7 +1,7 @@
 // `npm run fuzz`: feeds mutated input to every hand-written parser. See docs/internals/fuzzing.md.
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './ensure.mjs';
 import { fuzz, targetNames, targetUrl } from './fuzz/supervisor.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
 
 const usage = `usage: npm run fuzz -- [options] [TARGET...]
   TARGET         ${targetNames.join(', ')} (default: all)

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './ensure.mjs';
-import { top } from './files.mjs';
-import { pack } from './pack.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
+import { top } from './lib/files.mjs';
+import { pack } from './lib/pack.mjs';
 import { hashFile, writeTarball } from './release/archive.mjs';
 import { architectures, nodeSite } from './release/targets.mjs';
 

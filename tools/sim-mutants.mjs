@@ -2,7 +2,7 @@
 // fails unless each is caught: by the test file that it names, or else by the simulator.
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './ensure.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
 import { mutants } from './sim/mutants/index.mjs';
 import { applyMutant, MutatedBuild } from './sim/mutated-build.mjs';
 import { findCatchingSeed } from './sim/seed-search.mjs';

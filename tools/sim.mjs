@@ -3,8 +3,8 @@
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { ensureBuilt } from './ensure.mjs';
-import { top } from './files.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
+import { top } from './lib/files.mjs';
 import { batch } from './sim/batch.mjs';
 import { load, runSeed } from './sim/drive.mjs';
 

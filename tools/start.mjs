@@ -14,8 +14,8 @@ import {
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { ensureBuilt } from './ensure.mjs';
-import { top } from './files.mjs';
+import { ensureBuilt } from './lib/ensure.mjs';
+import { top } from './lib/files.mjs';
 
 const folder = 'doozer-data';
 const nodes = [
@@ -39,7 +39,7 @@ const parentCheckMs = 250;
 
 const doozerd = join(top, 'bin', 'doozerd.js');
 const doozer = join(top, 'bin', 'doozer.js');
-const tether = pathToFileURL(join(top, 'tools', 'tether.mjs')).href;
+const tether = pathToFileURL(join(top, 'tools', 'lib', 'tether.mjs')).href;
 
 /** The environment without settings that were meant for another cluster. Secrets still apply. */
 const env = { ...process.env };

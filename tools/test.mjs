@@ -2,7 +2,7 @@
 // test/core/tree`. A first argument of `--unit` or `--nightly` selects that tier of vitest.config.ts.
 // Without arguments, the slow tests are omitted.
 import { join } from 'node:path';
-import { ensureBuilt, runNode } from './ensure.mjs';
+import { ensureBuilt, runNode } from './lib/ensure.mjs';
 
 const args = process.argv.slice(2);
 if (['--unit', '--nightly'].includes(args[0])) process.env.TEST_TIER = args.shift().slice(2);

@@ -24,7 +24,7 @@ export async function prepareKubernetes(site: Site, reporter: Reporter): Promise
   const { writeOciArchive }: { writeOciArchive: WriteOciArchive } = await import(tool);
   await site.prepare(`
     mkdir etcd; cd etcd
-    '${join(top, 'tools', 'apt-sid.sh')}' "$PWD/apt" download etcd-server etcd-client
+    '${join(top, 'tools', 'lib', 'apt-sid.sh')}' "$PWD/apt" download etcd-server etcd-client
     for file in *.deb; do dpkg-deb -x $file .; done`);
   for (const name of [oldRelease, newRelease]) {
     const PATH = findOrInstallKubernetes(reporter, { release: name, needsKubelet: true });

@@ -1,4 +1,4 @@
-// The web view's page, which tools/bundle-web.mjs bundles for the browser. This file connects the
+// The web view's page, which tools/build/bundle-web.mjs bundles for the browser. This file connects the
 // stream, the model and the URL, and redraws everything from the model. It may import only pure
 // modules, and it writes text from users to the page only as text.
 

@@ -10,7 +10,9 @@ const directory = mkdtempSync(join(tmpdir(), 'doozer-architecture-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 test('the architecture check rejects a forbidden import and names the rule', () => {
-  const tools = ['files', 'architecture', 'check-architecture'].map((name) => `tools/${name}.mjs`);
+  const tools = ['lib/files', 'lib/architecture', 'check/architecture'].map(
+    (name) => `tools/${name}.mjs`,
+  );
   for (const file of [
     'package.json',
     'tsconfig.json',
@@ -30,7 +32,7 @@ test('the architecture check rejects a forbidden import and names the rule', () 
     mkdirSync(dirname(join(directory, file)), { recursive: true });
     writeFileSync(join(directory, file), text);
   }
-  const { status, stderr } = spawnSync(process.execPath, ['tools/check-architecture.mjs'], {
+  const { status, stderr } = spawnSync(process.execPath, ['tools/check/architecture.mjs'], {
     cwd: directory,
     encoding: 'utf8',
   });

@@ -24,7 +24,7 @@ const plain = (text: string): string =>
     .replaceAll(/\s+/g, ' ');
 
 describe('the man pages', () => {
-  it.each(Object.keys(written))('%s is up to date (run "npm run docs")', (file) => {
+  it.each(Object.keys(written))('%s is up to date (run "npm run generate:man")', (file) => {
     expect(read(file)).toBe(written[file]);
   });
 

@@ -12,10 +12,10 @@ const writtenPorts = ['8046', '8047', '8048', '8045', '8000', '8001', '8002', '8
 function createClone(withFreePorts: (path: string) => string): string {
   const clone = mkdtempSync(join(tmpdir(), 'doozer-readme-'));
   for (const name of ['bin', 'dist', 'node_modules']) symlinkSync(resolve(name), join(clone, name));
-  for (const name of ['package.json', 'tools/files.mjs', 'tools/tether.mjs'])
+  for (const name of ['package.json', 'tools/lib/files.mjs', 'tools/lib/tether.mjs'])
     cpSync(name, join(clone, name));
   writeFileSync(join(clone, 'tools/start.mjs'), withFreePorts('tools/start.mjs'));
-  writeFileSync(join(clone, 'tools/ensure.mjs'), 'export const ensureBuilt = () => {};');
+  writeFileSync(join(clone, 'tools/lib/ensure.mjs'), 'export const ensureBuilt = () => {};');
   return clone;
 }
 

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { onTestFinished } from 'vitest';
-import { codeCacheEnv } from '../../tools/files.mjs';
+import { codeCacheEnv } from '../../tools/lib/files.mjs';
 import { until } from '../support/until.ts';
 
 const endMarker = '<end of output>';

@@ -3,13 +3,13 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { top } from '../../tools/files.mjs';
+import { top } from '../../tools/lib/files.mjs';
 
 const clone = mkdtempSync(join(tmpdir(), 'git-clone'));
 const programs = join(clone, 'programs');
 
 beforeAll(() => {
-  for (const name of ['build', 'ensure', 'files', 'global-install']) {
+  for (const name of ['build', 'build/global-install', 'lib/ensure', 'lib/files']) {
     cpSync(join(top, 'tools', `${name}.mjs`), join(clone, 'tools', `${name}.mjs`));
   }
   mkdirSync(programs);

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { top } from '../../tools/files.mjs';
+import { top } from '../../tools/lib/files.mjs';
 import { nodeOptions, nodeVersion, offlineNodeVersion } from '../../tools/release/targets.mjs';
 
 const readDeployFile = (name: string) =>

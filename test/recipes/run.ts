@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { onTestFinished } from 'vitest';
 import type { Client } from '../../src/client/connect/index.ts';
-import { top } from '../../tools/files.mjs';
+import { top } from '../../tools/lib/files.mjs';
 import { until } from '../support/until.ts';
 
 export const directory = new URL('../../docs/guides/recipes/', import.meta.url);

@@ -9,7 +9,7 @@ shift
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir -p "$work/packages" "$destination"/{bin,src}
-sid() { "$here/../apt-sid.sh" "$work/apt" "$@"; }
+sid() { "$here/../lib/apt-sid.sh" "$work/apt" "$@"; }
 
 # The excluded libraries are large, and no test imports them.
 packages=$(

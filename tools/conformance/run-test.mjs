@@ -4,7 +4,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { codeCacheEnv } from '../files.mjs';
+import { codeCacheEnv } from '../lib/files.mjs';
 import { cache, here } from './suites.mjs';
 
 const timeoutSeconds = 60;

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 
 export const here = join(top, 'tools', 'conformance');
 export const cache = join(process.env.XDG_CACHE_HOME || join(homedir(), '.cache'), 'doozer-suites');

@@ -1,4 +1,4 @@
-// Writes the man pages (`npm run docs`).
+// Writes the man pages (`npm run generate:man`).
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

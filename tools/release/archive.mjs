@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 import { run } from './run.mjs';
 
 /** Returns the time that all files get, in seconds: that of the commit, or else the current one. */

@@ -1,7 +1,7 @@
 import { chmodSync, cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 import { findSourceDate } from './archive.mjs';
 import { noticesName } from './notices.mjs';
 import { run } from './run.mjs';

@@ -1,7 +1,7 @@
 // The directory that all artefacts contain: the npm package, its dependencies, Node and launchers.
 import { copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 import { describeNpmPackages, noticesName } from './notices.mjs';
 import { run } from './run.mjs';
 import { copyNode } from './runtime.mjs';

@@ -1,7 +1,7 @@
 // Drives a simulation, draining the microtask queue after each action.
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 
 /** Loads the simulator from a build, which may be a mutated copy. */
 export async function load(dist) {

@@ -1,7 +1,7 @@
 // A temporary copy of a build, into which mutants are injected one at a time.
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 
 /**
  * Returns the files of the build in `dist` that the mutant changes, before and after.

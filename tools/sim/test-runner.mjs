@@ -1,6 +1,6 @@
 // Runs test files against another build than dist.
 import { join } from 'node:path';
-import { top } from '../files.mjs';
+import { top } from '../lib/files.mjs';
 
 /** Starts vitest once, so that it transforms each test file once. Every run has a new worker process. */
 export async function startTestRunner(build) {

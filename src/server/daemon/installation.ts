@@ -23,7 +23,7 @@ export function verifyInstallation(options: DaemonOptions): void {
   if (backup) verify('the backup process', () => accessBundledFiles(basename(backup.program)));
 }
 
-/** Checks the files that tools/bundle.mjs has listed for `user`. Unbundled code has no such list. */
+/** Checks the files that tools/build/bundle.mjs has listed for `user`. Unbundled code has no such list. */
 function accessBundledFiles(user: string): void {
   if (/\/installation\.[jt]s$/.test(import.meta.url)) return;
   const text = readFileSync(new URL('./on-demand.json', import.meta.url), 'utf8');

@@ -1,5 +1,5 @@
 // Turns the objects that a Kubernetes API server stores into YAML like that of `kubectl get`.
-// tools/kubernetes-schemas.mjs generates the schemas from Kubernetes' API definitions (Apache 2.0).
+// tools/generate/kubernetes-schemas.mjs generates the schemas from Kubernetes' API definitions (Apache 2.0).
 
 import { stringify } from 'yaml';
 import fieldTable from './kubernetes-schemas.json' with { type: 'json' };

@@ -30,7 +30,7 @@ export class Project {
 
   /** Packs the current build and installs it. */
   async install(): Promise<void> {
-    const pack = [join(top, 'tools', 'pack.mjs'), this.folder];
+    const pack = [join(top, 'tools', 'lib', 'pack.mjs'), this.folder];
     const archive = (await must(command(top, process.execPath, pack))).trim();
     this.write('package.json', JSON.stringify({ name: 'user', private: true, type: 'module' }));
     this.#copyDependencies();

@@ -4,8 +4,8 @@ import { isBuiltin } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { packageFiles } from '../../../tools/bundle-packages.mjs';
-import { top } from '../../../tools/files.mjs';
+import { packageFiles } from '../../../tools/build/bundle-packages.mjs';
+import { top } from '../../../tools/lib/files.mjs';
 import { pickColumns } from '../../support/scale.ts';
 
 const readJson = (...path: string[]) => JSON.parse(fs.readFileSync(join(top, ...path), 'utf8'));

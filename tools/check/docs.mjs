@@ -4,8 +4,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import ts from 'typescript';
-import { modules } from './architecture.mjs';
-import { filesUnder, top } from './files.mjs';
+import { modules } from '../lib/architecture.mjs';
+import { filesUnder, top } from '../lib/files.mjs';
 
 const read = (file) => readFileSync(join(top, file), 'utf8');
 const faults = [];

@@ -5,12 +5,12 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { differences } from './api-report.mjs';
-import { top } from './files.mjs';
-import { pack } from './pack.mjs';
-import { runAll } from './run-all.mjs';
+import { differences } from '../generate/api-report.mjs';
+import { top } from '../lib/files.mjs';
+import { pack } from '../lib/pack.mjs';
+import { runAll } from '../lib/run-all.mjs';
 
-/** The number of diff lines to print. `git diff` shows all of them after `npm run api`. */
+/** The number of diff lines to print. `git diff` shows all of them after `npm run generate:api`. */
 const shownLines = 40;
 
 const built = spawnSync(process.execPath, [join(top, 'tools', 'build.mjs')], { stdio: 'inherit' });
@@ -24,7 +24,7 @@ if (lines.length > 0) {
   );
   for (const line of lines.slice(0, shownLines)) console.error(`  ${line}`);
   if (lines.length > shownLines) console.error(`  and ${lines.length - shownLines} more lines`);
-  console.error('If the API change is intended, run `npm run api` and commit the pages.');
+  console.error('If the API change is intended, run `npm run generate:api` and commit the pages.');
 }
 
 // Show the tools' output only on failure.

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { top } from './files.mjs';
+import { top } from '../lib/files.mjs';
 
 /**
  * On systemd's scale, 0 is fully sandboxed and 10 is unrestricted. Scores up to 5 are rated "OK".

@@ -1,7 +1,7 @@
 // Rejects skipped or focused tests, TODO comments without an owner and an issue, and crowded directories.
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { filesUnder, top } from './files.mjs';
+import { filesUnder, top } from '../lib/files.mjs';
 
 const directoryFilesMax = 35;
 
@@ -17,7 +17,7 @@ for (const file of code) {
     if (file.startsWith('test/') && /^\s*(it|test|describe)\.(skip|only|todo)\b/.test(line)) {
       faults.push(`${where}: a test is skipped or focused`);
     }
-    if (/\bTODO\b(?!\([^)]+#\d+\))/.test(line) && file !== 'tools/tidy.mjs') {
+    if (/\bTODO\b(?!\([^)]+#\d+\))/.test(line) && file !== 'tools/check/tidy.mjs') {
       faults.push(`${where}: a TODO needs a name and an issue: TODO(name #12)`);
     }
   });

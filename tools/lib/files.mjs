@@ -4,7 +4,7 @@ import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The project root. */
-export const top = fileURLToPath(new URL('..', import.meta.url));
+export const top = fileURLToPath(new URL('../..', import.meta.url));
 
 /** Keeps the code cache of the programs that tests and tools start out of the home directory. */
 export const codeCacheEnv = { DOOZER_CODE_CACHE: join(top, 'dist', 'code-cache') };

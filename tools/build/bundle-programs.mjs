@@ -3,8 +3,8 @@
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
+import { top } from '../lib/files.mjs';
 import { packageFiles } from './bundle-packages.mjs';
-import { top } from './files.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
 const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];

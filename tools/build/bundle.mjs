@@ -8,9 +8,9 @@ import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { basename, dirname, join, relative, sep } from 'node:path';
 import { build } from 'esbuild';
+import { top } from '../lib/files.mjs';
 import { bundlePackages, fromPackageFiles, packageFiles } from './bundle-packages.mjs';
 import { bundlePrograms } from './bundle-programs.mjs';
-import { top } from './files.mjs';
 import { listLicences } from './licences.mjs';
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
@@ -95,7 +95,7 @@ function bundleClient() {
     alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
     define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
     minifySyntax: true,
-    inject: [join(top, 'tools', 'bundle-globals.mjs')],
+    inject: [join(top, 'tools', 'build', 'bundle-globals.mjs')],
     plugins: [builtinsWithoutRequire],
   });
 }
@@ -107,7 +107,7 @@ const bundleEmbeddedNode = () =>
       js: "'use strict';\nconst moduleUrl = require('node:url').pathToFileURL(__filename);",
     },
     define: { 'import.meta.url': 'moduleUrl' },
-    inject: [join(top, 'tools', 'bundle-globals.mjs')],
+    inject: [join(top, 'tools', 'build', 'bundle-globals.mjs')],
     plugins: [sharedWithClient, fromPackageFiles],
   });
 

@@ -2,7 +2,7 @@
 // clone. That install therefore skips the development packages. Without --install-links it also links the clone into
 // the global prefix, where the link dangles once npm has deleted the clone, and npm still exits with 0.
 import { basename } from 'node:path';
-import { top } from './files.mjs';
+import { top } from '../lib/files.mjs';
 
 const { env } = process;
 

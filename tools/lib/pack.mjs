@@ -1,4 +1,4 @@
-// Runs `npm pack` on an existing build, without rebuilding. `node tools/pack.mjs DIRECTORY` prints
+// Runs `npm pack` on an existing build, without rebuilding. `node tools/lib/pack.mjs DIRECTORY` prints
 // the path of the archive.
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';

@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { startCluster } from 'doozer/node';
-import { top } from './files.mjs';
-import { pack } from './pack.mjs';
+import { top } from '../lib/files.mjs';
+import { pack } from '../lib/pack.mjs';
 
 const jest = 'jest --testTimeout 60000 jest.spec';
 const vitest = 'vitest run --testTimeout 60000 vitest.spec';

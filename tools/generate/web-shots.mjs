@@ -1,14 +1,14 @@
-// Takes the web view screenshots for docs/: `node tools/web-shots.mjs [DIRECTORY]`. Needs a build
-// and Debian's Chromium. Starts a temporary cluster and runs the node-failure drill on it.
-// The npm package includes the images, so shrink them with `pngquant --nofs -f --ext .png`.
+// Takes the web view screenshots for docs/: `node tools/generate/web-shots.mjs [DIRECTORY]`. Needs a
+// build and Debian's Chromium. Starts a temporary cluster and runs the node-failure drill on it. The
+// npm package includes the images, so shrink them with `pngquant --nofs -f --ext .png`.
 import { mkdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
-import objects from '../test/browser/support/kubernetes-objects.json' with { type: 'json' };
-import { connectTo, freePort, pause, startNode, waitUntilServing } from './bench/nodes.mjs';
-import { cleanUp, cleanUpOnSignals, createScratchDirectory } from './bench/processes.mjs';
-import { codeCacheEnv, top } from './files.mjs';
+import objects from '../../test/browser/support/kubernetes-objects.json' with { type: 'json' };
+import { connectTo, freePort, pause, startNode, waitUntilServing } from '../bench/nodes.mjs';
+import { cleanUp, cleanUpOnSignals, createScratchDirectory } from '../bench/processes.mjs';
+import { codeCacheEnv, top } from '../lib/files.mjs';
 
 const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
 const wide = { width: 1040, height: 640 };

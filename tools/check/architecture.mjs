@@ -1,12 +1,12 @@
-// Checks src/ against tools/architecture.mjs with dependency-cruiser. Also fails if
+// Checks src/ against tools/lib/architecture.mjs with dependency-cruiser. Also fails if
 // dependency-cruiser skipped files, for example because it could not parse TypeScript.
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cruise } from 'dependency-cruiser';
 import extractTSConfig from 'dependency-cruiser/config-utl/extract-ts-config';
-import config from '../.dependency-cruiser.mjs';
-import { areas, entryPoints, moduleOf, modules, modulesOfKind } from './architecture.mjs';
-import { filesUnder, top } from './files.mjs';
+import config from '../../.dependency-cruiser.mjs';
+import { areas, entryPoints, moduleOf, modules, modulesOfKind } from '../lib/architecture.mjs';
+import { filesUnder, top } from '../lib/files.mjs';
 
 process.chdir(top);
 const folders = ['src', 'bin', 'firedrills', 'tools'];
@@ -83,7 +83,7 @@ function checkTable() {
   });
   for (const file of sources.filter((name) => name.startsWith('src/'))) {
     if (moduleOf(file) === undefined)
-      problems.push(`${file} is in no module of tools/architecture.mjs`);
+      problems.push(`${file} is in no module of tools/lib/architecture.mjs`);
   }
   for (const folder of entryPoints) {
     if (!sources.includes(`src/${folder}/index.ts`)) problems.push(`src/${folder} has no index.ts`);

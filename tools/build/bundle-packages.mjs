@@ -3,7 +3,7 @@
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
-import { top } from './files.mjs';
+import { top } from '../lib/files.mjs';
 
 /** The specifiers that the source imports, other than those of `dependencies` in package.json. */
 const specifiers = [

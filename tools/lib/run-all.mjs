@@ -1,5 +1,5 @@
 // Runs commands in parallel, one per CPU, and prints the output of each when it exits: `node
-// tools/run-all.mjs "tsc -p a" "tsc -p b"`
+// tools/lib/run-all.mjs "tsc -p a" "tsc -p b"`
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { delimiter, join } from 'node:path';

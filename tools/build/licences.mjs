@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { top } from './files.mjs';
+import { top } from '../lib/files.mjs';
 
 /** Returns the contents of the licence files in a package's directory. */
 export const readLicences = (directory) =>

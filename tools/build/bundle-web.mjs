@@ -1,7 +1,7 @@
 // Bundles the web view's page for the browser. Each `import()` in it becomes a file of its own.
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
-import { top } from './files.mjs';
+import { top } from '../lib/files.mjs';
 import { listLicences } from './licences.mjs';
 
 /** Returns the contents of the page's files by name. */

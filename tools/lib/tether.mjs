@@ -1,4 +1,4 @@
-// `node --import tools/tether.mjs PROGRAM` sends the program SIGTERM when its parent exits for any
+// `node --import tools/lib/tether.mjs PROGRAM` sends the program SIGTERM when its parent exits for any
 // reason. stdin must be a pipe that only the parent holds open.
 function terminate() {
   // On Windows, a real signal would end the process without running its handlers.

@@ -1,6 +1,7 @@
 // Writes the table with which the web view names the fields of Kubernetes objects:
-// `node tools/kubernetes-schemas.mjs PATH/TO/kube-apiserver`. It reads the protobuf descriptors that
-// are compiled into that program, and keeps the stable API versions. The table is that of 1.34.
+// `node tools/generate/kubernetes-schemas.mjs PATH/TO/kube-apiserver`. It reads the protobuf
+// descriptors that are compiled into that program, and keeps the stable API versions. The table is
+// that of 1.34.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inflateRawSync } from 'node:zlib';
@@ -10,7 +11,7 @@ import {
   FieldDescriptorProto_Label as Label,
   FieldDescriptorProto_Type as Type,
 } from '@bufbuild/protobuf/wkt';
-import { top } from './files.mjs';
+import { top } from '../lib/files.mjs';
 
 const gzipHeader = Buffer.from('1f8b08000000000002ff', 'hex');
 /** The number of the option `gogoproto.nullable`. */
