@@ -21,7 +21,7 @@ const connect = (deps: QueryDeps, self: NodeId, target: QueryTarget): Promise<Cl
 
 /**
  * Connects with the current secret and falls back to the old one. During a secret rotation, nodes
- * that have not been restarted know only the old secret.
+ * that have not been restarted know only the old secret, or none while it is optional.
  */
 export async function connectAs(
   client: string,
@@ -34,7 +34,7 @@ export async function connectAs(
     return await env.connect({ clusterName, secret: rw, client, ...target });
   } catch (error) {
     const isRefused = error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED';
-    if (!isRefused || oldRw === '') throw error;
+    if (!isRefused || (oldRw === '' && !secrets.isOptional)) throw error;
     return env.connect({ clusterName, secret: oldRw, client, ...target });
   }
 }
