@@ -16,6 +16,7 @@ import {
   firstAddresses,
   getInitialMemberOptions,
   getNodeOptions,
+  getSecret,
   machineLetters,
   toAddress,
 } from './options.ts';
@@ -339,6 +340,7 @@ export class SimCluster {
         addresses: this.plan.replicas ? [...everyAddress, ...replicaAddresses] : everyAddress,
         clusterName: 'sim',
         client: name,
+        secret: getSecret(this.plan),
         ...options,
       },
     );

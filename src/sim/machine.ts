@@ -308,7 +308,8 @@ export class Machine {
       machineName: this.name,
       address: this.address,
       clusterName: options.clusterName,
-      connect: (clientOptions) => connectClient(net, process, prng, clientOptions),
+      connect: (clientOptions) =>
+        connectClient(net, process, prng, { ...clientOptions, secret: options.secrets.rw }),
       logger: this.#createLogger(process),
       onReport: (report) => {
         if (knowsSuccessor(report))

@@ -43,11 +43,16 @@ export function getInitialMemberOptions({ shape }: Plan): Partial<InstanceOption
   return { seeds, seedUrls, followsMemberList: true, needsVacantAddress: shape.silenceMs === 0 };
 }
 
+/** Returns the secret that the nodes and the native and legacy clients of a run use, or an empty string. */
+export const getSecret = ({ seed }: Plan): string => (seed % 11 >= 8 ? 'simulated' : '');
+
 /**
  * Returns the node options for a plan. With a backup, every node gets the addresses of the first
  * voters as seeds.
  */
-export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): InstanceOptions {
+export function getNodeOptions(plan: Plan): InstanceOptions {
+  const { seed, shape, steps, loss, etcd } = plan;
+  const secret = getSecret(plan);
   return {
     clusterName: 'sim',
     attach: [],
@@ -58,7 +63,8 @@ export function getNodeOptions({ seed, shape, steps, loss, etcd }: Plan): Instan
     eventSeconds: shape.eventSeconds,
     dataDirectory: 'data',
     minVoters: shape.minVoters,
-    secrets: { rw: '', ro: '' },
+    // The etcd clients do not log in.
+    secrets: { rw: secret, ro: '', ...(etcd && secret !== '' && { isPeerOnly: true }) },
     version: 'sim',
     // A run lasts only seconds, so half of the runs lower the threshold for long leases until it
     // covers every lease.

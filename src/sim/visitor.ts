@@ -2,6 +2,7 @@ import { Client } from '../client/index.ts';
 import type { SimCluster } from './cluster.ts';
 import { createSimDial } from './net/dial.ts';
 import type { SimNet } from './net/net.ts';
+import { getSecret } from './options.ts';
 import { SimProcess } from './process.ts';
 
 /**
@@ -9,13 +10,13 @@ import { SimProcess } from './process.ts';
  * restored cluster.
  */
 export function createSessionlessClient(
-  { addresses, world }: SimCluster,
+  { addresses, plan, world }: SimCluster,
   net: SimNet,
   process = new SimProcess(world),
 ): { readonly client: Client; readonly process: SimProcess } {
   const client = new Client(
     { dial: createSimDial(net, process), clock: process, prng: world.createPrng('steady') },
-    { addresses, clusterName: 'sim', sessionLengthMs: null },
+    { addresses, clusterName: 'sim', secret: getSecret(plan), sessionLengthMs: null },
   );
   return { client, process };
 }

@@ -1,6 +1,12 @@
 import { decodeUtf8, type ErrorCode, fileLeaseWindow, noSession } from '../../base/index.ts';
 import { errorFile, type Path, rosterFile } from '../../core/paths/index.ts';
-import { type Author, type Command, describeReply, type Reply } from '../../core/tree/index.ts';
+import {
+  type Author,
+  type Command,
+  describeReply,
+  operatorName,
+  type Reply,
+} from '../../core/tree/index.ts';
 import type { ClientHistory, ClientRequest, HistoryOperation } from '../history.ts';
 import { Violation } from '../witness.ts';
 import { replyToResponse } from '../workloads/commands.ts';
@@ -103,8 +109,9 @@ export class WriteChecker {
         `${mark} ran at ${revisionAfter}, but no client requested it`,
       );
     }
-    // A client tried to revoke another client's lease.
-    if (command.kind === 'revoke' && by?.name && by.name !== operation.workload) return;
+    // A client tried to revoke another client's lease. Only such clients have names of their own.
+    const isNamed = by?.name && by.name !== operatorName;
+    if (command.kind === 'revoke' && isNamed && by.name !== operation.workload) return;
     // A revoke outside a session comes from a closing client, so it is not the one that was
     // rejected earlier.
     const isRevokeOnClose = command.kind === 'revoke' && session === noSession;

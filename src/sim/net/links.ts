@@ -1,4 +1,5 @@
-import { assert, noBytes } from '../../base/index.ts';
+import { assert, noBytes, utf8 } from '../../base/index.ts';
+import { proofBytes } from '../../protocol/index.ts';
 import type { LinkIdentity } from '../../server/lifecycle/index.ts';
 import {
   closeCodes,
@@ -6,12 +7,13 @@ import {
   Links,
   PeerLink,
   type PeerLinkDeps,
+  type SecretProver,
 } from '../../server/peer/index.ts';
 import type { SimProcess } from '../process.ts';
 import type { Endpoint } from './connection.ts';
 import type { SimNet } from './net.ts';
 
-/** The real peer links, running over simulated connections. They never use a secret. */
+/** The real peer links, running over simulated connections. */
 export class SimLinks extends Links {
   readonly #identity: LinkIdentity & { readonly process: SimProcess };
 
@@ -43,6 +45,21 @@ export class SimLinks extends Links {
   }
 }
 
+const nonce = new Uint8Array(proofBytes);
+
+/** The proof depends on the same inputs as the real one, but is cheap instead of secure. */
+const createProver = (secret: string): SecretProver => ({
+  isOldSecret: false,
+  createProof: (by, { dialler, listener }) => {
+    const proof = new Uint8Array(proofBytes);
+    [...utf8(`${secret} ${by}`), ...dialler, ...listener].forEach((byte, index) => {
+      proof[index % proofBytes] = 31 * (proof[index % proofBytes] ?? 0) + byte;
+    });
+    return proof;
+  },
+  areProofsEqual: (a, b) => a.every((byte, index) => byte === b[index]),
+});
+
 function linkOver(
   end: Endpoint,
   options: LinkIdentity & { readonly process: SimProcess },
@@ -51,8 +68,8 @@ function linkOver(
   const link: PeerLink = new PeerLink({
     ...deps,
     clock: options.process,
-    createHello: () => createHello(options, noBytes),
-    provers: [],
+    createHello: () => createHello(options, options.secret === '' ? noBytes : nonce),
+    provers: options.secret === '' ? [] : [createProver(options.secret)],
     onWrongProof: () => 0,
     wire: {
       get isOpen() {

@@ -14,6 +14,7 @@ import {
 } from '../../protocol/legacy/index.ts';
 import type { ClientEvent, ClientRequest, ClientResponse } from '../history.ts';
 import { connect } from '../net/dial.ts';
+import { getSecret } from '../options.ts';
 import type { Requester } from './requester.ts';
 import type { Task } from './tasks.ts';
 import type { Workload } from './workload.ts';
@@ -140,6 +141,9 @@ class SimLegacyConnection {
     socket?.onClose(() => {
       if (this.#socket === socket) this.#onConnectionLost();
     });
+    const value = utf8(getSecret(cluster.plan));
+    const access = { ...emptyDoozerRequest, verb: doozerVerbs.ACCESS, value };
+    if (value.length > 0) socket?.send(encodeDoozerRequest({ ...access, tag: ++this.#lastTag }));
     return socket;
   }
 
