@@ -1,8 +1,10 @@
 // Reads without a barrier on nodes that have restarted, or have no data yet.
+
 import { expect, test, vi } from 'vitest';
 import { decodeUtf8 } from '../../src/base/index.ts';
 import { Client } from '../../src/client/index.ts';
 import { path, rootPath } from '../../src/core/paths/index.ts';
+import type { Command } from '../../src/core/tree/index.ts';
 import { flipTailBit } from '../../src/sim/disk/damage.ts';
 import type { Machine } from '../../src/sim/machine.ts';
 import { createSimDial } from '../../src/sim/net/dial.ts';
@@ -35,13 +37,13 @@ async function startAndConnect(script: ScriptedCluster, name: string, attach?: s
 /** Cuts off the leader, lets it store a write that it cannot commit, and restarts it alone. */
 async function restartWithUnconfirmed(
   script: ScriptedCluster,
-  command: Parameters<NonNullable<ReturnType<ScriptedCluster['machine']>['node']>['propose']>[0],
+  command: Command,
   stop = (machine: Machine) => machine.kill(),
 ) {
   await script.until(() => script.haveCaughtUp());
   const { name, node } = script.cluster.findLeader() ?? expect.unreachable();
   script.stop(...'ABC'.replace(name, ''));
-  node?.propose(command, { onApplied: () => {}, onFailed: () => {} });
+  node?.propose({ command, waiter: { onApplied: () => {}, onFailed: () => {} } });
   await script.pass(100);
   stop(script.machine(name));
   return { name, ...(await startAndConnect(script, name)) };

@@ -311,14 +311,17 @@ export class Cluster {
 
   propose(letter: string, command: Command): Outcome<Reply> {
     const outcome: Outcome<Reply> = { value: null, error: null, calls: 0 };
-    this.node(letter).propose(command, {
-      onApplied: (reply) => {
-        outcome.value = reply;
-        outcome.calls++;
-      },
-      onFailed: (error) => {
-        outcome.error = error;
-        outcome.calls++;
+    this.node(letter).propose({
+      command,
+      waiter: {
+        onApplied: (reply) => {
+          outcome.value = reply;
+          outcome.calls++;
+        },
+        onFailed: (error) => {
+          outcome.error = error;
+          outcome.calls++;
+        },
       },
     });
     return outcome;

@@ -268,7 +268,10 @@ export class MembershipController {
 
   #propose(command: Command): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#deps.node.propose(command, { onApplied: () => resolve(), onFailed: reject });
+      this.#deps.node.propose({
+        command,
+        waiter: { onApplied: () => resolve(), onFailed: reject },
+      });
     });
   }
 

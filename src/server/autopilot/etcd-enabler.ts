@@ -75,7 +75,7 @@ export class EtcdEnabler {
       ended();
     };
     const action = { kind: 'enable', historyBytesMax } as const;
-    node.propose({ kind: 'etcd', action }, { onApplied, onFailed: ended });
+    node.propose({ command: { kind: 'etcd', action }, waiter: { onApplied, onFailed: ended } });
   }
 }
 

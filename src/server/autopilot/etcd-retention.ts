@@ -59,10 +59,10 @@ export class RetentionCompactor {
     if (raft.leader !== id || revision <= Math.max(etcd.compactRevision, 0)) return;
     // The next interval makes up for a failure.
     const ignore = (): void => {};
-    node.propose(
-      { kind: 'etcd', action: { kind: 'compact', revision } },
-      { onApplied: ignore, onFailed: ignore },
-    );
+    node.propose({
+      command: { kind: 'etcd', action: { kind: 'compact', revision } },
+      waiter: { onApplied: ignore, onFailed: ignore },
+    });
   }
 
   /** Returns the latest revision that is known to be `ageMs` old, or 0. */

@@ -191,14 +191,17 @@ export class NodeFilePublisher {
 
   #propose(command: Command): void {
     this.#isProposalInFlight = true;
-    this.#deps.node.propose(command, {
-      onApplied: () => {
-        this.#isProposalInFlight = false;
-      },
-      onFailed: () => {
-        this.#isProposalInFlight = false;
-        this.#lastOutdatedFileNames = '';
-        this.#publishedRevision = 0;
+    this.#deps.node.propose({
+      command,
+      waiter: {
+        onApplied: () => {
+          this.#isProposalInFlight = false;
+        },
+        onFailed: () => {
+          this.#isProposalInFlight = false;
+          this.#lastOutdatedFileNames = '';
+          this.#publishedRevision = 0;
+        },
       },
     });
   }

@@ -164,7 +164,7 @@ export function proposeBootstrap(
     // Retry after a delay. A failed node rejects proposals synchronously, so an immediate retry
     // would loop forever.
     const onFailed = () => deps.env.clock.after(bootstrapRetryMs, propose);
-    node.propose(command, { onApplied: () => {}, onFailed });
+    node.propose({ command, waiter: { onApplied: () => {}, onFailed } });
   };
   propose();
 }

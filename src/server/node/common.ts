@@ -7,16 +7,17 @@ import type {
   Term,
 } from '../../base/index.ts';
 import type { Input, Position, Raft } from '../../core/raft/index.ts';
-import type { Command } from '../../core/tree/index.ts';
 import type { Clock, Logger, LogStore, PeerLinks } from '../../io/interfaces/index.ts';
 import type { Counters } from './counters.ts';
 import type { NodeOptions } from './options.ts';
 import type { Outbox } from './peers/outbox.ts';
-import type { ProposalWaiter, ViewWaiter } from './types.ts';
+import type { ViewWaiter, Write } from './types.ts';
 
 /** The callbacks through which components reach the node that owns them. */
 export type ComponentOwner = {
-  readonly propose: (command: Command, waiter: ProposalWaiter) => void;
+  readonly propose: (write: Write) => void;
+  /** Continues a proposal that has waited for its values. */
+  readonly proposeLoaded: (write: Write) => void;
   readonly read: (waiter: ViewWaiter) => void;
   /**
    * Transfers leadership to `to`.
@@ -63,4 +64,6 @@ export type CommonDeps = {
   /** Returns monotonic time, excluding this node's own stalls. */
   readonly awakeMs: () => number;
   readonly clusterTime: () => ClusterTime;
+  /** Returns a new id for a request that the Raft core answers with a receipt. */
+  readonly createRequestId: () => number;
 };

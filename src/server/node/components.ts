@@ -95,6 +95,8 @@ export class Components implements CommonDeps {
   readonly outbox: Outbox;
   readonly rollbackDetector: RollbackDetector;
   readonly reads: Reads;
+  #lastRequestId = 0;
+  readonly createRequestId = (): number => ++this.#lastRequestId;
   readonly membershipChanges = new MembershipChanges(limits.changesMax);
   readonly writes: Writes;
   readonly applier: Applier;

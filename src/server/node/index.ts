@@ -33,6 +33,7 @@ export type {
   PeerStatus,
   ProposalWaiter,
   ViewWaiter,
+  Write,
 } from './types.ts';
 export type { FindValues, WantedValue } from './values/sources.ts';
 export type { NodeQuotas } from './writes/cluster-quotas.ts';

@@ -259,8 +259,8 @@ export class Loop {
     // Handle receipts first, because a notice may already report the outcome of a leadership
     // transfer that a receipt accepts.
     for (const receipt of out.receipts) {
-      if (receipt.requestId < 0) membershipChanges.onReceipt(receipt, raft);
-      else writes.onReceipt(receipt, clock.now());
+      membershipChanges.onReceipt(receipt, raft);
+      writes.onReceipt(receipt, clock.now());
     }
     for (const notice of out.notices) this.#notifications.onRaftNotice(notice);
     const { committed, persist } = out;

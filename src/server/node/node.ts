@@ -1,5 +1,4 @@
 import {
-  type ChangeTag,
   ClusterError,
   errorMessage,
   type LeaseId,
@@ -8,16 +7,8 @@ import {
   type Revision,
 } from '../../base/index.ts';
 import type { Glob, Path } from '../../core/paths/index.ts';
-import type { Input, MembershipChange, Position } from '../../core/raft/index.ts';
-import {
-  type Author,
-  type Command,
-  type InSession,
-  newestVersion,
-  type Scan,
-  type TreeState,
-  type View,
-} from '../../core/tree/index.ts';
+import type { MembershipChange, Position } from '../../core/raft/index.ts';
+import { newestVersion, type Scan, type TreeState, type View } from '../../core/tree/index.ts';
 import {
   type EventWatcher,
   type PastChangesPage,
@@ -46,8 +37,9 @@ import {
 import type { SnapshotReaders } from './snapshots/readers.ts';
 import { createNodeStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
-import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
+import type { Cancel, LeaseWaiter, NodeStatus, ViewWaiter, Write } from './types.ts';
 import type { ValueRepair } from './values/repair.ts';
+import type { ChangeInput } from './writes/membership-changes.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
 const termsToSkipMax = 2 ** 20;
@@ -104,7 +96,8 @@ export class Node {
     this.timeoutScale = getTimeoutScale(options.timing);
     this.#events = deps.events;
     this.#components = new Components(options, deps, {
-      propose: (command, waiter) => this.propose(command, waiter),
+      propose: (write) => this.propose(write),
+      proposeLoaded: (write) => this.#proposeLoaded(write),
       read: (waiter) => this.read(waiter),
       transferLeadership: (to) => this.transferLeadership(to),
       queueRaftInput: (input) => this.#loop.queueRaftInput(input),
@@ -193,51 +186,33 @@ export class Node {
   }
 
   /**
-   * Appends `command` to the log through the current leader, and replies once it is applied on this
+   * Appends the command to the log through the current leader, and replies once it is applied on this
    * node. Fails with ERR_OVERLOADED or ERR_NO_LEADER, which have no effect. After
    * `requestTimeoutMs` it fails with ERR_OUTCOME_UNKNOWN, or with ERR_NO_LEADER if the
    * command was certainly not appended.
-   *
-   * @param author  the requesting client. Omit it for the cluster's own commands.
    */
-  propose(
-    command: Command,
-    waiter: ProposalWaiter,
-    inSession?: InSession,
-    author?: Author,
-    changeTag?: ChangeTag,
-  ): void {
+  propose(write: Write): void {
     const { clock, proposalGate } = this.#components;
-    if (!proposalGate.mustHold(command, author ?? null))
-      return this.#submit(command, waiter, inSession, author, changeTag);
-    proposalGate.hold({
-      command,
-      waiter,
-      author: author ?? null,
-      arrivedAtMs: clock.now(),
-      submit: () => this.#submit(command, waiter, inSession, author, changeTag),
-    });
+    if (proposalGate.mustHold(write)) proposalGate.hold(write, clock.now());
+    else this.#proposeLoaded(write);
   }
 
-  #submit(
-    command: Command,
-    waiter: ProposalWaiter,
-    inSession?: InSession,
-    author?: Author,
-    changeTag?: ChangeTag,
-  ): void {
-    const { backupRelay, counters, keyGuard, writes } = this.#components;
+  #proposeLoaded(write: Write): void {
+    const { command, waiter } = write;
+    const { backupRelay, clock, counters, keyGuard, writes } = this.#components;
     counters.proposalCount += 1;
     const refusal = this.#acceptsWrites ? this.#unavailabilityError() : unavailableError('stopped');
     if (refusal !== null) {
       counters.proposalsFailed += 1;
       return waiter.onFailed(refusal);
     }
-    const isGuarded = command.kind === 'takeKeys' && backupRelay.hasBackup;
-    const retry = () => this.propose(command, waiter, inSession, author, changeTag);
-    const guarded = isGuarded ? keyGuard.admit(command, waiter, retry) : waiter;
-    if (guarded === null) return;
-    writes.propose(command, guarded, this.#components.clock.now(), inSession, author, changeTag);
+    if (command.kind === 'takeKeys' && backupRelay.hasBackup) {
+      const guardedWaiter = keyGuard.admit(command, waiter, () => this.propose(write));
+      if (guardedWaiter === null) return;
+      writes.propose({ ...write, waiter: guardedWaiter }, clock.now());
+    } else {
+      writes.propose(write, clock.now());
+    }
     this.#loop.wake();
   }
 
@@ -403,13 +378,14 @@ export class Node {
     }
     if (!this.isServing()) throw nodeDivergedError();
     const time = this.#components.clusterTime();
-    await this.#requestMembershipChangeOrTransfer('change', (requestId) => ({
+    const requestId = this.#components.createRequestId();
+    await this.#requestChange({
       kind: 'changeMembership',
       requestId,
       change,
       ifMembershipAt,
       time,
-    }));
+    });
   }
 
   /**
@@ -419,11 +395,11 @@ export class Node {
   async transferLeadership(to: NodeId | null): Promise<void> {
     if (to === this.id)
       throw new ClusterError('ERR_BAD_ARGUMENT', 'A node cannot transfer leadership to itself');
-    await this.#requestMembershipChangeOrTransfer('transfer', (requestId) => ({
+    await this.#requestChange({
       kind: 'transfer',
-      requestId,
+      requestId: this.#components.createRequestId(),
       to,
-    }));
+    });
   }
 
   /**
@@ -621,14 +597,11 @@ export class Node {
     parts.snapshotReceiver.discardIfStalled(nowMs);
   }
 
-  #requestMembershipChangeOrTransfer(
-    kind: 'change' | 'transfer',
-    createInput: (ref: number) => Input,
-  ): Promise<void> {
+  #requestChange(input: ChangeInput): Promise<void> {
     if (this.#shutdownPhase === 'stopped') throw unavailableError('stopped');
     const { membershipChanges } = this.#components;
     if (membershipChanges.isFull) throw overloadedError('membership changes', limits.changesMax);
-    const { done } = membershipChanges.addRequest(kind, this.#requestDeadlineMs(), createInput);
+    const done = membershipChanges.addRequest(input, this.#requestDeadlineMs());
     this.#loop.wake();
     return done;
   }

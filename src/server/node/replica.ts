@@ -1,22 +1,17 @@
 import {
-  type ChangeTag,
   ClusterError,
   type LeaseId,
   logIndex,
   type MemoryBudget,
   type NodeId,
-  noSession,
   type Revision,
   unlimitedBudget,
 } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import {
-  type Author,
-  type Command,
   changeTagsVersion,
   decodeReply,
   etcdVersion,
-  type InSession,
   leaseKey,
   memoryUsage,
   type Reply,
@@ -27,7 +22,15 @@ import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
 import { CommitTracker } from './reads/state-age.ts';
 import { checkVersion, nodeDivergedError, proposalTimeoutError } from './refusals.ts';
-import type { Cancel, LeaseWaiter, NodeStatus, ProposalWaiter, ViewWaiter } from './types.ts';
+import type {
+  Cancel,
+  LeaseWaiter,
+  NodeStatus,
+  ProposalWaiter,
+  ViewWaiter,
+  Write,
+} from './types.ts';
+import { withoutSession } from './writes/writes.ts';
 
 /**
  * The requests that a replica sends to the cluster. Every promise settles within a bounded time.
@@ -95,20 +98,21 @@ export class Replica extends Node {
     this.#commitTracker.onLeaderMessage(beat, this.#sourceFreshAtMs);
   }
 
-  override propose(
-    command: Command,
-    waiter: ProposalWaiter,
-    inSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 },
-    by: Author | null = null,
-    tag?: ChangeTag,
-  ): void {
+  override propose({ author, changeTag: tag, command, inSession, waiter }: Write): void {
     if (!this.isServing()) return waiter.onFailed(nodeDivergedError());
     // The source may run a release that cannot decode the command.
     const { behaviourVersion } = this.view();
     const unsupported = checkVersion(command, behaviourVersion);
     if (unsupported !== null) return waiter.onFailed(unsupported);
     const changeTag = behaviourVersion < changeTagsVersion ? undefined : tag;
-    const envelope = { origin: nilOrigin, ...inSession, by, wallSeconds: 0, changeTag, command };
+    const envelope = {
+      origin: nilOrigin,
+      ...(inSession ?? withoutSession),
+      by: author ?? null,
+      wallSeconds: 0,
+      changeTag,
+      command,
+    };
     const answered = this.#upstream.forwardCommand(encodeEnvelope(envelope));
     answered.then(parseReply).then(
       (reply) => {

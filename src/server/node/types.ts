@@ -1,5 +1,6 @@
 import type {
   BootNumber,
+  ChangeTag,
   ClusterError,
   Lineage,
   LogIndex,
@@ -8,7 +9,7 @@ import type {
   Revision,
 } from '../../base/index.ts';
 import type { Position, RaftView } from '../../core/raft/index.ts';
-import type { Reply, View } from '../../core/tree/index.ts';
+import type { Author, Command, InSession, Reply, View } from '../../core/tree/index.ts';
 import type { DiskSpace } from '../../io/interfaces/index.ts';
 import type { DigestComparison } from './integrity/digest-comparison.ts';
 
@@ -20,6 +21,16 @@ export type ProposalWaiter = {
   readonly onFailed: (error: ClusterError) => void;
   /** Once this returns true, a command that no leader has received fails instead of being sent. */
   readonly isOverdue?: (() => boolean) | undefined;
+};
+
+/** A command on its way into the log. */
+export type Write = {
+  readonly command: Command;
+  readonly waiter: ProposalWaiter;
+  readonly inSession?: InSession | undefined;
+  /** The requesting client. The cluster's own commands have none. */
+  readonly author?: Author | undefined;
+  readonly changeTag?: ChangeTag | undefined;
 };
 
 /** Callbacks for a read. Exactly one of them is called, once. */

@@ -15,7 +15,10 @@ export async function prepareEtcd(cluster: SimCluster, plan: EtcdPlan): Promise<
     const leader = cluster.findLeader();
     if (leader?.node?.view().etcd?.historyBytesMax === plan.historyBytesMax) return true;
     leader?.callNode((node) =>
-      node.propose({ kind: 'etcd', action }, { onApplied() {}, onFailed() {} }),
+      node.propose({
+        command: { kind: 'etcd', action },
+        waiter: { onApplied() {}, onFailed() {} },
+      }),
     );
     return false;
   };

@@ -88,7 +88,7 @@ export function proposeWrites(
     };
     const body = utf8(text.padEnd(bytes));
     const command = { kind: 'set', path: '/alive' as Path, body, guard: -1 } as const;
-    node.propose(command, { onApplied: () => {}, onFailed });
+    node.propose({ command, waiter: { onApplied: () => {}, onFailed } });
   }
 }
 

@@ -229,7 +229,7 @@ class DirectCaller {
             onFailed: ({ effect }: { readonly effect: 'none' | 'unknown' }) => answer({ effect }),
           };
           const author = { name: this.#workload.requester.name, address: 'n9' };
-          node.propose(command, waiter, inSession ?? undefined, author);
+          node.propose({ command, waiter, inSession: inSession ?? undefined, author });
         });
       },
     );

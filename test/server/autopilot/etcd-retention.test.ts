@@ -8,7 +8,7 @@ function start(retention) {
   const etcd = { revision: 50, compactRevision: 0 };
   const raft = { leader: 'self' };
   const compactions = [];
-  const propose = ({ action }) => {
+  const propose = ({ command: { action } }) => {
     etcd.compactRevision = action.revision;
     compactions.push(action.revision);
   };

@@ -12,7 +12,7 @@ test('retries a synchronously rejected bootstrap after a delay, until the instan
   const node = {
     id: nodeId('AAAAAAAAAAAAAAAA'),
     view: emptyTree,
-    propose: (_, { onFailed }) => {
+    propose: ({ waiter: { onFailed } }) => {
       proposals++;
       onFailed(new ClusterError('ERR_STOPPED', 'its disk failed'));
     },

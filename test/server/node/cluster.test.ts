@@ -86,7 +86,10 @@ test('stop fails every pending request exactly once', async () => {
   expect(await changed).toBe('ERR_OUTCOME_UNKNOWN');
   // Later requests fail immediately.
   let late = '';
-  a.propose({ kind: 'nop' }, { onApplied: () => {}, onFailed: ({ code }) => (late = code) });
+  a.propose({
+    command: { kind: 'nop' },
+    waiter: { onApplied: () => {}, onFailed: ({ code }) => (late = code) },
+  });
   expect(late).toBe('ERR_STOPPED');
   await expect(a.transferLeadership(null)).rejects.toMatchObject({ code: 'ERR_STOPPED' });
   await a.stop();

@@ -254,13 +254,19 @@ const outcome = (done: Promise<void>) =>
     () => 'made',
     (error: ClusterError) => error.code,
   );
-const transferInput = (requestId: number) => ({ kind: 'transfer', requestId, to: null }) as const;
+const changeInput = (requestId: number) => ({ kind: 'changeMembership', requestId }) as never;
 const appended = (requestId: number) =>
   ({ requestId, kind: 'appended', firstIndex: logIndex(5), entryCount: 1, term: term(2) }) as const;
 
+let lastRef = 0;
+function addChange(changes: MembershipChanges) {
+  const ref = ++lastRef;
+  return { ref, done: changes.addRequest(changeInput(ref), 1000) };
+}
+
 test('a membership change succeeds when the final membership is applied in the term that started it', async () => {
   const changes = new MembershipChanges(8);
-  const first = changes.addRequest('change', 1000, transferInput);
+  const first = addChange(changes);
   changes.takeInputs();
   changes.onReceipt(appended(first.ref), noLeader);
   changes.onMembershipApplied(toFinalMembership(joint), at(4, 2));
@@ -269,7 +275,7 @@ test('a membership change succeeds when the final membership is applied in the t
   changes.onMembershipApplied(toFinalMembership(joint), at(6, 2));
   expect(await outcome(first.done)).toBe('made');
 
-  const second = changes.addRequest('change', 1000, transferInput);
+  const second = addChange(changes);
   changes.takeInputs();
   changes.onReceipt(appended(second.ref), noLeader);
   changes.onMembershipApplied(toFinalMembership(joint), at(6, 3));
@@ -278,11 +284,11 @@ test('a membership change succeeds when the final membership is applied in the t
 
 test('a membership change can be rejected, be complete already, or time out', async () => {
   const changes = new MembershipChanges(8);
-  const refused = changes.addRequest('change', 1000, transferInput);
-  const done = changes.addRequest('change', 1000, transferInput);
-  const begun = changes.addRequest('change', 1000, transferInput);
+  const refused = addChange(changes);
+  const done = addChange(changes);
+  const begun = addChange(changes);
   expect(changes.takeInputs().length).toBe(3);
-  const notStarted = changes.addRequest('change', 1000, transferInput);
+  const notStarted = addChange(changes);
   changes.onReceipt(
     { requestId: refused.ref, kind: 'refused', reason: 'stale', detail: '' },
     noLeader,
@@ -299,8 +305,8 @@ test('a membership change can be rejected, be complete already, or time out', as
 
 test('a membership change that times out after reaching the Raft core has an unknown outcome', async () => {
   const changes = new MembershipChanges(8);
-  const one = changes.addRequest('change', 1000, transferInput);
-  expect(changes.takeInputs()).toEqual([transferInput(one.ref)]);
+  const one = addChange(changes);
+  expect(changes.takeInputs()).toEqual([changeInput(one.ref)]);
   changes.expire(1000);
   expect(await outcome(one.done)).toBe('ERR_OUTCOME_UNKNOWN');
 });
@@ -308,7 +314,7 @@ test('a membership change that times out after reaching the Raft core has an unk
 test('N3: the number of pending membership changes is bounded', () => {
   const changes = new MembershipChanges(1);
   expect(changes.isFull).toBe(false);
-  changes.addRequest('change', 1000, transferInput).done.catch(() => {});
+  addChange(changes).done.catch(() => {});
   expect(changes.isFull).toBe(true);
   changes.failAll(new ClusterError('ERR_STOPPED', 'stopping'));
   expect(changes.isFull).toBe(false);

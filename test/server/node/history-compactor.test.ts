@@ -19,7 +19,7 @@ test('on a full disk, a large delete leaves the history without a further write'
       raft: { role: 'leader' },
       diskSpace: { isFull: true },
       quota: { clusterQuotas: [] },
-      owner: { propose: ({ action }, waiter) => waiter.onApplied(tree.act(action)) },
+      owner: { propose: ({ command, waiter }) => waiter.onApplied(tree.act(command.action)) },
     }),
   );
   for (let i = 0; i < 5; i++) compactor.compactIfNeeded();

@@ -116,9 +116,9 @@ describe('a lease', () => {
     const node = cluster.node('A');
     const propose = node.propose.bind(node);
     let isExpiryInFlight = false;
-    node.propose = (command, ...rest) => {
-      if (command.kind === 'expire') isExpiryInFlight = true;
-      else propose(command, ...rest);
+    node.propose = (write) => {
+      if (write.command.kind === 'expire') isExpiryInFlight = true;
+      else propose(write);
     };
     await cluster.until(() => isExpiryInFlight, 'the expiry is proposed');
     expect(await keepAlive(cluster, 'A', lease)).toBe(0);
@@ -134,7 +134,7 @@ describe('a lease', () => {
     expect(await keepAlive(cluster, 'B', lease)).toBeGreaterThan(lengthMs - 200);
     await cluster.run(lengthMs - 500);
     expect(cluster.leader()).toBe('B');
-    expect(propose.mock.calls.map(([{ kind }]) => kind)).not.toContain('expire');
+    expect(propose.mock.calls.map(([{ command }]) => command.kind)).not.toContain('expire');
   });
 
   test('is extended by the time its leader stalls', async () => {
@@ -255,7 +255,7 @@ test('thousands of leases that expire together are not checked repeatedly', () =
     clusterTime: () => nowMs,
     timing: {},
     // The log is stalled, so no proposal completes.
-    owner: { propose: ({ leases }) => (ended += leases.length) },
+    owner: { propose: ({ command }) => (ended += command.leases.length) },
   };
   const leases = new LeaderLeases(componentsWith(parts as never));
   leases.onLeadershipEstablished(term(2));

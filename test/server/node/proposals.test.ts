@@ -7,6 +7,18 @@ const none = new ClusterError('ERR_NO_LEADER', 'none');
 const errorFor = (sent: boolean) => (sent ? unknown : none);
 const applied = { kind: 'applied', revision: revision(1) } as const;
 
+const add = (proposals: Proposals, text: string, waiter, deadlineMs: number, orderGroup = null) =>
+  proposals.add({
+    bytes: utf8(text),
+    waiter,
+    proposedAtMs: 0,
+    deadlineMs,
+    reservedQuotaBytes: 0,
+    orderGroup,
+    priority: 'normal',
+    isSlowToApply: false,
+  });
+
 class ProposalsHarness {
   readonly proposals: Proposals;
   /** The outcomes that each waiter received, by sequence number. */
@@ -22,8 +34,9 @@ class ProposalsHarness {
     const n = this.proposals.nextSequenceNumber;
     const reported: string[] = [];
     this.outcomes.set(n, reported);
-    this.proposals.add(
-      utf8(String(n).padEnd(bytes)),
+    add(
+      this.proposals,
+      String(n).padEnd(bytes),
       {
         onApplied: ({ kind }) => reported.push(kind),
         onFailed: ({ code }) => reported.push(code),
@@ -81,7 +94,7 @@ test('an overdue command does not overtake others', () => {
   const proposals = new Proposals({ countMax: 10, bytesMax: 1000 }, bootNumber(1));
   for (const isOverdue of [true, false]) {
     const waiter = { onApplied() {}, onFailed() {}, isOverdue: () => isOverdue };
-    proposals.add(utf8(String(isOverdue)), waiter, 5000, 0, 0, 'normal', 'unordered');
+    add(proposals, String(isOverdue), waiter, 5000, 'unordered');
   }
   expect(proposals.takeSmallBatch(term(1)).commands).toEqual([utf8('false')]);
 });
@@ -216,10 +229,10 @@ test('a command that is added from a failure callback stays pending', () => {
     onApplied: () => {},
     onFailed: () => {
       calls++;
-      if (calls === 1) proposals.add(utf8('again'), waiter, 1000);
+      if (calls === 1) add(proposals, 'again', waiter, 1000);
     },
   };
-  proposals.add(utf8('first'), waiter, 100);
+  add(proposals, 'first', waiter, 100);
   proposals.expire(100, errorFor);
   expect(calls).toBe(1);
   expect(proposals.size).toBe(1);

@@ -149,7 +149,7 @@ test.each([
         onApplied: () => finished.push(path),
         onFailed: (error) => finished.push(error),
       };
-      cluster.node(letter).propose(set(path, length), waiter, undefined, author);
+      cluster.node(letter).propose({ command: set(path, length), waiter, author });
       return path;
     };
     const delayed = Array.from({ length: 30 }, (_, i) => propose(flood, `/${i}`, 100 * kib));
@@ -170,7 +170,7 @@ test('a stream of small writes does not starve a write that needs the whole quot
   const proposeSmall = () => {
     if (++smallCount > 100) return;
     const waiter = { onApplied: proposeSmall, onFailed: () => {} };
-    cluster.node('A').propose(set(`/small/${smallCount}`, 1), waiter, undefined, author);
+    cluster.node('A').propose({ command: set(`/small/${smallCount}`, 1), waiter, author });
   };
   const before = cluster.node('A').view().revision;
   proposeSmall();
@@ -200,7 +200,7 @@ test("many subtree deletions do not all enter the log before another client's wr
   const applied = [];
   const propose = (command) => {
     const waiter = { onApplied: () => applied.push(command.kind), onFailed: () => {} };
-    cluster.node('A').propose(command, waiter, undefined, { name: '', address: '127.0.0.1' });
+    cluster.node('A').propose({ command, waiter, author: { name: '', address: '127.0.0.1' } });
   };
   const step = { kind: 'deleteTree', path: '/d', from: null, upTo: null, limit: 1, isCheck: true };
   for (let i = 0; i < 200; i++) propose(step);

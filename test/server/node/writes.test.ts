@@ -52,6 +52,7 @@ class WritesHarness {
       diskSpace: { isFull: false, refusesGrowth: false },
       applier: { state: emptyTree() },
       wallMs: null,
+      createRequestId: () => this.proposed.length + 1,
       quota: { admit: () => 0, refresh: () => {}, rejectsForwarded: () => false },
       snapshotWriter: { isLogFull: false },
     });
@@ -67,10 +68,12 @@ class WritesHarness {
   /** Proposes a write and returns the message that forwarded it to the leader. */
   forward(text: string): Forward {
     this.writes.propose(
-      { kind: 'set', path: pathOf('/x'), body: utf8(text), guard: -1 },
       {
-        onApplied: () => this.outcomes.push('applied'),
-        onFailed: ({ code }) => this.outcomes.push(code),
+        command: { kind: 'set', path: pathOf('/x'), body: utf8(text), guard: -1 },
+        waiter: {
+          onApplied: () => this.outcomes.push('applied'),
+          onFailed: ({ code }) => this.outcomes.push(code),
+        },
       },
       0,
     );
@@ -206,8 +209,10 @@ test('a write that is offered to a busy leader at its deadline gets a definite o
     writes.onBatchRefused((sent.at(-1) as Forward).batch, 'overloaded', ms);
   const deadlineMs = limits.requestTimeoutMs;
   writes.propose(
-    { kind: 'nop' },
-    { onApplied: () => {}, onFailed: ({ code }) => codes.push(code) },
+    {
+      command: { kind: 'nop' },
+      waiter: { onApplied: () => {}, onFailed: ({ code }) => codes.push(code) },
+    },
     0,
   );
   writes.submit(0);

@@ -98,13 +98,13 @@ export class DeadlineRecorder {
     };
     for (let i = 0; i < entries; i++) {
       const leases = all.slice(i * leasesPerEntryMax, (i + 1) * leasesPerEntryMax);
-      owner.propose(
-        { kind: 'checkpoint', term: this.#term, leases },
-        {
+      owner.propose({
+        command: { kind: 'checkpoint', term: this.#term, leases },
+        waiter: {
           onApplied: ({ kind }) => done(kind === 'refused' ? this.#createStaleTermError() : null),
           onFailed: done,
         },
-      );
+      });
     }
   }
 }

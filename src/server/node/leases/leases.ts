@@ -400,13 +400,13 @@ export class LeaderLeases {
         leadership.queue.add(id, isKnown ? nowMs : nowMs + retryMs);
       }
     };
-    this.#deps.owner.propose(
-      { kind: 'expire', leases, term: leadership.term },
-      {
+    this.#deps.owner.propose({
+      command: { kind: 'expire', leases, term: leadership.term },
+      waiter: {
         onApplied: (_: Reply) => over(true),
         onFailed: ({ effect }) => over(effect === 'none'),
       },
-    );
+    });
   }
 }
 

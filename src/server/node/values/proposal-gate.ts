@@ -1,6 +1,5 @@
 import { ClusterError, errorMessage, internalError, limits } from '../../../base/index.ts';
 import {
-  type Author,
   type Command,
   isLoaded,
   type TreeState,
@@ -11,14 +10,13 @@ import {
 import type { Values } from '../../values/index.ts';
 import type { CommonDeps } from '../common.ts';
 import { overloadedError, unavailableError } from '../refusals.ts';
-import { isClusterCommand, WaitingWrites, type Write } from '../writes/waiting-writes.ts';
+import type { Write } from '../types.ts';
+import { isClusterCommand, WaitingWrites } from '../writes/waiting-writes.ts';
 
-type ProposalGateDeps = Pick<CommonDeps, 'clock' | 'logger' | 'options'> & {
+type ProposalGateDeps = Pick<CommonDeps, 'clock' | 'logger' | 'options' | 'owner'> & {
   readonly applier: { readonly state: TreeState };
   readonly values: Values;
 };
-
-type HeldProposal = Omit<Write, 'inSession'> & { readonly submit: () => void };
 
 /** The held proposals that are submitted before the event loop gets a turn. */
 const releasedAtOnceMax = 256;
@@ -30,25 +28,23 @@ const releasedAtOnceMax = 256;
  */
 export class ProposalGate {
   readonly #deps: ProposalGateDeps;
-  readonly #held = new WaitingWrites<HeldProposal>();
+  readonly #held = new WaitingWrites();
   #isReleasing = false;
 
   constructor(deps: ProposalGateDeps) {
     this.#deps = deps;
   }
 
-  mustHold(command: Command, author: Author | null): boolean {
-    if (this.#held.size > 0) {
-      const write = { command, author };
-      if (!isClusterCommand(write) && !this.#held.mayBeOvertakenBy(write)) return true;
-    }
-    return this.#needsLoad(command);
+  mustHold(write: Write): boolean {
+    const mustKeepOrder =
+      this.#held.size > 0 && !isClusterCommand(write) && !this.#held.mayBeOvertakenBy(write);
+    return mustKeepOrder || this.#needsLoad(write.command);
   }
 
-  hold(proposal: HeldProposal): void {
+  hold(write: Write, nowMs: number): void {
     if (this.#held.isFull)
-      return proposal.waiter.onFailed(overloadedError('writes', limits.waitingWritesMax));
-    this.#held.add(proposal);
+      return write.waiter.onFailed(overloadedError('writes', limits.waitingWritesMax));
+    this.#held.add(write, nowMs);
     if (!this.#isReleasing) this.#releaseInOrder();
   }
 
@@ -71,9 +67,9 @@ export class ProposalGate {
   #releaseInOrder(): void {
     const { applier, clock } = this.#deps;
     for (let count = 0; count < releasedAtOnceMax; count++) {
-      const next = this.#held.oldest;
-      this.#isReleasing = next !== null;
-      if (next === null) return;
+      const next = this.#held.oldest?.write;
+      this.#isReleasing = next !== undefined;
+      if (next === undefined) return;
       if (this.#needsLoad(next.command))
         return this.#loadNextBatch(next, walkValuesRead(applier.state, next.command, 'essential'));
       this.#held.removeOldest();
@@ -82,17 +78,17 @@ export class ProposalGate {
     clock.soon(() => this.#releaseInOrder());
   }
 
-  #loadNextBatch(proposal: HeldProposal, walk: ValueWalk): void {
-    if (this.#held.oldest !== proposal) return this.#releaseInOrder();
+  #loadNextBatch(write: Write, walk: ValueWalk): void {
+    if (this.#held.oldest?.write !== write) return this.#releaseInOrder();
     const { clock, values } = this.#deps;
     const { files, isLast } = takeValues(walk);
     const onLoaded = (error: ClusterError | null): void => {
-      if (error === null && !isLast) return clock.soon(() => this.#loadNextBatch(proposal, walk));
+      if (error === null && !isLast) return clock.soon(() => this.#loadNextBatch(write, walk));
       // It may have timed out meanwhile.
-      if (this.#held.oldest === proposal) {
+      if (this.#held.oldest?.write === write) {
         this.#held.removeOldest();
-        if (error === null) this.#submitGuarded(proposal);
-        else proposal.waiter.onFailed(error);
+        if (error === null) this.#submitGuarded(write);
+        else write.waiter.onFailed(error);
       }
       this.#releaseInOrder();
     };
@@ -100,12 +96,12 @@ export class ProposalGate {
   }
 
   /** Runs after a load, where an exception would stop the node instead of failing one request. */
-  #submitGuarded({ submit, waiter }: HeldProposal): void {
+  #submitGuarded(write: Write): void {
     try {
-      submit();
+      this.#deps.owner.proposeLoaded(write);
     } catch (error) {
       this.#deps.logger.error({ error: errorMessage(error) }, 'cannot propose a waiting write');
-      waiter.onFailed(internalError('none'));
+      write.waiter.onFailed(internalError('none'));
     }
   }
 }

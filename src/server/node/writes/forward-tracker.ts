@@ -56,18 +56,15 @@ export class ForwardTracker {
     return 'new';
   }
 
-  addPending(ref: number, forward: PendingForward): void {
-    this.#pending.set(ref, forward);
+  addPending(requestId: number, forward: PendingForward): void {
+    this.#pending.set(requestId, forward);
   }
 
-  /**
-   * Removes and returns the forwarded batch that was proposed to the Raft core under the reference
-   * `ref`.
-   */
-  takePending(ref: number): PendingForward | null {
-    const open = this.#pending.get(ref) ?? null;
-    this.#pending.delete(ref);
-    return open;
+  /** Removes and returns the batch that was proposed to the Raft core with this request. */
+  takePending(requestId: number): PendingForward | null {
+    const forward = this.#pending.get(requestId) ?? null;
+    this.#pending.delete(requestId);
+    return forward;
   }
 
   recordRefusal({ from, term, batch }: PendingForward, reason: RefusalReason): void {

@@ -59,7 +59,10 @@ export class HistoryCompactor {
       this.#isProposing = false;
     };
     this.#isProposing = true;
-    this.#deps.owner.propose({ kind: 'etcd', action }, { onApplied: onEnded, onFailed: onEnded });
+    this.#deps.owner.propose({
+      command: { kind: 'etcd', action },
+      waiter: { onApplied: onEnded, onFailed: onEnded },
+    });
   }
 
   /** Returns the Unix time of the oldest change if a limit has cut the history, and otherwise `null`. */

@@ -8,10 +8,10 @@ import {
 import type { Input, Position, RaftView, Receipt } from '../../../core/raft/index.ts';
 import { refusalError } from '../refusals.ts';
 
-type RequestKind = 'change' | 'transfer';
+export type ChangeInput = Extract<Input, { readonly kind: 'changeMembership' | 'transfer' }>;
 
 type PendingChange = {
-  readonly kind: RequestKind;
+  readonly isTransfer: boolean;
   readonly deadlineMs: number;
   readonly resolve: () => void;
   readonly reject: (error: ClusterError) => void;
@@ -29,40 +29,35 @@ type PendingChange = {
 /** Tracks pending membership changes and leadership transfers. There are only a few at a time. */
 export class MembershipChanges {
   readonly #pendingMax: number;
-  readonly #pendingByRef = new Map<number, PendingChange>();
-  #lastRef = 0;
+  readonly #pendingById = new Map<number, PendingChange>();
 
   constructor(pendingMax: number) {
     this.#pendingMax = pendingMax;
   }
 
   get isFull(): boolean {
-    return this.#pendingByRef.size >= this.#pendingMax;
+    return this.#pendingById.size >= this.#pendingMax;
   }
 
-  /** Registers a request. Returns its reference and a promise for its outcome. */
-  addRequest(
-    kind: RequestKind,
-    deadlineMs: number,
-    createInput: (ref: number) => Input,
-  ): { ref: number; done: Promise<void> } {
-    // Use negative references, since positive ones identify proposals.
-    const ref = --this.#lastRef;
-    const done = new Promise<void>((resolve, reject) => {
-      const state = {
-        unsubmittedInput: createInput(ref),
+  /** Registers a request, and returns a promise for its outcome. */
+  addRequest(input: ChangeInput, deadlineMs: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#pendingById.set(input.requestId, {
+        isTransfer: input.kind === 'transfer',
+        deadlineMs,
+        resolve,
+        reject,
+        unsubmittedInput: input,
         appendedAt: null,
         isLeadershipTransferAccepted: false,
-      };
-      this.#pendingByRef.set(ref, { kind, deadlineMs, resolve, reject, ...state });
+      });
     });
-    return { ref, done };
   }
 
   /** Returns the inputs that have not been submitted to the core yet, in order. */
   takeInputs(): Input[] {
     const inputs: Input[] = [];
-    for (const waiting of this.#pendingByRef.values()) {
+    for (const waiting of this.#pendingById.values()) {
       if (waiting.unsubmittedInput === null) continue;
       inputs.push(waiting.unsubmittedInput);
       waiting.unsubmittedInput = null;
@@ -70,18 +65,19 @@ export class MembershipChanges {
     return inputs;
   }
 
+  /** Ignores the receipts of other requests. */
   onReceipt(receipt: Receipt, core: Pick<RaftView, 'leader' | 'membership'>): void {
-    const waiting = this.#pendingByRef.get(receipt.requestId);
+    const waiting = this.#pendingById.get(receipt.requestId);
     if (waiting === undefined) return;
     if (receipt.kind === 'appended') {
       waiting.appendedAt = { first: receipt.firstIndex, term: receipt.term };
     } else if (receipt.kind === 'refused') {
-      this.#pendingByRef.delete(receipt.requestId);
+      this.#pendingById.delete(receipt.requestId);
       waiting.reject(refusalError(receipt.reason, receipt.detail, core));
-    } else if (waiting.kind === 'transfer') {
+    } else if (waiting.isTransfer) {
       waiting.isLeadershipTransferAccepted = true;
     } else {
-      this.#pendingByRef.delete(receipt.requestId);
+      this.#pendingById.delete(receipt.requestId);
       waiting.resolve();
     }
   }
@@ -92,9 +88,9 @@ export class MembershipChanges {
    */
   onMembershipApplied(membership: Membership, at: Position): void {
     if (isJoint(membership)) return;
-    for (const [ref, { appendedAt: appended, resolve, reject }] of this.#pendingByRef) {
+    for (const [id, { appendedAt: appended, resolve, reject }] of this.#pendingById) {
       if (appended === null || at.index < appended.first) continue;
-      this.#pendingByRef.delete(ref);
+      this.#pendingById.delete(id);
       // An entry from another leader may have completed this change or replaced it.
       if (at.term === appended.term) resolve();
       else reject(unknownOutcome());
@@ -106,10 +102,10 @@ export class MembershipChanges {
    * core aborted the transfer.
    */
   settleTransfers(led: 'stillLeader' | 'steppedDown'): void {
-    for (const [ref, { kind, isLeadershipTransferAccepted, resolve, reject }] of this
-      .#pendingByRef) {
-      if (kind !== 'transfer' || !isLeadershipTransferAccepted) continue;
-      this.#pendingByRef.delete(ref);
+    for (const [id, { isTransfer, isLeadershipTransferAccepted, resolve, reject }] of this
+      .#pendingById) {
+      if (!isTransfer || !isLeadershipTransferAccepted) continue;
+      this.#pendingById.delete(id);
       if (led === 'steppedDown') resolve();
       else
         reject(
@@ -146,9 +142,9 @@ export class MembershipChanges {
   }
 
   #failWhere(matches: (waiting: PendingChange) => boolean, notStarted: () => ClusterError): void {
-    for (const [ref, waiting] of this.#pendingByRef) {
+    for (const [id, waiting] of this.#pendingById) {
       if (!matches(waiting)) continue;
-      this.#pendingByRef.delete(ref);
+      this.#pendingById.delete(id);
       waiting.reject(waiting.unsubmittedInput !== null ? notStarted() : unknownOutcome());
     }
   }

@@ -13,10 +13,7 @@ import { overdueError } from '../refusals.ts';
 import type { ProposalWaiter } from '../types.ts';
 import type { OrderGroup } from './waiting-writes.ts';
 
-/** A command from this node that has no outcome yet. */
-type PendingProposal = {
-  /** The command's sequence number in this boot, which is also stored in its entry. */
-  readonly sequenceNumber: number;
+type Proposal = {
   readonly bytes: Uint8Array;
   readonly waiter: ProposalWaiter;
   /** The bytes of the memory quota that the command has reserved. */
@@ -24,6 +21,14 @@ type PendingProposal = {
   readonly orderGroup: OrderGroup;
   readonly proposedAtMs: number;
   readonly deadlineMs: number;
+};
+
+type NewProposal = Proposal & { readonly priority: Priority; readonly isSlowToApply: boolean };
+
+/** A command from this node that has no outcome yet. */
+type PendingProposal = Proposal & {
+  /** The command's sequence number in this boot, which is also stored in its entry. */
+  readonly sequenceNumber: number;
   /** The term whose leader received the command, or `null` while it is unsent. */
   sentInTerm: Term | null;
   /** The number of the batch that it was appended or forwarded in, or 0 while it is unsent. */
@@ -156,16 +161,9 @@ export class Proposals {
   }
 
   /** Adds a command. `bytes` must be encoded with `nextSequenceNumber` as the sequence number. */
-  add(
-    bytes: Uint8Array,
-    waiter: ProposalWaiter,
-    deadlineMs: number,
-    proposedAtMs = 0,
-    reservedQuotaBytes = 0,
-    priority: Priority = 'normal',
-    orderGroup: OrderGroup = null,
-    isSlowToApply = false,
-  ): void {
+  add(proposal: NewProposal): void {
+    const { bytes, waiter, reservedQuotaBytes, orderGroup, proposedAtMs, deadlineMs } = proposal;
+    const { priority, isSlowToApply } = proposal;
     assert(this.hasCapacityFor(priority), 'N3: pending proposals must not exceed their limit');
     const sequenceNumber = this.nextSequenceNumber;
     const pending = {

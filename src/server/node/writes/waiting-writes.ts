@@ -1,23 +1,8 @@
-import { type ChangeTag, type ClusterError, limits, Ring } from '../../../base/index.ts';
-import type {
-  Author,
-  Command,
-  EtcdOperation,
-  EtcdTxn,
-  InSession,
-} from '../../../core/tree/index.ts';
-import type { ProposalWaiter } from '../types.ts';
+import { type ClusterError, limits, Ring } from '../../../base/index.ts';
+import type { Author, Command, EtcdOperation, EtcdTxn } from '../../../core/tree/index.ts';
+import type { Write } from '../types.ts';
 
-export type Write = {
-  readonly command: Command;
-  readonly waiter: ProposalWaiter;
-  readonly inSession: InSession;
-  readonly author: Author | null;
-  readonly changeTag?: ChangeTag | undefined;
-  readonly arrivedAtMs: number;
-};
-
-type AuthoredCommand = Pick<Write, 'author' | 'command'>;
+export type WaitingWrite = { readonly write: Write; readonly arrivedAtMs: number };
 
 /**
  * The writes of one group keep their order. Each connection has its own `Author` object, and the
@@ -25,17 +10,17 @@ type AuthoredCommand = Pick<Write, 'author' | 'command'>;
  */
 export type OrderGroup = Author | 'unordered' | null;
 
-export const getOrderGroup = ({ author, command }: AuthoredCommand): OrderGroup =>
-  author !== null && command.kind === 'etcd' ? 'unordered' : author;
+export const getOrderGroup = ({ author, command }: Write): OrderGroup =>
+  author !== undefined && command.kind === 'etcd' ? 'unordered' : (author ?? null);
 
 /**
  * The writes that wait, in order of arrival, for their values or until earlier writes release their
  * share of the quota or of the proposal queue. They have not been submitted, so a failure has no
  * effect. Their memory belongs to the requests, which hold it until the waiter is called.
  */
-export class WaitingWrites<W extends Omit<Write, 'inSession'> = Write> {
-  readonly #writes = new Ring<W>(0);
-  readonly #lastWriteByGroup = new Map<OrderGroup, W>();
+export class WaitingWrites {
+  readonly #writes = new Ring<WaitingWrite>(0);
+  readonly #lastWriteByGroup = new Map<OrderGroup, WaitingWrite>();
 
   get size(): number {
     return this.#writes.endIndex - this.#writes.firstIndex;
@@ -45,37 +30,34 @@ export class WaitingWrites<W extends Omit<Write, 'inSession'> = Write> {
     return this.size >= limits.waitingWritesMax;
   }
 
-  get oldest(): W | null {
+  get oldest(): WaitingWrite | null {
     return this.#writes.at(this.#writes.firstIndex);
   }
 
   /** Returns true if `write` need not follow any of the waiting writes. */
-  mayBeOvertakenBy(write: AuthoredCommand): boolean {
+  mayBeOvertakenBy(write: Write): boolean {
     const group = getOrderGroup(write);
     return group === 'unordered' || (group !== null && !this.#lastWriteByGroup.has(group));
   }
 
-  add(write: W): void {
-    this.#writes.push(write);
-    this.#lastWriteByGroup.set(getOrderGroup(write), write);
+  add(write: Write, arrivedAtMs: number): void {
+    const waiting = { write, arrivedAtMs };
+    this.#writes.push(waiting);
+    this.#lastWriteByGroup.set(getOrderGroup(write), waiting);
   }
 
   removeOldest(): void {
-    const write = this.#writes.shift();
-    const group = write && getOrderGroup(write);
-    if (this.#lastWriteByGroup.get(group) === write) this.#lastWriteByGroup.delete(group);
+    const oldest = this.#writes.shift();
+    const group = oldest && getOrderGroup(oldest.write);
+    if (this.#lastWriteByGroup.get(group) === oldest) this.#lastWriteByGroup.delete(group);
   }
 
   /** Fails the writes that arrived at or before `atMs`, and returns their number. */
   failArrivedBy(atMs: number, createError: () => ClusterError): number {
-    const failed: W[] = [];
-    for (
-      let write = this.oldest;
-      write !== null && write.arrivedAtMs <= atMs;
-      write = this.oldest
-    ) {
+    const failed: Write[] = [];
+    for (let next = this.oldest; next !== null && next.arrivedAtMs <= atMs; next = this.oldest) {
       this.removeOldest();
-      failed.push(write);
+      failed.push(next.write);
     }
     if (failed.length === 0) return 0;
     const error = createError();
@@ -88,8 +70,8 @@ export class WaitingWrites<W extends Omit<Write, 'inSession'> = Write> {
  * Returns true for a command with which the cluster maintains itself. These are few and small, and
  * pass the writes of clients: a late expiry or lease deadline would affect every client.
  */
-export function isClusterCommand({ command, author }: AuthoredCommand): boolean {
-  if (author !== null) return false;
+export function isClusterCommand({ command, author }: Write): boolean {
+  if (author !== undefined) return false;
   switch (command.kind) {
     case 'expire':
     case 'checkpoint':

@@ -1,6 +1,5 @@
 import {
   type BootNumber,
-  type ChangeTag,
   type ClusterError,
   errorMessage,
   getAdvice,
@@ -14,9 +13,7 @@ import {
 } from '../../../base/index.ts';
 import type { Receipt, RefusalReason } from '../../../core/raft/index.ts';
 import {
-  type Author,
   authorsVersion,
-  type Command,
   changeTagsVersion,
   type InSession,
   type Reply,
@@ -37,7 +34,7 @@ import {
   unavailableError,
   waitedTooLongError,
 } from '../refusals.ts';
-import type { ProposalWaiter } from '../types.ts';
+import type { Write } from '../types.ts';
 import { countMissingVoters } from './first-voters.ts';
 import { type Forward, ForwardTracker, type PendingForward } from './forward-tracker.ts';
 import { GroupCommit } from './group-commit.ts';
@@ -47,8 +44,8 @@ import {
   getOrderGroup,
   isClusterCommand,
   isSlowToApply,
+  type WaitingWrite,
   WaitingWrites,
-  type Write,
 } from './waiting-writes.ts';
 
 /** Every release treats this reason as transient, and submits the batch again. */
@@ -91,7 +88,7 @@ type ForwardedBatch = ProposalBatch & {
  */
 const firstNMax = 2 ** 29;
 /** Session fields for a request without a session. */
-const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
+export const withoutSession: InSession = { session: noSession, seq: 0, ackedBelow: 0 };
 /** The maximum size of a local or forwarded batch. A batch always has at least one command. */
 const batchBytesMax = limits.appendBytesMax;
 /**
@@ -138,7 +135,6 @@ export class Writes {
   #receivedForwards: ReceivedForward[] = [];
   #receivedForwardBytes = 0;
   #forwardedBatches: ForwardedBatch[] = [];
-  #lastProposalRef = 0;
   #retryAtMs = 0;
   #leaderOverloadedAtMs = Number.NEGATIVE_INFINITY;
   #leaderOverloadThrottle: Throttle | null = null;
@@ -168,25 +164,17 @@ export class Writes {
     return options.seedCount ? countMissingVoters(applier.state, options.seedCount) : 0;
   }
 
-  propose(
-    command: Command,
-    waiter: ProposalWaiter,
-    nowMs: number,
-    inSession: InSession = withoutSession,
-    author: Author | null = null,
-    changeTag?: ChangeTag,
-  ): void {
-    const write = { command, waiter, inSession, author, changeTag, arrivedAtMs: nowMs };
-    let result = isClusterCommand(write) ? this.#tryStart(write, 'urgent') : 'wait';
+  propose(write: Write, nowMs: number): void {
+    let result = isClusterCommand(write) ? this.#tryStart(write, nowMs, 'urgent') : 'wait';
     if (result === 'wait' && this.#writesAwaitingAdmission.size === 0)
-      result = this.#tryStart(write, 'normal');
+      result = this.#tryStart(write, nowMs, 'normal');
     if (result === 'wait' && this.#writesAwaitingAdmission.mayBeOvertakenBy(write))
-      result = this.#tryStart(write, 'overtaking');
+      result = this.#tryStart(write, nowMs, 'overtaking');
     if (result === 'started') return;
     if (result !== 'wait') this.#fail(write, result);
     else if (this.#writesAwaitingAdmission.isFull)
       this.#fail(write, overloadedError('writes', limits.waitingWritesMax));
-    else this.#writesAwaitingAdmission.add(write);
+    else this.#writesAwaitingAdmission.add(write, nowMs);
   }
 
   #fail({ waiter }: Write, error: ClusterError): void {
@@ -195,13 +183,13 @@ export class Writes {
   }
 
   /** Returns the bytes of the quota to reserve for a write, or the reason to reject it. */
-  #admit({ command, inSession, author }: Write, priority: Priority): Admission {
+  #admit({ command, inSession = withoutSession, author }: Write, priority: Priority): Admission {
     const { applier, clock, quota } = this.#deps;
     if (!this.#proposals.hasCapacityFor(priority)) return 'wait';
     if (this.#proposals.slowToApplyCount >= limits.slowWritesMax && isSlowToApply(command))
       return 'wait';
     // The behaviour version, which determines who may use a lease, is not known yet.
-    if (author !== null && applier.state.lineage === null) return unavailableError('empty');
+    if (author !== undefined && applier.state.lineage === null) return unavailableError('empty');
     if (this.#leaderDiskFullUntilMs > 0 && canGrowTree(command)) {
       if (clock.now() < this.#leaderDiskFullUntilMs) return diskFullError();
       this.#leaderDiskFullUntilMs = 0;
@@ -216,12 +204,12 @@ export class Writes {
     );
   }
 
-  #tryStart(write: Write, priority: Priority): StartResult {
+  #tryStart(write: Write, arrivedAtMs: number, priority: Priority): StartResult {
     const reserved = this.#admit(write, priority);
     if (typeof reserved !== 'number') return reserved;
     const bytesMax = priority === 'overtaking' ? limits.overtakingWriteBytes : Infinity;
     if (reserved > bytesMax) return 'wait';
-    const { command, waiter, inSession, author, arrivedAtMs } = write;
+    const { command, waiter, inSession = withoutSession, author = null } = write;
     const { session, seq, ackedBelow } = inSession;
     const { id, boot, options, applier, wallMs } = this.#deps;
     const { behaviourVersion } = applier.state;
@@ -243,18 +231,17 @@ export class Writes {
     const tooLarge = checkCommandSize(bytes.length, behaviourVersion);
     if (tooLarge !== null) return tooLarge;
     if (bytes.length > bytesMax) return 'wait';
-    const deadlineMs = arrivedAtMs + options.requestTimeoutMs;
-    this.#proposals.add(
+    this.#proposals.add({
       bytes,
       waiter,
-      deadlineMs,
-      arrivedAtMs,
+      proposedAtMs: arrivedAtMs,
+      deadlineMs: arrivedAtMs + options.requestTimeoutMs,
       // These are few and small, and a waiting write may need all reservations to end.
-      priority === 'overtaking' ? 0 : reserved,
+      reservedQuotaBytes: priority === 'overtaking' ? 0 : reserved,
+      orderGroup: getOrderGroup(write),
       priority,
-      getOrderGroup(write),
-      isSlowToApply(command),
-    );
+      isSlowToApply: isSlowToApply(command),
+    });
     return 'started';
   }
 
@@ -263,20 +250,20 @@ export class Writes {
     const proposals = this.#proposals;
     const bytesMax = proposals.unsentBytes + admittedBytesMax;
     for (let count = 0; count < admittedWritesMax && proposals.unsentBytes < bytesMax; count++) {
-      const write = this.#writesAwaitingAdmission.oldest;
-      if (write === null) return;
-      const result = this.#tryStartGuarded(write);
+      const oldest = this.#writesAwaitingAdmission.oldest;
+      if (oldest === null) return;
+      const result = this.#tryStartGuarded(oldest);
       if (result === 'wait') return;
       this.#writesAwaitingAdmission.removeOldest();
-      if (result !== 'started') this.#fail(write, result);
+      if (result !== 'started') this.#fail(oldest.write, result);
     }
     this.#deps.owner.wakeLoop();
   }
 
   /** Runs in the loop, where an exception would stop the node instead of failing one request. */
-  #tryStartGuarded(write: Write): StartResult {
+  #tryStartGuarded({ write, arrivedAtMs }: WaitingWrite): StartResult {
     try {
-      return this.#tryStart(write, 'normal');
+      return this.#tryStart(write, arrivedAtMs, 'normal');
     } catch (error) {
       this.#deps.logger.error({ error: errorMessage(error) }, 'cannot propose a waiting write');
       return internalError('none');
@@ -321,7 +308,7 @@ export class Writes {
     );
   }
 
-  /** Handles the Raft core's acceptance or rejection of a batch. */
+  /** Handles the Raft core's acceptance or rejection of a batch. Ignores other receipts. */
   onReceipt(receipt: Receipt, nowMs: number): void {
     const forward = this.#forwardTracker.takePending(receipt.requestId);
     if (forward !== null && receipt.kind === 'refused') {
@@ -554,7 +541,7 @@ export class Writes {
     if (isLogFull && !isUrgent && isLargeBatch(commands.map(({ length }) => length))) {
       return this.#refuse(forward, 'overloaded', nowMs);
     }
-    const requestId = ++this.#lastProposalRef;
+    const requestId = this.#deps.createRequestId();
     this.#forwardTracker.addPending(requestId, forward);
     raft.step({ kind: 'propose', requestId, commands, time: clusterTime(), onlyInTerm: term });
   }

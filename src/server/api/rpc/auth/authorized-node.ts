@@ -1,5 +1,4 @@
 import {
-  type ChangeTag,
   type ClusterError,
   type ErrorBoundary,
   type LeaseId,
@@ -11,9 +10,7 @@ import {
 } from '../../../../base/index.ts';
 import type { Glob, Path } from '../../../../core/paths/index.ts';
 import {
-  type Author,
   type Command,
-  type InSession,
   leaseKey,
   type Reply,
   scanIsDirectory,
@@ -30,6 +27,7 @@ import type {
   PinStep,
   ProposalWaiter,
   ViewWaiter,
+  Write,
 } from '../../../node/index.ts';
 import { highestAncestor, permissionDenied, type Scope } from './scope.ts';
 import { ScopedViews } from './scoped-views.ts';
@@ -141,13 +139,8 @@ export class AuthorizedNode implements ClientNode {
     });
   }
 
-  propose(
-    command: Command,
-    waiter: ProposalWaiter & ErrorBoundary,
-    inSession?: InSession,
-    author?: Author,
-    changeTag?: ChangeTag,
-  ): void {
+  propose(write: Write & { readonly waiter: ErrorBoundary }): void {
+    const { command, waiter } = write;
     const scope = this.#permissions.scope();
     // This node may not have applied a grant yet that the user already relies on.
     const isLeftToApply = scope.userAccess !== undefined && command.kind === 'etcd';
@@ -165,7 +158,7 @@ export class AuthorizedNode implements ClientNode {
       onFailed: (error) => waiter.onFailed(error),
       isOverdue: waiter.isOverdue,
     };
-    this.#node.propose(command, redactingWaiter, inSession, author, changeTag);
+    this.#node.propose({ ...write, waiter: redactingWaiter });
   }
 
   /** Renews the client's own leases. Leases of other clients are reported as expired. */

@@ -300,8 +300,8 @@ function recordLastSeen(
   if (known !== null && isRecentlyRecorded(known, usedOldSecret, wallMs)) return;
   const seen = { at: formatTimestamp(wallMs), address };
   const body = formatSeen({ ...seen, old: usedOldSecret ? seen : (known?.old ?? null) });
-  node.propose(
-    {
+  node.propose({
+    command: {
       kind: 'transaction',
       compares: [
         { kind: 'exists', path: joinPath(accessDirectory, name), exists: true },
@@ -311,9 +311,8 @@ function recordLastSeen(
       ifTrue: [{ kind: 'set', path, body: utf8(body), guard: -1 }],
       ifFalse: [],
     },
-    // Failures are ignored, because the next poll retries.
-    { onApplied: () => {}, onFailed: () => {} },
-  );
+    waiter: { onApplied: () => {}, onFailed: () => {} },
+  });
 }
 
 function isRecentlyRecorded({ at, old }: LastSeen, isOld: boolean, wallMs: number): boolean {

@@ -143,7 +143,7 @@ async function finishUpgrade(node: NodeHandle): Promise<void> {
 const raiseVersion = (node: NodeHandle, behaviourVersion: number): Promise<void> =>
   new Promise((resolve, reject) => {
     const command = { kind: 'raiseVersion', behaviourVersion } as const;
-    node.propose(command, { onApplied: () => resolve(), onFailed: reject });
+    node.propose({ command, waiter: { onApplied: () => resolve(), onFailed: reject } });
   });
 
 /**

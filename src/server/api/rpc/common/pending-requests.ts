@@ -92,14 +92,14 @@ export function submit(
     const waiter = isAuditedForAllClients(command, client.auditedGlobs)
       ? withAudit(client.logger, author, command, pending, client.auditedGlobs)
       : pending;
-    return client.node.propose(command, waiter, inSession, author, changeTag);
+    return client.node.propose({ command, waiter, inSession, author, changeTag });
   }
   const missing = mayChangeAccounts(command)
     ? getMissingAccountPrerequisite(operatorNode, client.mayManageAccounts)
     : null;
   if (missing !== null) return pending.onFailed(permissionDenied(missing));
   const waiter = withAudit(client.logger, author, command, pending, client.auditedGlobs);
-  operatorNode.propose(command, waiter, inSession, author, changeTag);
+  operatorNode.propose({ command, waiter, inSession, author, changeTag });
 }
 
 /**

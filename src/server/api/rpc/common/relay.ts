@@ -56,13 +56,13 @@ export function proposeRelayedWrite(
     onFailed: (error) => pending.onFailed(error),
   };
   try {
-    node.propose(
+    node.propose({
       command,
       waiter,
-      { session, seq, ackedBelow },
-      author === null ? undefined : shareAuthor(client, author),
+      inSession: { session, seq, ackedBelow },
+      author: author === null ? undefined : shareAuthor(client, author),
       changeTag,
-    );
+    });
   } catch (error) {
     pending.onException(error);
   }

@@ -44,6 +44,7 @@ import type {
   PastEventSearch,
   ProposalWaiter,
   ViewWaiter,
+  Write,
 } from '../../../../../src/server/node/index.ts';
 import { checkVersion } from '../../../../../src/server/node/refusals.ts';
 import { Values } from '../../../../../src/server/values/index.ts';
@@ -82,7 +83,7 @@ export class FakeNode implements NodeHandle {
   /** While true, proposals and reads wait for `release...` or `fail...`. */
   holdsWrites = false;
   holdsReads = false;
-  readonly heldWrites: Parameters<typeof this.propose>[] = [];
+  readonly heldWrites: [Command, ProposalWaiter, InSession, Author | undefined][] = [];
   readonly heldReads: ViewWaiter[] = [];
   readonly proposed: Command[] = [];
   /** If set, every proposal and read fails immediately with this error. */
@@ -118,12 +119,7 @@ export class FakeNode implements NodeHandle {
   readonly kept: LeaseId[] = [];
   age: number | null = 0;
 
-  propose(
-    command: Command,
-    waiter: ProposalWaiter,
-    inSession: InSession = withoutSession,
-    author?: Author,
-  ): void {
+  propose({ command, waiter, inSession = withoutSession, author }: Write): void {
     this.proposed.push(command);
     const error = this.failsWith ?? checkVersion(command, this.state.behaviourVersion);
     if (error !== null) waiter.onFailed(error);
