@@ -4,7 +4,7 @@ export const recipes = [
     id: 'progress-of-the-tree',
     bug: "a watch is sent the tree's latest revision as progress while events are still pending",
     source: 'etcd#15220; etcd robustness tests (bookmarkable)',
-    file: 'src/server/api/rpc/native/watch-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.js',
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
@@ -17,7 +17,7 @@ export const recipes = [
     id: 'stream-repeats-last',
     bug: 'a stalled watch is sent its last event again, which the client library hides',
     source: 'etcd robustness tests (unique)',
-    file: 'src/server/api/rpc/native/watch-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.js',
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [

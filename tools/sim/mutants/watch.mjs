@@ -73,7 +73,7 @@ export const watch = [
     id: 'slow-watch-loses',
     bug: 'an event is dropped while a watch is out of credits',
     source: 'etcd#17529',
-    file: 'src/server/api/rpc/native/watch-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.js',
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
@@ -92,7 +92,7 @@ export const watch = [
   {
     id: 'wait-twice',
     bug: 'a watch repeats historical events when it becomes live',
-    file: 'src/server/api/rpc/native/watch-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.js',
     test: 'test/server/api/rpc/native-watch.test.ts',
     edits: [
       [
@@ -116,7 +116,7 @@ export const watch = [
     id: 'mark-while-behind',
     bug: 'a watch that is out of credits gets a progress mark for events it has not received',
     source: 'etcd robustness tests (bookmarkable); etcd#15220',
-    file: 'src/server/api/rpc/native/watch-stream.js',
+    file: 'src/server/api/rpc/common/event-stream.js',
     test: 'test/server/api/rpc/native-progress.test.ts',
     edits: [
       [

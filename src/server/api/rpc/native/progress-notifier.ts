@@ -1,7 +1,7 @@
 import { limits, type Revision } from '../../../../base/index.ts';
 import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
-import type { NativeWatchStream } from './watch-stream.ts';
+import type { EventStream } from '../common/event-stream.ts';
 
 /**
  * Sends progress notifications to idle watches. A client can then resume from a recent revision
@@ -12,11 +12,11 @@ export class ProgressNotifier {
   readonly #clock: Clock;
   readonly #node: ClientNode;
   /** The session's watches, by tag. */
-  readonly #watchByTag: ReadonlyMap<number, NativeWatchStream>;
+  readonly #watchByTag: ReadonlyMap<number, EventStream>;
   #timer: Timer | null = null;
   #tickCount = 0;
 
-  constructor(clock: Clock, node: ClientNode, watchByTag: ReadonlyMap<number, NativeWatchStream>) {
+  constructor(clock: Clock, node: ClientNode, watchByTag: ReadonlyMap<number, EventStream>) {
     this.#clock = clock;
     this.#node = node;
     this.#watchByTag = watchByTag;

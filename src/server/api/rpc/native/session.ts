@@ -18,6 +18,7 @@ import {
   describeClusterChange,
   performClusterChange,
 } from '../common/cluster-changes.ts';
+import { EventStream } from '../common/event-stream.ts';
 import { awaitEvent } from '../common/event-wait.ts';
 import { FeedReaders, type ReplicaByConnection } from '../common/feed-readers.ts';
 import {
@@ -53,7 +54,6 @@ import {
 import { ProgressNotifier } from './progress-notifier.ts';
 import { checkReadable, NativeReadQueue } from './reads.ts';
 import { estimateNativeRequest, estimateReply } from './sizes.ts';
-import { NativeWatchStream } from './watch-stream.ts';
 import { toCommand, type WriteRequest } from './writes.ts';
 
 /** Receives a session's replies. Its callbacks must not re-enter the session. */
@@ -115,7 +115,7 @@ export class NativeSession implements Responder<NativeRequest> {
   readonly #deps: NativeSessionDeps;
   /** The cancellable waits and watches, by tag. The client's limit on waits bounds this map. */
   readonly #waitByTag = new Map<number, OpenWait>();
-  readonly #watchByTag = new Map<number, NativeWatchStream>();
+  readonly #watchByTag = new Map<number, EventStream>();
   readonly #feedReaders: FeedReaders;
   readonly #progressNotifier: ProgressNotifier;
   readonly #unsubscribeDiverged: Cancel;
@@ -384,7 +384,7 @@ export class NativeSession implements Responder<NativeRequest> {
     if (glob === null) return;
     const { client } = this;
     const { tag, previous: includesPrevious } = request;
-    const stream = new NativeWatchStream({
+    const stream = new EventStream({
       node: client.node,
       lane: client.lane,
       responseGate: this.responseGate,

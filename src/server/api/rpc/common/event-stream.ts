@@ -11,13 +11,13 @@ import type { Glob } from '../../../../core/paths/index.ts';
 import { type Event, eventFiles, type File, isLoaded } from '../../../../core/tree/index.ts';
 import type { Cancel, ClientNode, Lane, Slice, Task } from '../../../node/index.ts';
 import type { FilteredWatcher } from '../auth/authorized-node.ts';
-import type { AbandonableWait } from '../common/client-connection.ts';
-import { scanStepsPerEvent, scanStepsPerRevision } from '../common/pending-requests.ts';
 import { type ResponseGate, ResponseSlot } from '../flow/response-gate.ts';
 import { estimateEvent, estimates } from '../memory/estimates.ts';
+import type { AbandonableWait } from './client-connection.ts';
+import { scanStepsPerEvent, scanStepsPerRevision } from './pending-requests.ts';
 
-/** Receives the output of a watch stream. */
-export type WatchStreamSink = {
+/** Receives the output of an event stream. */
+export type EventSink = {
   /**
    * Delivers the remaining events up to revision `progress`. An empty list is a progress
    * notification. The events' values are in memory during this call. `entryEnds` is that of the
@@ -34,24 +34,26 @@ export type WatchStreamSink = {
   readonly onError: (error: ClusterError) => void;
   /** Ends the stream after an unexpected exception. */
   readonly onException: (error: unknown) => void;
+  /** The stream is live while it has caught up and waits for future events. It starts as not live. */
+  readonly onLiveChanged?: (isLive: boolean) => void;
 };
 
-export type NativeWatchStreamDeps = {
+export type EventStreamDeps = {
   readonly node: ClientNode;
   readonly lane: Lane;
   readonly responseGate: ResponseGate;
   readonly glob: Glob;
   readonly fromRevision: Revision;
   /** If true, each event includes the previous value, which counts towards its size. */
-  readonly includesPrevious: boolean;
+  readonly includesPrevious?: boolean;
   /** If true, the stream reports where log entries end, and reports its progress past each end at once. */
-  readonly marksEntries: boolean;
+  readonly marksEntries?: boolean;
   /**
    * Returns an error if the stream must end because the client's permissions have changed. It runs
    * whenever events are filtered, so even a change that is soon reverted cannot hide an event.
    */
-  readonly checkScope: () => ClusterError | null;
-  readonly sink: WatchStreamSink;
+  readonly checkScope?: () => ClusterError | null;
+  readonly sink: EventSink;
 };
 
 /** Consecutive events from the history, and the revision after them. */
@@ -68,7 +70,7 @@ type EventBatch = {
 type BatchEnd = 'full' | 'noCredits' | 'caughtUp' | Revision;
 
 /**
- * A continuous watch with flow control. It delivers every matching event from revision `from` on,
+ * Serves a watch or a wait, with flow control. It delivers every matching event from revision `from` on,
  * exactly once and in order, or ends with `compacted`, which says where to resume (invariant W1).
  *
  * The client grants one credit per event. The stream is live until an event arrives without a
@@ -76,8 +78,8 @@ type BatchEnd = 'full' | 'noCredits' | 'caughtUp' | Revision;
  * resumed, it reads the history in slices until it has caught up. A slow client therefore costs
  * almost no memory, and an idle watch never falls behind.
  */
-export class NativeWatchStream implements AbandonableWait, Task {
-  readonly #deps: NativeWatchStreamDeps;
+export class EventStream implements AbandonableWait, Task {
+  readonly #deps: EventStreamDeps;
   #nextRevision: Revision;
   /** The last revision reported to the client as complete. */
   #reportedRevision: number;
@@ -90,7 +92,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
   #slot: ResponseSlot | null = null;
   #isDone = false;
 
-  constructor(deps: NativeWatchStreamDeps) {
+  constructor(deps: EventStreamDeps) {
     this.#deps = deps;
     this.#nextRevision = deps.fromRevision;
     this.#reportedRevision = deps.fromRevision - 1;
@@ -134,7 +136,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
 
   /** Returns true if it has ended the stream. */
   endIfScopeChanged(): boolean {
-    const error = this.#deps.checkScope();
+    const error = this.#deps.checkScope?.() ?? null;
     if (error === null) return false;
     this.abandon();
     this.#deps.sink.onError(error);
@@ -181,11 +183,12 @@ export class NativeWatchStream implements AbandonableWait, Task {
   }
 
   #fillBatch(batch: EventBatch): BatchEnd {
-    const { node, glob, includesPrevious, responseGate } = this.#deps;
+    const { node, glob, includesPrevious = false, responseGate } = this.#deps;
     const { events } = batch;
     // For a client that is behind, it is enough to find the next event.
     const bytesMax = this.#slot?.reservedBytes || (responseGate.hasCapacity() ? Infinity : 0);
-    let [work, left] = [0, limits.catchUpRevisions as number];
+    let work = 0;
+    let left: number = limits.catchUpRevisions;
     while (left > 0 && events.length < limits.catchUpEvents && work < limits.watchSearchWork) {
       const past = node.findPastEvent(glob, batch.nextRevision, left);
       if (past.kind === 'compacted') return past.oldestRevision;
@@ -255,6 +258,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
     // This runs synchronously after the last history read, so no event can be missed.
     this.#liveSubscription = new LiveSubscription(this);
     this.#liveSubscription.start(this.#deps.node, this.#deps.glob, this.#nextRevision);
+    this.#deps.sink.onLiveChanged?.(true);
     // Tell a client that was reading history that it has caught up.
     this.#sendProgress(this.#deps.node.view().revision, 1);
   }
@@ -265,7 +269,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
    */
   trySendEvent(event: Event): boolean {
     if (this.endIfScopeChanged()) return false;
-    const { includesPrevious, lane, marksEntries, node, responseGate } = this.#deps;
+    const { includesPrevious = false, lane, marksEntries, node, responseGate } = this.#deps;
     assert(
       event.revision >= this.#nextRevision,
       'W2: a watch must not receive a duplicate or older event',
@@ -279,6 +283,7 @@ export class NativeWatchStream implements AbandonableWait, Task {
       !responseGate.canSendEvent(event, includesPrevious)
     ) {
       this.#liveSubscription = null;
+      this.#deps.sink.onLiveChanged?.(false);
       this.#isReadingHistory = this.#eventCredits > 0;
       if (this.#isReadingHistory && this.#getSlot().reserve(0)) lane.enqueue(this);
       return false;
@@ -325,12 +330,12 @@ const revisionAfter = (event: Event): Revision => revision(event.revision + 1);
  * them once stopped.
  */
 class LiveSubscription implements FilteredWatcher, ErrorBoundary {
-  readonly #stream: NativeWatchStream;
+  readonly #stream: EventStream;
   #cancel: Cancel | null = null;
   #isStopped = false;
   #deliveryState = { isDelayed: false };
 
-  constructor(stream: NativeWatchStream) {
+  constructor(stream: EventStream) {
     this.#stream = stream;
   }
 
