@@ -215,6 +215,7 @@ async function deleteAll(
   return changed;
 }
 
+/** Finds the changed files with `stat` instead of by halving, so that the others are still deleted atomically. */
 async function deleteBatch(client: Client, batch: readonly ListedFile[]): Promise<string[]> {
   const { del } = await import('../../client/connect/index.ts');
   const changed: string[] = [];

@@ -1,5 +1,11 @@
 // Applies guarded changes to many files, in as few transactions as possible.
-import { ClusterError, type ErrorCode, limits } from '../../base/index.ts';
+import {
+  applyByHalving,
+  ClusterError,
+  type ErrorCode,
+  limits,
+  TransactionSplitter,
+} from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
@@ -34,20 +40,13 @@ const countBytes = ({ remove, write }: FileChangeStep): number =>
 type Batch = { readonly steps: readonly FileChangeStep[]; readonly isLast: boolean };
 
 async function* toBatches(all: Steps): AsyncGenerator<Batch> {
-  let steps: FileChangeStep[] = [];
-  let [operations, bytes] = [0, 0];
+  const splitter = new TransactionSplitter<FileChangeStep>();
   for await (const step of all) {
-    operations += countOperations(step);
-    bytes += countBytes(step);
-    const fits =
-      operations <= limits.transactionOperationsMax && bytes <= limits.transactionBytesMax;
-    if (!fits && steps.length > 0) {
-      yield { steps, isLast: false };
-      steps = [];
-      [operations, bytes] = [countOperations(step), countBytes(step)];
-    }
-    steps.push(step);
+    const share = { operationCount: countOperations(step), bytes: countBytes(step) };
+    const steps = splitter.add(step, share);
+    if (steps.length > 0) yield { steps, isLast: false };
   }
+  const steps = splitter.takeBatch();
   if (steps.length > 0) yield { steps, isLast: true };
 }
 
@@ -131,29 +130,38 @@ const conflictCodes: readonly ErrorCode[] = [
   'ERR_NOT_DIRECTORY',
 ];
 
-/** Finds the conflicting steps by halving a rejected batch. */
 async function applySkippingConflicts(
   client: Client,
   steps: readonly FileChangeStep[],
   skippedPaths: Set<string>,
   onConflict: ConflictListener,
 ): Promise<void> {
-  const isDependent = steps.some(({ dependsOn }) => dependsOn && skippedPaths.has(dependsOn));
-  try {
-    if (!isDependent) return await applyBatch(client, steps);
-  } catch (error) {
-    if (!(error instanceof ClusterError) || !conflictCodes.includes(error.code)) throw error;
-  }
-  if (steps.length === 1) {
-    const path = (steps[0]?.write ?? steps[0]?.remove)?.path ?? '';
+  const isDependent = ({ dependsOn }: FileChangeStep): boolean =>
+    dependsOn !== undefined && skippedPaths.has(dependsOn);
+  let isSplit = false;
+  const tryApply = async (part: readonly FileChangeStep[]): Promise<boolean> => {
+    isSplit = part !== steps;
+    if (part.some(isDependent)) return false;
+    try {
+      await applyBatch(client, part);
+      return true;
+    } catch (error) {
+      if (error instanceof ClusterError && conflictCodes.includes(error.code)) return false;
+      throw error;
+    }
+  };
+  const skip = (step: FileChangeStep): Promise<void> => {
+    const path = (step.write ?? step.remove)?.path ?? '';
+    const wasDependent = isDependent(step);
     skippedPaths.add(path);
-    return onConflict(path, isDependent);
+    return onConflict(path, wasDependent);
+  };
+  try {
+    await applyByHalving(steps, tryApply, skip);
+  } catch (error) {
+    if (isSplit) rethrowWithUnknownEffect(error);
+    throw error;
   }
-  const middle = steps.length >>> 1;
-  for (const half of [steps.slice(0, middle), steps.slice(middle)])
-    await applySkippingConflicts(client, half, skippedPaths, onConflict).catch(
-      rethrowWithUnknownEffect,
-    );
 }
 
 async function applyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<void> {

@@ -1,5 +1,5 @@
 // Splits a change of many files into transactions, and reports a failure between two of them.
-import { limits } from '../../base/index.ts';
+import { limits, TransactionSplitter } from '../../base/index.ts';
 import { RequestError } from '../api.ts';
 import { getBodyBytes } from '../stored.ts';
 
@@ -11,26 +11,15 @@ export function splitIntoBatches<T extends { bodyBase64: string }>(
   files: readonly T[],
   listPaths: (file: T) => string[],
 ): { files: T[]; isTooLarge: boolean }[] {
-  const batches = [];
-  let [operations, bytes] = [0, 0];
-  for (const file of files) {
+  const measure = (file: T) => {
     const paths = listPaths(file);
-    const fileBytes = getBodyBytes(file) + paths.join('').length;
-    const last = batches.at(-1);
-    operations += paths.length;
-    bytes += fileBytes;
-    if (
-      last !== undefined &&
-      operations <= limits.transactionOperationsMax &&
-      bytes <= limits.transactionBytesMax
-    ) {
-      last.files.push(file);
-    } else {
-      batches.push({ files: [file], isTooLarge: fileBytes > limits.transactionBytesMax });
-      [operations, bytes] = [paths.length, fileBytes];
-    }
-  }
-  return batches;
+    return { operationCount: paths.length, bytes: getBodyBytes(file) + paths.join('').length };
+  };
+  const isTooLarge = (file: T) => measure(file).bytes > limits.transactionBytesMax;
+  const splitter = new TransactionSplitter<T>();
+  return [...files.map((file) => splitter.add(file, measure(file))), splitter.takeBatch()]
+    .filter((batch) => batch.length > 0)
+    .map((batch) => ({ files: batch, isTooLarge: batch.some(isTooLarge) }));
 }
 
 /** Adds what the earlier transactions have done to the error of a later one. */

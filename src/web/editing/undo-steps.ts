@@ -1,5 +1,5 @@
 // Reads and writes the old versions for an undo that the node has planned.
-import { formatShellCommand } from '../../base/index.ts';
+import { applyByHalving, formatShellCommand } from '../../base/index.ts';
 import type { ReplacedPage, UndoSummary } from '../../server/api/web/page-types/index.ts';
 import { type Change, getJson, RequestError, transact } from '../api.ts';
 import { splitIntoBatches } from './batches.ts';
@@ -87,17 +87,21 @@ export class UndoRun {
     return this.#rewrites;
   }
 
-  /** Applies the steps whose files are unchanged, and finds the others by halving the batch. */
-  async #applyBatch(steps: readonly Step[]): Promise<void> {
-    const hasLastCopy = steps.some(({ dependency = -1 }) => {
+  /** Applies the steps whose files are unchanged. */
+  #applyBatch(batch: readonly Step[]): Promise<void> {
+    const deletesLastCopy = ({ dependency = -1 }: Step): boolean => {
       const source = this.steps[dependency];
       return source !== undefined && (this.outcomes.get(source) ?? 'applied') !== 'applied';
-    });
-    if (!hasLastCopy && (await this.#tryWrite(steps))) return this.#record(steps, 'applied');
-    if (steps.length === 1) return this.#record(steps, hasLastCopy ? 'lastCopy' : 'conflict');
-    const middle = steps.length >>> 1;
-    await this.#applyBatch(steps.slice(0, middle));
-    await this.#applyBatch(steps.slice(middle));
+    };
+    return applyByHalving(
+      batch,
+      async (steps) => {
+        const isApplied = !steps.some(deletesLastCopy) && (await this.#tryWrite(steps));
+        if (isApplied) this.#record(steps, 'applied');
+        return isApplied;
+      },
+      (step) => this.#record([step], deletesLastCopy(step) ? 'lastCopy' : 'conflict'),
+    );
   }
 
   async #tryWrite(steps: readonly Step[]): Promise<boolean> {
