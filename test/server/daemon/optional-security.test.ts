@@ -60,3 +60,14 @@ test("accepts no peer without the secret while etcd's authentication is enabled"
   await enableAuth(client);
   await (await restart(0, { secrets: optionalSecret }))('secret: peer has none, this node has one');
 });
+
+test('a node with an optional secret joins a cluster that has none', async () => {
+  const testNodes = new TestNodes();
+  onTestFinished(() => testNodes.end());
+  const [first] = await testNodes.voters(1);
+  const joiner = await testNodes.start('1', { attach: [first.address], secrets: optionalSecret });
+  const only = { addresses: [joiner.address], onlyThese: true, secret: 'secret' };
+  await (await testNodes.clientWith(only)).set('/a', 'joined', -1);
+  const reader = await testNodes.clientWith({ addresses: [first.address], onlyThese: true });
+  expect((await reader.get('/a')).text()).toBe('joined');
+});
