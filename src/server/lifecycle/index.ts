@@ -5,6 +5,11 @@
 // Start at `startNodeInstance` for a member and `ReplicaInstance` for a replica. `startEpoch`
 // recovers from permanent loss of quorum.
 //
+//   bootstrap/   finds out whether the cluster exists, and creates it if it does not
+//   join/        attaches to a cluster, rejoins after a removal, and updates the node's address
+//   restore/     starts a new epoch from a backup or from one surviving data directory
+//   replica/     follows a cluster without being a member
+//
 // A member starts in three steps (startup.ts):
 // 1. `openStore` recovers the data directory. After a removal or a loss of data, it sets the old
 //    files aside and continues with an empty log, a new id and a rejoin note.
@@ -27,22 +32,22 @@
 // After a removal through the etcd API, it exits instead.
 
 export { getTimeoutScale } from '../node/index.ts';
-export type { Announcement } from './announcer.ts';
-export { Announcer } from './announcer.ts';
-export type { BootstrapCandidate, BootstrapClaim } from './claim.ts';
-export { claimBootstrap } from './claim.ts';
+export type { Announcement } from './bootstrap/announcer.ts';
+export { Announcer } from './bootstrap/announcer.ts';
+export type { BootstrapCandidate, BootstrapClaim } from './bootstrap/claim.ts';
+export { claimBootstrap } from './bootstrap/claim.ts';
+export { checkEtcdSource } from './bootstrap/etcd-bootstrap.ts';
+export { generateNodeId } from './join/removal.ts';
+export { NodeInstance } from './node-instance.ts';
+export { ReplicaInstance } from './replica/instance.ts';
 export {
   type EpochPlan,
   type KnownEpochs,
   nextEpoch,
   startEpoch,
   successorState,
-} from './epoch.ts';
-export { checkEtcdSource } from './etcd-bootstrap.ts';
-export { NodeInstance } from './node-instance.ts';
-export { generateNodeId } from './removal.ts';
-export { ReplicaInstance } from './replica-instance.ts';
-export { restoreDataDirectory } from './restore-directory.ts';
+} from './restore/epoch.ts';
+export { restoreDataDirectory } from './restore/restore-directory.ts';
 export { startNodeInstance } from './startup.ts';
 export type {
   Environment,

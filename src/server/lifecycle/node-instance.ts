@@ -18,26 +18,26 @@ import {
 } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { valuesDirectory } from '../values/index.ts';
-import { keepAddressCurrent } from './address-update.ts';
-import { type Announcer, createAnnouncer } from './announcer.ts';
-import { createBackupFinder } from './backup-values.ts';
-import { checkPermissionValid, proposeBootstrap } from './bootstrap.ts';
+import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
+import { checkPermissionValid, proposeBootstrap } from './bootstrap/bootstrap.ts';
+import type { BootstrapPermission } from './bootstrap/discovery.ts';
 import { checkForSuccessor, checkSameCluster } from './cluster-checks.ts';
 import { createServer } from './create-server.ts';
-import type { BootstrapPermission } from './discovery.ts';
 import { handOver } from './hand-over.ts';
-import { Joiner } from './joiner.ts';
-import { LeftoverPruner } from './leftover-pruner.ts';
-import type { NodeStore } from './node-store.ts';
-import { resolveOlderCopy } from './older-copy.ts';
-import { scaleTimeout } from './query.ts';
-import { createDiskSearches, type LoadedState } from './recovery.ts';
+import { keepAddressCurrent } from './join/address-update.ts';
+import { Joiner } from './join/joiner.ts';
+import { resolveOlderCopy } from './join/older-copy.ts';
 import {
   confirmRemoved,
   createRejoinNote,
   mayClusterLackEntry,
   PermanentRemovalError,
-} from './removal.ts';
+} from './join/removal.ts';
+import { LeftoverPruner } from './leftover-pruner.ts';
+import type { NodeStore } from './node-store.ts';
+import { scaleTimeout } from './query.ts';
+import { createDiskSearches, type LoadedState } from './recovery.ts';
+import { createBackupFinder } from './restore/backup-values.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,

@@ -37,8 +37,8 @@ import {
   type SeedVote,
   type Wal,
 } from '../wal/index.ts';
+import { createRejoinNote, generateNodeId } from './join/removal.ts';
 import { queryCluster } from './query.ts';
-import { createRejoinNote, generateNodeId } from './removal.ts';
 import { configuredAddresses, type InstanceDeps, type InstanceOptions } from './types.ts';
 
 /** The storage of one node instance: a data directory, or memory. */

@@ -1,5 +1,5 @@
 import { ClusterError, getAdvice, type NodeId } from '../../base/index.ts';
-import { type BootCluster, parseBootCluster } from './boot-cluster.ts';
+import { type BootCluster, parseBootCluster } from './bootstrap/boot-cluster.ts';
 import { isLogEmpty, type NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 

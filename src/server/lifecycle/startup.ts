@@ -1,7 +1,11 @@
 // The start of a member, from opening its data directory to serving clients.
-import { bootstrapAlone, bootstrapIfPermitted, bootstrapWithFounders } from './bootstrap.ts';
+import {
+  bootstrapAlone,
+  bootstrapIfPermitted,
+  bootstrapWithFounders,
+} from './bootstrap/bootstrap.ts';
+import type { BootstrapPermission } from './bootstrap/discovery.ts';
 import { vetoRestoreEarly } from './cluster-checks.ts';
-import type { BootstrapPermission } from './discovery.ts';
 import { NodeInstance } from './node-instance.ts';
 import { type NodeStore, openStore } from './node-store.ts';
 import { loadState, loadStateAtStart } from './recovery.ts';

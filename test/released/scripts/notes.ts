@@ -46,7 +46,7 @@ export const notesTestedElsewhere: readonly (readonly [
   ['A gRPC client whose required certificate', 'a gRPC client', 'cli/doozer-etcd/node'],
   ['An empty `doozer-etcd` node exits', 'a timeout', 'cli/doozer-etcd/recovery'],
   ['to restore Kubernetes owners', 'a controller manager', 'cli/undo/kubernetes'],
-  ['An automatic restore [waits a minute]', 'a minute', 'server/lifecycle/auto-restore'],
+  ['An automatic restore [waits a minute]', 'a minute', 'server/lifecycle/restore/auto-restore'],
   ['large values count towards a new [disk quota]', 'a full disk quota', 'server/daemon/quota'],
   ['unencrypted objects are rejected', 'a store of two releases', 'released/mixed-store'],
   ['The [S3 client]', 'an S3 server and a proxy', 'io/object-store/s3-settings'],

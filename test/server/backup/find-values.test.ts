@@ -10,7 +10,7 @@ import {
   parseBackupKey,
 } from '../../../src/server/backup/index.ts';
 import { mergeIncrements } from '../../../src/server/backup/merge.ts';
-import { createBackupFinder } from '../../../src/server/lifecycle/backup-values.ts';
+import { createBackupFinder } from '../../../src/server/lifecycle/restore/backup-values.ts';
 import { computeChecksum } from '../../../src/server/values/index.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 import { createBackupFixture, dayMs, fullCopyNames, incrementNames } from './fixture.ts';

@@ -14,7 +14,7 @@ import {
   parseBackupKey,
   restoreCluster,
 } from '../../../src/server/backup/index.ts';
-import { createSearch } from '../lifecycle/search-support.ts';
+import { createSearch } from '../lifecycle/restore/search-support.ts';
 import { createBackupFixture, firstFrom, incrementNames } from './fixture.ts';
 
 const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
-import { createSearch } from '../lifecycle/search-support.ts';
+import { createSearch } from '../lifecycle/restore/search-support.ts';
 import { createBackupFixture } from './fixture.ts';
 
 test('an automatic restore from a slow store logs each step, and stops logging when it ends', async () => {

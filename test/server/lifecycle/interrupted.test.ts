@@ -18,7 +18,7 @@ import {
   unencryptedObjects,
 } from '../../../src/server/backup/index.ts';
 import { readKnownEpochs } from '../../../src/server/daemon/new-epoch.ts';
-import { bootstrapAlone } from '../../../src/server/lifecycle/bootstrap.ts';
+import { bootstrapAlone } from '../../../src/server/lifecycle/bootstrap/bootstrap.ts';
 import {
   nextEpoch,
   restoreDataDirectory,

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest';
 import { soleMembership } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import { systemClock, systemRandom } from '../../../src/io/system/index.ts';
-import { saveFirstEntry } from '../../../src/server/lifecycle/bootstrap.ts';
-import { saveState } from '../../../src/server/lifecycle/epoch.ts';
+import { saveFirstEntry } from '../../../src/server/lifecycle/bootstrap/bootstrap.ts';
 import { openStore } from '../../../src/server/lifecycle/node-store.ts';
+import { saveState } from '../../../src/server/lifecycle/restore/epoch.ts';
 import { idOf } from '../../support/cluster.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 

@@ -98,15 +98,15 @@ const memberBugs = [
   {
     id: 'etcd-seeds-need-no-votes',
     bug: 'the lowest of any majority of the initial members bootstraps',
-    file: 'src/server/lifecycle/seeds/majority.js',
-    test: 'test/server/lifecycle/majority.test.ts',
+    file: 'src/server/lifecycle/bootstrap/seeds/majority.js',
+    test: 'test/server/lifecycle/bootstrap/majority.test.ts',
     edits: [['if (present.size - undecided.length < quorum)', 'if (false)']],
   },
   {
     id: 'etcd-wiped-member-joins',
     bug: 'a wiped member joins as a spare beside its former self',
-    file: 'src/server/lifecycle/join-checks.js',
-    test: 'test/server/lifecycle/join-checks.test.ts',
+    file: 'src/server/lifecycle/join/join-checks.js',
+    test: 'test/server/lifecycle/join/join-checks.test.ts',
     edits: [['if (occupant === undefined)', 'if (true)']],
   },
   {
@@ -126,8 +126,8 @@ const memberBugs = [
   {
     id: 'etcd-removed-member-rejoins',
     bug: 'a node that was removed through the etcd API sets its data aside to rejoin',
-    file: 'src/server/lifecycle/removal.js',
-    test: 'test/server/lifecycle/removal.test.ts',
+    file: 'src/server/lifecycle/join/removal.js',
+    test: 'test/server/lifecycle/join/removal.test.ts',
     edits: [['if (roster.removedNodeIds.includes(self))', 'if (false)']],
   },
 ];

@@ -18,7 +18,7 @@ export const life = [
     bug: 'a node that should rejoin bootstraps a new cluster',
     source: 'etcd#12578',
     file: 'src/server/lifecycle/start-plan.js',
-    test: 'test/server/lifecycle/rejoin.test.ts',
+    test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [
       [
         'if (deps.isRejoining || store.rejoinNote !== null)',
@@ -38,7 +38,7 @@ export const life = [
     bug: 'a removed node rejoins with its old id',
     source: 'nats-server#7774',
     file: 'src/server/lifecycle/node-instance.js',
-    test: 'test/server/lifecycle/rejoin.test.ts',
+    test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [
       [
         'setAsideForRejoin(createRejoinNote(this.#deps, this.#lineage, joinAddresses),',
@@ -82,12 +82,12 @@ export const life = [
     id: 'replica-starts-from-snapshot',
     bug: 'a restarted replica serves its snapshot until it learns the commit index from a source',
     file: 'src/server/node/replica.js',
-    test: 'test/server/lifecycle/replica.test.ts',
+    test: 'test/server/lifecycle/replica/replica.test.ts',
     edits: [['isLogCommitted: true', 'isLogCommitted: false']],
     also: [
       {
-        file: 'src/server/lifecycle/replica-instance.js',
-        test: 'test/server/lifecycle/replica.test.ts',
+        file: 'src/server/lifecycle/replica/instance.js',
+        test: 'test/server/lifecycle/replica/replica.test.ts',
         edits: [['const replayed = this.#waitForReplay();', 'const replayed = null;']],
       },
     ],
@@ -97,7 +97,7 @@ export const life = [
     bug: 'empty nodes try again to restore a cluster that has objected',
     wanted: { backup: true },
     file: 'src/server/backup/objections.js',
-    test: 'test/server/lifecycle/auto-restore.test.ts',
+    test: 'test/server/lifecycle/restore/auto-restore.test.ts',
     edits: [['if (results.includes(true))', 'if (false)']],
   },
   {
@@ -112,7 +112,7 @@ export const life = [
     id: 'set-aside-unconfirmed',
     bug: 'a node sets its data aside after a single unconfirmed removal notice',
     file: 'src/server/lifecycle/node-instance.js',
-    test: 'test/server/lifecycle/rejoin.test.ts',
+    test: 'test/server/lifecycle/join/rejoin.test.ts',
     edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
   },
 ];

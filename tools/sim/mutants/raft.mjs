@@ -473,7 +473,7 @@ export const raft = [
     also: [
       {
         file: 'src/server/lifecycle/node-instance.js',
-        test: 'test/server/lifecycle/rejoin.test.ts',
+        test: 'test/server/lifecycle/join/rejoin.test.ts',
         edits: [['if (removed !== null) {', 'if (removed !== undefined) {']],
       },
     ],

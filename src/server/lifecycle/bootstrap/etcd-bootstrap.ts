@@ -1,0 +1,99 @@
+// Builds the first state of a cluster from an etcd snapshot, so that no client can see it empty.
+import {
+  ClusterError,
+  decodeUtf8,
+  formatByteSize,
+  logIndex,
+  type Membership,
+  must,
+  noSession,
+  noTime,
+  term,
+  utf8,
+} from '../../../base/index.ts';
+import { etcdDigestFile, etcdSourceFile } from '../../../core/paths/index.ts';
+import {
+  apply,
+  type Change,
+  type Command,
+  type EtcdAction,
+  emptyTree,
+  noAuthorship,
+  residentUsage,
+  stateUsage,
+  type TreeState,
+} from '../../../core/tree/index.ts';
+import { nilOrigin } from '../../../protocol/index.ts';
+import { chooseEtcdHistoryBytes } from '../../autopilot/index.ts';
+import type { NodeStore } from '../node-store.ts';
+import type { InitialEtcdData, InstanceDeps } from '../types.ts';
+
+const envelope = { origin: nilOrigin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship };
+
+/**
+ * Applies the bootstrap command and an import to an empty tree. Unlike `doozer etcd import`, it keeps
+ * the revision, which the operator has chosen with etcd's own restore command.
+ *
+ * @throws ERR_BAD_ARGUMENT if the data exceeds a limit or the memory quota.
+ */
+export async function buildStateFromEtcd(
+  data: InitialEtcdData,
+  first: { readonly membership: Membership; readonly command: Command },
+  { env, logger, options: { memory } }: InstanceDeps,
+  { nodeId, values }: NodeStore,
+): Promise<TreeState> {
+  const fail = (reason: string): ClusterError =>
+    new ClusterError('ERR_BAD_ARGUMENT', `Cannot import "${data.path}": ${reason}`);
+  env.onLoadProgress?.({ nodeId, step: 'importing the etcd snapshot' });
+  let state = emptyTree();
+  const applyBody = (body: Change['body']): void => {
+    const index = logIndex(state.appliedIndex + 1);
+    const {
+      events,
+      reply,
+      state: next,
+    } = apply(state, { index, term: term(1), time: noTime, body });
+    if (reply?.kind === 'refused') throw fail(reply.detail);
+    if (reply?.kind === 'etcd' && reply.outcome.kind === 'rejected')
+      throw fail(reply.outcome.reason);
+    state = next;
+    values.adoptWritten(state, events);
+  };
+  const run = (command: Command) =>
+    applyBody({ kind: 'command', envelope: { ...envelope, command } });
+  const act = (action: EtcdAction) => run({ kind: 'etcd', action });
+
+  applyBody({ kind: 'membership', membership: first.membership });
+  run(first.command);
+  run({ kind: 'set', path: etcdSourceFile, body: utf8(data.description), guard: -1 });
+  run({ kind: 'set', path: etcdDigestFile, body: utf8(data.digest), guard: -1 });
+  act({ kind: 'enable', historyBytesMax: chooseEtcdHistoryBytes(state, nodeId, memory) });
+  act({ kind: 'importBegin' });
+  const importId = state.appliedIndex;
+  for (const { id, ttl } of data.leases)
+    act({ kind: 'importLease', importId, id, ttlSeconds: ttl });
+  const measure = memory?.diskQuotaBytes ? residentUsage : stateUsage;
+  for (const keys of data.readChunks()) {
+    act({ kind: 'importKeys', importId, keys });
+    if (memory && measure(state) > memory.quotaBytes)
+      throw fail(
+        `it exceeds the memory quota of ${formatByteSize(memory.quotaBytes)}; give the node more memory`,
+      );
+    await values.waitIfBacklogged();
+  }
+  const { auth, path, revision } = data;
+  if (auth) act({ kind: 'importFinishWithAuth', importId, revision, auth });
+  logger.info({ path, revision }, 'imported the restored etcd snapshot');
+  const etcd = must(state.etcd, 'the etcd API was enabled');
+  return { ...state, etcd: { ...etcd, importId: 0, revision, compactRevision: revision } };
+}
+
+/** @throws ERR_WRONG_CLUSTER unless the cluster was bootstrapped from the same snapshot as `data`. */
+export function checkEtcdSource({ files }: TreeState, data: InitialEtcdData): void {
+  const source = files.get(etcdSourceFile);
+  if (source !== undefined && decodeUtf8(source.body) === data.description) return;
+  throw new ClusterError(
+    'ERR_WRONG_CLUSTER',
+    `The cluster did not start from the restored snapshot "${data.path}": another member or the backup store had other data. Stop all members, restore the same snapshot into a new directory on each, and give any backup an empty store`,
+  );
+}

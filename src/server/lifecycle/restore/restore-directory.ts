@@ -1,0 +1,51 @@
+// Creates a data directory from a state restored from a backup.
+import type { NodeId } from '../../../base/index.ts';
+import type { TreeState } from '../../../core/tree/index.ts';
+import type { Random } from '../../../io/interfaces/index.ts';
+import type { ScratchValues } from '../../backup/index.ts';
+import { markRestore, openWal, readRestoreCommand, type WalDeps } from '../../wal/index.ts';
+import { generateNodeId } from '../join/removal.ts';
+import { saveState } from './epoch.ts';
+
+type RestoreDirectoryDeps = WalDeps & {
+  readonly random: Random;
+  /** The shell command that repeats this restore. */
+  readonly command?: string | undefined;
+  /** Recognises the errors of `createState` that reject the request, and so leave no mark. */
+  readonly isRejection?: (error: unknown) => boolean;
+};
+
+/**
+ * Initialises an empty directory for a new node that is the sole member of its cluster.
+ * `createState` receives the node's id and returns its first state. After a crash, no node can
+ * start from the directory, and the call can be repeated.
+ *
+ * @throws ERR_BAD_ARGUMENT unless the directory is empty; ERR_LOCKED, ERR_DISK_FAILED; any error
+ * from `createState`.
+ */
+export async function restoreDataDirectory<
+  T extends { readonly state: TreeState; readonly values?: ScratchValues },
+>(deps: RestoreDirectoryDeps, createState: (nodeId: NodeId) => Promise<T>): Promise<T> {
+  const wal = await openWal({ ...deps, isRestore: true });
+  try {
+    const nodeId = generateNodeId(deps.random);
+    const { command = '', disk, isRejection } = deps;
+    const interruptedCommand = await readRestoreCommand(disk);
+    await markRestore(disk, command);
+    const result = await createState(nodeId).catch(async (error: unknown) => {
+      if (isRejection?.(error)) await markRestore(disk, interruptedCommand);
+      throw error;
+    });
+    const { behaviourVersion, lineage, name } = result.state;
+    const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
+    await wal.initialiseDirectory({ ...identity, restoreCommand: command });
+    await wal.recover();
+    const { log, snapshots, values } = wal;
+    const saveLineage = () => wal.updateIdentity({ restoreCommand: undefined });
+    await result.values?.moveTo(values, result.state);
+    await saveState({ log, snapshots, values, saveLineage }, result.state);
+    return result;
+  } finally {
+    await wal.stop();
+  }
+}

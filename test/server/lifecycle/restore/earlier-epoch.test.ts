@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { clusterId, soleMembership } from '../../../../src/base/index.ts';
+import {
+  checkTree,
+  fileAt,
+  isFromEarlierEpoch,
+  leaseKey,
+} from '../../../../src/core/tree/index.ts';
+import { nextEpoch } from '../../../../src/server/lifecycle/index.ts';
+import { Driver } from '../../../core/tree/driver.ts';
+import { idOf, pathOf } from '../../../support/cluster.ts';
+
+test('a new epoch keeps files and leases, ends sessions, and does not renew old leases', () => {
+  const driver = new Driver();
+  driver.found({ '/ctl/ns/local/AAAAAAAAAAAAAAAA': 'a:1' }, {}, 4);
+  driver.members({ voters: ['A'] });
+  const { lease } = driver.command({ kind: 'grant', lengthMs: 5000, window: 8 }).reply;
+  driver.command({ kind: 'set', path: pathOf('/lock'), body: new Uint8Array(1), guard: -1, lease });
+  driver.command({ kind: 'checkpoint', term: 1, leases: [{ lease, leftMs: 10 }] });
+  expect(driver.state.leases.get(leaseKey(lease))?.deadline).not.toBe(null);
+  const before = driver.state;
+  const lineage = { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' };
+  const after = nextEpoch(before, {
+    term: 3,
+    membership: soleMembership(idOf('B'), 'b:1'),
+    keySpaces: [],
+    lineage,
+  });
+  checkTree(after);
+  expect(fileAt(after, pathOf('/lock'))).not.toBe(null);
+  // The lease's deadline is reset, because a later keep-alive may have been lost with the old
+  // epoch.
+  expect(after.leases.get(leaseKey(lease))).toMatchObject({
+    deadline: null,
+    session: null,
+    lengthMs: 5000,
+  });
+  expect(fileAt(after, pathOf('/ctl/ns/local/AAAAAAAAAAAAAAAA'))).toBe(null);
+  expect(isFromEarlierEpoch(before, lease)).toBe(false);
+  expect(isFromEarlierEpoch(after, lease)).toBe(true);
+  expect(isFromEarlierEpoch(after, after.appliedIndex + 1)).toBe(false);
+});
+
+test('etcd revisions do not repeat after a restore to a state from before the upgrade', () => {
+  const driver = new Driver();
+  driver.found({}, {}, 3);
+  driver.members({ voters: ['A'] });
+  const restore = (etcdRevision) =>
+    nextEpoch(driver.state, {
+      ...{ term: 3, membership: soleMembership(idOf('B'), 'b:1'), keySpaces: [] },
+      ...{ etcdRevision, etcdHistoryBytesMax: 2 ** 28 },
+      lineage: { clusterId: clusterId(idOf('C')), epoch: 2, epochId: 'X' },
+    });
+  expect(restore(0)).toMatchObject({ behaviourVersion: 3, etcd: null });
+  const after = restore(50);
+  checkTree(after);
+  expect([after.behaviourVersion, after.etcd?.revision]).toEqual([4, 1_000_000_050]);
+});
