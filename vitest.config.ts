@@ -20,7 +20,7 @@ const slowTests = [
   'agent/supervisor/{diagnosis,keep/memory-maps,streams,without-proc}',
   'cli/{doozer-etcd/node,doozer-etcd/peer-port,doozer-etcd/recovery,etcd-mirror/follow,files/bulk-changes}',
   'cli/{process/hold-descendants,undo/interleaving,undo/kubernetes}',
-  'conformance/conformance',
+  'legacy-protocol/conformance',
   'docs/tutorial',
   'server/data-directory/damaged-files',
   'released/{backup-versions,mixed-store}',

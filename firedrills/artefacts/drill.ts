@@ -1,13 +1,19 @@
 import { basename } from 'node:path';
 import type { Drill } from '../run.ts';
-import { findProgram } from '../support/programs.ts';
+import { type DrillPlan, minuteMs } from '../support/plan.ts';
 import { testDeb } from './deb.ts';
 import { testImage } from './image.ts';
 import { release, Site } from './site.ts';
 import { testTarball } from './tarball.ts';
 
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'systemd-nspawn', 'lintian'],
+  inAll: 'omitted',
+  // Includes building a release and a Debian system.
+  timeoutMs: () => 40 * minuteMs,
+};
+
 export const drill: Drill = async (scratch, reporter) => {
-  findProgram('lintian', "Debian's lintian");
   const site = await Site.create(scratch, 1);
   reporter.log('the checksums of the release match');
   await site.withMachines((machine) => testImage(machine, reporter));

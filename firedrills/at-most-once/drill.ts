@@ -6,6 +6,7 @@ import { buildGoProgram } from '../support/go.ts';
 import { readFinalState } from '../support/history/read-finals.ts';
 import { countFaults } from '../support/leader-kills.ts';
 import { UsageError } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { freePorts, type Scratch, top } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
@@ -13,6 +14,12 @@ import { countOutcomes, findViolations, type History, type Write } from './check
 import { injectFaults, replica, voters } from './faults.ts';
 import { goClients, startGoWriters } from './go-writers.ts';
 import { libraryClients, startLibraryWriters } from './library-writers.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['go'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const secondsByDefault = 20;
 const shownViolationsMax = 10;

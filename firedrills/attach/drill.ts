@@ -1,9 +1,16 @@
 import { DrillCluster } from '../support/cluster.ts';
 import { DoozerClient, verbs, WriteLoad } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import { verifyAcknowledged } from '../support/read-back.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** The number of values to write, which produces enough log for more than two snapshots. */
 const bodies = 640;

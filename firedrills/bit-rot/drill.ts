@@ -5,10 +5,17 @@ import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';
 import { attachEmptyNode, retireNode, waitForVoters } from '../support/members.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { type BitFlip, corruptSegment, corruptSnapshot, corruptVote } from './corrupt.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const voters = 3;
 /**

@@ -1,8 +1,15 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { pause } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 export function drill(
   scratch: Scratch,

@@ -4,9 +4,16 @@ import { createPrng, type Prng } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { UsageError } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, median, nowMs, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** How the nodes of a round find each other. */
 type DiscoveryMode = 'seed' | 'b';

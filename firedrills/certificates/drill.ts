@@ -1,11 +1,18 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Authority, requireOpenssl } from '../support/authority.ts';
+import { Authority } from '../support/authority.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import { freePorts } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
 import { TlsLoad } from './load.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['openssl'],
+  inAll: 'alone',
+  timeoutMs: standardTimeoutMs,
+};
 
 const rounds = 4;
 const steadyClients = 48;
@@ -22,7 +29,6 @@ type TlsNode = {
 };
 
 export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
-  requireOpenssl();
   const file = (name: string) => join(scratch.folder, name);
   const first = new Authority(scratch.folder, 'ca0');
   const clientCa = file('client-ca.pem');

@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Drill } from '../run.ts';
 import { hubIp, Network } from '../support/network.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import { findProgram, Program } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
@@ -16,6 +17,12 @@ import {
   readPods,
 } from './manifests.ts';
 import { Runtime } from './runtime.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'bwrap', 'curl', 'minio'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const secret = randomBytes(24).toString('hex');
 const storeUrl = `http://${hubIp}:9000`;
@@ -31,7 +38,6 @@ const backupSecret = {
 const staleDnsMs = 3000;
 
 export const drill: Drill = async (scratch, reporter) => {
-  findProgram('curl', 'curl');
   const minio = findProgram('minio', 'minio-server from conda-forge');
   const network = Network.make(6);
   scratch.atEnd(async () => network.remove());

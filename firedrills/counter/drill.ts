@@ -1,9 +1,16 @@
 import { ClusterError, connect } from '../../src/client/connect/index.ts';
 import { Campaign } from '../support/campaign.ts';
 import { countFaults, killLeaders } from '../support/leader-kills.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { nowMs, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const clients = 20;
 const path = '/drill/counter';

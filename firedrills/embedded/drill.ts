@@ -2,10 +2,17 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/connect/index.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { freePorts, type Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import type { FromProgram, ProgramStats, ToProgram } from './messages.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const blockMs = 5000;
 /** How long the load continues after a program is killed. */

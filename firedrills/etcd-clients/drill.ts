@@ -5,10 +5,17 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { EtcdVoters } from '../support/etcd-voters.ts';
 import { buildGoProgram } from '../support/go.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { freePorts, type Scratch } from '../support/processes.ts';
 import { findProgram, Program } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['go', 'coredns', 'traefik'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const downMs = 1500;
 

@@ -2,15 +2,20 @@ import type { Drill } from '../run.ts';
 import { Cluster } from '../support/etcd/cluster.ts';
 import { doozerEtcd, type Member } from '../support/etcd/member.ts';
 import { runTool } from '../support/etcd/tools.ts';
-import { findProgram } from '../support/programs.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { expect, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['etcdctl'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** In hexadecimal, as `etcdctl` prints them. */
 const ids = new Map<Member, string>();
 const getId = (member: Member): string => ids.get(member) ?? '';
 
 export const drill: Drill = async (scratch, reporter) => {
-  findProgram('etcdctl', "Debian's etcd-client");
   const cluster = await Cluster.plan(scratch, 'members', doozerEtcd);
   const [a, b, c, d, mistyped] = cluster.machines;
   d.peerUrl = a.peerUrl;

@@ -13,10 +13,17 @@ import type { Campaign } from '../support/campaign.ts';
 import { CannotRun } from '../support/cannot-run.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
-import { hasExited, requireRoot, run } from '../support/root.ts';
+import { hasExited, run } from '../support/root.ts';
 import { nowMs, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root'],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** The size of each disk, just enough for a few log segments and a snapshot. */
 const diskMib = 256;
@@ -38,7 +45,6 @@ export async function drill(
   reporter: Reporter,
   message: readonly string[],
 ): Promise<void> {
-  requireRoot('it mounts a small tmpfs for each node');
   unmountLeftovers();
   const disks = Array.from({ length: voters }, (_, nodeIndex) =>
     mountSmallDisk(scratch, nodeIndex),

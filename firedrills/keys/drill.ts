@@ -3,11 +3,18 @@ import { join } from 'node:path';
 import { createPrng, type Prng } from '../../src/base/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { parseDrillOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, pause } from '../support/wait.ts';
 import { KeyRanges } from './ranges.ts';
 import { type KeyTally, takeSets } from './taker.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const clients = 8;
 /** The number of clients that stay with the old cluster after the restored one starts. */

@@ -6,9 +6,16 @@ import { must } from '../../src/base/index.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { parseIntegerOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { type Doozerd, freePorts, type Scratch, top } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const writerCount = 32;
 const valueBytes = 100;

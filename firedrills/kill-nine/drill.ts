@@ -1,7 +1,14 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /**
  * On average every fifth fault kills two nodes, so that the cluster temporarily loses its quorum.

@@ -1,11 +1,19 @@
 import { ctr } from '../artefacts/containerd.ts';
 import { release, Site } from '../artefacts/site.ts';
 import type { Drill } from '../run.ts';
+import { type DrillPlan, minuteMs } from '../support/plan.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 import type { Machine } from '../systemd/machine.ts';
 import { ControlPlaneNode, type EtcdImage } from './control-plane-node.ts';
 import { prepareKubernetes } from './images.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'systemd-nspawn'],
+  inAll: 'omitted',
+  // Includes building a release and a Debian system.
+  timeoutMs: () => 40 * minuteMs,
+};
 
 type Status = {
   readonly writes: boolean;

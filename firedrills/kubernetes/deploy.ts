@@ -1,5 +1,5 @@
 import type { Drill } from '../run.ts';
-import { Authority, requireOpenssl } from '../support/authority.ts';
+import { Authority } from '../support/authority.ts';
 import { Network } from '../support/network.ts';
 import { parseIntegerOptions, UsageError } from '../support/options.ts';
 import type { Scratch } from '../support/processes.ts';
@@ -53,7 +53,6 @@ export const createNamespacedDrill =
       exitWithParent();
       return await inner(scratch, reporter, new Network(inside, nodeCount), options);
     }
-    requireOpenssl();
     const network = Network.make(nodeCount);
     scratch.atEnd(async () => network.remove());
     await runInside(scratch, reporter, ['ip', 'netns', 'exec', network.hub], [name, ...argv], {

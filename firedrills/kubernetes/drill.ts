@@ -1,3 +1,4 @@
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { nowMs, until } from '../support/wait.ts';
 import { createKubernetesDrill } from './deploy.ts';
 import {
@@ -17,6 +18,12 @@ import {
   resourcePath,
 } from './features.ts';
 import { WatchedLoad } from './watched-load.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'openssl'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 export const drill = createKubernetesDrill('kubernetes', async (deployed) => {
   const { kubernetes, store } = deployed;

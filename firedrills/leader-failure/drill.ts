@@ -1,9 +1,16 @@
 import { DrillCluster } from '../support/cluster.ts';
 import { WriteLoad } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import { verifyAcknowledged } from '../support/read-back.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, median, nowMs, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'alone',
+  timeoutMs: standardTimeoutMs,
+};
 
 const kills = 6;
 const clients = 64;

@@ -5,8 +5,8 @@ import type { Drill } from '../run.ts';
 import { Authority } from '../support/authority.ts';
 import type { Network } from '../support/network.ts';
 import { parseIntegerOptions, UsageError } from '../support/options.ts';
+import { type DrillPlan, minuteMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
-import { findProgram } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect } from '../support/wait.ts';
 import {
@@ -26,6 +26,13 @@ import { Straggler } from './straggler.ts';
 import { Watcher } from './watcher.ts';
 import { loadPrefix, Writers } from './writers.ts';
 
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'openssl', 'etcd', 'etcdctl', 'haproxy'],
+  inAll: 'omitted',
+  // All keys are compared more than ten times.
+  timeoutMs: () => 30 * minuteMs,
+};
+
 type Options = Readonly<Record<'keys' | 'rate' | 'kill-at', number>>;
 
 const defaults: Options = { keys: 100_000, rate: 200, 'kill-at': 0 };
@@ -35,9 +42,6 @@ export const drill: Drill = async (scratch, reporter, argv) => {
   if (rate < 10) throw new UsageError(`--rate ${rate}: must be at least 10`);
   if (killAt > steps.length)
     throw new UsageError(`--kill-at ${killAt}: must be from 0 to ${steps.length}`);
-  findProgram('etcd', 'etcd 3.5 or later');
-  findProgram('etcdctl', 'etcd 3.5 or later');
-  findProgram('haproxy', "Debian's haproxy");
   await createNamespacedDrill('live-migration', migrate, defaults)(scratch, reporter, argv);
 };
 

@@ -4,11 +4,18 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Campaign } from '../support/campaign.ts';
 import { countFaults, killLeaders } from '../support/leader-kills.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { pause, until } from '../support/wait.ts';
 import { findLockViolations } from './check.ts';
 import type { Acquisition, FromClients, ToClients } from './messages.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const processes = 5;
 const clientsEach = 10;

@@ -2,10 +2,17 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrillCluster } from '../support/cluster.ts';
 import { WriteLoad } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import { verifyAcknowledged } from '../support/read-back.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const clients = 16;
 const loadMs = 1500;

@@ -1,15 +1,22 @@
 import { readFileSync } from 'node:fs';
 import { ClusterError, formatByteSize } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
-import { CannotRun } from '../support/cannot-run.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { limitMemory, statusKib } from '../support/health.ts';
 import { UsageError } from '../support/options.ts';
+import { type DrillPlan, minuteMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 import { type EtcdScenario, runEtcdScenario } from './etcd.ts';
 import { runPausedReaders } from './paused-readers.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['Linux'],
+  inAll: 'omitted',
+  // Each scenario fills a cluster.
+  timeoutMs: () => 60 * minuteMs,
+};
 
 type Scenario = {
   readonly name: string;
@@ -61,7 +68,6 @@ export async function drill(
   reporter: Reporter,
   argv: readonly string[],
 ): Promise<void> {
-  if (process.platform !== 'linux') throw new CannotRun('it reads memory limits from /proc');
   for (const scenario of selectScenarios(argv)) {
     if ('run' in scenario) {
       reporter.log('one member with 512 MiB, and readers that pause');

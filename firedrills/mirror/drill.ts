@@ -1,11 +1,10 @@
 import { randomInt } from 'node:crypto';
 import { createPrng, formatByteSize, type Prng } from '../../src/base/index.ts';
 import type { Drill } from '../run.ts';
-import { requireOpenssl } from '../support/authority.ts';
 import { Network } from '../support/network.ts';
 import { parseIntegerOptions, UsageError } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
-import { findProgram } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { expect, nowMs, pause } from '../support/wait.ts';
@@ -14,6 +13,12 @@ import { type Fault, planFaults } from './faults.ts';
 import { Follower } from './follower.ts';
 import { machineCount, Site } from './site.ts';
 import { Writer } from './writer.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'openssl', 'etcd'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** Names the network of the job that this process runs. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
@@ -35,8 +40,6 @@ export const drill: Drill = async (scratch, reporter, argv) => {
     exitWithParent();
     return await runJob(scratch, reporter, new Network(inside, machineCount), seed, rounds);
   }
-  findProgram('etcd', 'etcd');
-  requireOpenssl();
   const networks = Array.from({ length: Math.min(jobs, rounds) }, (_, index) => {
     const network = Network.make(machineCount, index);
     scratch.atEnd(async () => network.remove());

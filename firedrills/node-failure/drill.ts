@@ -1,9 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { DrillCluster } from '../support/cluster.ts';
 import { DoozerClient, verbs } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'first',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** `-timeout 5`, as in drill.md. */
 const timeoutSeconds = 5;

@@ -4,9 +4,16 @@ import { type Client, connect } from '../../src/client/connect/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { waitForVoters } from '../support/members.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const voters = 3;
 const withinMs = 60_000;

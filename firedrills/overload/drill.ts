@@ -1,7 +1,7 @@
 import { errorMessage, formatByteSize } from '../../src/base/index.ts';
-import { CannotRun } from '../support/cannot-run.ts';
 import { statusKib } from '../support/health.ts';
 import { parseIntegerOptions, UsageError } from '../support/options.ts';
+import { type DrillPlan, minuteMs, readCount } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect } from '../support/wait.ts';
@@ -13,6 +13,13 @@ import { listLegacyCalls } from './legacy-calls.ts';
 import { listNativeCalls } from './native-calls.ts';
 import { Target } from './target.ts';
 import { type Load, ways } from './ways.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['Linux'],
+  inAll: 'omitted',
+  // `--seconds` applies to each of hundreds of cases.
+  timeoutMs: (argv) => 60 * minuteMs * Math.max(1, readCount(argv, '--seconds')),
+};
 
 export const listCalls = (ids: DataIds): Call[] => [
   ...listHttpCalls(ids),
@@ -27,7 +34,6 @@ export async function drill(
   reporter: Reporter,
   argv: readonly string[],
 ): Promise<void> {
-  if (process.platform !== 'linux') throw new CannotRun('it reads the state of a node from /proc');
   const { only, ...size } = parseOptions(argv);
   let target = await Target.start(scratch);
   let calls = listCalls(target.ids);

@@ -2,10 +2,17 @@ import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { Network, type Reachability } from '../support/network.ts';
 import { parseDrillOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { pause } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip'],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** The environment variable that names the network namespace in which this process was started. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';

@@ -1,8 +1,15 @@
 import { EtcdVoters } from '../support/etcd-voters.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { findInstallation, Member, ttlSeconds } from './member.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['patroni'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** Long enough for Patroni to renew its lease twice. */
 const downMs = 5000;

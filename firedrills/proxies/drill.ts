@@ -1,5 +1,6 @@
 import { DrillCluster } from '../support/cluster.ts';
 import { parseIntegerOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { DrillGateway } from '../support/services/gateway.ts';
@@ -11,6 +12,12 @@ import { startHaproxy } from './haproxy.ts';
 import { startNginx } from './nginx.ts';
 import { startPrometheus } from './prometheus.ts';
 import { readTraefikTags, startTraefik } from './traefik.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const instanceCount = 30;
 const betweenRestartsMs = 100;

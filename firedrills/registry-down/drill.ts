@@ -2,6 +2,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrillCluster } from '../support/cluster.ts';
 import { parseIntegerOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { Backend } from '../support/services/backend.ts';
@@ -9,6 +10,12 @@ import { DnsLoad } from '../support/services/dns-load.ts';
 import { DrillGateway } from '../support/services/gateway.ts';
 import { HttpLoad } from '../support/services/http-load.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const clients = 20;
 const withinMs = 30_000;

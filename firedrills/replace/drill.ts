@@ -7,9 +7,16 @@ import {
   retireNode,
   waitForVoters,
 } from '../support/members.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** The minimum timeout: unresponsive members are removed after one second. */
 const timeoutArgs = ['-timeout', '1'];

@@ -2,10 +2,17 @@ import { createHash, randomInt } from 'node:crypto';
 import type { Client } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { parseIntegerOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { CounterLoad } from './counter-load.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const voters = [0, 1, 2];
 /** The first replica follows a member. The others follow the first replica or a member. */

@@ -1,11 +1,18 @@
 import { DrillCluster } from '../support/cluster.ts';
 import { parseIntegerOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { freePorts, type Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { Backend } from '../support/services/backend.ts';
 import { DrillGateway } from '../support/services/gateway.ts';
 import { HttpLoad } from '../support/services/http-load.ts';
 import { expect, pause } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const clients = 20;
 const knownWithinMs = 20_000;

@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Drill } from '../run.ts';
+import { type DrillPlan, minuteMs, readCount } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import { findProgram } from '../support/programs.ts';
 import { expect } from '../support/wait.ts';
@@ -15,11 +16,17 @@ import { type Options, parseOptions } from './options.ts';
 import { scenarios } from './scenarios/index.ts';
 import { generateSequence } from './sequence.ts';
 
+export const drillPlan: DrillPlan = {
+  needs: ['etcd', 'etcdctl', 'etcdutl'],
+  inAll: 'omitted',
+  // The named scenarios take up to an hour if they run one at a time.
+  timeoutMs: (argv) => (60 + 3 * readCount(argv, '--rounds')) * minuteMs,
+};
+
 type Job = { readonly name: string; readonly title?: string; run(): Promise<Comparison> };
 
 export const drill: Drill = async (scratch, reporter, argv) => {
   const options = parseOptions(argv);
-  for (const name of ['etcd', 'etcdctl', 'etcdutl']) findProgram(name, 'etcd 3.5 or later');
   if (options.scenarioNames.length > 0)
     for (const name of ['openssl', 'strace']) findProgram(name, name);
   const jobs = planJobs(scratch, options);

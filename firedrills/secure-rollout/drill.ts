@@ -2,11 +2,18 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
 import { connect } from '../../src/client/connect/index.ts';
-import { Authority, requireOpenssl } from '../support/authority.ts';
+import { Authority } from '../support/authority.ts';
 import { DrillCluster } from '../support/cluster.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['openssl'],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** The fields of `doozer status --json` that the drill reads. */
 type ClusterStatus = {
@@ -23,7 +30,6 @@ const writerCount = 4;
 const restartMs = 60_000;
 
 export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
-  requireOpenssl();
   const authority = new Authority(scratch.folder, 'ca');
   const { caFile, certFile, keyFile } = authority.create('node', '/CN=node', '127.0.0.1');
   const secretFile = join(scratch.folder, 'secret');

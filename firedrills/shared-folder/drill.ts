@@ -1,10 +1,17 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../src/base/index.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, until } from '../support/wait.ts';
 import { SharedDiskHost } from './shared-disk-host.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'unshare', 'ip'],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /**
  * How long a node waits at least before it takes over a data directory whose previous owner may

@@ -1,7 +1,5 @@
-import { spawnSync } from 'node:child_process';
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { CannotRun } from './cannot-run.ts';
 import { run } from './root.ts';
 
 const ecKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes'];
@@ -20,11 +18,6 @@ export const readCredentials = ({ caFile, certFile, keyFile }: Credentials) => (
   cert: readFileSync(certFile),
   key: readFileSync(keyFile),
 });
-
-/** @throws CannotRun if openssl is not installed. */
-export function requireOpenssl(): void {
-  if (spawnSync('openssl', ['version']).status !== 0) throw new CannotRun('needs openssl');
-}
 
 /**
  * A certificate authority, created with the commands shown in docs/operations/tls-and-secrets.md.

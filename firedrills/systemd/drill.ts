@@ -2,15 +2,20 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Drill } from '../run.ts';
 import { Network } from '../support/network.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
-import { findProgram } from '../support/programs.ts';
 import { nowMs } from '../support/wait.ts';
 import { Deployment } from './deployment.ts';
 import { Machine, prepareImage } from './machine.ts';
 import { type Machines, withBackup, withoutBackup } from './procedures.ts';
 
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'systemd-nspawn'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
+
 export const drill: Drill = async (scratch, reporter) => {
-  findProgram('systemd-nspawn', "Debian's systemd-container");
   const network = Network.make(4);
   scratch.atEnd(async () => network.remove());
   const nas = join(scratch.folder, 'nas');

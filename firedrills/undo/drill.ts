@@ -14,8 +14,16 @@ import {
   resourcePath,
 } from '../kubernetes/features.ts';
 import { WatchedLoad } from '../kubernetes/watched-load.ts';
+import { type DrillPlan, minuteMs, readCount } from '../support/plan.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { undoOwnerChains } from './owners.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'openssl'],
+  inAll: 'omitted',
+  // Each round waits for several Leases to expire, and then for a minute.
+  timeoutMs: (argv) => (10 + 6 * Math.max(1, readCount(argv, '--rounds'))) * minuteMs,
+};
 
 const configMapCount = 1000;
 const concurrentCreates = 20;

@@ -2,12 +2,19 @@ import { join } from 'node:path';
 import { newestVersion } from '../../src/core/tree/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { freePorts, type Scratch, top } from '../support/processes.ts';
 import { findProgram } from '../support/programs.ts';
 import { installRelease, type Release, releasedLibrary, releases } from '../support/released.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 import { EtcdLoad } from './etcd-load.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['etcdctl'],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** The first behaviour version with the etcd API. */
 const etcdVersion = 4;

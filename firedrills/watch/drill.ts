@@ -1,9 +1,16 @@
 import type { ChildProcess } from 'node:child_process';
 import { DrillCluster } from '../support/cluster.ts';
 import { WriteLoad } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const nodeIndexes = [0, 1, 2] as const;
 const rounds = 2;

@@ -1,15 +1,22 @@
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 export function drill(
   scratch: Scratch,
   reporter: Reporter,
   argv: readonly string[],
 ): Promise<void> {
-  return runChecked(scratch, reporter, argv, { name: 'bounce', voters: 3, faults });
+  return runChecked(scratch, reporter, argv, { name: 'instant-restart', voters: 3, faults });
 }
 
 async function faults(campaign: Campaign): Promise<void> {

@@ -4,11 +4,18 @@ import { findOrInstallKubernetes } from '../kubernetes/programs.ts';
 import type { Drill } from '../run.ts';
 import { CannotRun } from '../support/cannot-run.ts';
 import { Network } from '../support/network.ts';
-import { findProgram, Program } from '../support/programs.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
+import { Program } from '../support/programs.ts';
 import { Machine, packageDirectory, prepareImage } from '../systemd/machine.ts';
 import { runDebianUnit } from './debian.ts';
 import { runKubeadmManifests } from './kubeadm.ts';
 import { type Members, runOnAll } from './members.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'systemd-nspawn'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const download = `
   apt-get download etcd-server etcd-client
@@ -18,7 +25,6 @@ const download = `
   for name in kubeadm kubectl kube-apiserver; do cp "$(command -v $name)" bin; done`;
 
 export const drill: Drill = async (scratch, reporter) => {
-  findProgram('systemd-nspawn', "Debian's systemd-container");
   const network = Network.make(3);
   scratch.atEnd(async () => network.remove());
   const nas = join(scratch.folder, 'nas');

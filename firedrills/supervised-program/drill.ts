@@ -1,9 +1,16 @@
 import { parseIntegerOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { createBridge, probeNetworkNamespace } from './servers.ts';
 import { ShopDeployment } from './shop-deployment.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['Linux'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 /** Set in the process that runs inside the drill's network namespace. */
 const insideVariable = 'DOOZER_DRILL_NETWORK';
@@ -21,7 +28,9 @@ export async function drill(
   const isInside = process.env[insideVariable] !== undefined;
   const via = isInside ? null : probeNetworkNamespace();
   if (Array.isArray(via)) {
-    return runInside(scratch, reporter, via, ['immortal', ...argv], { [insideVariable]: '1' });
+    return runInside(scratch, reporter, via, ['supervised-program', ...argv], {
+      [insideVariable]: '1',
+    });
   }
   if (isInside) {
     exitWithParent();

@@ -53,7 +53,7 @@ export function readCases(file: string): readonly Case[] {
     const trimmed = raw.trimEnd();
     if (trimmed === '' || trimmed.startsWith('#')) continue;
     const fail = (reason: string): never => {
-      throw new Error(`test/conformance/${file}:${line}: ${reason}`);
+      throw new Error(`test/legacy-protocol/${file}:${line}: ${reason}`);
     };
     if (trimmed.startsWith('= ')) {
       const name = trimmed.slice(2);

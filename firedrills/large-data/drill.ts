@@ -4,9 +4,16 @@ import type { DoozerResponse } from '../../src/protocol/legacy/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { DoozerClient, type DrillRequest, verbs } from '../support/doozer-client.ts';
 import { expectHealthy, formatMib, residentBytes } from '../support/health.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const bigFiles = 1000;
 const bigBytes = 100_000;

@@ -10,10 +10,17 @@ import {
   waitForMemoryBelow,
 } from '../support/health.ts';
 import { parseDrillOptions } from '../support/options.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
 import { hostileRequest } from './requests.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['Linux'],
+  inAll: 'omitted',
+  timeoutMs: standardTimeoutMs,
+};
 
 const connectionsMax = 10_000;
 const requests = 10_000;

@@ -1,10 +1,17 @@
 import { join } from 'node:path';
 import { connect } from '../../src/client/connect/index.ts';
 import { WriteLoad } from '../support/doozer-client.ts';
+import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
 import { verifyAcknowledged } from '../support/read-back.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: [],
+  inAll: 'concurrent',
+  timeoutMs: standardTimeoutMs,
+};
 
 const withinMs = 30_000;
 
