@@ -1,6 +1,6 @@
 // Lists project files from the disk rather than from git, so that untracked files are included.
 import { readdirSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 /** The project root. */
@@ -34,9 +34,4 @@ export function filesUnder(folder, ...endings) {
     }
   }
   return found.sort();
-}
-
-/** Converts a project path to one relative to the working directory, for display. */
-export function shown(path) {
-  return relative(process.cwd(), join(top, path)) || '.';
 }
