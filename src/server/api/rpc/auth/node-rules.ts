@@ -1,5 +1,6 @@
 // Decides whether a connection is a node. In each table, the first row that matches applies. A row
-// matches if every fact that it names has one of the listed values.
+// matches if every fact that it names has one of the listed values. If no row matches, a client is
+// `deniedRemote` and a peer `notExpected`.
 //
 // With a configured secret, nodes present that like any client, and the peer handshake verifies it.
 // The other rows exist because nodes without a secret reach each other as anonymous clients.
@@ -8,6 +9,7 @@
 export type CertificateClass =
   /** The node has no CA for peers. */
   | 'notChecked'
+  /** It is absent, or would not suit a peer, such as one from another CA. */
   | 'none'
   /** It names an etcd user without the role `root`, and does not have this node's own subject. */
   | 'user'
