@@ -20,7 +20,7 @@ export type {
 export type { LogFields, Logger } from './logger.ts';
 export type { ObjectStore, StoredObject } from './object-store.ts';
 export type { PasswordHasher } from './password-hasher.ts';
-export type { OptionalSecurity, PeerEvents, PeerLinks } from './peer-links.ts';
+export type { PeerEvents, PeerLinks } from './peer-links.ts';
 export type { Random } from './random.ts';
 export type { BootHistoryStore } from './starts.ts';
 export type { TlsFiles, TlsTexts } from './tls.ts';

@@ -62,20 +62,10 @@ export type PeerLinks = {
   readonly isLoading?: (peer: NodeId) => boolean;
   /** Returns the peers that only know the old secret. Absent if the links use no secrets. */
   readonly listOldSecretPeers?: () => readonly { readonly id: NodeId; readonly address: string }[];
-  /** Returns `null` unless TLS or the secret is optional. */
-  readonly describeOptionalSecurity?: () => OptionalSecurity | null;
+  /** Returns the addresses of the peers that are linked only without the optional TLS or secret. */
+  readonly listInsecurePeers?: () => readonly string[];
   /** Closes the incoming links of non-members, which must then pass the node's admission again. */
   readonly closeLinksOfNonMembers?: () => void;
   /** Closes all links. No events are delivered afterwards. Idempotent. */
   readonly stop: () => Promise<void>;
-};
-
-/** What a node accepts while TLS or a secret is being introduced. */
-export type OptionalSecurity = {
-  /** Connections without TLS are accepted. */
-  readonly acceptsPlaintext: boolean;
-  /** Peers without the secret are accepted. */
-  readonly acceptsAnonymous: boolean;
-  /** The addresses of the peers that are linked only in such a way. */
-  readonly peers: readonly string[];
 };

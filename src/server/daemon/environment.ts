@@ -62,6 +62,7 @@ export function createSystemEnvironment(
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
     passwordHasher: new BcryptThread(etcdBcryptCost),
     hasPeerCa: tls?.certificates.hasPeerCa === true,
+    acceptsPlaintext: tls?.isOptional === true,
     isMemberMachine: machines?.has,
     isLinkedFrom: (id, address) => transport?.isLinkedFrom(id, address) === true,
     openDisk: (directory) => openDisk(resolve(directory)),

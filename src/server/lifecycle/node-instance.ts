@@ -6,7 +6,6 @@ import {
   type Membership,
   type NodeId,
 } from '../../base/index.ts';
-import { isEtcdAuthEnabled } from '../../core/tree/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { LogStore, PeerLinks, RecoveredState } from '../../io/interfaces/index.ts';
 import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
@@ -22,7 +21,7 @@ import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap/bootstrap.ts';
 import type { BootstrapPermission } from './bootstrap/discovery.ts';
 import { checkForSuccessor, checkSameCluster } from './cluster-checks.ts';
-import { createServer } from './create-server.ts';
+import { createServer, isSecretOptional } from './create-server.ts';
 import { handOver } from './hand-over.ts';
 import { keepAddressCurrent } from './join/address-update.ts';
 import { Joiner } from './join/joiner.ts';
@@ -245,9 +244,7 @@ export class NodeInstance {
       behaviourVersion: () => this.#node.view().behaviourVersion,
       secret: options.secrets.rw,
       oldSecret: options.secrets.oldRw ?? '',
-      // Such a peer would bypass etcd's users, because a node with a secret checks nothing else.
-      acceptsAnonymous: () =>
-        options.secrets.isOptional === true && !isEtcdAuthEnabled(this.#node.view()),
+      acceptsAnonymous: () => isSecretOptional(options, this.#node),
       logger,
     };
   }

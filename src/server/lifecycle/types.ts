@@ -176,6 +176,8 @@ export type Environment = {
   readonly sha256?: (text: string) => string;
   readonly passwordHasher?: PasswordHasher;
   readonly hasPeerCa?: boolean;
+  /** True while TLS is optional. */
+  readonly acceptsPlaintext?: boolean;
   /** See `NodeAdmissionDeps`. */
   readonly isLinkedFrom?: (id: NodeId, address: string) => boolean;
   readonly isMemberMachine?: ((address: string) => boolean) | undefined;

@@ -71,3 +71,20 @@ test('a node with an optional secret joins a cluster that has none', async () =>
   const reader = await testNodes.clientWith({ addresses: [first.address], onlyThese: true });
   expect((await reader.get('/a')).text()).toBe('joined');
 });
+
+test('a replica reports that TLS and the secret are optional, although its source requires them', async () => {
+  const testNodes = new TestNodes();
+  onTestFinished(() => testNodes.end());
+  const tls = nodeTls('node', 'ca');
+  const member = await testNodes.start('0', { tls, secrets: { rw: 'secret', ro: 'reader' } });
+  const replica = await testNodes.start('r', {
+    ...{ attach: [member.address], isReplica: true },
+    ...{ tls: { ...tls, isOptional: true }, secrets: optionalSecret },
+  });
+  const plain = await testNodes.clientWith({ addresses: [replica.address], onlyThese: true });
+  expect((await plain.health()).optionalSecurity).toEqual({
+    acceptsPlaintext: true,
+    acceptsAnonymous: true,
+    peers: [],
+  });
+});

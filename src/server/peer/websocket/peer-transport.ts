@@ -11,7 +11,6 @@ import {
   noBytes,
   observeProgress,
 } from '../../../base/index.ts';
-import type { OptionalSecurity } from '../../../io/interfaces/index.ts';
 import {
   checkPeerCertificate,
   checkPeerName,
@@ -107,15 +106,11 @@ export class PeerTransport extends Links {
     this.#handshakeOptions = () => createHandshakeOptions(options, proofs);
   }
 
-  /** Returns what this node accepts only for now, and the peers that depend on it. */
-  describeOptionalSecurity(): OptionalSecurity | null {
-    const { acceptsPlaintext = false, secret } = this.#options;
-    const acceptsAnonymous = this.#options.acceptsAnonymous?.() === true;
-    if (!acceptsPlaintext && !acceptsAnonymous) return null;
-    const peers = this.listPeersWhere(
+  listInsecurePeers(): string[] {
+    const { secret } = this.#options;
+    return this.listPeersWhere(
       (link) => link.isPlaintextFallback || (secret !== '' && link.peer?.nonce.length === 0),
-    );
-    return { acceptsPlaintext, acceptsAnonymous, peers: peers.map(({ address }) => address) };
+    ).map(({ address }) => address);
   }
 
   isLoading(peer: NodeId): boolean {
