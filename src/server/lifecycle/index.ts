@@ -3,7 +3,7 @@
 // simulator run the same code.
 //
 // Start at `startNodeInstance` for a member and `ReplicaInstance` for a replica. `startEpoch`
-// recovers from permanent loss of quorum.
+// recovers from permanent loss of quorum. Both kinds of instance end through an `InstanceShell`.
 //
 //   bootstrap/   finds out whether the cluster exists, and creates it if it does not
 //   join/        attaches to a cluster, rejoins after a removal, and updates the node's address

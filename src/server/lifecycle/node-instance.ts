@@ -6,9 +6,9 @@ import {
   type Membership,
   type NodeId,
 } from '../../base/index.ts';
-import { forwardAbort, pause } from '../../io/async/index.ts';
-import type { LogStore, PeerLinks, RecoveredState } from '../../io/interfaces/index.ts';
-import { AlarmMonitor, type Server } from '../api/rpc/index.ts';
+import { pause } from '../../io/async/index.ts';
+import type { PeerLinks } from '../../io/interfaces/index.ts';
+import type { Server } from '../api/rpc/index.ts';
 import {
   EtcdEnabler,
   MembershipController,
@@ -21,8 +21,15 @@ import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap/bootstrap.ts';
 import type { BootstrapPermission } from './bootstrap/discovery.ts';
 import { checkForSuccessor, checkSameCluster } from './cluster-checks.ts';
-import { createServer, isSecretOptional } from './create-server.ts';
+import {
+  addCommonParts,
+  type CommonParts,
+  createNodeDeps,
+  createServer,
+  isSecretOptional,
+} from './common-parts.ts';
 import { handOver } from './hand-over.ts';
+import { InstanceShell } from './instance-shell.ts';
 import { keepAddressCurrent } from './join/address-update.ts';
 import { Joiner } from './join/joiner.ts';
 import { resolveOlderCopy } from './join/older-copy.ts';
@@ -32,10 +39,9 @@ import {
   mayClusterLackEntry,
   PermanentRemovalError,
 } from './join/removal.ts';
-import { LeftoverPruner } from './leftover-pruner.ts';
 import type { NodeStore } from './node-store.ts';
 import { scaleTimeout } from './query.ts';
-import { createDiskSearches, type LoadedState } from './recovery.ts';
+import type { LoadedState } from './recovery.ts';
 import { createBackupFinder } from './restore/backup-values.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
@@ -43,7 +49,6 @@ import {
   type InstanceDeps,
   type InstanceEnd,
   type LinkIdentity,
-  type Listener,
 } from './types.ts';
 
 const bootstrapPollMs = 5;
@@ -57,35 +62,27 @@ const bootstrapPollMs = 5;
 export class NodeInstance {
   readonly #deps: InstanceDeps;
   readonly #store: NodeStore;
+  readonly #shell: InstanceShell;
   /** Set if the boot cluster or the seeds allowed this node to bootstrap the cluster. */
   readonly #bootstrapPermission: BootstrapPermission | null;
   readonly #lastRecoveredIndex: number;
   readonly #node: Node;
   readonly #joiner: Joiner;
   readonly #links: PeerLinks;
-  readonly #listener: Listener;
+  readonly #common: CommonParts;
   readonly server: Server;
   readonly #membershipController: MembershipController;
   readonly #nodeFilePublisher: NodeFilePublisher;
   readonly #etcdEnabler: EtcdEnabler | null;
   readonly #retentionCompactor: RetentionCompactor | null;
-  readonly #leftoverPruner: LeftoverPruner;
-  readonly #alarmMonitor: AlarmMonitor | null;
   readonly #announcer: Announcer | null;
   #lineage: Lineage | null;
   /** Addresses of this cluster's nodes, as listed in the boot cluster. */
   #addressesFromBootCluster: readonly string[] = [];
   #onLineageKnown: () => void = () => {};
-  #storeUpdates: Promise<void> = Promise.resolve();
   #isConfirmingRemoval = false;
   #skipsHandOver = false;
-  #isClosed = false;
-  #stopping: Promise<void> | null = null;
-  /** Aborted when this instance ends for any reason. Cancels pending attach attempts. */
-  readonly #lifetime = new AbortController();
-  #resolveEnded!: (end: InstanceEnd) => void;
-  #rejectEnded!: (error: unknown) => void;
-  /** Resolves once this instance has ended and closed its resources. Rejects on a fatal error. */
+  /** See `InstanceShell.ended`. */
   readonly ended: Promise<InstanceEnd>;
 
   /** Connects the components. None of them runs until `startFromLog` or `startEmpty` is called. */
@@ -103,24 +100,26 @@ export class NodeInstance {
     this.#lastRecoveredIndex = (store.recovered.entries.at(-1) ?? store.recovered.snapshot).index;
     this.#bootstrapPermission = permission;
     this.#lineage = loaded.recoveredState.lineage ?? store.lineage;
-    this.ended = new Promise((resolve, reject) => {
-      this.#resolveEnded = resolve;
-      this.#rejectEnded = reject;
-    });
-    this.ended.catch(() => {});
-    forwardAbort(this.#lifetime, deps.shutdownSignal);
+    const shell = new InstanceShell(this.#store, deps.shutdownSignal);
+    this.#shell = shell;
+    this.ended = shell.ended;
     const { env, options, address } = deps;
     const { clock } = env;
     const { etcdRetention: retention, memory, pulseMs: heartbeatIntervalMs, version } = options;
 
     const identity = this.#createLinkIdentity();
-    this.#links = env.createLinks(identity);
+    this.#links = shell.addPart(env.createLinks(identity));
     const log = env.observeLog?.(store.log, identity) ?? store.log;
-    const node = this.#createNode(loaded, log, store.recovered);
+    const node = shell.addPart(this.#createNode({ ...store, log }, loaded));
     this.#node = node;
     this.#joiner = this.#createJoiner();
     this.server = createServer(this.#deps, node, () => this.#describeForDiscovery(), this.#links);
-    this.#listener = env.createListener({ server: this.server, logger });
+    this.#common = addCommonParts(shell, this.#deps, {
+      node,
+      server: this.server,
+      log: store.log,
+      getLineage: () => this.#lineage,
+    });
     node.onAuthChange(() => {
       const { leader, membership } = node.status().raft;
       // A node that is catching up may not know its leader as a member yet.
@@ -128,34 +127,29 @@ export class NodeInstance {
         this.#links.closeLinksOfNonMembers?.();
     });
 
-    this.#membershipController = new MembershipController(
-      { node, clock, logger, isLoading: (id) => this.#links.isLoading?.(id) === true },
-      { promoteAfterMs: limits.promoteAfterMs, ...options },
+    this.#membershipController = shell.addTask(
+      new MembershipController(
+        { node, clock, logger, isLoading: (id) => this.#links.isLoading?.(id) === true },
+        { promoteAfterMs: limits.promoteAfterMs, ...options },
+      ),
     );
-    this.#leftoverPruner = new LeftoverPruner({
-      node,
-      log: store.log,
-      clock,
-      logger,
-      getLineage: () => this.#lineage,
-      onFatalError: (error) => this.#halt(error),
-    });
-    this.#alarmMonitor = env.host ? new AlarmMonitor({ node, clock, host: env.host }) : null;
-    this.#nodeFilePublisher = new NodeFilePublisher({
-      node,
-      clock,
-      heartbeatIntervalMs,
-      address,
-      hostname: env.hostname,
-      version,
-      memory,
-      etcdListing: options,
-    });
+    this.#nodeFilePublisher = shell.addTask(
+      new NodeFilePublisher({
+        node,
+        clock,
+        heartbeatIntervalMs,
+        address,
+        hostname: env.hostname,
+        version,
+        memory,
+        etcdListing: options,
+      }),
+    );
     this.#etcdEnabler = options.etcdAdvertisedUrls?.length
-      ? new EtcdEnabler({ node, clock, logger, memory })
+      ? shell.addTask(new EtcdEnabler({ node, clock, logger, memory }))
       : null;
     this.#retentionCompactor = retention
-      ? new RetentionCompactor({ node, clock, retention })
+      ? shell.addTask(new RetentionCompactor({ node, clock, retention }))
       : null;
     this.#announcer = createAnnouncer(
       this.#deps,
@@ -166,6 +160,7 @@ export class NodeInstance {
         this.#addressesFromBootCluster = addresses;
       },
     );
+    if (this.#announcer !== null) shell.addPart(this.#announcer);
   }
 
   get node(): Node {
@@ -178,7 +173,7 @@ export class NodeInstance {
       const deps = this.#deps;
       const node = this.#node;
       const { founders } = deps.options;
-      const { signal } = this.#lifetime;
+      const { signal } = this.#shell;
       // `null` if the log was only just bootstrapped, so that there is nothing to check.
       const storedLineage = this.#lineage;
       if (storedLineage !== null)
@@ -212,20 +207,12 @@ export class NodeInstance {
    */
   stop(withAll = false): Promise<void> {
     this.#skipsHandOver = withAll;
-    this.#stopping ??= this.#stop({ kind: 'stopped' });
-    return this.#stopping;
+    return this.#end({ kind: 'stopped' });
   }
 
   /** Stops everything except the store. */
-  async closeAllButStore(): Promise<void> {
-    this.#isClosed = true;
-    this.#stopPeriodicTasks();
-    await this.#announcer?.stop();
-    await this.#listener.stop();
-    await this.#leftoverPruner.stop();
-    await this.#node.stop();
-    await this.#links.stop();
-    await this.#storeUpdates.catch(() => {});
+  closeAllButStore(): Promise<void> {
+    return this.#shell.closeAllButStore();
   }
 
   #createLinkIdentity(): LinkIdentity {
@@ -249,9 +236,9 @@ export class NodeInstance {
     };
   }
 
-  #createNode(loaded: LoadedState, log: LogStore, recovered: RecoveredState): Node {
-    const { env, options, logger } = this.#deps;
-    const { nodeId, snapshots: snapshotStore, bootHistoryStore } = this.#store;
+  #createNode(store: NodeStore, loaded: LoadedState): Node {
+    const { env, options } = this.#deps;
+    const { nodeId, bootHistoryStore } = store;
     const hasHints = configuredAddresses(options).some((other) => other !== this.#deps.address);
     // A cluster or epoch that is only starting now has no other members yet.
     const isNewCluster = this.#lineage === null || this.#bootstrapPermission !== null;
@@ -266,26 +253,16 @@ export class NodeInstance {
         seedCount: options.seeds?.length ?? 0,
       },
       {
-        clock: env.clock,
-        random: env.random,
-        logger,
-        log,
-        snapshotStore,
-        values: this.#store.values,
-        ...createDiskSearches(this.#store),
+        ...createNodeDeps(this.#deps, store, loaded),
         // An in-memory node has no previous runs in which it could have acknowledged entries.
         ...(options.dataDirectory !== null && { bootHistoryStore }),
         links: this.#links,
-        ...(env.host && { wallMs: env.host.wallClockMs }),
         ...(env.backup && {
           backupCopier: env.backup.copier,
           findInBackup: createBackupFinder(env.backup.searchValues, () => this.#lineage),
         }),
-        recovered,
-        ...loaded,
-        historyStore: this.#store.historyStore,
         events: {
-          onFatalError: (error) => this.#halt(error),
+          onFatalError: this.#shell.halt,
           onRemovalNotice: () => void this.#rejoinIfRemoved(),
           onOutdatedDataDirectory: () => void this.#handleOutdatedDataDirectory(),
           onLineageChange: (lineage) => this.#recordLineage(lineage),
@@ -305,7 +282,7 @@ export class NodeInstance {
       rejoinIfRemoved: () => void (this.#lineage !== null && this.#rejoinIfRemoved()),
       onPermanentRemoval: (error) => this.#stayOut(error),
       onAttached: (lineage) => this.#onAttached(lineage),
-      signal: this.#lifetime.signal,
+      signal: this.#shell.signal,
     });
   }
 
@@ -315,8 +292,8 @@ export class NodeInstance {
    */
   async #runStartup<T>(steps: () => Promise<T>): Promise<T | null> {
     const started = steps().catch(async (error: unknown) => {
-      if (this.#stopping === null) throw error;
-      await this.#stopping;
+      if (!this.#shell.isEnding) throw error;
+      await this.#shell.waitIfEnding();
       return null;
     });
     try {
@@ -331,7 +308,7 @@ export class NodeInstance {
 
   /** Lets `task` run without waiting for it. Its failure is fatal. */
   #haltIfRejected(task: Promise<void>): void {
-    task.catch((error) => this.#halt(error));
+    task.catch(this.#shell.halt);
   }
 
   /** Starts the node and accepts connections. Returns the membership at that moment. */
@@ -342,17 +319,17 @@ export class NodeInstance {
     if (this.#isBootstrapping()) await this.#startAndInitialiseTree();
     else this.#node.start();
     checkPermissionValid(this.#bootstrapPermission);
-    await this.#listener.start();
+    await this.#common.listener.start();
     const { membership } = this.#node.status().raft;
     const { voters, learners } = membership;
     const data = options.dataDirectory ?? 'none';
     const clusterId = this.#lineage?.clusterId ?? null;
     const cluster = { cluster: options.clusterName, clusterId };
     logger.info({ address, ...cluster, data, voters, learners }, 'listening');
-    const isOver = () => this.#isClosed || this.#lifetime.signal.aborted;
+    const isOver = () => this.#shell.isClosed || this.#shell.signal.aborted;
     void keepAddressCurrent(
       this.#node,
-      { ...this.#deps, shutdownSignal: this.#lifetime.signal },
+      { ...this.#deps, shutdownSignal: this.#shell.signal },
       isOver,
     );
     return membership;
@@ -371,8 +348,8 @@ export class NodeInstance {
     this.#joiner.scheduleLeaderCheck();
     this.#membershipController.start();
     this.#nodeFilePublisher.start();
-    this.#alarmMonitor?.start();
-    this.#leftoverPruner.start();
+    this.#common.alarmMonitor?.start();
+    this.#common.leftoverPruner.start();
     this.#announcer?.start();
     this.#retentionCompactor?.start();
     const etcdEnabled = this.#etcdEnabler?.start();
@@ -424,7 +401,7 @@ export class NodeInstance {
     });
     this.#node.start();
     const absentSeeds = this.#bootstrapPermission?.absentSeeds;
-    proposeBootstrap(this.#node, this.#deps, () => this.#stopping !== null, absentSeeds);
+    proposeBootstrap(this.#node, this.#deps, () => this.#shell.isEnding, absentSeeds);
     await Promise.race([applied, this.ended]);
     const clusterId = this.#lineage?.clusterId ?? null;
     logger.info({ cluster: options.clusterName, clusterId }, 'cluster bootstrapped');
@@ -437,10 +414,10 @@ export class NodeInstance {
   async #initialiseTreeWithFounders(initialVoters: ReadonlyMap<NodeId, string>): Promise<void> {
     const [first] = initialVoters.keys();
     const isFirst = first === this.#node.id;
-    if (isFirst) proposeBootstrap(this.#node, this.#deps, () => this.#stopping !== null);
+    if (isFirst) proposeBootstrap(this.#node, this.#deps, () => this.#shell.isEnding);
     while (this.#lineage === null) {
       if (isFirst) this.#node.campaign();
-      await pause(this.#deps.env.clock, bootstrapPollMs, this.#lifetime.signal);
+      await pause(this.#deps.env.clock, bootstrapPollMs, this.#shell.signal);
     }
   }
 
@@ -449,7 +426,7 @@ export class NodeInstance {
       this.#lineage = lineage;
       await this.#saveLineage(lineage);
     }
-    await this.#updateStore(() => this.#store.clearRejoinNote());
+    await this.#shell.updateStore(() => this.#store.clearRejoinNote());
   }
 
   #recordLineage(lineage: Lineage): void {
@@ -459,21 +436,9 @@ export class NodeInstance {
   }
 
   #saveLineage(lineage: Lineage): Promise<void> {
-    return this.#updateStore(() =>
+    return this.#shell.updateStore(() =>
       this.#store.saveLineage(lineage, this.#node.view().behaviourVersion),
     );
-  }
-
-  /**
-   * Serialises updates to the data directory and skips them once this instance is stopping. The
-   * node may have been removed while attaching, and the directory then belongs to the next
-   * instance.
-   */
-  #updateStore(change: () => Promise<void>): Promise<void> {
-    this.#storeUpdates = this.#storeUpdates.then(() =>
-      this.#stopping === null ? change() : undefined,
-    );
-    return this.#storeUpdates;
   }
 
   /**
@@ -482,13 +447,13 @@ export class NodeInstance {
    */
   async #rejoinIfRemoved(): Promise<void> {
     // No check is needed during an attach, which retries until the node is a member.
-    if (this.#isConfirmingRemoval || this.#joiner.isAttaching || this.#stopping !== null) return;
+    if (this.#isConfirmingRemoval || this.#joiner.isAttaching || this.#shell.isEnding) return;
     this.#isConfirmingRemoval = true;
     const { options, logger } = this.#deps;
     const joinAddresses = [
       ...new Set([...this.#node.otherAddresses(), ...configuredAddresses(options)]),
     ];
-    const { signal } = this.#lifetime;
+    const { signal } = this.#shell;
     try {
       const removed = await confirmRemoved(
         this.#deps,
@@ -499,7 +464,7 @@ export class NodeInstance {
       );
       if (removed !== null) {
         logger.info({}, 'this node was removed; rejoining under a new id');
-        this.#stopping ??= this.#stopForRejoin(joinAddresses, removed);
+        this.#endForRejoin(joinAddresses, removed);
       }
     } catch (error) {
       if (error instanceof PermanentRemovalError) this.#stayOut(error);
@@ -514,27 +479,20 @@ export class NodeInstance {
    * stopped participating and consults the other members on how to continue.
    */
   async #handleOutdatedDataDirectory(): Promise<void> {
-    const end = await resolveOlderCopy(
-      this.#node,
-      this.#deps,
-      this.#lineage,
-      this.#lifetime.signal,
-    );
-    if (end === null || this.#stopping !== null) return;
+    const end = await resolveOlderCopy(this.#node, this.#deps, this.#lineage, this.#shell.signal);
+    if (end === null || this.#shell.isEnding) return;
     if (end.kind === 'stayOut') return this.#stayOut(end.error);
     const { logger } = this.#deps;
     if (end.kind === 'leave') {
       logger.info({}, 'setting the data directory aside; rejoining under a new id');
-      this.#stopping = this.#stopForRejoin(end.joinAddresses, end.lineage);
+      this.#endForRejoin(end.joinAddresses, end.lineage);
     } else {
       const { term, knownStarts } = end;
       logger.error(
         { term },
         'the cluster needs this node for a quorum; continuing with an outdated copy of its data directory, which may lack acknowledged entries',
       );
-      this.#stopping = this.#stop({ kind: 'restart' }, () =>
-        this.#store.resumeOutdatedCopy(term, knownStarts),
-      );
+      void this.#end({ kind: 'restart' }, () => this.#store.resumeOutdatedCopy(term, knownStarts));
     }
   }
 
@@ -542,10 +500,11 @@ export class NodeInstance {
    * Stops this instance and writes a rejoin note, which tells the next instance where to attach
    * under a new id.
    */
-  #stopForRejoin(joinAddresses: readonly string[], cluster: Lineage | null): Promise<void> {
+  #endForRejoin(joinAddresses: readonly string[], cluster: Lineage | null): void {
+    if (this.#shell.isEnding) return;
     // Set the data aside even if the directory never recorded which cluster it belongs to.
     this.#lineage ??= cluster;
-    return this.#stop({ kind: 'removed', joinAddresses }, async () => {
+    void this.#end({ kind: 'removed', joinAddresses }, async () => {
       if (this.#lineage === null) return;
       await this.#store.setAsideForRejoin(
         createRejoinNote(this.#deps, this.#lineage, joinAddresses),
@@ -567,31 +526,23 @@ export class NodeInstance {
 
   /** Lets pending requests finish, and then ends with `error`. The data directory stays as it is. */
   #stayOut(error: PermanentRemovalError): void {
-    this.#lifetime.abort();
-    this.#stopping ??= this.closeAllButStore()
-      .then(() => this.#store.stop())
-      .then(() => this.#rejectEnded(error), this.#rejectEnded);
+    this.#shell.abort();
+    void this.#shell.end(error);
   }
 
-  /** `prepareNext` updates the data directory for the next instance. */
-  async #stop(end: InstanceEnd, prepareNext: () => Promise<void> = async () => {}): Promise<void> {
-    this.#lifetime.abort();
-    try {
-      await this.#announcer?.stop();
-      let failure: ClusterError | null = null;
-      if (end.kind === 'stopped') {
-        this.#membershipController.stop();
-        this.#nodeFilePublisher.stop();
-        if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
-        failure = await this.#finishRepairs();
-      }
-      await this.closeAllButStore();
-      await prepareNext();
-      await this.#store.stop();
-      this.#resolveEnded(failure === null ? end : { kind: 'stopped', failure });
-    } catch (error) {
-      this.#rejectEnded(error);
-    }
+  #end(end: InstanceEnd, prepareNext?: () => Promise<void>): Promise<void> {
+    return this.#shell.end(end, { drain: () => this.#drain(end), prepareNext });
+  }
+
+  /** Withdraws from the boot cluster. Before a stop, also hands over and finishes the repairs. */
+  async #drain(end: InstanceEnd): Promise<ClusterError | null> {
+    this.#shell.abort();
+    await this.#announcer?.stop();
+    if (end.kind !== 'stopped') return null;
+    this.#membershipController.stop();
+    this.#nodeFilePublisher.stop();
+    if (!this.#skipsHandOver) await handOver(this.#node, this.#deps);
+    return this.#finishRepairs();
   }
 
   /** Returns an error if files are still damaged, because only this process may have their data. */
@@ -609,25 +560,5 @@ export class NodeInstance {
       'ERR_DISK_CORRUPT',
       `The node stopped before it had repaired ${files.join(', ')} in "${options.dataDirectory}"; stop no other member, and see what is lost: ${getAdvice(options.program).checkDirectory}`,
     );
-  }
-
-  /**
-   * Halts after a disk failure or a broken invariant. The node must not acknowledge anything
-   * further.
-   */
-  #halt(error: unknown): void {
-    void this.#leftoverPruner.stop();
-    this.#stopPeriodicTasks();
-    this.#rejectEnded(error);
-    this.#lifetime.abort(error);
-  }
-
-  /** Stops the tasks that need no waiting. */
-  #stopPeriodicTasks(): void {
-    this.#etcdEnabler?.stop();
-    this.#retentionCompactor?.stop();
-    this.#nodeFilePublisher.stop();
-    this.#alarmMonitor?.stop();
-    this.#membershipController.stop();
   }
 }

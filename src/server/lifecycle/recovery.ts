@@ -1,7 +1,6 @@
 import { emptyTree, type TreeState } from '../../core/tree/index.ts';
 import { loadHistory, type NodeDeps } from '../node/index.ts';
 import { loadSnapshot } from '../values/index.ts';
-import { findAside, findInLog, readAsideState } from '../wal/index.ts';
 import type { NodeStore } from './node-store.ts';
 import type { InstanceDeps } from './types.ts';
 
@@ -21,21 +20,6 @@ export async function loadState(
 }
 
 export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory'>;
-
-/** Returns the searches of the data directory for copies of damaged values. */
-export function createDiskSearches({
-  values,
-}: NodeStore): Pick<NodeDeps, 'findOnDisk' | 'readAsideState'> {
-  const disk = values.files?.disk;
-  if (disk === undefined) return {};
-  return {
-    findOnDisk: async (wanted, onFound, signal) => {
-      await findInLog(disk, wanted, onFound, signal);
-      await findAside(disk, wanted, onFound, signal);
-    },
-    readAsideState: () => readAsideState(disk),
-  };
-}
 
 /** Like `loadState`, but also loads the history, and reports the progress of a starting node. */
 export async function loadStateAtStart(

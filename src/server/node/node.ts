@@ -609,32 +609,36 @@ export class Node {
   async #stop(): Promise<void> {
     this.#shutdownPhase = 'stopped';
     this.#ticker.stop();
-    const {
-      diskSpace,
-      rollbackDetector,
-      writes,
-      reads,
-      keepAlives,
-      membershipChanges,
-      revisionWaiters,
-    } = this.#components;
-    const { snapshotSender, snapshotWriter, snapshotReceiver } = this.#components;
     await this.#loop.stop();
-    await this.#components.logReplay.stop();
-    await diskSpace.stop();
-    this.#components.logSender.stop();
-    await Promise.all([snapshotSender.stop(), snapshotWriter.stop(), snapshotReceiver.stop()]);
-    this.#components.valueRepair.stop();
-    await this.#components.valueWork.stop();
-    await this.#components.historySaver.stop();
-    await rollbackDetector.stop();
-    this.#components.proposalGate.failAll();
-    writes.failAll();
-    this.#components.keyGuard.failAll(proposalTimeoutError(true, limits.backupKeysWaitMs));
-    reads.failAll(unavailableError('stopped'));
-    keepAlives.failAll();
-    membershipChanges.failAll(unavailableError('stopped'));
-    revisionWaiters.failAll(unavailableError('stopped'));
+    await this.#stopBackgroundWork();
+    this.#failPendingRequests();
+  }
+
+  async #stopBackgroundWork(): Promise<void> {
+    const parts = this.#components;
+    await parts.logReplay.stop();
+    await parts.diskSpace.stop();
+    parts.logSender.stop();
+    await Promise.all([
+      parts.snapshotSender.stop(),
+      parts.snapshotWriter.stop(),
+      parts.snapshotReceiver.stop(),
+    ]);
+    parts.valueRepair.stop();
+    await parts.valueWork.stop();
+    await parts.historySaver.stop();
+    await parts.rollbackDetector.stop();
+  }
+
+  #failPendingRequests(): void {
+    const parts = this.#components;
+    parts.proposalGate.failAll();
+    parts.writes.failAll();
+    parts.keyGuard.failAll(proposalTimeoutError(true, limits.backupKeysWaitMs));
+    parts.reads.failAll(unavailableError('stopped'));
+    parts.keepAlives.failAll();
+    parts.membershipChanges.failAll(unavailableError('stopped'));
+    parts.revisionWaiters.failAll(unavailableError('stopped'));
   }
 
   /**

@@ -1,18 +1,18 @@
 import { ClusterError, createPrng, type Lineage, previousIndex } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { rootPath } from '../../../core/paths/index.ts';
-import { forwardAbort, offAbort, onAbort } from '../../../io/async/index.ts';
-import { AlarmMonitor, type Server } from '../../api/rpc/index.ts';
+import { offAbort, onAbort } from '../../../io/async/index.ts';
+import type { Server } from '../../api/rpc/index.ts';
 import { EtcdEnabler } from '../../autopilot/index.ts';
 import { defaultNodeOptions, type FindValues, Replica } from '../../node/index.ts';
 import { findInPortableSnapshot } from '../../values/index.ts';
-import { createServer } from '../create-server.ts';
+import { addCommonParts, type CommonParts, createNodeDeps, createServer } from '../common-parts.ts';
+import { InstanceShell } from '../instance-shell.ts';
 import { createRejoinNote } from '../join/removal.ts';
-import { LeftoverPruner } from '../leftover-pruner.ts';
 import { type NodeStore, openStore } from '../node-store.ts';
 import { connectAs, type QueryTarget, scaleTimeout } from '../query.ts';
-import { createDiskSearches, type LoadedState, loadStateAtStart } from '../recovery.ts';
-import type { InstanceDeps, InstanceEnd, Listener } from '../types.ts';
+import { type LoadedState, loadStateAtStart } from '../recovery.ts';
+import type { InstanceDeps, InstanceEnd } from '../types.ts';
 import { ReplicaFeed } from './feed.ts';
 import { SourceSelector } from './source-selector.ts';
 import { ReplicaUpstream } from './upstream.ts';
@@ -27,23 +27,15 @@ const connectTimeoutMs = 2000;
 export class ReplicaInstance {
   readonly #deps: InstanceDeps;
   readonly #store: NodeStore;
-  readonly #feed: ReplicaFeed;
-  readonly #listener: Listener;
-  readonly #leftoverPruner: LeftoverPruner;
-  readonly #alarmMonitor: AlarmMonitor | null;
+  readonly #shell: InstanceShell;
+  readonly #common: CommonParts;
   readonly #etcdEnabler: EtcdEnabler | null;
-  readonly #upstream: ReplicaUpstream;
   readonly node: Replica;
   readonly server: Server;
   #lineage: Lineage | null;
-  #storeUpdates: Promise<void> = Promise.resolve();
-  #stopping: Promise<void> | null = null;
-  readonly #lifetime = new AbortController();
   #onStateLoaded!: () => void;
   readonly #stateLoaded: Promise<void>;
-  #resolveEnded!: (end: InstanceEnd) => void;
-  #rejectEnded!: (error: unknown) => void;
-  /** See `NodeInstance.ended`. */
+  /** See `InstanceShell.ended`. */
   readonly ended: Promise<InstanceEnd>;
 
   private constructor(deps: InstanceDeps, store: NodeStore, loaded: LoadedState) {
@@ -51,15 +43,12 @@ export class ReplicaInstance {
     this.#store = store;
     this.#lineage =
       loaded.recoveredState.lineage ?? store.lineage ?? store.rejoinNote?.lineage ?? null;
-    this.ended = new Promise((resolve, reject) => {
-      this.#resolveEnded = resolve;
-      this.#rejectEnded = reject;
-    });
-    this.ended.catch(() => {});
+    const shell = new InstanceShell(store, deps.shutdownSignal);
+    this.#shell = shell;
+    this.ended = shell.ended;
     this.#stateLoaded = new Promise((resolve) => {
       this.#onStateLoaded = resolve;
     });
-    forwardAbort(this.#lifetime, deps.shutdownSignal);
     const { address, logger, options, env } = deps;
     const { clock, random } = env;
     const replicaPrng = createPrng(random.seed());
@@ -67,7 +56,12 @@ export class ReplicaInstance {
     sources.setMembers(store.rejoinNote?.addresses ?? []);
     const connect = (at: string, signal: AbortSignal): Promise<Client> =>
       this.#connect({ addresses: [at], onlyThese: true, openTimeoutMs: connectTimeoutMs, signal });
-    this.#feed = new ReplicaFeed({
+    const upstream = new ReplicaUpstream({
+      source: () => this.node.status().replica?.sourceAddress ?? null,
+      connect: (source) => this.#connectUpstream(source),
+    });
+    shell.addPart({ stop: () => upstream.close() });
+    const feed = new ReplicaFeed({
       clock,
       prng: replicaPrng,
       logger,
@@ -77,67 +71,50 @@ export class ReplicaInstance {
       lineage: () => this.#lineage,
       connect,
       requestReload: (reason, isContinued) => this.#setDataAsideAndRestart(reason, isContinued),
-      onRejectedByAllSources: (reason) => this.#rejectEnded(reason),
-      onFatalError: (error) => this.#halt(error),
+      onRejectedByAllSources: (reason) => shell.fail(reason),
+      onFatalError: shell.halt,
     });
-    this.#upstream = new ReplicaUpstream({
-      source: () => this.node.status().replica?.sourceAddress ?? null,
-      connect: (source) => this.#connectUpstream(source),
-    });
-    const { log, nodeId: id, recovered, snapshots: snapshotStore } = store;
+    shell.addPart(feed);
     this.node = new Replica(
       {
         ...defaultNodeOptions,
         ...options,
-        id,
+        id: store.nodeId,
         hasCaughtUpBefore: store.lineage !== null,
         requestTimeoutMs: scaleTimeout(deps, defaultNodeOptions.requestTimeoutMs),
       },
       {
-        clock,
-        random,
-        logger,
-        log,
-        snapshotStore,
-        values: store.values,
-        ...createDiskSearches(store),
-        links: this.#feed,
-        ...(env.host && { wallMs: env.host.wallClockMs }),
-        recovered,
-        ...loaded,
+        ...createNodeDeps(deps, store, loaded),
+        links: feed,
         findInSource: createSourceFinder(async (signal) => {
           const source = this.node.status().replica?.sourceAddress;
           if (source) return connect(source, signal);
           throw new ClusterError('ERR_UNREACHABLE', 'the replica is not connected to any node');
         }),
-        historyStore: store.historyStore,
         events: {
-          onFatalError: (error) => this.#halt(error),
+          onFatalError: shell.halt,
           onRemovalNotice: () => {},
           onOutdatedDataDirectory: () => {},
           onLineageChange: (lineage) => this.#recordLineage(lineage),
         },
       },
-      this.#upstream,
+      upstream,
     );
+    shell.addPart(this.node);
+    // Requests that the listener lets finish may still have to connect to the source.
+    shell.addPart({ stop: () => shell.abort() });
     this.node.onDiverged(() =>
       this.#setDataAsideAndRestart("its state differs from the majority's", true),
     );
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
-    this.#listener = env.createListener({ server: this.server, logger });
-    this.#leftoverPruner = new LeftoverPruner({
+    this.#common = addCommonParts(shell, deps, {
       node: this.node,
+      server: this.server,
       log: store.log,
-      clock,
-      logger,
       getLineage: () => this.#lineage ?? this.#store.rejoinNote?.lineage ?? null,
-      onFatalError: (error) => this.#halt(error),
     });
-    this.#alarmMonitor = env.host
-      ? new AlarmMonitor({ node: this.node, clock, host: env.host })
-      : null;
     this.#etcdEnabler = options.etcdAdvertisedUrls?.length
-      ? new EtcdEnabler({ node: this.node, clock, logger })
+      ? shell.addTask(new EtcdEnabler({ node: this.node, clock, logger }))
       : null;
   }
 
@@ -155,7 +132,7 @@ export class ReplicaInstance {
       await instance.#start();
       return instance;
     } catch (error) {
-      if (instance !== null) await instance.#closeAllButStore();
+      if (instance !== null) await instance.#shell.closeAllButStore();
       await store.stop();
       throw error;
     }
@@ -163,30 +140,29 @@ export class ReplicaInstance {
 
   /** Idempotent. */
   stop(): Promise<void> {
-    this.#stopping ??= this.#stop({ kind: 'stopped' });
-    return this.#stopping;
+    return this.#shell.end({ kind: 'stopped' });
   }
 
   async #start(): Promise<void> {
     const { address, logger, options } = this.#deps;
-    const { signal } = this.#lifetime;
+    const { signal } = this.#shell;
     onAbort(signal, this.#onStateLoaded);
     const replayed = this.#waitForReplay();
     this.node.start();
     await Promise.race([Promise.all([this.#stateLoaded, replayed]), this.ended]);
     offAbort(signal, this.#onStateLoaded);
-    if (this.#stopping !== null || signal.aborted) return;
-    await this.#listener.start();
+    if (this.#shell.isEnding || signal.aborted) return;
+    await this.#common.listener.start();
     const data = options.dataDirectory ?? 'none';
     logger.info({ address, cluster: options.clusterName, data }, 'listening');
-    this.#alarmMonitor?.start();
-    this.#leftoverPruner.start();
+    this.#common.alarmMonitor?.start();
+    this.#common.leftoverPruner.start();
     void this.#etcdEnabler?.start();
   }
 
   /** Resolves when the recovered log is applied. Until then a client could miss files that this replica has served. */
   #waitForReplay(): Promise<void> {
-    const { signal } = this.#lifetime;
+    const { signal } = this.#shell;
     const { feed } = this.node;
     const { index } = this.node.status().raft.lastPosition;
     if (feed.committed.index >= index) return Promise.resolve();
@@ -211,7 +187,7 @@ export class ReplicaInstance {
       addresses,
       prefer,
       lineage: this.#lineage,
-      signal: this.#lifetime.signal,
+      signal: this.#shell.signal,
     });
   }
 
@@ -224,59 +200,27 @@ export class ReplicaInstance {
   }
 
   #saveLineage(lineage: Lineage): void {
-    this.#storeUpdates = this.#storeUpdates
-      .then(async () => {
-        if (this.#stopping !== null) return;
+    this.#shell
+      .updateStore(async () => {
         await this.#store.saveLineage(lineage, this.node.view().behaviourVersion);
         if (this.#store.rejoinNote !== null) await this.#store.clearRejoinNote();
       })
-      .catch((error: unknown) => this.#halt(error));
+      .catch(this.#shell.halt);
   }
 
   #setDataAsideAndRestart(reason: string, isContinued = false): void {
-    if (this.#stopping !== null) return;
+    if (this.#shell.isEnding) return;
     this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
     const lineage = this.#lineage;
-    this.#stopping = this.#stop({ kind: 'restart' }, async () => {
+    const prepareNext = async (): Promise<void> => {
       if (lineage === null) return;
       const addresses = [...this.node.status().membership.addresses.values()];
       await this.#store.setAsideForRejoin(
         createRejoinNote(this.#deps, lineage, addresses),
         isContinued,
       );
-    });
-  }
-
-  /** `prepareNext` updates the data directory for the next instance. */
-  async #stop(end: InstanceEnd, prepareNext: () => Promise<void> = async () => {}): Promise<void> {
-    try {
-      await this.#closeAllButStore();
-      await prepareNext();
-      await this.#store.stop();
-      this.#resolveEnded(end);
-    } catch (error) {
-      this.#rejectEnded(error);
-    }
-  }
-
-  async #closeAllButStore(): Promise<void> {
-    this.#etcdEnabler?.stop();
-    this.#alarmMonitor?.stop();
-    await this.#listener.stop();
-    await this.#leftoverPruner.stop();
-    this.#lifetime.abort();
-    await this.node.stop();
-    await this.#feed.stop();
-    await this.#upstream.close();
-    await this.#storeUpdates;
-  }
-
-  /** Halts after a disk failure or a broken invariant. */
-  #halt(error: unknown): void {
-    void this.#leftoverPruner.stop();
-    this.#alarmMonitor?.stop();
-    this.#rejectEnded(error);
-    this.#lifetime.abort(error);
+    };
+    void this.#shell.end({ kind: 'restart' }, { prepareNext });
   }
 }
 

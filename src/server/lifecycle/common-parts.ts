@@ -1,0 +1,124 @@
+// The wiring that members and replicas share.
+import type { Lineage } from '../../base/index.ts';
+import { isEtcdAuthEnabled } from '../../core/tree/index.ts';
+import type { PeerLinks } from '../../io/interfaces/index.ts';
+import { AlarmMonitor, type NodeInfo, Server } from '../api/rpc/index.ts';
+import type { Node, NodeDeps } from '../node/index.ts';
+import { findAside, findInLog, readAsideState } from '../wal/index.ts';
+import type { InstanceShell } from './instance-shell.ts';
+import { LeftoverPruner } from './leftover-pruner.ts';
+import type { NodeStore } from './node-store.ts';
+import { queryLeaderHealth } from './query.ts';
+import type { LoadedState } from './recovery.ts';
+import type { InstanceDeps, Listener } from './types.ts';
+
+/** Returns the dependencies of a node that do not depend on its role. */
+export const createNodeDeps = (
+  { env, logger }: InstanceDeps,
+  store: NodeStore,
+  loaded: LoadedState,
+): Omit<NodeDeps, 'links' | 'events'> => ({
+  clock: env.clock,
+  random: env.random,
+  logger,
+  log: store.log,
+  snapshotStore: store.snapshots,
+  values: store.values,
+  historyStore: store.historyStore,
+  recovered: store.recovered,
+  ...loaded,
+  ...createDiskSearches(store),
+  ...(env.host && { wallMs: env.host.wallClockMs }),
+});
+
+/** Returns the searches of the data directory for copies of damaged values. */
+function createDiskSearches({
+  values,
+}: NodeStore): Pick<NodeDeps, 'findOnDisk' | 'readAsideState'> {
+  const disk = values.files?.disk;
+  if (disk === undefined) return {};
+  return {
+    findOnDisk: async (wanted, onFound, signal) => {
+      await findInLog(disk, wanted, onFound, signal);
+      await findAside(disk, wanted, onFound, signal);
+    },
+    readAsideState: () => readAsideState(disk),
+  };
+}
+
+export type CommonParts = {
+  readonly listener: Listener;
+  readonly leftoverPruner: LeftoverPruner;
+  readonly alarmMonitor: AlarmMonitor | null;
+};
+
+type CommonPartsDeps = {
+  readonly node: Node;
+  readonly server: Server;
+  readonly log: NodeStore['log'];
+  readonly getLineage: () => Lineage | null;
+};
+
+/** Creates the parts that run on top of any node, and registers them. The caller starts them. */
+export function addCommonParts(
+  shell: InstanceShell,
+  { env, logger }: InstanceDeps,
+  { node, server, log, getLineage }: CommonPartsDeps,
+): CommonParts {
+  const { clock, host } = env;
+  const leftoverPruner = shell.addPart(
+    new LeftoverPruner({ node, log, clock, logger, getLineage, onFatalError: shell.halt }),
+  );
+  shell.onHalt(() => void leftoverPruner.stop());
+  const listener = shell.addPart(env.createListener({ server, logger }));
+  const alarmMonitor = host ? shell.addTask(new AlarmMonitor({ node, clock, host })) : null;
+  return { listener, leftoverPruner, alarmMonitor };
+}
+
+/** A peer without the secret would bypass etcd's users, because a node with a secret checks nothing else. */
+export const isSecretOptional = ({ secrets }: InstanceDeps['options'], node: Node): boolean =>
+  secrets.isOptional === true && !isEtcdAuthEnabled(node.view());
+
+/** Creates the server that handles a node's client requests. */
+export const createServer = (
+  { address, logger, options, env, shutdownSignal }: InstanceDeps,
+  node: Node,
+  getBootstrapState: NonNullable<NodeInfo['getBootstrapState']>,
+  links?: Pick<PeerLinks, 'listInsecurePeers' | 'listOldSecretPeers'>,
+): Server =>
+  new Server({
+    node,
+    clock: env.clock,
+    random: env.random,
+    logger,
+    secrets: options.secrets,
+    reportedEtcdVersion: options.reportedEtcdVersion,
+    etcdProgressMs: options.etcdProgressMs,
+    etcdTokenTtlMs: options.etcdTokenTtlMs,
+    passwordHasher: env.passwordHasher,
+    hasPeerCa: env.hasPeerCa,
+    isLinkedFrom: env.isLinkedFrom,
+    isMemberMachine: env.isMemberMachine,
+    ignoresUserCertificates: options.ignoresUserCertificates,
+    seeds: options.seeds,
+    auditedGlobs: options.audit,
+    ...(options.serverLimits && { limits: options.serverLimits }),
+    clientBudget: options.memory?.clients,
+    shouldRethrow: env.rethrowsInternalErrors,
+    ...(env.sha256 && { sha256: env.sha256 }),
+    nodeInfo: {
+      address: () => address,
+      version: options.version,
+      getBootstrapState,
+      queryLeaderHealth: (leader) =>
+        queryLeaderHealth({ env, options }, node.id, leader, shutdownSignal),
+      oldSecretPeers: () => links?.listOldSecretPeers?.() ?? [],
+      describeOptionalSecurity: () => {
+        const acceptsPlaintext = env.acceptsPlaintext === true;
+        const acceptsAnonymous = isSecretOptional(options, node);
+        if (!acceptsPlaintext && !acceptsAnonymous) return null;
+        return { acceptsPlaintext, acceptsAnonymous, peers: links?.listInsecurePeers?.() ?? [] };
+      },
+      ...(env.host && { host: env.host }),
+    },
+  });
