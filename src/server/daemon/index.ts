@@ -17,7 +17,8 @@ export {
 } from './backup-store.ts';
 export { runCopier } from './copier-main.ts';
 export { checkDataDirectory, rejectMistakenDirectory } from './data-directory.ts';
-export { type MemberProbe, newEpoch } from './new-epoch.ts';
+export type { MemberProbe } from './member-probe.ts';
+export { newEpoch } from './new-epoch.ts';
 export type { Daemon, DaemonOptions, DaemonTls } from './options.ts';
 export { type RecordedMember, readRecordedMember } from './peers/peer-record.ts';
 export { type RestoreRequest, type RestoreSummary, restoreInto } from './restore.ts';

@@ -1,18 +1,8 @@
 // `doozerd new-epoch`: lets an operator recover from permanent loss of quorum.
-import { connect as dial } from 'node:net';
-import { ClusterError, errorMessage, type Lineage } from '../../base/index.ts';
-import { connect } from '../../client/connect/index.ts';
+import { ClusterError, type Lineage } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
-import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { requireStoreOwner } from '../../io/object-store/index.ts';
-import {
-  getAddressHost,
-  getAddressPort,
-  pinoLogger,
-  stripHostBrackets,
-  systemClock,
-  systemRandom,
-} from '../../io/system/index.ts';
+import { pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
 import {
   type BackupStore,
   checkStore,
@@ -27,18 +17,16 @@ import {
 import { type EpochPlan, type KnownEpochs, startEpoch } from '../lifecycle/index.ts';
 import { openBackupStore } from './backup-store.ts';
 import { openExistingDirectory, requireDirectoryOwner } from './data-directory.ts';
+import {
+  describeRunning,
+  isRunning,
+  isWithoutLeader,
+  type MemberProbe,
+  type ProbeCredentials,
+  probeMembers,
+} from './member-probe.ts';
 
-/**
- * The result of probing another member's address. `responderDescription` is `null` if nothing there
- * could belong to the old epoch.
- */
-export type MemberProbe = {
-  readonly nodeId: string;
-  readonly address: string;
-  readonly responderDescription: string | null;
-};
-
-export type NewEpochRequest = {
+export type NewEpochRequest = ProbeCredentials & {
   /** False for a dry run. */
   readonly isConfirmed: boolean;
   /** Tells the operator how to finish this request after an interruption. */
@@ -47,17 +35,9 @@ export type NewEpochRequest = {
   readonly allowsRunningMinority?: boolean;
   /** Default: `json`. */
   readonly logFormat?: 'etcd-json';
-  /** Used to probe the other members' addresses. */
-  readonly secret: string;
-  /** `null` for plain TCP. */
-  readonly tls: TlsFiles | null;
   /** `null` if there is no backup store. */
   readonly backup: { readonly url: string; readonly keyFile: string | null } | null;
 };
-
-type Credentials = Pick<NewEpochRequest, 'secret' | 'tls'>;
-
-const probeTimeoutMs = 3000;
 
 /**
  * Plans a new epoch for a data directory, and starts it if `isConfirmed` is set.
@@ -91,13 +71,8 @@ export async function newEpoch(
       ...(request.isConfirmed ? { remedy: request.remedy } : { isPreview: true }),
     },
     async ({ otherMembers, clusterName, isQuorum }) => {
-      others = await Promise.all(
-        otherMembers.map(async (member) => ({
-          ...member,
-          responderDescription: await probeMember(member.address, clusterName, request),
-        })),
-      );
-      const running = others.filter(({ responderDescription }) => responderDescription !== null);
+      others = await probeMembers(otherMembers, clusterName, request);
+      const running = others.filter(isRunning);
       if (!request.isConfirmed || running.length === 0) return request.isConfirmed;
       if (request.allowsRunningMinority && !isQuorum(running.map(({ nodeId }) => nodeId))) {
         // They may form a quorum with members that this node does not know.
@@ -157,75 +132,5 @@ export async function readKnownEpochs(
 const membersRunningError = (running: readonly MemberProbe[]): ClusterError =>
   new ClusterError(
     'ERR_BAD_ARGUMENT',
-    `Cannot start a new epoch while other members are running: ${running.map(({ address, responderDescription }) => `${address} (${responderDescription})`).join(', ')}; if they form a majority, the cluster still works; otherwise stop them first`,
+    `Cannot start a new epoch while other members are running: ${describeRunning(running)}; if they form a majority, the cluster still works; otherwise stop them first`,
   );
-
-/**
- * Describes what responds at `address`, or returns `null` if it is certainly not a member. Anything
- * unidentified counts as a member.
- */
-export async function probeMember(
-  address: string,
-  clusterName: string,
-  credentials: Credentials,
-): Promise<string | null> {
-  if (!(await isListening(address))) return null;
-  try {
-    const { nodeId, belongs } = await queryMember(address, clusterName, credentials, (client) =>
-      client.home(),
-    );
-    return belongs ? `${nodeId} of cluster "${clusterName}"` : null;
-  } catch (error) {
-    if (error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER') return null;
-    return errorMessage(error);
-  }
-}
-
-/** Returns true only if the node says so. The read gives it time to elect a leader, or to notice its loss. */
-const isWithoutLeader = (
-  address: string,
-  clusterName: string,
-  credentials: Credentials,
-): Promise<boolean> =>
-  queryMember(address, clusterName, credentials, (client) =>
-    client.rev().then(
-      () => false,
-      async () => (await client.status()).leader === null,
-    ),
-  ).catch(() => false);
-
-async function queryMember<T>(
-  address: string,
-  clusterName: string,
-  { secret, tls }: Credentials,
-  query: (client: Awaited<ReturnType<typeof connect>>) => Promise<T>,
-): Promise<T> {
-  const client = await connect({
-    addresses: [address],
-    onlyThese: true,
-    clusterName,
-    secret,
-    // With etcd's authentication, only a node may ask these questions without credentials.
-    client: 'doozerd',
-    sessionLengthMs: null,
-    openTimeoutMs: probeTimeoutMs,
-    requestTimeoutMs: probeTimeoutMs,
-    tls: tls ?? false,
-  });
-  return query(client).finally(() => client.close());
-}
-
-/** Returns true if the address accepts TCP connections. */
-function isListening(address: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const host = stripHostBrackets(getAddressHost(address));
-    const socket = dial({ host, port: getAddressPort(address), timeout: probeTimeoutMs });
-    const end = (open: boolean) => {
-      socket.destroy();
-      resolve(open);
-    };
-    socket.on('connect', () => end(true));
-    socket.on('timeout', () => end(false));
-    socket.on('error', () => end(false));
-  });
-}

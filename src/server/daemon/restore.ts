@@ -3,14 +3,12 @@
 import {
   ClusterError,
   clusterId,
-  encodeBase32,
   isDiskFull,
   limits,
   type NodeId,
   soleMembership,
 } from '../../base/index.ts';
 import { LaterReleaseError, listKeySpacesOnHold, type TreeState } from '../../core/tree/index.ts';
-import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { requireStoreOwner, supportsExclusiveClaims } from '../../io/object-store/index.ts';
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
 import {
@@ -23,26 +21,28 @@ import {
   type StoredCluster,
   startNextEpoch,
 } from '../backup/index.ts';
-import { nextEpoch, restoreDataDirectory, successorState } from '../lifecycle/index.ts';
+import {
+  generateLineageId,
+  nextEpoch,
+  restoreDataDirectory,
+  successorState,
+} from '../lifecycle/index.ts';
 import { type BackupStateRequest, readBackupState } from './backup-store.ts';
 import { explainSuspiciousName, requireDirectoryOwner } from './data-directory.ts';
-import { probeMember } from './new-epoch.ts';
+import { describeRunning, isRunning, type ProbeCredentials, probeMembers } from './member-probe.ts';
 
-export type RestoreRequest = BackupStateRequest & {
-  /** The shell command that repeats this request, for a node that finds it unfinished. */
-  readonly command?: string;
-  /** The address to record for the node. It may still be started at another one. */
-  readonly address: string;
-  /**
-   * True to replace the lost cluster. Otherwise the result is a copy that forms a separate cluster.
-   */
-  readonly replacesCluster: boolean;
-  readonly isForced: boolean;
-  /** Used to probe the members' addresses. */
-  readonly secret: string;
-  /** `null` for plain TCP. */
-  readonly tls: TlsFiles | null;
-};
+export type RestoreRequest = BackupStateRequest &
+  ProbeCredentials & {
+    /** The shell command that repeats this request, for a node that finds it unfinished. */
+    readonly command?: string;
+    /** The address to record for the node. It may still be started at another one. */
+    readonly address: string;
+    /**
+     * True to replace the lost cluster. Otherwise the result is a copy that forms a separate cluster.
+     */
+    readonly replacesCluster: boolean;
+    readonly isForced: boolean;
+  };
 
 /** A summary of the restored data directory. */
 export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings' | 'clockWarning'> & {
@@ -59,8 +59,6 @@ export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings' | '
   /** Key spaces that issue no keys until an operator sets their starting point. */
   readonly heldKeySpaces: readonly string[];
 };
-
-const idBytes = 10;
 
 /**
  * Restores into `directory`, which must be empty, missing, or left by an interrupted restore.
@@ -94,7 +92,7 @@ export async function restoreInto(
     values = restored.values;
     if (request.replacesCluster)
       await checkClusterStopped(backupStore, cluster, restored.state, request);
-    const id = encodeBase32(random.bytes(idBytes));
+    const id = generateLineageId(random);
     if (!request.replacesCluster) {
       const membership = soleMembership(nodeId, request.address);
       const next = { term: restored.state.appliedTerm, membership };
@@ -165,15 +163,13 @@ async function checkClusterStopped(
   request: RestoreRequest,
 ): Promise<void> {
   const { clusterName, epochs } = cluster;
-  const addresses = [...membership.addresses.values()];
-  const answers = await Promise.all(
-    addresses.map(async (address) => [address, await probeMember(address, clusterName, request)]),
-  );
-  const running = answers.flatMap(([address, answer]) =>
-    answer === null ? [] : [`${address} (${answer})`],
-  );
+  const members = [...membership.addresses].map(([nodeId, address]) => ({ nodeId, address }));
+  const running = (await probeMembers(members, clusterName, request)).filter(isRunning);
   if (running.length > 0 && !request.isForced) {
-    throw clusterRunningError(clusterName, `members are still responding: ${running.join(', ')}`);
+    throw clusterRunningError(
+      clusterName,
+      `members are still responding: ${describeRunning(running)}`,
+    );
   }
   // Check only increments, which only a running cluster stores. An epoch's first full copy may come
   // from an interrupted restore.

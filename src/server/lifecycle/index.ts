@@ -24,6 +24,8 @@
 //    others use `startEmpty`, in which the `Joiner` attaches the node. If discovery finds no cluster,
 //    one node closes its empty instance, bootstraps or restores, and continues with `startFromLog`.
 //
+// first-state.ts lists the steps that restores, new epochs and the import of an etcd snapshot share.
+//
 // The leader's side of a join is in api/rpc/common/cluster-changes.ts, which adds the node as a
 // learner. The autopilot's `MembershipController` promotes it to a voter.
 //
@@ -37,16 +39,16 @@ export { Announcer } from './bootstrap/announcer.ts';
 export type { BootstrapCandidate, BootstrapClaim } from './bootstrap/claim.ts';
 export { claimBootstrap } from './bootstrap/claim.ts';
 export { checkEtcdSource } from './bootstrap/etcd-bootstrap.ts';
+export { generateLineageId } from './first-state.ts';
 export { generateNodeId } from './join/removal.ts';
 export { NodeInstance } from './node-instance.ts';
 export { ReplicaInstance } from './replica/instance.ts';
 export {
   type EpochPlan,
   type KnownEpochs,
-  nextEpoch,
   startEpoch,
-  successorState,
 } from './restore/epoch.ts';
+export { nextEpoch, successorState } from './restore/next-epoch.ts';
 export { restoreDataDirectory } from './restore/restore-directory.ts';
 export { startNodeInstance } from './startup.ts';
 export type {

@@ -3,8 +3,8 @@ import { soleMembership } from '../../../src/base/index.ts';
 import { emptyTree } from '../../../src/core/tree/index.ts';
 import { systemClock, systemRandom } from '../../../src/io/system/index.ts';
 import { saveFirstEntry } from '../../../src/server/lifecycle/bootstrap/bootstrap.ts';
+import { saveFirstState } from '../../../src/server/lifecycle/first-state.ts';
 import { openStore } from '../../../src/server/lifecycle/node-store.ts';
-import { saveState } from '../../../src/server/lifecycle/restore/epoch.ts';
 import { idOf } from '../../support/cluster.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 
@@ -38,7 +38,11 @@ test('E2: a removed node cannot rejoin under its old id', () =>
 test('E3: an epoch cannot start without a cluster or with two voters', () =>
   withStore(async (store) => {
     const sole = soleMembership(store.nodeId, 'a:1');
-    await expect(saveState(store, { ...emptyTree(), membership: sole })).rejects.toThrow('E3: ');
+    await expect(saveFirstState(store, { ...emptyTree(), membership: sole })).rejects.toThrow(
+      'E3: ',
+    );
     const membership = { ...sole, voters: [store.nodeId, idOf('B')] };
-    await expect(saveState(store, { ...emptyTree(), lineage, membership })).rejects.toThrow('E3: ');
+    await expect(saveFirstState(store, { ...emptyTree(), lineage, membership })).rejects.toThrow(
+      'E3: ',
+    );
   }));

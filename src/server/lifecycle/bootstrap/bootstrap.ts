@@ -2,12 +2,12 @@ import {
   assert,
   ClusterError,
   clusterId,
-  encodeBase32,
   firstMembership,
   getAdvice,
   limits,
   logIndex,
   type Membership,
+  must,
   type NodeId,
   noBytes,
   noTime,
@@ -32,10 +32,10 @@ import {
 } from '../../../core/tree/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import type { NodeHandle } from '../../node/index.ts';
+import { generateLineageId, saveFirstState } from '../first-state.ts';
 import { isLogEmpty, type NodeStore } from '../node-store.ts';
 import { loadState } from '../recovery.ts';
 import { BackupSearch } from '../restore/auto-restore.ts';
-import { saveState } from '../restore/epoch.ts';
 import type { InstanceDeps } from '../types.ts';
 import { WaitLogger } from '../wait-logger.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
@@ -145,7 +145,12 @@ export async function saveFirstEntry(membership: Membership, store: NodeStore): 
 }
 
 async function saveRestored(state: TreeState, store: NodeStore): Promise<NodeStore> {
-  const saved = await saveState(store, state);
+  const saved = await saveFirstState(store, state);
+  // This also removes the mark of the unfinished operation.
+  await store.saveLineage(
+    must(state.lineage, 'a first state has a lineage'),
+    state.behaviourVersion,
+  );
   // The node loads this snapshot next, and would take a file that can still grow for a replaced one.
   await store.values.sealFiles();
   return { ...store, recovered: { ...store.recovered, ...saved, entries: [] } };
@@ -205,7 +210,7 @@ function createBootstrapCommand(
   return {
     kind: 'found',
     lineage: {
-      clusterId: clusterId(encodeBase32(env.random.bytes(idBytes))),
+      clusterId: clusterId(generateLineageId(env.random)),
       epoch: 1,
       epochId: '',
     },

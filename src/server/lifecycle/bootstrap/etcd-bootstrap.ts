@@ -3,32 +3,25 @@ import {
   ClusterError,
   decodeUtf8,
   formatByteSize,
-  logIndex,
   type Membership,
   must,
-  noSession,
-  noTime,
   term,
   utf8,
 } from '../../../base/index.ts';
 import { etcdDigestFile, etcdSourceFile } from '../../../core/paths/index.ts';
 import {
-  apply,
   type Change,
   type Command,
   type EtcdAction,
   emptyTree,
-  noAuthorship,
   residentUsage,
   stateUsage,
   type TreeState,
 } from '../../../core/tree/index.ts';
-import { nilOrigin } from '../../../protocol/index.ts';
 import { chooseEtcdHistoryBytes } from '../../autopilot/index.ts';
+import { applyOffline, toOfflineCommand } from '../first-state.ts';
 import type { NodeStore } from '../node-store.ts';
 import type { InitialEtcdData, InstanceDeps } from '../types.ts';
-
-const envelope = { origin: nilOrigin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship };
 
 /**
  * Applies the bootstrap command and an import to an empty tree. Unlike `doozer etcd import`, it keeps
@@ -47,20 +40,14 @@ export async function buildStateFromEtcd(
   env.onLoadProgress?.({ nodeId, step: 'importing the etcd snapshot' });
   let state = emptyTree();
   const applyBody = (body: Change['body']): void => {
-    const index = logIndex(state.appliedIndex + 1);
-    const {
-      events,
-      reply,
-      state: next,
-    } = apply(state, { index, term: term(1), time: noTime, body });
+    const { events, reply, state: next } = applyOffline(state, term(1), body);
     if (reply?.kind === 'refused') throw fail(reply.detail);
     if (reply?.kind === 'etcd' && reply.outcome.kind === 'rejected')
       throw fail(reply.outcome.reason);
     state = next;
     values.adoptWritten(state, events);
   };
-  const run = (command: Command) =>
-    applyBody({ kind: 'command', envelope: { ...envelope, command } });
+  const run = (command: Command) => applyBody(toOfflineCommand(command));
   const act = (action: EtcdAction) => run({ kind: 'etcd', action });
 
   applyBody({ kind: 'membership', membership: first.membership });

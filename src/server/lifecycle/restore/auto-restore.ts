@@ -3,7 +3,6 @@
 
 import {
   ClusterError,
-  encodeBase32,
   getAdvice,
   type Lineage,
   limits,
@@ -36,9 +35,8 @@ import {
   throwIfAborted,
   waitDecision,
 } from '../bootstrap/discovery.ts';
-import { successorState } from './epoch.ts';
-
-const idBytes = 10;
+import { generateLineageId } from '../first-state.ts';
+import { successorState } from './next-epoch.ts';
 
 /** A cluster's backup, before any of its data is downloaded. */
 type FoundBackup = {
@@ -260,7 +258,7 @@ export class BackupSearch {
     const { address, logger, options } = deps;
     const { clock, host, random } = deps.env;
     const claimant = {
-      epochId: encodeBase32(random.bytes(idBytes)),
+      epochId: generateLineageId(random),
       address,
       emptyNodeIds,
       objectionWaitMs: options.restoreWaitMs ?? limits.backupRestoreWaitMs,

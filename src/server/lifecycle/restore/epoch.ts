@@ -1,54 +1,22 @@
 // Recovery from permanent loss of quorum: one data directory continues as the sole voter of a new
 // epoch of its cluster.
 import {
-  assert,
   ClusterError,
-  encodeBase32,
   isMember,
   type Lineage,
-  limits,
   listVoters,
   logIndex,
   type Membership,
   must,
   type NodeId,
-  noBytes,
-  noLease,
-  noSession,
-  revision,
   soleMembership,
-  type Term,
-  term,
-  utf8,
 } from '../../../base/index.ts';
-import {
-  awaitsSeedsName,
-  epochFile,
-  nameServiceFile,
-  nodeFile,
-  type Path,
-  rootPath,
-} from '../../../core/paths/index.ts';
-import { hasQuorum, type Position, type SnapshotMeta } from '../../../core/raft/index.ts';
-import {
-  apply,
-  type Change,
-  type Command,
-  etcdVersion,
-  type File,
-  fileAt,
-  jumpEtcdRevision,
-  type KeySpaceState,
-  keysInNextEpoch,
-  listKeySpacesOnHold,
-  noAuthorship,
-  type TreeState,
-  withoutSessions,
-} from '../../../core/tree/index.ts';
+import { hasQuorum, type Position } from '../../../core/raft/index.ts';
+import { type File, listKeySpacesOnHold, type TreeState } from '../../../core/tree/index.ts';
 import type { Disk, Logger, Random, RecoveredState } from '../../../io/interfaces/index.ts';
-import { type EpochClaim, nilOrigin } from '../../../protocol/index.ts';
-import type { ClaimedEpoch, EpochEnds } from '../../backup/index.ts';
-import { LocalSnapshot, setDamageMarker } from '../../values/index.ts';
+import type { EpochClaim } from '../../../protocol/index.ts';
+import type { EpochEnds } from '../../backup/index.ts';
+import { setDamageMarker } from '../../values/index.ts';
 import {
   applyLog,
   openWal,
@@ -58,8 +26,9 @@ import {
   repairFromLog,
   type Wal,
 } from '../../wal/index.ts';
-import type { NodeStore } from '../node-store.ts';
+import { generateLineageId, saveFirstState } from '../first-state.ts';
 import { loadState } from '../recovery.ts';
+import { nextEpoch } from './next-epoch.ts';
 
 export type EpochDeps = {
   readonly disk: Disk;
@@ -128,8 +97,6 @@ export type EpochPlan = {
   readonly heldSpaces: readonly string[];
 };
 
-const idBytes = 10;
-
 /**
  * Starts a new epoch from the data directory of a stopped node. Opens the directory with the usual
  * startup repairs and passes the plan to `decide`. If `decide` approves, writes a snapshot in which
@@ -147,26 +114,13 @@ export async function startEpoch(
   decide: (plan: EpochPlan) => Promise<boolean>,
 ): Promise<EpochPlan> {
   const wal = await openWal({ ...deps, rebuildsLostFiles: deps.remedy !== undefined });
-  const { intent } = wal;
   let withdrawIntent: (() => Promise<void>) | null = null;
   try {
     const identity = await readOwner(wal);
     const { clusterName: storedName, nodeId } = identity;
-    if (deps.remedy !== undefined) {
-      const interrupted = await intent.read();
-      await intent.record({
-        isRepeatedByStart: false,
-        operation: 'making this node the only voter',
-        remedy: deps.remedy,
-      });
-      withdrawIntent = () => (interrupted === null ? intent.clear() : intent.record(interrupted));
-    }
-    const {
-      state: before,
-      lostReads,
-      placeholderPaths,
-      recovered,
-    } = await (deps.isPreview ? previewRecovery(deps.disk, identity) : replayLog(wal));
+    if (deps.remedy !== undefined) withdrawIntent = await markUnfinished(wal, deps.remedy);
+    const log = await (deps.isPreview ? previewRecovery(deps.disk, identity) : replayLog(wal));
+    const { state: before, placeholderPaths, recovered } = log;
     const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
     const from = requireLineage(before, membership, nodeId);
     // A rebuilt identity has no name yet.
@@ -177,7 +131,7 @@ export async function startEpoch(
         lineage: from,
         behaviourVersion: before.behaviourVersion,
       });
-    const epochId = encodeBase32(deps.random.bytes(idBytes));
+    const epochId = generateLineageId(deps.random);
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
     const known = await deps.readKnownEpochs?.(from, end);
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
@@ -202,19 +156,8 @@ export async function startEpoch(
       lastTerm: end.term,
       revisionBefore: before.revision,
       revisionAfter: after.revision,
-      lostThrough: recovered.suspect?.index === rebuiltIndex ? null : recovered.suspect,
-      hasLostFiles: recovered.suspect?.index === rebuiltIndex,
-      lostValues: [...new Set(lostReads.map(({ path }) => path))].map((path) => ({
-        path,
-        isDeleted: placeholderPaths.includes(path),
-      })),
       voters: listVoters(membership),
-      otherMembers: listOtherMembers(recovered, nodeId),
-      isQuorum: (ids) =>
-        lastMemberships(recovered).some((m) => hasQuorum(m, (id) => ids.includes(id))),
-      hasAllAcknowledgedWrites:
-        recovered.suspect === null &&
-        lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
+      ...assessLog(log, nodeId),
       heldSpaces: listKeySpacesOnHold(after),
     };
     if (await decide(plan)) {
@@ -223,24 +166,57 @@ export async function startEpoch(
         const claim = { clusterName, lineage: to, index: logIndex(index), revision: highest };
         after = buildState(await known.claimNextEpoch({ ...claim, address, isForced: true }));
       }
-      const { log, snapshots, values } = wal;
       withdrawIntent = null;
-      await saveState(
-        {
-          log,
-          snapshots,
-          values,
-          saveLineage: (lineage, behaviourVersion) =>
-            wal.updateIdentity({ lineage, behaviourVersion }),
-        },
-        after,
-      );
-      await intent.clear();
+      await saveFirstState(wal, after);
+      await wal.updateIdentity({ lineage: to, behaviourVersion: after.behaviourVersion });
+      await wal.intent.clear();
     }
     return { ...plan, heldSpaces: listKeySpacesOnHold(after) };
   } finally {
     await Promise.resolve(withdrawIntent?.()).finally(() => wal.stop());
   }
+}
+
+/** Returns a function that puts back the mark of an earlier interruption, or removes the mark. */
+async function markUnfinished({ intent }: Wal, remedy: string): Promise<() => Promise<void>> {
+  const interrupted = await intent.read();
+  await intent.record({
+    isRepeatedByStart: false,
+    operation: 'making this node the only voter',
+    remedy,
+  });
+  return () => (interrupted === null ? intent.clear() : intent.record(interrupted));
+}
+
+type LogAssessment = Pick<
+  EpochPlan,
+  | 'lostThrough'
+  | 'hasLostFiles'
+  | 'lostValues'
+  | 'otherMembers'
+  | 'isQuorum'
+  | 'hasAllAcknowledgedWrites'
+>;
+
+/** Describes what the log may lack, and which other members may have it. */
+function assessLog(
+  { lostReads, placeholderPaths, recovered }: ReplayedLog,
+  nodeId: NodeId,
+): LogAssessment {
+  return {
+    lostThrough: recovered.suspect?.index === rebuiltIndex ? null : recovered.suspect,
+    hasLostFiles: recovered.suspect?.index === rebuiltIndex,
+    lostValues: [...new Set(lostReads.map(({ path }) => path))].map((path) => ({
+      path,
+      isDeleted: placeholderPaths.includes(path),
+    })),
+    otherMembers: listOtherMembers(recovered, nodeId),
+    isQuorum: (ids) =>
+      lastMemberships(recovered).some((m) => hasQuorum(m, (id) => ids.includes(id))),
+    hasAllAcknowledgedWrites:
+      recovered.suspect === null &&
+      lastMemberships(recovered).every((m) => isInEveryMajority(m, nodeId)),
+  };
 }
 
 async function readOwner(wal: Wal): Promise<NonNullable<Wal['identity']>> {
@@ -316,147 +292,4 @@ function listOtherMembers(recovered: RecoveredState, nodeId: NodeId): EpochPlan[
   const addresses = new Map(lastMemberships(recovered).flatMap((m) => [...m.addresses]));
   addresses.delete(nodeId);
   return [...addresses].map(([id, address]) => ({ nodeId: id, address }));
-}
-
-export type NextEpochOptions = Partial<EpochEnds> & {
-  /** The highest term in which any member may have voted. */
-  readonly term: Term;
-  readonly membership: Membership;
-  readonly lineage: Lineage;
-  /**
-   * The highest index and revision known elsewhere, if any. The new epoch starts far beyond both
-   * these and those of `before`.
-   */
-  readonly highestKnown?: { readonly index: number; readonly revision: number };
-  /**
-   * The unique keys known to have been issued, or `null` if other nodes may have issued further
-   * keys or may still do so.
-   */
-  readonly keySpaces: readonly KeySpaceState[] | null;
-  /** True if the epoch accepts no writes until a majority of its seeds are voters. */
-  readonly awaitsSeeds?: boolean;
-  readonly deletedPaths?: readonly Path[];
-};
-
-/** Returns the first state of the epoch that replaces a lost cluster, with one voter. */
-export const successorState = (
-  restored: TreeState,
-  nodeId: NodeId,
-  address: string,
-  { claim, ...ends }: ClaimedEpoch,
-): TreeState =>
-  nextEpoch(restored, {
-    term: restored.appliedTerm,
-    membership: soleMembership(nodeId, address),
-    lineage: claim.lineage,
-    highestKnown: claim,
-    awaitsSeeds: true,
-    ...ends,
-  });
-
-/**
- * Returns the first state of the next epoch. Old members are dropped as in a normal removal, with
- * their slots, addresses, node files and name service entries. Existing leases get one more full
- * lifetime, and all sessions end. The etcd revision jumps, and its history is dropped.
- */
-export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState {
-  const { membership, lineage, highestKnown = { index: 0, revision: 0 } } = next;
-  const newTerm = term(Math.max(next.term, before.appliedTerm) + 1);
-  const index = logIndex(Math.max(highestKnown.index, before.appliedIndex) + limits.epochJump);
-  const applyBody = (state: TreeState, body: Change['body']): TreeState =>
-    apply(state, {
-      index: logIndex(state.appliedIndex + 1),
-      term: newTerm,
-      time: state.clusterTime,
-      body,
-    }).state;
-  const command = (state: TreeState, write: Command): TreeState =>
-    applyBody(state, {
-      kind: 'command',
-      envelope: {
-        ...{ origin: nilOrigin, session: noSession, seq: 0, ackedBelow: 0, ...noAuthorship },
-        command: write,
-      },
-    });
-  let state = applyBody(withoutSessions(before), { kind: 'membership', membership });
-  for (const id of before.membership.addresses.keys()) {
-    const path = nameServiceFile(before.name, id);
-    if (fileAt(state, path) !== null) state = command(state, { kind: 'delete', path, guard: -1 });
-  }
-  for (const path of next.deletedPaths ?? [])
-    state = command(state, { kind: 'delete', path, guard: -1 });
-  const body = utf8(String(index));
-  state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
-  for (const id of next.awaitsSeeds === true ? membership.voters : []) {
-    const path = nodeFile(id, awaitsSeedsName);
-    state = command(state, { kind: 'set', path, body: noBytes, guard: -1 });
-  }
-  const { etcdRevision = 0, isComplete = true } = next;
-  // The API was enabled after the restored state. Enabling it again later would repeat revisions.
-  if (etcdRevision > 0 && state.etcd === null) {
-    state = command(state, { kind: 'raiseVersion', behaviourVersion: etcdVersion });
-    const action = { kind: 'enable', historyBytesMax: next.etcdHistoryBytesMax ?? 0 } as const;
-    state = command(state, { kind: 'etcd', action });
-  }
-  // Unless it was imported, an epoch's etcd revision is at most its tree revision.
-  const highestEtcdRevision = Math.max(etcdRevision, isComplete ? 0 : highestKnown.revision);
-  const newRevision = revision(Math.max(highestKnown.revision, state.revision) + limits.epochJump);
-  return {
-    ...keysInNextEpoch(state, lineage.epoch, next.keySpaces),
-    lineage,
-    etcd: state.etcd && jumpEtcdRevision(state.etcd, highestEtcdRevision),
-    appliedIndex: index,
-    revision: newRevision,
-    lastEvent: {
-      ...{
-        kind: 'nop',
-        path: rootPath,
-        body: noBytes,
-        revision: newRevision,
-        previous: null,
-        lease: noLease,
-      },
-      ...noAuthorship,
-    },
-  };
-}
-
-/** The storage to which the initial state of a log is written. */
-export type StateStorage = Pick<NodeStore, 'log' | 'snapshots' | 'values' | 'saveLineage'>;
-
-/**
- * Saves `state` as the start of the log. It is durable when the promise resolves; an earlier crash
- * leaves the previous contents. @returns the hard state and snapshot that recovery would read.
- */
-export async function saveState(
-  { log, snapshots, values, saveLineage }: StateStorage,
-  state: TreeState,
-): Promise<Pick<RecoveredState, 'hardState' | 'snapshot'>> {
-  const { appliedIndex: index, appliedTerm, clusterTime: time, membership } = state;
-  const lineage = must(state.lineage, 'E3: the first state of an epoch must belong to a cluster');
-  const [voter, ...others] = membership.voters;
-  assert(
-    voter !== undefined && others.length === 0,
-    'E3: an epoch must start with exactly one voter',
-  );
-  const position = { index, term: appliedTerm };
-  const meta: SnapshotMeta = { ...position, time, membership, membershipAt: position };
-  const sink = await snapshots.begin(meta);
-  try {
-    await new LocalSnapshot(values, state).writeAll(sink);
-  } catch (error) {
-    await sink.abort();
-    throw error;
-  }
-  const hardState = { term: appliedTerm, votedFor: voter };
-  // This write commits the new epoch: the log now starts at the snapshot.
-  await log.save({
-    snapshot: meta,
-    hardState,
-    truncateFrom: null,
-    entries: [],
-    lastPosition: position,
-  });
-  await saveLineage(lineage, state.behaviourVersion);
-  return { hardState, snapshot: meta };
 }

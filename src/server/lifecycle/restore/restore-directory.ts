@@ -4,8 +4,8 @@ import type { TreeState } from '../../../core/tree/index.ts';
 import type { Random } from '../../../io/interfaces/index.ts';
 import type { ScratchValues } from '../../backup/index.ts';
 import { markRestore, openWal, readRestoreCommand, type WalDeps } from '../../wal/index.ts';
+import { saveFirstState } from '../first-state.ts';
 import { generateNodeId } from '../join/removal.ts';
-import { saveState } from './epoch.ts';
 
 type RestoreDirectoryDeps = WalDeps & {
   readonly random: Random;
@@ -40,10 +40,9 @@ export async function restoreDataDirectory<
     const identity = { nodeId, clusterName: name, lineage, behaviourVersion };
     await wal.initialiseDirectory({ ...identity, restoreCommand: command });
     await wal.recover();
-    const { log, snapshots, values } = wal;
-    const saveLineage = () => wal.updateIdentity({ restoreCommand: undefined });
-    await result.values?.moveTo(values, result.state);
-    await saveState({ log, snapshots, values, saveLineage }, result.state);
+    await result.values?.moveTo(wal.values, result.state);
+    await saveFirstState(wal, result.state);
+    await wal.updateIdentity({ restoreCommand: undefined });
     return result;
   } finally {
     await wal.stop();
