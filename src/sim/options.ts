@@ -40,7 +40,7 @@ export const restoreWaitMs = 8000;
 export function getInitialMemberOptions({ shape }: Plan): Partial<InstanceOptions> {
   const seeds = firstAddresses.slice(0, shape.voters);
   const seedUrls = new Map(seeds.map((seed) => [seed, `http://${seed}`]));
-  return { seeds, seedUrls, followsMemberList: true, needsVacantAddress: shape.silenceMs === 0 };
+  return { seeds, seedUrls, followsMemberList: true, needsVacantAddress: true };
 }
 
 /** Returns the secret that the nodes and the native and legacy clients of a run use, or an empty string. */
@@ -77,7 +77,7 @@ export function getNodeOptions(plan: Plan): InstanceOptions {
     // A run has too few entries to reach the default.
     packedEntries: 5,
     prefersLogToSnapshot: seed % 5 < 2,
-    serverLimits: readLimits[seed % readLimits.length] ?? {},
+    server: { limits: readLimits[seed % readLimits.length] ?? {} },
     ...(seed % 7 === 3 && { memory: tightBudget }),
     ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
     ...(etcd && { etcdAdvertisedUrls: ['http://sim'] }),

@@ -116,7 +116,7 @@ describe('doozerd', () => {
     [['-w', 'true'], { web: null, isWebAddressExplicit: true }],
     [['-w', '0'], { web: null }],
     [['-pulse', '.5'], { pulseMs: 500 }],
-    [['-audit', '/config/**', '-audit', '/a'], { audit: ['/config/**', '/a'] }],
+    [['-audit', '/config/**', '-audit', '/a'], { server: { auditedGlobs: ['/config/**', '/a'] } }],
     [['-timeout', '2m'], { silenceMs: 120_000 }],
     [['-hist', '20'], { historyRevisions: 20 }],
     [

@@ -164,7 +164,7 @@ export class RealCluster implements Cluster {
         advertise: relay.address,
         attach: this.#relays.filter((other) => other !== relay).map(({ address }) => address),
         // Every listing takes several requests, between which the outage can start.
-        serverLimits: { pageEntriesMax: 2 },
+        server: { limits: { pageEntriesMax: 2 } },
         wal: { firstSegmentBytes: 64 * 1024, reserveBytes: 0 },
         pulseMs: 60_000,
         writeLog: (bytes) => bytes.length,

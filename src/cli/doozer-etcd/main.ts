@@ -1,4 +1,4 @@
-import { etcdApiVersion, getAdvice, isLoopback } from '../../base/index.ts';
+import { etcdApiVersion, getAdvice } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { type Flag, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
@@ -13,6 +13,7 @@ import type { Terminal } from '../terminal.ts';
 import { releaseVersion } from '../version.ts';
 import { EtcdDataDirectory } from './data-directory.ts';
 import { checkBarrier, createBarrier, isBarrier } from './etcd-barrier.ts';
+import { addEtcdOptions } from './etcd-options.ts';
 import { etcdFlags } from './flags.ts';
 import { allowForcingAgain, forceNewCluster } from './force-new-cluster.ts';
 import { collectFlags } from './given.ts';
@@ -20,7 +21,6 @@ import { formatUsage, formatVersion } from './help.ts';
 import { linkFixtures, markInitialised } from './installer-paths.ts';
 import { openLogOutputs } from './log-outputs.ts';
 import type { MessageLog } from './message-log.ts';
-import { extendPeerTls } from './peer-dialling.ts';
 import { notifyReady } from './systemd.ts';
 import { translate } from './translate.ts';
 import { Translation } from './translation.ts';
@@ -61,7 +61,7 @@ export async function doozerEtcd(
   const name = t.flagValue('name') ?? 'default';
   const path = t.flagValue('data-dir') ?? settingValue(t.settings, 'data-dir') ?? `${name}.etcd`;
   const directory = new EtcdDataDirectory(path, t.flagValue('wal-dir'));
-  const { readRecordedMember, rejectMistakenDirectory } = await import(
+  const { doozerEtcdProfile, readRecordedMember, rejectMistakenDirectory } = await import(
     '../../server/daemon/index.ts'
   );
   const peer = translate(t, name, directory, await readRecordedMember(directory.doozerDataPath));
@@ -78,23 +78,9 @@ export async function doozerEtcd(
   else if (!hasDoozerData) await rejectMistakenDirectory(path, 'doozer-etcd');
   if (t.isOn('force-new-cluster')) await forceNewCluster(directory, options, warn);
   const outputs = [...t.flagList('log-outputs'), ...t.flagList('log-output')];
-  const peerTls = extendPeerTls(t, options, peer.usesTls, directory);
   const extended: DaemonOptions = {
-    ...options,
-    ...peerTls,
-    program: 'doozer-etcd',
-    // etcd reads the cluster token only when it bootstraps.
-    adoptsClusterName: true,
-    needsVacantAddress: options.silenceMs === 0,
-    followsMemberList: true,
-    etcdPeerUrls: [peer.url],
-    ...(peer.seedUrls.size > 1 && { seedUrls: peer.seedUrls }),
-    ignoresUserCertificates:
-      t.flagValue('trusted-ca-file') !== undefined && !t.isOn('client-cert-auth'),
-    // A certificate from the system's CAs must not give access to the data.
-    servesOnlyLocalClients: peerTls.tls?.clientsCertified
-      ? peerTls.tls.usesSystemAuthorities === true
-      : hasOnlyLocalClientPorts(options),
+    ...addEtcdOptions(t, options, peer, directory),
+    ...doozerEtcdProfile,
     logFormat: logFormat === 'console' ? 'pretty' : 'etcd-json',
     ...(outputs.length > 0 && { writeLog: openLogOutputs(outputs) }),
     ...(initialEtcdData && { initialEtcdData }),
@@ -123,13 +109,7 @@ async function readEtcdVersion(terminal: Terminal): Promise<string> {
   const settings = new Map(await loadSettings({ given: [] }, terminal, ['etcd-version']));
   // The option is valid only on a node that serves the API.
   settings.set('etcd', { name: '--etcd', source: 'flag', values: ['localhost'] });
-  return daemonOptions(settings, releaseVersion()).reportedEtcdVersion ?? etcdApiVersion;
-}
-
-function hasOnlyLocalClientPorts({ etcdListenUrls = [], listen, web }: DaemonOptions): boolean {
-  const addresses = etcdListenUrls.filter(({ isUnix }) => !isUnix).map(({ address }) => address);
-  if (web !== null) addresses.push(web === 'default' ? listen : web);
-  return addresses.every((address) => isLoopback(address.replace(/:\d+$/, '')));
+  return daemonOptions(settings, releaseVersion()).server?.reportedEtcdVersion ?? etcdApiVersion;
 }
 
 function parseFlags(argv: readonly string[]): ParsedFlags {

@@ -7,6 +7,7 @@
 // Addresses are checked before anything is written, and a failed start leaves nothing running.
 export { tuneGarbageCollection } from '../../io/system/index.ts';
 export type { EpochPlan, InitialEtcdData } from '../lifecycle/index.ts';
+export { doozerEtcdProfile } from '../lifecycle/index.ts';
 export type { DataDirReport } from '../wal/index.ts';
 export { allocateInitialMembers } from './address.ts';
 export {

@@ -37,8 +37,6 @@ export type DaemonOptions = InstanceOptions &
     readonly isWebAddressExplicit: boolean;
     /** Lets the web view change data. */
     readonly webEdit?: boolean;
-    /** If true, `clusterName` applies only to a cluster that this node helps to bootstrap. */
-    readonly adoptsClusterName?: boolean;
     /**
      * Additional origins that may use the HTTP API, and additional host names of this node that are
      * safe without a secret.
@@ -64,6 +62,7 @@ export type DaemonOptions = InstanceOptions &
     };
     /** Replaces `tls` for the etcd API. */
     readonly etcdTls?: DaemonTls | undefined;
+    readonly etcdBcryptCost?: number | undefined;
     readonly tlsProtocol?: TlsProtocol | undefined;
     /** Replaces the file system. `dataDirectory` then only names the disk in messages. */
     readonly disk?: Disk;

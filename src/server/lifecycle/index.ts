@@ -42,6 +42,7 @@ export { checkEtcdSource } from './bootstrap/etcd-bootstrap.ts';
 export { generateLineageId } from './first-state.ts';
 export { generateNodeId } from './join/removal.ts';
 export { NodeInstance } from './node-instance.ts';
+export { doozerEtcdProfile } from './profile.ts';
 export { ReplicaInstance } from './replica/instance.ts';
 export {
   type EpochPlan,

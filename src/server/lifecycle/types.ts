@@ -12,11 +12,12 @@ import type {
   Random,
   TlsFiles,
 } from '../../io/interfaces/index.ts';
-import type { Secrets, Server, ServerLimits } from '../api/rpc/index.ts';
+import type { Secrets, Server, ServerDeps } from '../api/rpc/index.ts';
 import type { ControllerOptions, EtcdListing, EtcdRetention } from '../autopilot/index.ts';
 import type { BackupStore, ValueSearch } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { WalOptions } from '../wal/index.ts';
+import type { ProgramProfile } from './profile.ts';
 
 /** Options that are passed unchanged to the node's components. */
 type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
@@ -32,14 +33,25 @@ type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
       | 'prefersLogToSnapshot'
       | 'memory'
       | 'packedEntries'
-      | 'program'
       | 'timing'
     >
   > &
   Partial<Pick<ControllerOptions, 'promoteAfterMs'>>;
 
+/** Options that only the `Server` reads. */
+type ServerOptions = Pick<
+  ServerDeps,
+  | 'auditedGlobs'
+  | 'etcdProgressMs'
+  | 'etcdTokenTtlMs'
+  | 'ignoresUserCertificates'
+  | 'limits'
+  | 'reportedEtcdVersion'
+>;
+
 /** The options of a node instance. */
 export type InstanceOptions = ComponentOptions &
+  ProgramProfile &
   EtcdListing & {
     /**
      * Addresses (host:port) to attach through. If empty, the node bootstraps, resumes or consults the
@@ -61,8 +73,7 @@ export type InstanceOptions = ComponentOptions &
     readonly founders?: ReadonlyMap<NodeId, string>;
     /** How long an automatic restore waits for an objection. Default: `limits.backupRestoreWaitMs`. */
     readonly restoreWaitMs?: number;
-    /** Overrides for the simulator. */
-    readonly serverLimits?: Partial<ServerLimits>;
+    readonly server?: ServerOptions;
     /**
      * A replica is not a member and never counts towards a quorum. It reads the log from a node in
      * `attach`, or from any other node.
@@ -82,19 +93,9 @@ export type InstanceOptions = ComponentOptions &
     /** An empty string means no secret. Never logged. */
     readonly secrets: Secrets;
     readonly version: string;
-    /** Globs of the files whose changes are logged, in addition to those under `/ctl`. */
-    readonly audit?: readonly string[];
     readonly etcdRetention?: EtcdRetention;
-    readonly etcdProgressMs?: number | undefined;
-    readonly reportedEtcdVersion?: string | undefined;
-    readonly etcdTokenTtlMs?: number | undefined;
-    /** If true, a certificate does not log in as the etcd user with its common name. */
-    readonly ignoresUserCertificates?: boolean;
-    readonly etcdBcryptCost?: number | undefined;
     /** The data with which the cluster starts if this node bootstraps it. */
     readonly initialEtcdData?: InitialEtcdData;
-    /** If true, a new node does not join while another member has its address. */
-    readonly needsVacantAddress?: boolean;
     /** Overrides for the log's segment sizes. */
     readonly wal?: Partial<WalOptions>;
   };

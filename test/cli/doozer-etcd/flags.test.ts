@@ -62,9 +62,9 @@ test.each([
   ],
   [
     '--max-request-bytes 10485760 --max-txn-ops 1024',
-    { serverLimits: { etcdRequestBytesMax: 10485760, etcdTxnOperationsMax: 1024 } },
+    { server: { limits: { etcdRequestBytesMax: 10485760, etcdTxnOperationsMax: 1024 } } },
   ],
-  ['--experimental-watch-progress-notify-interval 1ms', { etcdProgressMs: 100 }],
+  ['--experimental-watch-progress-notify-interval 1ms', { server: { etcdProgressMs: 100 } }],
   [
     '--quota-backend-bytes 8589934592 --log-level warn',
     { diskQuotaBytes: 2 ** 33, logLevel: 'error' },
@@ -196,7 +196,7 @@ test('the reference names every flag', () => {
 test('lowers a request limit that is too high, with a warning', async () => {
   expect(await run('--max-request-bytes 33554432')).toMatchObject({
     errors: expect.stringContaining('lowering --max-request-bytes to 10485760'),
-    options: { serverLimits: { etcdRequestBytesMax: 10485760 } },
+    options: { server: { limits: { etcdRequestBytesMax: 10485760 } } },
   });
 });
 
@@ -266,7 +266,7 @@ test('--version prints the version of etcd that the node would report', async ()
   expect((await print('')).output).toMatch(/^etcd Version: 3\.6\.0\n/);
   expect((await print('3.7.1')).output).toMatch(/^etcd Version: 3\.7\.1\n/);
   expect(await print('3.7')).toMatchObject({ status: 1, output: '' });
-  expect((await run('', { DOOZERD_ETCD_VERSION: '3.7.1' })).options.reportedEtcdVersion).toBe(
-    '3.7.1',
-  );
+  expect(
+    (await run('', { DOOZERD_ETCD_VERSION: '3.7.1' })).options.server?.reportedEtcdVersion,
+  ).toBe('3.7.1');
 });

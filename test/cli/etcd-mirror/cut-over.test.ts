@@ -149,7 +149,7 @@ needsEtcd.for([
 });
 
 test('warns of jobs that disarm alarms, and of a value that the nodes would reject', async () => {
-  const raised = { serverLimits: { etcdRequestBytesMax: 3_000_000 } };
+  const raised = { server: { limits: { etcdRequestBytesMax: 3_000_000 } } };
   const source = await startSourceNode({}, raised);
   const warning = /Warning: the key "\/large" has .*--etcd-max-request-size/;
   for (const [bytes, overrides, warns] of [

@@ -57,7 +57,7 @@ test('files under /etcd may be as large as an etcd request, in every protocol', 
 test('a node applies its own request limits, in gRPC and JSON', async () => {
   const size = 4_000_000;
   const serverLimits = { etcdRequestBytesMax: size, etcdTxnOperationsMax: 1 };
-  const { daemon, etcd } = await startWithEtcd('m', { serverLimits });
+  const { daemon, etcd } = await startWithEtcd('m', { server: { limits: serverLimits } });
   await etcd.put('a', 'x'.repeat(size - 1));
   await expect(etcd.put('a', 'x'.repeat(size))).rejects.toThrow('request is too large');
   const success = ['a', 'b'].map((key) => ({ requestPut: { key } }));

@@ -7,14 +7,7 @@ import { createRequirementError, isSet, type OptionFrontEnd } from './validate.t
 type EtcdConfig = EtcdPortOptions &
   Pick<
     DaemonOptions,
-    | 'etcdName'
-    | 'etcdAdvertisedUrls'
-    | 'etcdRetention'
-    | 'etcdProgressMs'
-    | 'etcdTokenTtlMs'
-    | 'etcdBcryptCost'
-    | 'reportedEtcdVersion'
-    | 'serverLimits'
+    'etcdName' | 'etcdAdvertisedUrls' | 'etcdRetention' | 'etcdBcryptCost' | 'server'
   >;
 
 export function resolveEtcd(
@@ -41,13 +34,15 @@ export function resolveEtcd(
     etcdAdvertisedUrls: values.etcdAdvertisedUrls,
     etcdHosts: values.etcdHosts?.map((host) => host.toLowerCase()),
     etcdName: values.etcdName,
-    reportedEtcdVersion: values.etcdVersion,
-    etcdProgressMs: values.etcdProgressMs,
-    etcdTokenTtlMs: values.etcdTokenTtlMs,
     etcdBcryptCost: values.etcdBcryptCost,
-    serverLimits: {
-      etcdRequestBytesMax: values.etcdRequestBytesMax ?? limits.etcdRequestBytesMax,
-      etcdTxnOperationsMax: values.etcdTxnOperationsMax ?? limits.etcdTxnOperationsMax,
+    server: {
+      reportedEtcdVersion: values.etcdVersion,
+      etcdProgressMs: values.etcdProgressMs,
+      etcdTokenTtlMs: values.etcdTokenTtlMs,
+      limits: {
+        etcdRequestBytesMax: values.etcdRequestBytesMax ?? limits.etcdRequestBytesMax,
+        etcdTxnOperationsMax: values.etcdTxnOperationsMax ?? limits.etcdTxnOperationsMax,
+      },
     },
     ...(ageMs !== undefined && { etcdRetention: { ageMs } }),
     ...(revisionCount !== undefined && { etcdRetention: { revisionCount } }),

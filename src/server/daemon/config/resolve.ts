@@ -28,6 +28,7 @@ export function resolveConfig(
   const restoreWaitMs = values['backup.restoreWaitMs'];
   const backup = resolveBackup(values, frontEnd, backupProgram);
   const tls = resolveTls(values, frontEnd);
+  const etcd = resolveEtcd(values, frontEnd, (tls.etcdTls ?? tls.tls) !== null);
   return {
     clusterName: values.clusterName ?? nodeOptions.clusterName.default,
     listen: listen ?? (frontEnd.isCommandLine ? flagDefault : libraryDefault),
@@ -40,7 +41,7 @@ export function resolveConfig(
     web: values.web ?? null,
     isWebAddressExplicit: true,
     ...(values.webEdit === true && { webEdit: true }),
-    ...resolveEtcd(values, frontEnd, (tls.etcdTls ?? tls.tls) !== null),
+    ...etcd,
     ...resolveTiming(values, frontEnd),
     browsers: { origins: values.origins ?? [], hosts: values.hosts ?? [] },
     pulseMs: values.pulseMs ?? nodeOptions.pulseMs.default,
@@ -57,7 +58,7 @@ export function resolveConfig(
     ...tls,
     ...(backup !== null && { backup }),
     ...(restoreWaitMs !== undefined && { restoreWaitMs }),
-    ...(audit.length > 0 && { audit }),
+    ...(audit.length > 0 && { server: { ...etcd.server, auditedGlobs: audit } }),
     logLevel: (values.logLevel ?? nodeOptions.logLevel.default) as LogLevel,
   };
 }

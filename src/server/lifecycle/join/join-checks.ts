@@ -44,8 +44,9 @@ export async function checkMayJoin(
   client: Client,
   call: { readonly timeoutMs: number; readonly signal: AbortSignal },
 ): Promise<void> {
-  const { initialEtcdData, needsVacantAddress } = deps.options;
-  if (initialEtcdData === undefined && !needsVacantAddress) return;
+  const { initialEtcdData, needsVacantAddress, silenceMs } = deps.options;
+  const mustBeVacant = needsVacantAddress === true && silenceMs === 0;
+  if (initialEtcdData === undefined && !mustBeVacant) return;
   // This read is linearizable, so the membership below reflects a removal that has just returned.
   const roster = parseRoster((await client.get(rosterFile, call))?.body);
   const { membership } = await client.members(call);

@@ -12,7 +12,10 @@ function check(address: string, roster = {}) {
     get: async () => ({ body: utf8(JSON.stringify(roster)) }),
     members: async () => ({ membership: soleMembership(idOf('A'), 'a:1') }),
   };
-  const deps = { address, options: { needsVacantAddress: true, dataDirectory: 'data' } };
+  const deps = {
+    address,
+    options: { needsVacantAddress: true, silenceMs: 0, dataDirectory: 'data' },
+  };
   return checkMayJoin(deps as never, idOf('N'), client as never, {});
 }
 

@@ -217,7 +217,7 @@ test('a node of startCluster serves the API again after it rejoins under a new i
 });
 
 test('reports the configured version everywhere', async () => {
-  const node = await EtcdNode.start({}, { reportedEtcdVersion: '3.7.12' });
+  const node = await EtcdNode.start({}, { server: { reportedEtcdVersion: '3.7.12' } });
   onTestFinished(() => node.stop());
   const get = async (path: string) => (await fetch(`http://${node.address}${path}`)).text();
   expect(await get('/version')).toBe(

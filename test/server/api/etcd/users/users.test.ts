@@ -84,7 +84,7 @@ it('reports that the role root may read and write all keys', async () => {
 it('expires a token that is not used', async () => {
   vi.useFakeTimers({ toFake: ['Date'] });
   onTestFinished(() => void vi.useRealTimers());
-  const node = await startNode({}, { etcdTokenTtlMs: 60_000 });
+  const node = await startNode({}, { server: { etcdTokenTtlMs: 60_000 } });
   const { headers } = await enableAuth(node.grpc());
   const useAfter = (ms: number) => {
     vi.setSystemTime(Date.now() + ms);
