@@ -77,4 +77,4 @@ assert(
   limits.drainMs + limits.closeGraceMs < limits.stopMs / 2,
   'draining clients must take less than half of the shutdown deadline',
 );
-assert(limits.logKeptBytes < limits.snapshotEveryBytes, 'a snapshot must shorten the log');
+assert(limits.catchUpLogBytes < limits.snapshotEveryBytes, 'a snapshot must shorten the log');

@@ -37,7 +37,7 @@ export type MemoryBudget = {
   readonly historyEventBytes: number;
   readonly valueCacheBytes: number;
   readonly snapshotEveryBytes: number;
-  readonly logKeptBytes: number;
+  readonly catchUpLogBytes: number;
   /**
    * Once the log has grown by this much since the last snapshot, large writes wait until the
    * snapshot in progress is complete.
@@ -102,7 +102,7 @@ export function memoryBudget(
     historyEventBytes: share(both / 32, limits.historyEventBytesMax),
     valueCacheBytes: share(buffers / 16, limits.valueCacheBytes, writeBytes),
     snapshotEveryBytes: share(both / 16, limits.snapshotEveryBytes, 2 * mib),
-    logKeptBytes: share(both / 128, limits.logKeptBytes),
+    catchUpLogBytes: share(both / 128, limits.catchUpLogBytes),
     logGrowthBytesMax: share(Math.min(heap, buffers / 8), Number.POSITIVE_INFINITY, writeBytes),
     pendingRequestsMax: share(both / 8 / proposalCost, limits.proposalsMax),
     proposalBytes: share(buffers / 32, limits.proposalBytesMax, writeBytes),

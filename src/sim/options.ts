@@ -79,7 +79,7 @@ export function getNodeOptions(plan: Plan): InstanceOptions {
     prefersLogToSnapshot: seed % 5 < 2,
     server: { limits: readLimits[seed % readLimits.length] ?? {} },
     ...(seed % 7 === 3 && { memory: tightBudget }),
-    ...(shape.smallLogs && { snapshotEveryBytes: 4000, logKeptBytes: 400 }),
+    ...(shape.smallLogs && { snapshotEveryBytes: 4000, catchUpLogBytes: 400 }),
     ...(etcd && { etcdAdvertisedUrls: ['http://sim'] }),
     ...(etcd && seed % 3 !== 0 && { applyStepDelayMs: 1 }),
     ...(loss && { seeds: firstAddresses.slice(0, shape.voters), restoreWaitMs }),

@@ -52,7 +52,7 @@ describe('limits', () => {
     });
 
     test('the log retained before a snapshot is smaller than the snapshot threshold', () => {
-      expect(limits.logKeptBytes).toBeLessThan(limits.snapshotEveryBytes);
+      expect(limits.catchUpLogBytes).toBeLessThan(limits.snapshotEveryBytes);
     });
   });
 

@@ -24,7 +24,7 @@ test('a tiny process can still accept the largest value', () => {
   const budget = memoryBudget({ heapBytes: 16 * mib, processBytes: 64 * mib });
   expect(budget.quotaBytes).toBeGreaterThan(limits.valueBytesMax);
   expect(budget.uncommittedBytes).toBeGreaterThan(2 * limits.valueBytesMax);
-  expect(budget.logKeptBytes).toBeLessThan(budget.snapshotEveryBytes);
+  expect(budget.catchUpLogBytes).toBeLessThan(budget.snapshotEveryBytes);
 });
 
 test('the connection limit grows with the memory, and is never below that of 0.5.0', () => {

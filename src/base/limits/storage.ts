@@ -39,8 +39,8 @@ export const storageLimits = {
   leftoverPercentMax: 10,
   leftoverCheckMs: 5000,
   /** Log bytes retained in memory and on disk before the latest snapshot, for lagging followers. */
-  logKeptBytes: 8 * mib,
-  /** A restarted node reads its log in chunks of this size, or `logKeptBytes` if that is less. */
+  catchUpLogBytes: 8 * mib,
+  /** A restarted node reads its log in chunks of this size, or `catchUpLogBytes` if that is less. */
   replayChunkBytes: 4 * mib,
   /** A node writes a snapshot after this many log bytes. */
   snapshotEveryBytes: 64 * mib,

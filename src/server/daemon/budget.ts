@@ -27,9 +27,9 @@ export async function withMemoryBudget(
       'the quota is above the default: this node may run out of memory before it is reached',
     );
   }
-  const { snapshotEveryBytes, logKeptBytes } = memory;
+  const { snapshotEveryBytes, catchUpLogBytes } = memory;
   const diskQuotaBytes = isDiskless ? null : await chooseDiskQuota(options, memory.quotaBytes);
-  return { snapshotEveryBytes, logKeptBytes, ...options, memory: { ...memory, diskQuotaBytes } };
+  return { snapshotEveryBytes, catchUpLogBytes, ...options, memory: { ...memory, diskQuotaBytes } };
 }
 
 /** `--quota` alone limits all data, including the values on disk, so it has no disk quota beside it. */

@@ -238,7 +238,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
         'ERR_DISK_CORRUPT',
         `Cannot start: ${loss}${place}; ${getAdvice(deps.options.program).recoverSoleVoter}`,
       );
-    }, deps.options.logKeptBytes ?? limits.logKeptBytes)
+    }, deps.options.catchUpLogBytes ?? limits.catchUpLogBytes)
     .finally(() => onLoadProgress?.(null));
   // The operation was complete but for this step.
   if (!isLogEmpty(found)) await wal.intent.clear();

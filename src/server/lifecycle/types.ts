@@ -28,7 +28,7 @@ type ComponentOptions = Pick<NodeOptions, 'clusterName' | 'historyRevisions'> &
       | 'eventSeconds'
       | 'historySeconds'
       | 'snapshotEveryBytes'
-      | 'logKeptBytes'
+      | 'catchUpLogBytes'
       | 'applyStepDelayMs'
       | 'prefersLogToSnapshot'
       | 'memory'

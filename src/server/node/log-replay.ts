@@ -70,7 +70,7 @@ export class LogReplay {
       if (!isDiskFull(error)) throw error;
     });
     const index = applier.lastQueuedIndex;
-    const bytesMax = Math.min(limits.replayChunkBytes, options.logKeptBytes);
+    const bytesMax = Math.min(limits.replayChunkBytes, options.catchUpLogBytes);
     const found = await log.read?.({ index, term: null }, throughIndex, bytesMax, true);
     if (!this.isRunning) return;
     if (found?.kind !== 'entries' || found.entries.length === 0) throw unreadableError(index);

@@ -67,7 +67,7 @@ export type NodeOptions = {
   /** The node writes a snapshot when the log has grown by this many bytes since the last one. */
   readonly snapshotEveryBytes: number;
   /** How many log bytes before a snapshot's position are retained for lagging followers. */
-  readonly logKeptBytes: number;
+  readonly catchUpLogBytes: number;
   /** Sends followers the log from disk whatever it costs. For the simulator, whose trees are tiny. */
   readonly prefersLogToSnapshot?: boolean;
   /** Waits this long after every step of an entry. For the simulator, whose entries are tiny. */
@@ -96,7 +96,7 @@ export type NodeOptions = {
 export const defaultNodeOptions = {
   eventSeconds: limits.historyEventSeconds,
   snapshotEveryBytes: limits.snapshotEveryBytes,
-  logKeptBytes: limits.logKeptBytes,
+  catchUpLogBytes: limits.catchUpLogBytes,
   requestTimeoutMs: limits.requestTimeoutMs,
 } as const;
 

@@ -25,7 +25,7 @@ async function start() {
     minVoters: 1,
     eventSeconds: 3600,
     snapshotEveryBytes: 20_000,
-    logKeptBytes: 0,
+    catchUpLogBytes: 0,
     web: '127.0.0.1:0',
     isWebAddressExplicit: true,
     ...tinyValueCache,

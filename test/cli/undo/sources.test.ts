@@ -33,7 +33,7 @@ async function start(options = {}) {
     minVoters: 1,
     eventSeconds: 3600,
     snapshotEveryBytes: 20_000,
-    logKeptBytes: 0,
+    catchUpLogBytes: 0,
     ...tinyValueCache,
     ...options,
   });

@@ -10,7 +10,7 @@ afterEach(() => nodes.end());
 
 const options = {
   snapshotEveryBytes: 20_000,
-  logKeptBytes: 0,
+  catchUpLogBytes: 0,
   minVoters: 1,
   wal: { segmentBytes: 64 * 1024, valueCacheBytes: 8192 },
 };

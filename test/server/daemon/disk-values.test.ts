@@ -20,7 +20,7 @@ import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
 
-const options = { ...tinyValueCache, snapshotEveryBytes: 50_000, logKeptBytes: 0, minVoters: 1 };
+const options = { ...tinyValueCache, snapshotEveryBytes: 50_000, catchUpLogBytes: 0, minVoters: 1 };
 const count = 100;
 const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese: true });
 const snapshotsWritten = (daemon) => readMetric(daemon, 'doozer_snapshots_written_total');

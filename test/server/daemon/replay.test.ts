@@ -6,7 +6,7 @@ import { TestNodes } from './support/test-nodes.ts';
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
 
-const options = { logKeptBytes: 10_000, minVoters: 1, wal: { valueCacheBytes: 8192 } };
+const options = { catchUpLogBytes: 10_000, minVoters: 1, wal: { valueCacheBytes: 8192 } };
 const count = 40;
 const only = ({ address }) => nodes.clientWith({ addresses: [address], onlyThese: true });
 

@@ -48,7 +48,7 @@ const defaults: InstanceOptions = {
   version: 'sim',
   timing: { tickMs: 200, heartbeatTicks: 2, electionTimeoutTicks: 8 },
   snapshotEveryBytes: 40_000,
-  logKeptBytes: 400,
+  catchUpLogBytes: 400,
   wal: {
     segmentBytes: 20_480,
     reserveBytes,

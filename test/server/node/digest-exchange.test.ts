@@ -251,7 +251,7 @@ test('a lagging learner is not marked as diverged, but a corrupt one is', async 
 });
 
 test('divergence is detected under load, and the node misses no concurrent writes', async () => {
-  await make('ABC', { node: { snapshotEveryBytes: 6000, logKeptBytes: 500 } });
+  await make('ABC', { node: { snapshotEveryBytes: 6000, catchUpLogBytes: 500 } });
   await corrupt('B');
   for (let round = 0; round < 60; round++) {
     for (let i = 0; i < 10; i++) cluster.set('C', `/load/${(round * 7 + i) % 90}`, `${round}`);
@@ -262,7 +262,7 @@ test('divergence is detected under load, and the node misses no concurrent write
 });
 
 test('a diverged node neither writes nor sends snapshots, and stays correct after a restart', async () => {
-  await make('ABC', { node: { snapshotEveryBytes: 3000, logKeptBytes: 500 } });
+  await make('ABC', { node: { snapshotEveryBytes: 3000, catchUpLogBytes: 500 } });
   withholdStates('B');
   await corrupt('B');
   await diverged('B');

@@ -63,7 +63,7 @@ test('listeners are called once per batch, before a compaction, and not for othe
 });
 
 test('a follower that installs a snapshot gets the history and the largest value, and notifies its listeners', async () => {
-  const cluster = await startEnabled('ABC', { snapshotEveryBytes: 2000, logKeptBytes: 100 });
+  const cluster = await startEnabled('ABC', { snapshotEveryBytes: 2000, catchUpLogBytes: 100 });
   await cluster.kill('C');
   for (let i = 0; i < 30; i++) await act(cluster, 'A', txn(put('/a', 'x'.repeat(200))));
   await act(cluster, 'B', txn(put('/big', 'x'.repeat(limits.etcdRequestBytesMax - 100))));

@@ -83,7 +83,7 @@ describe('a long lease', () => {
   });
 
   test('keeps its remaining time through a snapshot and an outage longer than the lease', async () => {
-    const cluster = await start('A', { snapshotEveryBytes: 1, logKeptBytes: 0 });
+    const cluster = await start('A', { snapshotEveryBytes: 1, catchUpLogBytes: 0 });
     const lease = await grant(cluster);
     await cluster.run(4000);
     await cluster.write('A', '/large', 'x'.repeat(10_000));

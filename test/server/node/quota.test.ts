@@ -112,7 +112,7 @@ test('the leader rejects a write over the quota that a follower forwarded, and a
 
 test('a node restarts on data above its quota, and a new member catches up by snapshot', async () => {
   const options = withQuota(200 * kib);
-  Object.assign(options.node, { snapshotEveryBytes: 20 * kib, logKeptBytes: 0 });
+  Object.assign(options.node, { snapshotEveryBytes: 20 * kib, catchUpLogBytes: 0 });
   const cluster = await Cluster.of('A', options);
   await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   await fill(cluster, 'A');
@@ -128,7 +128,7 @@ test('a node restarts on data above its quota, and a new member catches up by sn
 
 test('a member rejects a snapshot that does not fit, and catches up once the data has shrunk', async () => {
   const options = withQuota(100 * mib);
-  Object.assign(options.node, { snapshotEveryBytes: 2 * mib, logKeptBytes: 0 });
+  Object.assign(options.node, { snapshotEveryBytes: 2 * mib, catchUpLogBytes: 0 });
   const cluster = await Cluster.of('A', options);
   await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });
   for (let i = 0; i < 7; i++) await outcomeOf(cluster, 'A', set(`/f/${i}`, mib));

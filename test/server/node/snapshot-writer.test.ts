@@ -69,7 +69,7 @@ function createWriter({
       },
       snapshotReceiver,
       logReplay,
-      options: { snapshotEveryBytes: 26 * bytesEach, logKeptBytes: entriesKept * bytesEach },
+      options: { snapshotEveryBytes: 26 * bytesEach, catchUpLogBytes: entriesKept * bytesEach },
       owner: { queueRaftInput: ({ compactThrough }) => compacted.push(compactThrough) },
     }),
   );

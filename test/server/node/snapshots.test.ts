@@ -6,7 +6,7 @@ import { Cluster, globOf, idOf } from '../../support/cluster.ts';
 
 const smallLogs = {
   controller: null,
-  node: { snapshotEveryBytes: 4000, logKeptBytes: 500 },
+  node: { snapshotEveryBytes: 4000, catchUpLogBytes: 500 },
 } as const;
 const body = 'x'.repeat(200);
 
@@ -163,7 +163,7 @@ test('a failed snapshot write is fatal, and the node acknowledges nothing afterw
 });
 
 test('a new member receives a fresh snapshot instead of a long log', async () => {
-  const node = { snapshotEveryBytes: 100_000, logKeptBytes: 500 };
+  const node = { snapshotEveryBytes: 100_000, catchUpLogBytes: 500 };
   const cluster = await Cluster.of('A', { controller: null, node });
   await fill(cluster, 100);
   expect(cluster.store('A').snapshotsWritten).toBe(0);
@@ -179,7 +179,7 @@ test('a new member receives a fresh snapshot instead of a long log', async () =>
 });
 
 test('a new member is refused if the upgrade is finished while it waits for the snapshot', async () => {
-  const node = { snapshotEveryBytes: 100_000, logKeptBytes: 500 };
+  const node = { snapshotEveryBytes: 100_000, catchUpLogBytes: 500 };
   const cluster = await Cluster.of('A', { controller: null, node });
   await fill(cluster, 100);
   cluster.propose('A', { kind: 'raiseVersion', behaviourVersion: newestVersion });

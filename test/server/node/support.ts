@@ -13,7 +13,7 @@ export const componentsWith = ({ owner = {}, options = {}, ...more }: Record<str
   ({
     id: idOf('A'),
     boot: bootNumber(1),
-    options: { snapshotEveryBytes: 256, logKeptBytes: 0, requestTimeoutMs: 5000, ...options },
+    options: { snapshotEveryBytes: 256, catchUpLogBytes: 0, requestTimeoutMs: 5000, ...options },
     owner: {
       queueRaftInput: () => {},
       wakeLoop: () => {},

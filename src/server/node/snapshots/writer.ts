@@ -170,8 +170,8 @@ export class SnapshotWriter {
     const { applier, options, owner, values } = this.#deps;
     const isLarge = values.hasValueFiles || values.snapshotBytes > options.snapshotEveryBytes;
     if (!isLarge || values.files === null) return;
-    const evictableBytes = this.#committedLogBytes - options.logKeptBytes;
-    if (evictableBytes - this.#logBytesEvictedFromMemory < options.logKeptBytes / 4) return;
+    const evictableBytes = this.#committedLogBytes - options.catchUpLogBytes;
+    if (evictableBytes - this.#logBytesEvictedFromMemory < options.catchUpLogBytes / 4) return;
     const mark = this.#logMarks.findLast(
       ({ index, bytes }) => bytes <= evictableBytes && index <= applier.applied.index,
     );
@@ -316,8 +316,8 @@ export class SnapshotWriter {
     const { applier, options } = this.#deps;
     const bytes = this.appliedLogTailBytes;
     const first = this.#logMarks.find((mark) => mark.bytes > this.#logBytesCoveredBySnapshot);
-    // Compaction retains `logKeptBytes`, and a member that can start from the log gets no snapshot.
-    if (first === undefined || bytes < 2 * options.logKeptBytes) return false;
+    // Compaction retains `catchUpLogBytes`, and a member that can start from the log gets no snapshot.
+    if (first === undefined || bytes < 2 * options.catchUpLogBytes) return false;
     const entries = applier.applied.index - first.index;
     return bytes + entries * entryCostBytes >= stateUsage(applier.state);
   }
@@ -478,7 +478,7 @@ export class SnapshotWriter {
   }
 
   /**
-   * Returns the index through which to compact. Retains `logKeptBytes` for lagging followers, and
+   * Returns the index through which to compact. Retains `catchUpLogBytes` for lagging followers, and
    * the entries that a joining node still needs.
    */
   #chooseCompactionIndex(index: LogIndex): LogIndex {
@@ -489,7 +489,7 @@ export class SnapshotWriter {
     let dropped = 0;
     for (const mark of this.#logMarks) {
       const behind = this.#committedLogBytes - mark.bytes;
-      if (mark.index > index || behind < options.logKeptBytes) break;
+      if (mark.index > index || behind < options.catchUpLogBytes) break;
       if (pinned !== null && mark.index > pinned.index && behind < pinnedBytesMax) break;
       through = mark.index;
       dropped++;

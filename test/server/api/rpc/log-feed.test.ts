@@ -91,7 +91,7 @@ test('reports a position from another history as diverged, but not one beyond th
 });
 
 test('reports compacted once a snapshot has replaced the start of the log', async () => {
-  const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
+  const options = { snapshotEveryBytes: 2000, catchUpLogBytes: 100 };
   const cluster = await Cluster.found({ node: options });
   Reflect.deleteProperty(cluster.store('A').log, 'read');
   const node = new ServedNode(cluster);
@@ -102,7 +102,7 @@ test('reports compacted once a snapshot has replaced the start of the log', asyn
 });
 
 test('reads entries evicted from memory from disk, without a gap to those in memory', async () => {
-  const options = { snapshotEveryBytes: 2000, logKeptBytes: 100 };
+  const options = { snapshotEveryBytes: 2000, catchUpLogBytes: 100 };
   const cluster = await Cluster.found({ node: options });
   const node = new ServedNode(cluster);
   for (let i = 0; i < 20; i++) await cluster.write('A', '/f', 'x'.repeat(200));

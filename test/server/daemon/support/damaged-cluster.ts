@@ -32,7 +32,7 @@ export class DamagedCluster {
     cluster.options = {
       wal: { ...tinyValueCache.wal, reserveBytes: 65_536, ...(!keepsLog && shortLog) },
       snapshotEveryBytes: 50_000,
-      logKeptBytes: 0,
+      catchUpLogBytes: 0,
       minVoters: 1,
       etcd: '127.0.0.1:0',
       ...(savesHistory && { eventSeconds: 86_400 }),
