@@ -156,7 +156,7 @@ export {
   truncateForMessage,
 } from './text.ts';
 export { decodeTextFile } from './text-file.ts';
-export { applyByHalving, TransactionSplitter } from './transaction-batches.ts';
+export { listAttempts, TransactionSplitter } from './transaction-batches.ts';
 export type { Direction } from './transfer-meter.ts';
 export { slowTransferMs, TransferMeter } from './transfer-meter.ts';
 export { observeProgress, reportProgress } from './web-socket-progress.ts';

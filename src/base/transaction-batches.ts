@@ -32,18 +32,16 @@ export class TransactionSplitter<T> {
 }
 
 /**
- * Applies the items of a batch in order, and finds those that conflict by halving it. `tryApply`
- * applies all of its items, or none and returns false.
+ * Yields the attempts to apply a batch in order. After a conflict, call `halve` to find its item: the
+ * halves are the next attempts.
  */
-export async function applyByHalving<T>(
+export function* listAttempts<T>(
   batch: readonly T[],
-  tryApply: (items: readonly T[]) => Promise<boolean>,
-  onConflict: (item: T) => Promise<void> | void,
-): Promise<void> {
-  const [first] = batch;
-  if (first === undefined || (await tryApply(batch))) return;
-  if (batch.length === 1) return onConflict(first);
-  const middle = batch.length >>> 1;
-  await applyByHalving(batch.slice(0, middle), tryApply, onConflict);
-  await applyByHalving(batch.slice(middle), tryApply, onConflict);
+): Generator<{ readonly items: readonly T[]; readonly halve: () => void }, void> {
+  const stack = [batch];
+  for (let next = stack.pop(); next !== undefined; next = stack.pop()) {
+    const items = next;
+    const middle = items.length >>> 1;
+    yield { items, halve: () => void stack.push(items.slice(middle), items.slice(0, middle)) };
+  }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { applyByHalving, limits, TransactionSplitter } from '../../src/base/index.ts';
+import { limits, listAttempts, TransactionSplitter } from '../../src/base/index.ts';
 
 const { transactionBytesMax: bytesMax, transactionOperationsMax: operationsMax } = limits;
 
@@ -20,12 +20,12 @@ test('an item that exceeds a transaction has a batch of its own', () => {
   expect(split([1, bytesMax + 1], [1, 0], [1, bytesMax + 1])).toEqual([[0], [1], [2]]);
 });
 
-test('halving applies every item without a conflict, in order', async () => {
-  const outcomes = [];
-  await applyByHalving(
-    [...'abXcdYe'],
-    async (items) => !items.some((item) => /[XY]/.test(item)) && outcomes.push(...items) > 0,
-    (item) => void outcomes.push(`(${item})`),
-  );
-  expect(outcomes.join('')).toBe('ab(X)cd(Y)e');
+test('halving applies every item without a conflict, in order', () => {
+  let outcomes = '';
+  for (const { items, halve } of listAttempts([...'abXcdYe'])) {
+    if (!/[XY]/.test(items.join(''))) outcomes += items.join('');
+    else if (items.length > 1) halve();
+    else outcomes += `(${items})`;
+  }
+  expect(outcomes).toBe('ab(X)cd(Y)e');
 });

@@ -1,9 +1,9 @@
 // Applies guarded changes to many files, in as few transactions as possible.
 import {
-  applyByHalving,
   ClusterError,
   type ErrorCode,
   limits,
+  listAttempts,
   TransactionSplitter,
 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
@@ -138,28 +138,32 @@ async function applySkippingConflicts(
 ): Promise<void> {
   const isDependent = ({ dependsOn }: FileChangeStep): boolean =>
     dependsOn !== undefined && skippedPaths.has(dependsOn);
-  let isSplit = false;
-  const tryApply = async (part: readonly FileChangeStep[]): Promise<boolean> => {
-    isSplit = part !== steps;
-    if (part.some(isDependent)) return false;
+  for (const { items, halve } of listAttempts(steps)) {
+    const hasDependent = items.some(isDependent);
     try {
-      await applyBatch(client, part);
-      return true;
+      if (!hasDependent && (await tryApplyBatch(client, items))) continue;
+      if (items.length > 1) {
+        halve();
+        continue;
+      }
+      const path = (items[0]?.write ?? items[0]?.remove)?.path ?? '';
+      skippedPaths.add(path);
+      await onConflict(path, hasDependent);
     } catch (error) {
-      if (error instanceof ClusterError && conflictCodes.includes(error.code)) return false;
+      // Another part of the batch may have been applied.
+      if (items !== steps) rethrowWithUnknownEffect(error);
       throw error;
     }
-  };
-  const skip = (step: FileChangeStep): Promise<void> => {
-    const path = (step.write ?? step.remove)?.path ?? '';
-    const wasDependent = isDependent(step);
-    skippedPaths.add(path);
-    return onConflict(path, wasDependent);
-  };
+  }
+}
+
+/** Returns false after a conflict. */
+async function tryApplyBatch(client: Client, steps: readonly FileChangeStep[]): Promise<boolean> {
   try {
-    await applyByHalving(steps, tryApply, skip);
+    await applyBatch(client, steps);
+    return true;
   } catch (error) {
-    if (isSplit) rethrowWithUnknownEffect(error);
+    if (error instanceof ClusterError && conflictCodes.includes(error.code)) return false;
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 // Reads and writes the old versions for an undo that the node has planned.
-import { applyByHalving, formatShellCommand } from '../../base/index.ts';
+import { formatShellCommand, listAttempts } from '../../base/index.ts';
 import type { ReplacedPage, UndoSummary } from '../../server/api/web/page-types/index.ts';
 import { type Change, getJson, RequestError, transact } from '../api.ts';
 import { splitIntoBatches } from './batches.ts';
@@ -88,20 +88,17 @@ export class UndoRun {
   }
 
   /** Applies the steps whose files are unchanged. */
-  #applyBatch(batch: readonly Step[]): Promise<void> {
+  async #applyBatch(batch: readonly Step[]): Promise<void> {
     const deletesLastCopy = ({ dependency = -1 }: Step): boolean => {
       const source = this.steps[dependency];
       return source !== undefined && (this.outcomes.get(source) ?? 'applied') !== 'applied';
     };
-    return applyByHalving(
-      batch,
-      async (steps) => {
-        const isApplied = !steps.some(deletesLastCopy) && (await this.#tryWrite(steps));
-        if (isApplied) this.#record(steps, 'applied');
-        return isApplied;
-      },
-      (step) => this.#record([step], deletesLastCopy(step) ? 'lastCopy' : 'conflict'),
-    );
+    for (const { items, halve } of listAttempts(batch)) {
+      const hasLastCopy = items.some(deletesLastCopy);
+      if (!hasLastCopy && (await this.#tryWrite(items))) this.#record(items, 'applied');
+      else if (items.length > 1) halve();
+      else this.#record(items, hasLastCopy ? 'lastCopy' : 'conflict');
+    }
   }
 
   async #tryWrite(steps: readonly Step[]): Promise<boolean> {
