@@ -38,7 +38,6 @@ const transientCodes = new Set([
   'ERR_OUTCOME_UNKNOWN',
   'ERR_UNREACHABLE',
   'ERR_TIMEOUT',
-  'ERR_STOPPED',
 ]);
 
 /** Proposes the commands of one import through `relay`. All but the last are safe to retry. */

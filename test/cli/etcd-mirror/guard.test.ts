@@ -17,7 +17,7 @@ async function cutOver(flags: string, prepare = async (_client): Promise<unknown
 }
 
 needsEtcd('restores the fence, and reports the writes that got through', async () => {
-  const { disarm, etcd, follower } = await cutOver('--guard');
+  const { client, disarm, etcd, follower, run } = await cutOver('--guard');
   const countRestored = () => follower.terminal.errors.split('the fence is restored').length - 1;
   await follower.says('guarding the fence');
   for (const [index, type] of ['NOSPACE', 'CORRUPT'].entries()) {
@@ -31,6 +31,14 @@ needsEtcd('restores the fence, and reports the writes that got through', async (
   await follower.says('etcd has accepted 2 writes that doozer lacks');
   await follower.says('revision 2: put "/lost"\n  revision 3: delete "/lost"');
   await until(async () => !(await acceptsWrites(etcd.client)));
+  for (let round = 0; round < 2; round++) {
+    expect(await run('--cut-over')).toMatchObject({
+      status: 2,
+      errors: expect.stringContaining('etcd has accepted writes since, up to revision 3'),
+    });
+    // The second round finds doozer at the same revision, with other keys.
+    for (const key of ['/a', '/b']) await client.put(key, '');
+  }
   await etcd.stop();
   await follower.says('cannot verify that etcd rejects writes');
   expect((await follower.stop()).status).toBe(1);
@@ -50,4 +58,13 @@ needsEtcd('exits without --guard, and finds a fence that was damaged since', asy
   expect(await acceptsWrites(etcd.client)).toBe(false);
   etcdctl(etcd.address, 'alarm disarm');
   expect((await run('--follow --guard')).errors).toContain('both accept writes, so stop etcd now');
+});
+
+needsEtcd('fails if it cannot restore the fence because doozer is down', async () => {
+  const { etcd, follower, node } = await cutOver('--guard');
+  await follower.says('guarding the fence');
+  await node.daemon.stop();
+  etcdctl(etcd.address, 'alarm disarm');
+  await follower.says('cannot restore the fence, so stop etcd');
+  expect((await follower.stop()).status).toBe(1);
 });

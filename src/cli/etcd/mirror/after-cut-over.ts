@@ -52,7 +52,7 @@ export async function attendFencedEtcd(
   } finally {
     ended.abort();
   }
-  return guard.hasLostWrites ? status.mismatch : status.done;
+  return guard.hasFailed ? status.mismatch : status.done;
 }
 
 /** Repeats `work` after a transient failure until `signal` is aborted, or briefly without a signal. */

@@ -10,8 +10,14 @@ import { withProgress } from '../../output/progress.ts';
 import { checkNotExposed } from './access.ts';
 import { confirm } from './confirm.ts';
 import { checkOrigin, Diverged } from './continuity.ts';
-import { compareLeases, compareUsers, listDifferences, readUsers } from './differences.ts';
-import { ClaimLost, explain, MirrorError, retry } from './errors.ts';
+import {
+  compareKeys,
+  compareLeases,
+  compareUsers,
+  listDifferences,
+  readUsers,
+} from './differences.ts';
+import { ClaimLost, explain, GrpcError, MirrorError, retry } from './errors.ts';
 import { type Alarms, checkNoAlarms, describeAlarms, Fence } from './fence.ts';
 import { Follower } from './follower.ts';
 import { describePlan } from './plan.ts';
@@ -42,7 +48,8 @@ export const cutOver = (sides: Sides): Promise<void> =>
       return context.print(text, { revision, pauseMs });
     };
     if (state.kind === 'open' && own.length > 0) {
-      if (await fence.rejectsWrites()) return report(await etcd.readRevision(), null);
+      if (await fence.rejectsWrites())
+        return report(await orStopped(signal, verifyEarlierCutOver(sides)), null);
       throw new MirrorError('doozer is already open, but etcd accepts writes too; stop etcd now');
     }
     checkOrigin(requireMirror(state), clusterId, target.epoch);
@@ -57,6 +64,31 @@ export const cutOver = (sides: Sides): Promise<void> =>
     const { revision, pauseMs } = await new CutOver(sides, signal).run();
     await report(revision, pauseMs);
   });
+
+/** Returns etcd's revision. @throws MirrorError if etcd has accepted a write since, through a broken fence. */
+async function verifyEarlierCutOver(sides: Sides): Promise<number> {
+  const { context, etcd } = sides;
+  const revision = await etcd.readRevision();
+  try {
+    const mirror = await sides.connectToMirror();
+    const comparison =
+      (await mirror.readRevision()) < revision
+        ? null
+        : await withProgress(context.terminal, (show) => compareKeys(etcd, mirror, revision, show));
+    if (comparison?.differenceCount === 0) return revision;
+    const details =
+      comparison && listDifferences(comparison.differences, comparison.differenceCount);
+    throw new MirrorError(
+      `doozer is already open, but etcd has accepted writes since, up to revision ${revision}; stop etcd, and repeat in doozer those that matter${details ?? ''}`,
+    );
+  } catch (error) {
+    if (!(error instanceof GrpcError)) throw error;
+    sides.notify(
+      `warning: cannot verify that doozer has etcd's writes up to revision ${revision}: ${explain(error)}`,
+    );
+    return revision;
+  }
+}
 
 class CutOver {
   readonly #sides: Sides;
@@ -230,7 +262,7 @@ export async function abortCutOver(sides: Sides): Promise<void> {
   const state = await target.readState();
   if (state.kind === 'mirror' && state.record.clusterId !== clusterId)
     throw new MirrorError(
-      `the mirror is of the etcd at ${state.record.source}, not of the one at ${sides.endpoints}`,
+      `the mirror is of the etcd at ${state.record.source} (cluster ${state.record.clusterId}), not of the one at ${sides.endpoints} (cluster ${clusterId})`,
     );
   if ((await target.claim()) === null)
     throw new MirrorError(

@@ -13,7 +13,9 @@ const listingMs = 3000;
 
 export class FenceGuard {
   /** etcd has, or may have, a write that doozer lacks. */
-  hasLostWrites = false;
+  #hasLostWrites = false;
+  /** The fence was not intact when etcd last responded. */
+  #isBroken = false;
   readonly #sides: Sides;
   readonly #fence: Fence;
   readonly #claim: number;
@@ -28,6 +30,10 @@ export class FenceGuard {
     this.#sides = sides;
     this.#fence = new Fence(sides);
     this.#claim = claim;
+  }
+
+  get hasFailed(): boolean {
+    return this.#hasLostWrites || this.#isBroken;
   }
 
   /** Checks every second until `signal` is aborted, and once more then. Resolves early if etcd is restored. */
@@ -49,7 +55,9 @@ export class FenceGuard {
       this.#problem = '';
     } catch (error) {
       if (!(isTransient(error) || error instanceof MirrorError)) throw error;
-      const problem = `cannot verify that etcd rejects writes: ${explain(error)}`;
+      const problem = this.#isBroken
+        ? `warning: cannot restore the fence, so stop etcd unless you are returning to it: ${explain(error)}`
+        : `cannot verify that etcd rejects writes: ${explain(error)}`;
       if (problem !== this.#problem) this.#sides.notify(problem);
       this.#problem = problem;
     }
@@ -70,7 +78,8 @@ export class FenceGuard {
 
   async #check(): Promise<void> {
     try {
-      if (!(await this.#fence.isIntact(this.#claim))) await this.#restore();
+      this.#isBroken = !(await this.#fence.isIntact(this.#claim));
+      if (this.#isBroken) await this.#restore();
     } catch (error) {
       if (this.#revision !== null) await this.#reportWrites();
       throw error;
@@ -88,9 +97,10 @@ export class FenceGuard {
       await target.checkLineage();
     }
     await this.#fence.restore(this.#claim);
+    this.#isBroken = false;
     notify('the fence is restored');
     if (this.#revision !== null) return;
-    this.hasLostWrites = true;
+    this.#hasLostWrites = true;
     notify(
       `warning: etcd is at revision ${await this.#sides.etcd.readRevision()}; if --cut-over printed a lower one, doozer lacks the writes after that`,
     );
@@ -100,7 +110,7 @@ export class FenceGuard {
     const revision = await this.#sides.etcd.readRevision();
     const earlier = this.#revision ?? revision;
     if (revision > earlier) {
-      this.hasLostWrites = true;
+      this.#hasLostWrites = true;
       const changes = await this.#listChanges(earlier, revision);
       this.#sides.notify(
         `warning: etcd has accepted ${formatCount(revision - earlier, 'write')} that doozer lacks; "etcdctl watch --prefix --rev ${earlier + 1} ''" shows them${listDifferences(changes)}`,

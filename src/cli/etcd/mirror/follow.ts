@@ -113,7 +113,13 @@ async function takeTurn(
   try {
     await orStopped(signal, run());
   } catch (error) {
-    if (signal.aborted) return;
+    if (signal.aborted) {
+      if (follower.isIncomplete)
+        sides.notify(
+          'warning: stopped during a load; the mirror is unusable until you repeat the command',
+        );
+      return;
+    }
     cause = error;
     if (!(error instanceof ClaimLost) && (isFirst || !isTransient(error))) throw error;
     sides.notify(error.message);

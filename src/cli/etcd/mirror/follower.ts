@@ -35,6 +35,8 @@ export class Follower {
   comparison: KeyComparison | null = null;
   /** A fenced etcd does not check who changes its users, so such a change is an error. */
   isEtcdFenced = false;
+  /** A load has begun to replace the keys, and has not finished. */
+  isIncomplete = false;
   readonly #sides: Sides;
   readonly #command: 'follow' | 'cut-over';
   /** `null` unless the cluster is a mirror that this command has claimed. */
@@ -173,6 +175,7 @@ export class Follower {
     this.#reporter = new MirrorReporter(target, record);
     if (first < revision) await target.apply({ kind: 'mirrorChanges', keys: lastChanges });
     this.#revision = revision;
+    this.isIncomplete = false;
     await this.#reporter.report();
   }
 
@@ -303,6 +306,7 @@ export class Follower {
       await this.#reporter.stop();
       [this.#reporter, this.#isDropping] = [null, true];
     }
+    this.isIncomplete = true;
     if (this.#isDropping) await this.#sides.target.apply({ kind: 'mirrorRecord', record: null });
     this.#isDropping = false;
   }

@@ -38,13 +38,19 @@ export class GrpcConnection {
   readonly url: string;
   token = '';
   readonly #session: ClientHttp2Session;
-  #failure: string | null = null;
+  /** Closing the session does not end a connection attempt that gets no response. */
+  readonly #socketCloser = new AbortController();
+  #sessionFailure: string | null = null;
 
   /** Connects in the background. A failure fails the calls. */
   constructor(url: string, tls: TlsTexts | null) {
     this.url = url;
+    const socketOptions: object = {
+      ...connectionOptions(url.startsWith('https:') ? (tls ?? {}) : null),
+      signal: this.#socketCloser.signal,
+    };
     this.#session = connect(url, {
-      ...(connectionOptions(url.startsWith('https:') ? (tls ?? {}) : null) as object),
+      ...socketOptions,
       settings: { initialWindowSize: windowBytes },
       maxSessionMemory: 256,
     });
@@ -53,7 +59,7 @@ export class GrpcConnection {
       if (!this.#session.destroyed) this.#session.setLocalWindowSize(windowBytes);
     });
     this.#session.on('error', (error) => {
-      this.#failure = describeHandshakeError(error) ?? describeSystemError(error);
+      this.#sessionFailure = describeHandshakeError(error) ?? describeSystemError(error);
     });
   }
 
@@ -112,9 +118,10 @@ export class GrpcConnection {
     } catch (error) {
       if (error instanceof GrpcError) throw error;
       const isCut = getErrorCode(error) === 'ERR_STREAM_PREMATURE_CLOSE' || this.#session.destroyed;
-      throw this.#toError(this.#failure ?? (isCut ? closedReason : errorMessage(error)));
+      throw this.#toError(this.#sessionFailure ?? (isCut ? closedReason : errorMessage(error)));
     }
-    if (failure !== null) throw this.#failure === null ? failure : this.#toError(this.#failure);
+    if (failure === null) return;
+    throw this.#sessionFailure === null ? failure : this.#toError(this.#sessionFailure);
   }
 
   /** @throws GrpcError */
@@ -131,6 +138,7 @@ export class GrpcConnection {
 
   close(): void {
     this.#session.destroy();
+    this.#socketCloser.abort();
   }
 
   async *#readMessages(

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { ImportCommands } from '../../../../src/cli/etcd/import-commands.ts';
 import { decodeJson, encodeJson, methods } from '../../../../src/protocol/etcd/index.ts';
@@ -157,6 +157,23 @@ needsEtcd("encodes responses exactly as etcd's JSON gateway does", async () => {
     if (name === 'status' || name === 'leaseTimeToLive') continue;
     expect(encodeJson(method.response, await client.call(name, request))).toBe(json);
   }
+});
+
+test('warns of a value that the default request limit would reject', async () => {
+  const value = new Uint8Array(limits.etcdRequestBytesMax + 1);
+  const database = writeDatabase({ revision: 10, keys: [{ ...createKeys(1)[0], value }] });
+  expect(await runImport(await startNode(), withHash(database))).toMatchObject({
+    status: 0,
+    errors: expect.stringContaining('etcd-max-request-size'),
+  });
+});
+
+test('does not retry an import command once its client is closed', async () => {
+  const client = await (await startNode()).native();
+  await client.close();
+  const relay = vi.spyOn(client.admin, 'relay');
+  await expect(new ImportCommands(client).begin()).rejects.toMatchObject({ code: 'ERR_STOPPED' });
+  expect(relay).toHaveBeenCalledOnce();
 });
 
 test('replaces an interrupted import, and then rejects a further one', async () => {
