@@ -37,7 +37,7 @@ export function formatOptionalSecurity(status: OptionalSecurityStatus | null): [
   );
   const next =
     peers.length > 0
-      ? `still linked that way: ${peers.join(', ')}; restart those with the new settings, or check their certificates`
+      ? `still linked that way: ${peers.join(', ')}; restart those with the new settings, or check their certificates and secrets`
       : `once all nodes respond to the new URI and all clients use it, restart the nodes without ${kinds.map(({ flag }) => flag).join(' and ')}, one at a time, replicas first`;
   return [['not secure', [...accepted, next].join('; ')]];
 }

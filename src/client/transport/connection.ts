@@ -357,7 +357,7 @@ export async function openConnection(
       connection = new Connection(address, serverHello, socket, clock, secretAdvice);
       opened(connection);
     });
-    socket.send(encodeClientHello(hello));
+    socket.send(encodeClientHello(socket.withholdsSecret ? { ...hello, secret: '' } : hello));
     onAbort(signal, cancel);
   });
 }

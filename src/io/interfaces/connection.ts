@@ -6,6 +6,8 @@ export type Dial = {
 
 /** The client side of a message-oriented connection. */
 export type Socket = {
+  /** If true, the client connects anonymously, because others could read its secret. */
+  readonly withholdsSecret?: boolean;
   /**
    * Sends one complete message. If sending fails, the connection closes and `onClose` reports it.
    */

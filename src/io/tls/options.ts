@@ -24,6 +24,8 @@ export type DialRoute = {
   /** `null` for plain TCP. */
   readonly getTls: (() => DialSettings) | null;
   readonly headers: Record<string, string>;
+  /** See `Socket.withholdsSecret`. */
+  readonly withholdsSecret?: boolean;
 };
 
 /** The minimum TLS version for both servers and clients. */

@@ -1,5 +1,6 @@
 // The `secure-rollout` drill runs the whole procedure.
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Server } from '../../../src/server/api/rpc/index.ts';
 import { nodeTls } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
 import { GrpcClient } from '../api/etcd/support.ts';
@@ -61,16 +62,27 @@ test("accepts no peer without the secret while etcd's authentication is enabled"
   await (await restart(0, { secrets: optionalSecret }))('secret: peer has none, this node has one');
 });
 
-test('a node with an optional secret joins a cluster that has none', async () => {
-  const testNodes = new TestNodes();
-  onTestFinished(() => testNodes.end());
-  const [first] = await testNodes.voters(1);
-  const joiner = await testNodes.start('1', { attach: [first.address], secrets: optionalSecret });
-  const only = { addresses: [joiner.address], onlyThese: true, secret: 'secret' };
-  await (await testNodes.clientWith(only)).set('/a', 'joined', -1);
-  const reader = await testNodes.clientWith({ addresses: [first.address], onlyThese: true });
-  expect((await reader.get('/a')).text()).toBe('joined');
-});
+test.each([false, true])(
+  'a node with an optional secret joins a cluster that has none; TLS: %s',
+  async (hasTls) => {
+    const testNodes = new TestNodes();
+    onTestFinished(() => testNodes.end());
+    const [first] = await testNodes.voters(1);
+    const authenticate = vi.spyOn(Server.prototype, 'authenticate');
+    onTestFinished(() => authenticate.mockRestore());
+    const tls = hasTls ? { ...nodeTls('node', 'ca'), isOptional: true } : null;
+    const joiner = await testNodes.start('1', {
+      attach: [first.address],
+      secrets: optionalSecret,
+      tls,
+    });
+    expect(authenticate.mock.calls.some(([secret]) => secret === 'secret')).toBe(!hasTls);
+    const only = { addresses: [joiner.address], onlyThese: true, secret: 'secret' };
+    await (await testNodes.clientWith(only)).set('/a', 'joined', -1);
+    const reader = await testNodes.clientWith({ addresses: [first.address], onlyThese: true });
+    expect((await reader.get('/a')).text()).toBe('joined');
+  },
+);
 
 test('a replica reports that TLS and the secret are optional, although its source requires them', async () => {
   const testNodes = new TestNodes();
@@ -87,4 +99,13 @@ test('a replica reports that TLS and the secret are optional, although its sourc
     acceptsAnonymous: true,
     peers: [],
   });
+});
+
+test('nodes with different optional secrets link without one, and report that', async () => {
+  const { nodes, restart, testNodes } = await startPair();
+  await restart(0, { secrets: optionalSecret });
+  await restart(1, { secrets: { ...optionalSecret, rw: 'mistyped' } });
+  const client = await testNodes.clientWith({ addresses: [nodes[0].address], onlyThese: true });
+  await client.set('/a', 'linked', -1);
+  expect((await client.health()).optionalSecurity.peers).toEqual([nodes[1].address]);
 });

@@ -17,13 +17,14 @@ export function connectByRoutes(
   const connect: Dial['connect'] = async (address, dialTimeoutMs, dialSignal) => {
     const routes = listRoutes(address);
     let firstError: unknown;
-    for (const { getTls, headers } of routes) {
+    for (const { getTls, headers, withholdsSecret = false } of routes) {
       try {
-        return await webSocketDial(getTls, headers).connect(
+        const socket = await webSocketDial(getTls, headers).connect(
           address,
           dialTimeoutMs / routes.length,
           dialSignal,
         );
+        return Object.assign(socket, { withholdsSecret });
       } catch (error) {
         firstError ??= error;
       }

@@ -97,7 +97,12 @@ export class PeerNetwork {
     if (!mayUseEither) return [{ headers, getTls: getDialCertificates }];
     return [
       { headers, getTls: getDialCertificates ?? this.#readDialFiles },
-      { headers, getTls: null },
+      // A secret that is being introduced has never been sent unencrypted.
+      {
+        headers,
+        getTls: null,
+        withholdsSecret: !options.mixedSchemes && options.secrets.isOptional === true,
+      },
     ];
   }
 

@@ -56,8 +56,8 @@ export class PeerTransport extends Links {
   constructor(options: PeerTransportOptions) {
     const { tls = null } = options;
     const proofs = createProvers(options.secret, options.oldSecret ?? '', options.clusterName);
-    /** Addresses that just rejected the new secret. The next attempt there uses the old one, or none. */
-    const rejectedNewSecret = new Set<string>();
+    /** The secrets for the next attempt at an address that has just rejected one: the old one, or none. */
+    const fallbackByAddress = new Map<string, readonly SecretProver[]>();
     const loadingAtMsById = new Map<string, number>();
     /** Addresses whose first route has just failed. */
     const failedFirstRoute = new Set<string>();
@@ -77,16 +77,19 @@ export class PeerTransport extends Links {
           if (loadingAtMsById.size >= limits.peerAddressesMax) loadingAtMsById.clear();
           if (typeof id === 'string') loadingAtMsById.set(id, options.clock.now());
         });
-        const offered = rejectedNewSecret.has(address) ? proofs.slice(1) : proofs;
-        if (!failedFirstRoute.has(address)) rejectedNewSecret.delete(address);
-        else socket.once('open', () => rejectedNewSecret.delete(address));
+        const offered = fallbackByAddress.get(address) ?? proofs;
+        if (!failedFirstRoute.has(address)) fallbackByAddress.delete(address);
+        else socket.once('open', () => fallbackByAddress.delete(address));
         const onDown: LinkEvents['onDown'] = (_, reason, isExpected) => {
-          const hasFallback = link.hasPeerNoSecret
-            ? options.acceptsAnonymous?.() === true
-            : link.wasOwnProofRefused && offered.length > 1;
-          if (hasFallback && rejectedNewSecret.size < limits.peerAddressesMax)
-            rejectedNewSecret.add(address);
-          events.onDown(link, reason, isExpected || hasFallback);
+          const { hasPeerNoSecret, wasOwnProofRefused } = link;
+          const remaining = hasPeerNoSecret ? [] : offered.slice(1);
+          const hasFallback =
+            (hasPeerNoSecret || wasOwnProofRefused) &&
+            (remaining.length > 0 || options.acceptsAnonymous?.() === true);
+          if (hasFallback && fallbackByAddress.size < limits.peerAddressesMax)
+            fallbackByAddress.set(address, remaining);
+          const hasOtherSecret = wasOwnProofRefused && remaining.length === 0;
+          events.onDown(link, reason, isExpected || (hasFallback && !hasOtherSecret));
         };
         const link: PeerLink = createWebSocketLink(socket, null, {
           ...createHandshakeOptions(options, offered),
