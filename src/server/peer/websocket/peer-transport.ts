@@ -77,6 +77,9 @@ export class PeerTransport extends Links {
           if (loadingAtMsById.size >= limits.peerAddressesMax) loadingAtMsById.clear();
           if (typeof id === 'string') loadingAtMsById.set(id, options.clock.now());
         });
+        // The secret may have stopped being optional since the last attempt.
+        if (fallbackByAddress.get(address)?.length === 0 && !options.acceptsAnonymous?.())
+          fallbackByAddress.delete(address);
         const offered = fallbackByAddress.get(address) ?? proofs;
         if (!failedFirstRoute.has(address)) fallbackByAddress.delete(address);
         else socket.once('open', () => fallbackByAddress.delete(address));

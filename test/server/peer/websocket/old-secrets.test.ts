@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { until } from '../../../support/until.ts';
 import { nodeA, nodeB, peersOf, TestPeer } from './support.ts';
@@ -53,4 +53,17 @@ test('rejects a node with neither secret, and sends it the reason', async () => 
   await until(() => a.log.some((line) => line.includes('secret: peer has a different secret')));
   expect([...a.links.connectedPeers(), ...b.links.connectedPeers()]).toEqual([]);
   expect(a.links.lastErrorFor(nodeB)).toContain('secret: peer has a different secret');
+});
+
+test.each([
+  ['no secret', ''],
+  ['another secret', 'other'],
+])('does not dial a peer with %s anonymously once its own is required', async (_, secret) => {
+  // The secret is optional until just after the first rejection.
+  const acceptsAnonymous = vi.fn(() => false).mockReturnValueOnce(true);
+  const a = await new TestPeer(nodeA, { secret: 'new', acceptsAnonymous }).start();
+  const b = await new TestPeer(nodeB, { secret, acceptsAnonymous: () => true }).start();
+  a.links.setPeers(peersOf(b));
+  await until(() => acceptsAnonymous.mock.calls.length > 2 || a.links.connectedPeers().length > 0);
+  expect([...a.links.connectedPeers(), ...b.links.connectedPeers()]).toEqual([]);
 });
