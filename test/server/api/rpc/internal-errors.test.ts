@@ -34,6 +34,7 @@ describe('the native protocol', () => {
     'fails the request in which %s throws, and leaks nothing',
     async (method, req, reply) => {
       const conversation = new NativeConversation({ rethrows: false });
+      conversation.ask(set(3, '/past', 'x'));
       vi.spyOn(conversation.node, method).mockImplementationOnce(boom);
       conversation.ask(req);
       await conversation.clock.advance(1);
@@ -43,7 +44,7 @@ describe('the native protocol', () => {
         conversation.session.client.pendingRequestCount,
         conversation.server.waitCounter.waitCount,
       ]).toEqual([0, 0]);
-      expect(conversation.ask(set(2, '/b', 'x'))).toBe('2 revision 1');
+      expect(conversation.ask(set(2, '/b', 'x'))).toBe('2 revision 2');
     },
   );
 

@@ -104,8 +104,17 @@ export class EventStream implements AbandonableWait, Task {
   addCredits(count: number): void {
     this.#eventCredits = Math.min(this.#eventCredits + count, Number.MAX_SAFE_INTEGER);
     if (this.#isDone || this.#liveSubscription !== null || this.#isReadingHistory) return;
-    this.#isReadingHistory = true;
-    this.#deps.lane.start(this);
+    try {
+      if (this.#nextRevision <= this.#deps.node.view().revision) {
+        this.#isReadingHistory = true;
+        this.#deps.lane.start(this);
+      } else if (!this.endIfScopeChanged()) {
+        // The history could lose the first event while the stream queues behind other reads.
+        this.#goLive();
+      }
+    } catch (error) {
+      this.onException(error);
+    }
   }
 
   /** Stops the stream without notifying the client. */
