@@ -35,6 +35,7 @@ describe('the native protocol', () => {
     async (method, req, reply) => {
       const conversation = new NativeConversation({ rethrows: false });
       conversation.ask(set(3, '/past', 'x'));
+      conversation.takeReplies();
       vi.spyOn(conversation.node, method).mockImplementationOnce(boom);
       conversation.ask(req);
       await conversation.clock.advance(1);
