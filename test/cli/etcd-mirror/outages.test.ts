@@ -57,14 +57,16 @@ test('keeps its keys and its watch while the quota is full, and continues afterw
   await expectSameKeys(source.client, client);
 });
 
-test('survives a connection that is established after it was given up', async () => {
-  let onClose = () => {};
-  const address = await listen((socket) => socket.resume().on('close', onClose));
-  await new Promise<void>((resolve) => {
-    onClose = resolve;
-    // The fault is an uncaught exception, which fails the run.
-    new GrpcConnection(`http://${address}`, null).close();
+test('ends a connection attempt that it has given up', async () => {
+  let acceptedCount = 0;
+  const address = await listen((socket) => {
+    acceptedCount++;
+    socket.destroy();
   });
+  new GrpcConnection(`http://${address}`, null).close();
+  const later = new GrpcConnection(`http://${address}`, null);
+  await expect(later.call('status', {}, 0)).rejects.toThrow(address);
+  expect(acceptedCount).toBe(1);
 });
 
 test('ends a lease whose grant in the mirror had no known outcome', async () => {
