@@ -1,6 +1,6 @@
-// Reads the CPU time and memory of processes from /proc.
-import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+// Reads the CPU time and memory of processes, and the writes of disks, from /proc and /sys.
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { listProcessTree } from './processes.mjs';
 
@@ -78,6 +78,19 @@ export function readMemory(pid, isAlone = false) {
 /** Returns the read system calls that the processes have made so far, on files and on sockets. */
 export const readReadCalls = (pids) =>
   sum(pids.map((pid) => Number(/^syscr: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))[1])));
+
+/**
+ * Writes the dirty pages of the file system that contains `folder`, and returns the bytes that its
+ * device has written so far, for any program.
+ */
+export function flushAndReadDeviceBytes(folder) {
+  execFileSync('sync', ['--file-system', folder]);
+  const device = execFileSync('stat', ['--format=%Hd:%Ld', folder], { encoding: 'utf8' }).trim();
+  const counters = `/sys/dev/block/${device}/stat`;
+  if (!existsSync(counters))
+    throw new Error(`"${folder}" is not on a block device; set TMPDIR to a directory that is`);
+  return Number(readFileSync(counters, 'utf8').trim().split(/\s+/)[6]) * 512;
+}
 
 /** Returns the memory that a new Node process has reserved but not touched. `ulimit -d` counts it too. */
 export function readReservedKib() {

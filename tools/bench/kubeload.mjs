@@ -1,6 +1,13 @@
 // Runs peers/kubeload against clusters that last for one round.
+import { readCpuMs } from './kernel.mjs';
+import { pause, until } from './nodes.mjs';
 import { createScratchDirectory, remove, runForOutput } from './processes.mjs';
 import { buildGo } from './toolchain.mjs';
+
+/** A node has finished its background work once it uses less than `idleCpuMs` in `idleMs`. */
+const [idleMs, idleCpuMs] = [300, 10];
+/** doozer starts a snapshot within this time after a burst of writes. */
+const burstEndMs = 3500;
 
 /** The path of the program, once a case has needed it. */
 let building = null;
@@ -27,6 +34,17 @@ export async function withCluster(stage, start, use) {
     await cluster.end();
     remove(scratch);
   }
+}
+
+/** Waits until the work that writes leave behind, such as a snapshot, is done. */
+export async function waitUntilIdle(cluster) {
+  const isIdle = async () => {
+    const before = readCpuMs(cluster.pids());
+    await pause(idleMs);
+    return readCpuMs(cluster.pids()) - before < idleCpuMs * cluster.members.length;
+  };
+  await pause(burstEndMs);
+  await until('the cluster does not become idle', isIdle, { everyMs: 0 });
 }
 
 /** @throws if a request failed or a watch missed an event. */

@@ -70,6 +70,6 @@ export const cases = [
 export const groups = {
   'etcd-at-scale': [
     ...['etcd-tls-put-64', 'etcd-tls-get-64', 'etcd-history', 'etcd-pod-256', 'etcd-pod-512'],
-    ...['kube-node', 'kube-cluster', 'kube-first-start'],
+    ...['kube-fill', 'kube-node', 'kube-cluster', 'kube-first-start'],
   ],
 };

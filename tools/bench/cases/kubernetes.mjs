@@ -2,8 +2,8 @@
 // objects, compare-and-swap writes, and three clients that watch everything.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { readReadCalls } from '../kernel.mjs';
-import { withCluster } from '../kubeload.mjs';
+import { flushAndReadDeviceBytes, readCpuMs, readReadCalls } from '../kernel.mjs';
+import { waitUntilIdle, withCluster } from '../kubeload.mjs';
 import { findRestoreTool } from '../systems/etcd.mjs';
 import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 
@@ -11,8 +11,8 @@ const [pods, smallObjects] = [150_000, 500_000];
 const writesPerSecond = 1000;
 const loadSecondsMin = 75;
 const compactionSeconds = 35;
-/** The writes that a returning member has missed. */
-const missedWrites = 20_000;
+/** The writes that a returning member has missed, unless there are few pods. */
+const missedWritesMax = 20_000;
 /** The case `kube-history` can report at most this much. */
 const historySecondsMax = 620;
 /** The setting of kubeadm. */
@@ -20,7 +20,26 @@ const etcdArgs = ['--snapshot-count', '10000'];
 
 const cost = (key, unit, most = 1) => ({ key, unit, target: { than: 'etcd', most } });
 
+const memberMetrics = [
+  cost('returningMember', 's'),
+  cost('newMember', 's'),
+  { key: 'returningPort', unit: 's' },
+  { key: 'newPort', unit: 's' },
+  cost('senderReads', 'calls'),
+];
+
 export const kubernetesCases = [
+  {
+    name: 'kube-fill',
+    about: 'storing 1.1 GiB of Kubernetes objects on one new node, from 128 clients',
+    systems: ['doozer', 'etcd'],
+    tool: 'etcd',
+    metrics: [cost('deviceMb', 'MB', 1.1), cost('fill', 's'), { key: 'fillCpu', unit: 's' }],
+    open: async (stage) => ({
+      round: () => withEmptyCluster(stage, {}, measureFill),
+      close: () => {},
+    }),
+  },
   createCase({
     name: 'kube-node',
     about: 'one node with 1.1 GiB of Kubernetes objects, at 1,000 writes per second',
@@ -37,22 +56,25 @@ export const kubernetesCases = [
   createCase({
     name: 'kube-cluster',
     about: 'three nodes with half of that data, at 500 writes per second',
-    metrics: [
-      cost('p99Ms', 'ms'),
-      cost('returningMember', 's'),
-      cost('newMember', 's', 1.2),
-      cost('senderReads', 'calls'),
-    ],
+    metrics: [cost('p99Ms', 'ms'), ...memberMetrics],
     voters: 3,
     scale: 0.5,
     measure: measureCluster,
+  }),
+  createCase({
+    name: 'kube-members',
+    about: 'a returning and a new member of that cluster, without the load before',
+    metrics: memberMetrics,
+    voters: 3,
+    scale: 0.5,
+    measure: measureMembers,
   }),
   {
     name: 'kube-first-start',
     about: "one node's first start on an etcd snapshot of that data",
     systems: ['doozer', 'etcd'],
     tool: 'etcd',
-    metrics: [cost('firstStart', 's', 3)],
+    metrics: [cost('firstStart', 's', 2)],
     open: openFirstStart,
   },
   createCase({
@@ -90,6 +112,19 @@ const paced = (rate, { secs }, part = 1) => ({
   compact: compactionSeconds,
 });
 
+/** The device's bytes and the CPU time include the work that follows the fill. */
+async function measureFill({ cluster, kubeload, scratch }) {
+  await waitUntilIdle(cluster);
+  const [bytesBefore, cpuMsBefore] = [flushAndReadDeviceBytes(scratch), readCpuMs(cluster.pids())];
+  const { secs } = await fill(kubeload);
+  await waitUntilIdle(cluster);
+  return {
+    deviceMb: (flushAndReadDeviceBytes(scratch) - bytesBefore) / 1e6,
+    fill: secs,
+    fillCpu: (readCpuMs(cluster.pids()) - cpuMsBefore) / 1000,
+  };
+}
+
 async function measureNode({ cluster, kubeload, options }) {
   const load = await kubeload('churn', paced(writesPerSecond, options));
   const list = await kubeload('lists', { n: 1, page: 10_000 });
@@ -104,42 +139,70 @@ async function measureNode({ cluster, kubeload, options }) {
   };
 }
 
-async function measureCluster({ cluster, kubeload, options }) {
+async function measureCluster({ cluster, kubeload, options, size }) {
   const load = await kubeload('churn', paced(writesPerSecond / 2, options, options.filesPart));
+  return { p99Ms: load.write_p99, ...(await measureMembers({ cluster, kubeload, size })) };
+}
+
+async function measureMembers({ cluster, kubeload, size }) {
+  await waitUntilIdle(cluster);
   const leader = await cluster.leader();
   const follower = (leader + 1) % cluster.members.length;
   await cluster.members[follower].kill();
-  await kubeload('churn', unpaced(missedWrites), [leader]);
+  await kubeload('churn', unpaced(Math.min(missedWritesMax, 2 * size.pods)), [leader]);
   await cluster.restart(follower);
-  const returningMember = await timeUntilServing(kubeload, follower);
+  const [returningMember, returningPort] = await timeMemberStart(cluster, kubeload, follower);
+  await waitUntilIdle(cluster);
   const senders = cluster.pids();
   await cluster.addMember();
   const readsBefore = readReadCalls(senders);
-  const newMember = await timeUntilServing(kubeload, cluster.members.length - 1);
+  const [newMember, newPort] = await timeMemberStart(cluster, kubeload, cluster.members.length - 1);
   const senderReads = readReadCalls(senders) - readsBefore;
-  return { p99Ms: load.write_p99, returningMember, newMember, senderReads };
+  return { returningMember, returningPort, newMember, newPort, senderReads };
+}
+
+/**
+ * Returns the seconds until a member can do a linearizable read, and until its client port serves one.
+ * etcd serves that port only after it has applied a proposal of its own. If a snapshot covers the
+ * proposal, etcd repeats it after 7 s. Its metrics port does not wait for that.
+ */
+async function timeMemberStart(cluster, kubeload, index) {
+  const health = cluster.metricsAddresses?.[index];
+  const early = health === undefined ? null : await timeUntilServing(kubeload, index, { health });
+  const port = await timeUntilServing(kubeload, index);
+  return [early ?? port, port];
 }
 
 /** Returns the seconds from the start of a member's process to its first linearizable read. */
-const timeUntilServing = async (kubeload, index) =>
-  (await kubeload('ready', { secs: 300 }, [index])).secs;
+const timeUntilServing = async (kubeload, index, flags = {}) =>
+  (await kubeload('ready', { secs: 300, ...flags }, [index])).secs;
 
 function toSize(part) {
   return { pods: Math.ceil(pods * part), small: Math.ceil(smallObjects * part) };
 }
 
-/** Calls `use` with a new cluster that holds the data. */
-function withFilledCluster(stage, { voters = 1, scale = 1 }, use) {
-  const { options } = stage;
+/** Calls `use` with a new cluster, and with a `kubeload` that knows the size of the data. */
+function withEmptyCluster(stage, { voters = 1, scale = 1 }, use) {
+  const { options, scratch } = stage;
   const size = toSize(scale * options.filesPart);
   const start = (own) => startCluster(own, { etcd: true, etcdArgs, voters });
-  return withCluster(stage, start, async ({ cluster, kubeload: run }) => {
+  return withCluster(stage, start, ({ cluster, kubeload: run }) => {
     const kubeload = (command, flags, indexes) => run(command, { ...size, ...flags }, indexes);
-    const filled = await kubeload('fill', {});
-    if (filled.refused > 0) throw new Error(`data was refused after ${filled.stored_mb} MiB`);
-    return await use({ cluster, kubeload, options, size, filled });
+    return use({ cluster, kubeload, options, scratch, size });
   });
 }
+
+async function fill(kubeload) {
+  const filled = await kubeload('fill', {});
+  if (filled.refused > 0) throw new Error(`data was refused after ${filled.stored_mb} MiB`);
+  return filled;
+}
+
+/** Calls `use` with a new cluster that holds the data. */
+const withFilledCluster = (stage, plan, use) =>
+  withEmptyCluster(stage, plan, async (running) =>
+    use({ ...running, filled: await fill(running.kubeload) }),
+  );
 
 function createCase({ voters, scale, measure, ...description }) {
   const open = async (stage) => ({

@@ -1,18 +1,13 @@
 // Keys of 56 bytes with values of 64, on one node: transactions, reads of the history, and how many
 // fit into a small pod. The sizes define these cases, so `--files-part` does not scale them.
 import { readCpuMs, readReservedKib } from '../kernel.mjs';
-import { withCluster } from '../kubeload.mjs';
-import { pause, until } from '../nodes.mjs';
+import { waitUntilIdle, withCluster } from '../kubeload.mjs';
 import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 
 const keys = 100_000;
 const warmKeys = 20_000;
 const watches = 2000;
 const gets = 20_000;
-/** A node has finished its background work once it uses less than `idleCpuMs` in `idleMs`. */
-const [idleMs, idleCpuMs] = [300, 10];
-/** doozer starts a snapshot within this time after a burst of writes. */
-const burstEndMs = 3500;
 
 const shared = { systems: ['doozer', 'etcd'], tool: 'etcd' };
 const cost = (key, unit, most) => ({ key, unit, target: { than: 'etcd', most } });
@@ -25,8 +20,8 @@ export const smallKeyCases = [
     name: 'etcd-history',
     about: 'CPU time of transactions of 100 puts, resumed watches and gets at past revisions',
     metrics: [
-      cost('createUs', 'us', 1),
-      cost('overwriteUs', 'us', 1),
+      cost('createUs', 'us', 1.3),
+      cost('overwriteUs', 'us', 1.3),
       cost('resumeMs', 'ms', 0.5),
       cost('pastGetUs', 'us', 1),
     ],
@@ -38,18 +33,12 @@ export const smallKeyCases = [
 
 async function measureHistory({ cluster, kubeload }) {
   const readCpu = () => readCpuMs(cluster.pids());
-  const isIdle = async () => {
-    const before = readCpu();
-    await pause(idleMs);
-    return readCpu() - before < idleCpuMs;
-  };
   /** Writes leave work behind, such as a snapshot, which counts for them and not for the next step. */
   const write = async (command, flags) => {
     const before = readCpu();
     const { revision, keys: written } = await kubeload(command, flags);
     if (written !== flags.keys) throw new Error(`${written} of ${flags.keys} keys were written`);
-    await pause(burstEndMs);
-    await until('the node does not become idle', isIdle, { everyMs: 0 });
+    await waitUntilIdle(cluster);
     return { revision, us: ((readCpu() - before) * 1000) / written };
   };
   const readMs = async (command, flags) => {

@@ -27,10 +27,11 @@ const toTlsFlags = (certs, prefix) => [
 ];
 
 /**
- * @param plan { folder, command, env?, args?, voters?, tls?, restore? }. `command` is etcd, or any
+ * @param plan { folder, command, env?, args?, voters?, tls?, restore?, metrics? }. `command` is etcd, or any
  * program that takes its flags, as a list of words. With `tls`, clients and peers use mutual TLS,
  * with the files in the cluster's `certs`. With `restore`, which is { tool, file }, the members start
- * on that snapshot, and the caller must wait until they serve.
+ * on that snapshot, and the caller must wait until they serve. With `metrics`, each member also
+ * listens on its entry of `metricsAddresses`.
  */
 export async function startEtcd(plan) {
   const { folder, command, args: more = [], voters = memberCount, restore } = plan;
@@ -40,8 +41,13 @@ export async function startEtcd(plan) {
   const toUrl = (address) => `${plan.tls ? 'https' : 'http'}://${address}`;
   const addresses = [];
   const peers = [];
-  while (addresses.length < voters) {
+  const metricsAddresses = [];
+  const addClientAddresses = async () => {
     addresses.push(await freeAddress());
+    if (plan.metrics) metricsAddresses.push(await freeAddress());
+  };
+  while (addresses.length < voters) {
+    await addClientAddresses();
     peers.push(await freeAddress());
   }
   const toIdentityFlags = (index) => [
@@ -58,6 +64,7 @@ export async function startEtcd(plan) {
       ...['--listen-peer-urls', toUrl(peers[index])],
       ...['--initial-cluster-state', index < voters ? 'new' : 'existing'],
       ...(plan.tls ? [...toTlsFlags(certs, ''), ...toTlsFlags(certs, 'peer-')] : []),
+      ...(plan.metrics ? ['--listen-metrics-urls', `http://${metricsAddresses[index]}`] : []),
       ...['--logger', 'zap', '--log-level', 'error'],
       ...more,
     ];
@@ -90,7 +97,7 @@ export async function startEtcd(plan) {
       etcdctl('member', 'add', `m${index}`, `--peer-urls=${toUrl(peer)}`).catch(() => false),
     );
     peers.push(peer);
-    addresses.push(await freeAddress());
+    await addClientAddresses();
     members.push(startMember(index));
   };
   for (let index = 0; restore !== undefined && index < voters; index++) {
@@ -101,6 +108,6 @@ export async function startEtcd(plan) {
     for (let index = 0; index < voters; index++) members.push(startMember(index));
     if (restore === undefined) await healthy();
     const parts = { addresses, etcdAddresses: addresses, members, leader, healthy, startMember };
-    return createCluster({ system: 'etcd', etcdctl, addMember, certs, ...parts });
+    return createCluster({ system: 'etcd', etcdctl, addMember, certs, metricsAddresses, ...parts });
   });
 }

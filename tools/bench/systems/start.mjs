@@ -14,7 +14,8 @@ let started = 0;
 export function startCluster({ contender, scratch, options }, more = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
   if (contender.system === 'etcd') {
-    return startEtcd({ folder, command: [options.etcd], args: more.etcdArgs, voters: more.voters });
+    const { etcdArgs: args, voters } = more;
+    return startEtcd({ folder, command: [options.etcd], args, voters, metrics: true });
   }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"math/rand"
 	"net"
+	"net/http"
 	"os"
 	"path/filepath"
 	"sort"
@@ -40,6 +41,7 @@ var (
 	listEvery = flags.Int("list", 60, "churn: seconds between paged lists of all pods, or 0")
 	clients   = flags.Int("n", 3, "clients; in churn, API servers that each watch everything")
 	page      = flags.Int64("page", 500, "keys per page")
+	health    = flags.String("health", "", "ready: an address whose GET /health does the read, instead of the client port")
 	verbose   = flags.Bool("v", false, "print progress on stderr")
 )
 
@@ -493,6 +495,26 @@ func waitForPort(began time.Time) {
 	}
 }
 
+// readOnce does one linearizable read on a new connection.
+func readOnce(timeout time.Duration) error {
+	if *health != "" {
+		r, err := (&http.Client{Timeout: timeout}).Get("http://" + *health + "/health")
+		if err != nil {
+			return err
+		}
+		if r.Body.Close(); r.StatusCode != http.StatusOK {
+			return fmt.Errorf("GET /health: %s", r.Status)
+		}
+		return nil
+	}
+	c := dial(0)
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(background, timeout)
+	defer cancel()
+	_, err := c.Get(ctx, "/none")
+	return err
+}
+
 func main() {
 	if len(os.Args) < 2 {
 		must(fmt.Errorf("no command"))
@@ -512,11 +534,7 @@ func main() {
 		began = began.Add(-age(*pidList))
 		waitForPort(began)
 		for before = (usage{}); ; time.Sleep(50 * time.Millisecond) {
-			c := dial(0)
-			ctx, cancel := context.WithTimeout(background, 300*time.Millisecond)
-			_, err := c.Get(ctx, "/none")
-			cancel()
-			if c.Close(); err == nil {
+			if err := readOnce(300 * time.Millisecond); err == nil {
 				break
 			} else if time.Since(began) > time.Duration(*secs)*time.Second {
 				must(err)
