@@ -76,20 +76,22 @@ export class EtcdDataDirectory {
     return explainFailure(path, () => {
       const file = new SnapshotFile(path);
       this.#database = file;
-      const snapshot = new EtcdSnapshotReader(file).readSummary();
-      const digest = checkAndComputeDigest(snapshot);
-      const { keyCount, leases, revision } = snapshot;
+      const snapshot = new EtcdSnapshotReader(file).readSummary({ checksum: crc32 });
+      const { totalBytes } = checkLimits(snapshot);
+      // The node retains `readChunks`, which therefore must not refer to the list of keys.
+      const { keyCount, keys, leases, revision } = snapshot;
       const leaseIds = new Set(leases.map(({ id }) => id));
       // etcd keeps a key for ever if its lease is missing from the database.
       function* readKeys(): Generator<KeyValue> {
-        for (const kv of snapshot.keys())
+        for (const kv of keys())
           yield kv.lease === 0n || leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
       }
       const description = `revision ${revision}, ${keyCount} keys`;
       return {
         path,
         description,
-        digest,
+        digest: computeDigest(snapshot),
+        totalBytes,
         revision,
         leases,
         auth: toImportedAuth(snapshot.auth),
@@ -173,19 +175,17 @@ export class EtcdDataDirectory {
   }
 }
 
-/**
- * Checks the limits and returns a digest of the contents, in one pass. The file itself differs
- * between members, because the restore writes to it.
- */
-function checkAndComputeDigest(snapshot: SnapshotSummary): string {
+/** Covers only the contents. The file itself differs between members, because the restore writes to it. */
+function computeDigest({ auth, liveKeys }: SnapshotSummary): string {
   const hash = createHash('sha256');
-  let text = JSON.stringify(snapshot.auth);
-  checkLimits(snapshot, (count, { key, value }) => {
-    text += `${key.length} ${value.length} ${crc32(value)} ${key}`;
-    if (count % keysPerHashUpdate !== 0) return;
+  let text = JSON.stringify(auth);
+  let count = 0;
+  for (const { key, valueLength, valueChecksum } of liveKeys) {
+    text += `${key.length} ${valueLength} ${valueChecksum} ${key}`;
+    if (++count % keysPerHashUpdate !== 0) continue;
     hash.update(text);
     text = '';
-  });
+  }
   return hash.update(text).digest('hex').slice(0, 16);
 }
 

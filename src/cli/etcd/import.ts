@@ -40,7 +40,9 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
       const progress = toProgress(show);
       if (!isFlagOn(context.flags, 'skip-hash-check'))
         opened.verifyHash(progress('verifying', opened.size));
-      const snapshot = reader.readSummary((count) => show(() => `${count} changes read`));
+      const snapshot = reader.readSummary({
+        onProgress: (count) => show(() => `${count} changes read`),
+      });
       const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
       const users = isFlagOn(context.flags, 'skip-users') ? null : toImportedAuth(snapshot.auth);
 

@@ -33,8 +33,8 @@ export class SnapshotFile implements RandomAccessFile {
     );
   }
 
-  read(offset: number, length: number): Uint8Array {
-    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+  read(offset: number, length: number, buffer: Uint8Array = new Uint8Array(length)): Uint8Array {
+    const bytes = buffer.subarray(0, length);
     for (let at = 0; at < length; ) {
       const count = attempt(() => readSync(this.#descriptor, bytes, at, length - at, offset + at));
       if (count === 0) throw changed();
@@ -51,8 +51,9 @@ export class SnapshotFile implements RandomAccessFile {
     }
     const end = this.size - hashBytes;
     const hash = createHash('sha256');
+    const buffer = new Uint8Array(chunkBytes);
     for (let at = 0; at < end; at += chunkBytes) {
-      hash.update(this.read(at, Math.min(chunkBytes, end - at)));
+      hash.update(this.read(at, Math.min(chunkBytes, end - at), buffer));
       onProgress(at);
     }
     if (!hash.digest().equals(this.read(end, hashBytes)))

@@ -9,11 +9,7 @@ import {
   largePartBytes,
   overheadBytes,
 } from '../../core/tree/index.ts';
-import {
-  type KeyValue,
-  SnapshotFileError,
-  type SnapshotSummary,
-} from '../../protocol/etcd/index.ts';
+import { SnapshotFileError, type SnapshotSummary } from '../../protocol/etcd/index.ts';
 import { quote } from '../arguments/quoted.ts';
 import { ImportRejected } from './import-commands.ts';
 
@@ -40,7 +36,7 @@ export const describeKey = (key: string): string =>
  */
 export function checkLimits(
   snapshot: SnapshotSummary,
-  onKey: (count: number, kv: KeyValue) => void,
+  onProgress: (keyCount: number) => void = () => {},
 ): ImportSize {
   const problems: string[] = [];
   let problemCount = 0;
@@ -53,24 +49,23 @@ export function checkLimits(
   let [keyBytes, earlierKeyBytes] = [0, 0];
   let fileBytes = snapshot.leases.length * (overheadBytes.lease + overheadBytes.etcdLease);
   let count = 0;
-  for (const kv of snapshot.scanKeys()) {
-    const { key, value, version, lease } = kv;
+  for (const { key, valueLength, version, lease } of snapshot.liveKeys) {
     const path = etcdKeyToPath(key);
-    const bytes = key.length + value.length;
+    const bytes = key.length + valueLength;
     check(path.length, limits.pathBytesMax, () => `the path length of ${describeKey(key)}`);
     check(bytes, limits.etcdRequestBytesCeiling, () => `the size of ${describeKey(key)}`);
     check(version, importedRevisionMax, () => `the version of ${describeKey(key)}`);
     if (bytes > limits.etcdRequestBytesMax) oversizedKeyCount++;
     if (lease !== 0n) fileBytes += overheadBytes.leasedFile;
-    fileBytes += overheadBytes.file + path.length + value.length;
+    fileBytes += overheadBytes.file + path.length + valueLength;
     keyBytes += etcdKeyUsage(compactKeysVersion, key);
     earlierKeyBytes += etcdKeyUsage(compactKeysVersion - 1, key);
-    largeValueBytes += largePartBytes(value.length);
+    largeValueBytes += largePartBytes(valueLength);
     for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1)) {
       if (directories.has(path.slice(0, end))) break;
       directories.add(path.slice(0, end));
     }
-    onKey(++count, kv);
+    onProgress(++count);
   }
   check(snapshot.revision, importedRevisionMax, () => 'the revision');
   for (const { id, ttl } of snapshot.leases) {

@@ -39,6 +39,7 @@ export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
 export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
+export { EtcdBulkImport } from './etcd/bulk-import.ts';
 export { scanEtcdHash } from './etcd/hash.ts';
 export type { EtcdChange, EtcdKeys } from './etcd/history.ts';
 export { searchStepCost } from './etcd/history.ts';

@@ -21,17 +21,24 @@ export async function loadState(
 
 export type LoadedState = Pick<NodeDeps, 'recoveredState' | 'savedHistory'>;
 
-/** Like `loadState`, but also loads the history, and reports the progress of a starting node. */
+/**
+ * Like `loadState`, but also loads the history, and reports the progress of a starting node.
+ *
+ * @param savedState  the state of the snapshot, if this process has just built and saved it.
+ */
 export async function loadStateAtStart(
   { env: { host, onLoadProgress }, logger, options }: InstanceDeps,
   store: NodeStore,
+  savedState?: TreeState,
 ): Promise<LoadedState> {
   const { historyStore, nodeId } = store;
   try {
-    const recoveredState = await loadState(store, (loadedBytes, totalBytes) => {
-      const step = `reading the snapshot: ${Math.floor((100 * loadedBytes) / totalBytes)} %`;
-      onLoadProgress?.({ nodeId, step });
-    });
+    const recoveredState =
+      savedState ??
+      (await loadState(store, (loadedBytes, totalBytes) => {
+        const step = `reading the snapshot: ${Math.floor((100 * loadedBytes) / totalBytes)} %`;
+        onLoadProgress?.({ nodeId, step });
+      }));
     const wallMs = host?.wallClockMs() ?? 0;
     const savedHistory =
       historyStore &&

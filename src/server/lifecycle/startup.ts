@@ -1,5 +1,6 @@
 // The start of a member, from opening its data directory to serving clients.
 import {
+  type Bootstrapped,
   bootstrapAlone,
   bootstrapIfPermitted,
   bootstrapWithFounders,
@@ -25,11 +26,13 @@ export async function startNodeInstance(deps: InstanceDeps): Promise<NodeInstanc
     const plan = planStart(deps, store);
     switch (plan.kind) {
       case 'resume':
-        return await startFromLog(deps, store);
+        return await startFromLog(deps, { store });
       case 'bootstrapAlone':
         return await startFromLog(deps, await bootstrapAlone(deps, store));
       case 'bootstrapWithFounders':
-        return await startFromLog(deps, await bootstrapWithFounders(plan.founders, store));
+        return await startFromLog(deps, {
+          store: await bootstrapWithFounders(plan.founders, store),
+        });
       case 'rejoin':
       case 'attach':
       case 'discoverBySeeds':
@@ -45,10 +48,11 @@ export async function startNodeInstance(deps: InstanceDeps): Promise<NodeInstanc
 /** Starts a node whose log already names the members of its cluster. */
 async function startFromLog(
   deps: InstanceDeps,
-  store: NodeStore,
+  { store, state }: Bootstrapped,
   permission: BootstrapPermission | null = null,
 ): Promise<NodeInstance> {
-  const instance = new NodeInstance(deps, store, await loadStateAtStart(deps, store), permission);
+  const loaded = await loadStateAtStart(deps, store, state);
+  const instance = new NodeInstance(deps, store, loaded, permission);
   await instance.startFromLog();
   return instance;
 }

@@ -107,10 +107,12 @@ export type InitialEtcdData = {
   readonly description: string;
   /** Tells apart snapshots with the same description, whose text release 0.4.0 depends on. */
   readonly digest: string;
+  /** The estimated usage of the keys and leases. */
+  readonly totalBytes: number;
   readonly revision: number;
   readonly leases: readonly { readonly id: bigint; readonly ttl: number }[];
   readonly auth?: ImportedAuth | null;
-  /** Each chunk must fit into one `importKeys` action. */
+  /** Each chunk must fit into one `importKeys` action, and no key may occur twice. */
   readonly readChunks: () => Iterable<readonly EtcdImportedKey[]>;
 };
 

@@ -47,6 +47,8 @@ export class ValueAppender {
   #isStopped = false;
   /** Receives each new file, if set. */
   createdFiles: ValueFile[] | null = null;
+  /** One batch is written per event loop iteration, so a caller that rarely yields needs larger ones. */
+  batchBytesMax: number = batchBytesMax;
 
   constructor(files: ValueFiles, events: AppenderEvents) {
     this.#files = files;
@@ -80,7 +82,7 @@ export class ValueAppender {
     files.addBytes(file, body.length);
     file.unwrittenBytes += body.length;
     if (file.bytes >= files.fileBytesMax) this.endFile();
-    else if (batch.bytes >= Math.min(batchBytesMax, files.options.valueCacheBytes / 4))
+    else if (batch.bytes >= Math.min(this.batchBytesMax, files.options.valueCacheBytes / 4))
       this.#submit();
   }
 

@@ -1,6 +1,11 @@
+import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { EtcdSnapshotReader } from '../../../src/protocol/etcd/index.ts';
-import { createKeys, readDatabase, writeDatabase } from './support.ts';
+import { keyValue } from '../../../src/protocol/etcd/messages.ts';
+import { encodeProtobuf } from '../../../src/protocol/etcd/protobuf-encoder.ts';
+import { decodeRecord } from '../../../src/protocol/etcd/snapshot/snapshot-format.ts';
+import { decodeStoredKey } from '../../../src/protocol/etcd/snapshot/stored-key.ts';
+import { anyMessage, createKeys, readDatabase, writeDatabase } from './support.ts';
 
 const pageBytes = 4096;
 const comparable = (keys) =>
@@ -22,19 +27,65 @@ test.each([
   expect(comparable(found.keys)).toEqual(comparable(keys));
 });
 
-test('reads consecutive pages together, and copies values only for a caller that retains them', () => {
+test('reads consecutive pages together, and lists the keys in the same pass', () => {
   const bytes = writeDatabase({ revision: 999, keys: createKeys(150, 5000) });
   let readCount = 0;
   const read = (at, length) => {
     readCount++;
     return bytes.subarray(at, at + length);
   };
-  const summary = new EtcdSnapshotReader({ size: bytes.length, read }).readSummary();
-  expect(readCount).toBeLessThan(20);
-  const [scanned, copied] = [[...summary.scanKeys()], [...summary.keys()]];
-  expect(comparable(scanned)).toEqual(comparable(copied));
-  const isView = ({ value }) => value.buffer === bytes.buffer;
-  expect([scanned.every(isView), copied.some(isView)]).toEqual([true, false]);
+  const summary = new EtcdSnapshotReader({ size: bytes.length, read }).readSummary({
+    checksum: (value) => value[0] + value.length,
+  });
+  expect(readCount).toBeLessThan(25);
+  expect(summary.liveKeys).toMatchObject(
+    createKeys(150).map(({ value, ...kv }) => ({
+      ...kv,
+      valueLength: 5000,
+      valueChecksum: value[0] + 5000,
+    })),
+  );
+});
+
+test('reads users and leases that fill many pages', () => {
+  const users = Array.from({ length: 600 }, (_, i) => ({
+    name: `user${1000 + i}`,
+    passwordHash: String(i).padEnd(1000),
+    roles: [],
+  }));
+  const leases = users.map((_, i) => ({ id: BigInt(i + 1), ttl: i + 5 }));
+  const auth = { isEnabled: true, revision: 4, users, roles: [] };
+  const found = readDatabase(writeDatabase({ revision: 1, keys: [], leases, auth }));
+  expect(found).toMatchObject({ auth, leases });
+});
+
+test('decodes a stored key like any other message, even if it is damaged', () => {
+  const take = (bytes, from, to) => new Uint8Array(bytes.subarray(from, to));
+  const attempt = (decode) => {
+    try {
+      return comparable([decode()]);
+    } catch (error) {
+      return error.message;
+    }
+  };
+  const small = fc.integer({ min: 0, max: 2 ** 40 });
+  const numbers = fc.record({ createRevision: small, modRevision: small, version: small });
+  const property = fc.property(
+    anyMessage(keyValue),
+    fc.option(numbers),
+    fc.nat(),
+    fc.nat(255),
+    (kv, usual, position, byte) => {
+      const bytes = encodeProtobuf(keyValue, { ...kv, ...usual });
+      const at = position % (bytes.length + 1);
+      const changed = bytes.map((old, i) => (i === at ? byte : old));
+      for (const record of [bytes, bytes.subarray(0, at), changed, Uint8Array.of(...bytes, byte)])
+        expect(attempt(() => decodeStoredKey(record, take))).toEqual(
+          attempt(() => decodeRecord(keyValue, record, take)),
+        );
+    },
+  );
+  fc.assert(property, { seed: Number(process.env['RANDOM_SEED'] ?? 1), numRuns: 300 });
 });
 
 const intact = writeDatabase({ revision: 3, keys: createKeys(3, 17_000) });

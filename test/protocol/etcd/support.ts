@@ -114,7 +114,11 @@ export function writeDatabase(contents): Buffer {
 }
 
 export function readDatabase(bytes: Uint8Array) {
-  const read = (at, length) => bytes.subarray(at, at + length);
+  // Like a real file, it overwrites the reader's buffer.
+  const read = (at, length, buffer = new Uint8Array(length)) => {
+    buffer.set(bytes.subarray(at, at + length));
+    return buffer.subarray(0, length);
+  };
   const summary = new EtcdSnapshotReader({ size: bytes.length, read }).readSummary();
   return { ...summary, keys: [...summary.keys()] };
 }

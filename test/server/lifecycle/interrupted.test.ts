@@ -79,7 +79,7 @@ async function start(site, { hasBackup = false, ...more } = {}) {
   };
   const store = await openStore(deps);
   try {
-    const filled = isLogEmpty(store.recovered) ? await bootstrapAlone(deps, store) : store;
+    const filled = isLogEmpty(store.recovered) ? (await bootstrapAlone(deps, store)).store : store;
     const { etcd, lineage } = await loadState(filled);
     if (lineage === null) return 'empty';
     expect(store.values.files.list().filter(({ isIncomplete }) => isIncomplete)).toEqual([]);
@@ -127,6 +127,7 @@ const newEpoch = (site, decide = async () => true) =>
 
 const initialEtcdData = {
   ...{ path: 'db', description: '', digest: '', revision: 9, leases: [] },
+  totalBytes: Number.POSITIVE_INFINITY,
   readChunks: () => [
     [
       {

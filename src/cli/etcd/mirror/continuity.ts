@@ -48,7 +48,7 @@ export async function checkSnapshotContinues(
   if (snapshot.bumpedRevision > revision)
     throw new Diverged(`etcd was restored from a snapshot, at revision ${snapshot.bumpedRevision}`);
   const unmatched = new Map<string, Version>();
-  for (const { key, createRevision, modRevision, version } of snapshot.scanKeys())
+  for (const { key, createRevision, modRevision, version } of snapshot.liveKeys)
     if (createRevision <= revision) unmatched.set(key, { createRevision, modRevision, version });
   const range = { rangeEnd: '\0', revision, limit: pageKeys, keysOnly: true };
   for (let key = '\0'; key !== '' && unmatched.size > 0; ) {

@@ -52,7 +52,9 @@ export const loadSnapshot = (
 ): Promise<Loaded> =>
   withSnapshot(etcd, show, async (reader) => {
     const progress = toProgress(show);
-    const snapshot = reader.readSummary((count) => show(() => `${count} changes read`));
+    const snapshot = reader.readSummary({
+      onProgress: (count) => show(() => `${count} changes read`),
+    });
     const { keyCount, leases, revision } = snapshot;
     const size = checkLimits(snapshot, progress('checking', keyCount));
     const auth = toMirroredAuth(snapshot.auth, target);

@@ -41,14 +41,8 @@ export function importKeys(
   before: EtcdState,
   keys: readonly EtcdImportedKey[],
 ): EtcdOutcome | EtcdReason {
-  const bytes = keys.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
-  if (
-    keys.length > limits.etcdImportKeysMax ||
-    bytes > getEtcdRequestLimits(state.behaviourVersion).bytesMax
-  ) {
-    return 'requestTooLarge';
-  }
-  if (!keys.every(isValid)) return 'invalidImport';
+  const rejection = checkImportedKeys(state, keys);
+  if (rejection !== null) return rejection;
   let { revision } = before;
   let skipped = 0;
   for (const imported of keys) {
@@ -67,6 +61,16 @@ export function importKeys(
   }
   draft.etcd = restartHistoryAt(draft.etcd ?? before, revision);
   return { kind: 'imported', skipped };
+}
+
+export function checkImportedKeys(
+  { behaviourVersion }: TreeState,
+  keys: readonly EtcdImportedKey[],
+): EtcdReason | null {
+  const bytes = keys.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  const { bytesMax } = getEtcdRequestLimits(behaviourVersion);
+  if (keys.length > limits.etcdImportKeysMax || bytes > bytesMax) return 'requestTooLarge';
+  return keys.every(isValid) ? null : 'invalidImport';
 }
 
 const isValid = ({ key, createRevision, modRevision, version }: EtcdImportedKey): boolean =>

@@ -36,8 +36,9 @@ const storedRole = message<EtcdRole>('Role', {
 });
 
 export function readAuthBuckets(bolt: BoltReader): SnapshotAuth {
-  const read = (name: string) => [...(bolt.bucket(name) ?? [])];
-  const settings = new Map(read('auth').map(({ key, value }) => [decodeUtf8(key), value]));
+  const settings = new Map(
+    bolt.readBucket('auth').map(({ key, value }) => [decodeUtf8(key), value]),
+  );
   const revisionBytes = settings.get('authRevision');
   const revision =
     revisionBytes?.length === 8 ? Number(toDataView(revisionBytes).getBigUint64(0)) : 1;
@@ -45,11 +46,11 @@ export function readAuthBuckets(bolt: BoltReader): SnapshotAuth {
   return {
     isEnabled: settings.get('authEnabled')?.[0] === 1,
     revision,
-    users: read('authUsers').map(({ value }) => {
+    users: bolt.readBucket('authUsers').map(({ value }) => {
       const { name, password, roles, options } = decodeRecord(storedUser, value);
       return { name, passwordHash: options?.noPassword ? null : password, roles };
     }),
-    roles: read('authRoles').map(({ value }) => decodeRecord(storedRole, value)),
+    roles: bolt.readBucket('authRoles').map(({ value }) => decodeRecord(storedRole, value)),
   };
 }
 

@@ -16,8 +16,12 @@ import {
 /** A file that can be read at any offset. */
 export interface RandomAccessFile {
   readonly size: number;
-  /** Returns exactly `length` bytes. The range is within the file. */
-  read(offset: number, length: number): Uint8Array;
+  /**
+   * Returns exactly `length` bytes. The range is within the file.
+   *
+   * @param buffer  has room for them, and may be used for the result.
+   */
+  read(offset: number, length: number, buffer?: Uint8Array): Uint8Array;
 }
 
 /** A file is not a usable etcd snapshot. The message completes "Cannot import FILE: ". */
@@ -41,8 +45,6 @@ type BoltMeta = { pageSize: number; rootPageId: number; pageCount: number; trans
 export class BoltReader {
   readonly #file: RandomAccessFile;
   readonly #meta: BoltMeta;
-  #window: Uint8Array = noBytes;
-  #windowOffset = 0;
 
   constructor(file: RandomAccessFile) {
     this.#file = file;
@@ -56,8 +58,19 @@ export class BoltReader {
       throw new SnapshotFileError(`it is truncated: it has ${file.size} of ${expected} bytes`);
   }
 
-  /** Returns the entries of a bucket in key order, or `null` if there is no such bucket. */
-  bucket(name: string): Iterable<BoltEntry> | null {
+  /** Returns the entries of a bucket in key order, or none if there is no such bucket. */
+  readBucket(name: string): BoltEntry[] {
+    return Array.from(this.scanBucket(name) ?? [], ({ key, value }) => ({
+      key: new Uint8Array(key),
+      value: new Uint8Array(value),
+    }));
+  }
+
+  /**
+   * Like `readBucket`, but each entry may overwrite the bytes of the previous one. Returns `null` if
+   * there is no such bucket.
+   */
+  scanBucket(name: string): Iterable<BoltEntry> | null {
     for (const { key, value, isBucket } of this.#walk(this.#meta.rootPageId)) {
       if (!isBucket || decodeAsciiRange(key, 0, key.length) !== name) continue;
       if (value.length < bucketHeaderBytes)
@@ -70,6 +83,7 @@ export class BoltReader {
   }
 
   *#walk(rootId: number): Generator<Entry> {
+    const window = new FileWindow(this.#file);
     const isVisited = new Uint8Array(this.#meta.pageCount);
     /** The pages that are still to be read at each depth, in reverse order. */
     const pending = [[rootId]];
@@ -80,17 +94,17 @@ export class BoltReader {
         continue;
       }
       if (pending.length > depthMax + 1) throw damagedFileError(`page ${id} is nested too deeply`);
-      const page = this.#readPage(id, isVisited);
+      const page = this.#readPage(id, window, isVisited);
       if (readUint16(page, 8) === pageTypes.branch) pending.push(readChildren(page, id).reverse());
       else yield* readLeaf(page, id);
     }
   }
 
-  #readPage(id: number, isVisited: Uint8Array): Uint8Array {
+  #readPage(id: number, window: FileWindow, isVisited: Uint8Array): Uint8Array {
     const { pageSize, pageCount } = this.#meta;
     if (id < 2 || id >= pageCount)
       throw damagedFileError(`it refers to page ${id} of ${pageCount}`);
-    const first = this.#read(id * pageSize, pageSize);
+    const first = window.read(id * pageSize, pageSize);
     if (readPageId(first, 0) !== id) throw damagedFileError(`page ${id} has another number`);
     const count = 1 + readUint32LE(first, 12);
     if (id + count > pageCount || count * pageSize > pageBytesMax)
@@ -99,18 +113,31 @@ export class BoltReader {
       if (isVisited[i] === 1) throw damagedFileError(`page ${i} is used twice`);
       isVisited[i] = 1;
     }
-    return count === 1 ? first : this.#read(id * pageSize, count * pageSize);
+    return count === 1 ? first : window.read(id * pageSize, count * pageSize);
+  }
+}
+
+/** Reads into one buffer, because new memory would cost more than the read itself. */
+class FileWindow {
+  readonly #file: RandomAccessFile;
+  #buffer: Uint8Array = noBytes;
+  #window: Uint8Array = noBytes;
+  #windowOffset = 0;
+
+  constructor(file: RandomAccessFile) {
+    this.#file = file;
   }
 
   /** Reads the further ahead, the longer the pages have been consecutive. */
-  #read(offset: number, length: number): Uint8Array {
+  read(offset: number, length: number): Uint8Array {
     const at = offset - this.#windowOffset;
     const window = this.#window;
     if (at >= 0 && at + length <= window.length) return window.subarray(at, at + length);
     const isSequential = at >= 0 && at <= 2 * window.length;
     const aheadBytes = isSequential ? Math.min(2 * window.length, readAheadBytesMax) : 0;
     const bytes = clampLength(this.#file, offset, Math.max(length, aheadBytes));
-    this.#window = this.#file.read(offset, bytes);
+    if (bytes > this.#buffer.length) this.#buffer = new Uint8Array(bytes);
+    this.#window = this.#file.read(offset, bytes, this.#buffer);
     this.#windowOffset = offset;
     return this.#window.subarray(0, length);
   }

@@ -1,4 +1,4 @@
-import { decodeUtf8, noBytes } from '../../../base/index.ts';
+import { copyBytes, decodeUtf8, limits } from '../../../base/index.ts';
 import { keyValue } from '../messages.ts';
 import type { TakeBytes } from '../protobuf-decoder.ts';
 import type { KeyValue } from '../types.ts';
@@ -19,6 +19,19 @@ import {
   storedLease,
   tombstoneMark,
 } from './snapshot-format.ts';
+import { decodeStoredKey } from './stored-key.ts';
+
+/** A live key without its value. */
+export type SnapshotKey = Omit<KeyValue, 'value'> & {
+  readonly valueLength: number;
+  /** The result of `SummaryOptions.checksum`, or 0 without it. */
+  readonly valueChecksum: number;
+};
+
+type SummaryOptions = {
+  readonly onProgress?: (changes: number) => void;
+  readonly checksum?: (value: Uint8Array) => number;
+};
 
 export interface SnapshotSummary {
   /** The revision that etcd had when the snapshot was taken. */
@@ -28,10 +41,10 @@ export interface SnapshotSummary {
   readonly keyCount: number;
   readonly leases: readonly SnapshotLease[];
   readonly auth: SnapshotAuth;
-  /** Reads the live keys from the file, in ascending order of `modRevision`. */
-  keys(): Iterable<KeyValue>;
-  /** Like `keys`, for a caller that retains no value: each is a view of a much larger buffer. */
-  scanKeys(): Iterable<KeyValue>;
+  /** The live keys, in ascending order of `modRevision`. The functions below do not retain this list. */
+  readonly liveKeys: readonly SnapshotKey[];
+  /** Reads those keys with their values from the file. Consecutive values share a larger buffer. */
+  readonly keys: () => Iterable<KeyValue>;
   /**
    * Separates the last revision from the earlier ones. Returns `null` if etcd has compacted the previous
    * revision, or if the changes and the versions that they replaced exceed `bytesMax`.
@@ -49,8 +62,24 @@ export type SplitSnapshot = {
 /** Indexes in the history. `replaced` is `undefined` for a new key. */
 type ChangeIndexes = { readonly index: number; readonly replaced: number | undefined };
 
+type LastChange = SnapshotKey & { readonly index: number; readonly revision: number };
+
 const takeView: TakeBytes = (bytes, from, to) => bytes.subarray(from, to);
-const takeNothing: TakeBytes = () => noBytes;
+
+const slabBytes = 256 * 1024;
+
+/** Copies values into shared buffers, because a buffer for each would cost more than the copy. */
+function createSlabCopier(): TakeBytes {
+  let [slab, usedBytes] = [new Uint8Array(slabBytes), 0];
+  return (bytes, from, to) => {
+    const length = to - from;
+    if (length > slabBytes / 8) return new Uint8Array(bytes.subarray(from, to));
+    if (usedBytes + length > slabBytes) [slab, usedBytes] = [new Uint8Array(slabBytes), 0];
+    copyBytes(bytes, from, to, slab, usedBytes);
+    usedBytes += length;
+    return slab.subarray(usedBytes - length, usedBytes);
+  };
+}
 
 /** Reads an etcd database. It keeps the keys in memory, but not the values. */
 export class EtcdSnapshotReader {
@@ -66,39 +95,47 @@ export class EtcdSnapshotReader {
   }
 
   /** Replays the history to find the live keys. */
-  readSummary(onProgress: (changes: number) => void = () => {}): SnapshotSummary {
-    /** The index in the history of each live key's last change. */
-    const lastChanges = new Map<string, number>();
+  readSummary({ onProgress, checksum }: SummaryOptions = {}): SnapshotSummary {
+    /** The last change of each live key, in the order of the history. */
+    const lastChanges = new Map<string, LastChange>();
     let [revision, bumpedRevision] = [1, 0];
     let index = 0;
     let latest: ChangeIndexes[] = [];
     for (const change of this.#changes()) {
       if (change.revision > revision) [revision, latest] = [change.revision, []];
-      const { key } = decodeRecord(keyValue, change.value, takeNothing);
-      latest.push({ index, replaced: lastChanges.get(key) });
-      if (change.isDeletion) lastChanges.delete(key);
+      const kv = decodeStoredKey(change.value, takeView);
+      const { key } = kv;
+      const replaced = lastChanges.get(key)?.index;
+      latest.push({ index, replaced });
+      if (replaced !== undefined) lastChanges.delete(key);
       // `etcdutl snapshot restore --bump-revision` adds a record without a key.
-      else if (key === '') bumpedRevision = change.revision;
-      else lastChanges.set(key, index);
-      onProgress(++index);
+      if (!change.isDeletion && key === '') bumpedRevision = change.revision;
+      else if (!change.isDeletion)
+        lastChanges.set(key, toLastChange(kv, checksum?.(kv.value) ?? 0, index, change.revision));
+      index++;
+      onProgress?.(index);
     }
     // A compaction may have removed the last change, if that was a deletion.
-    for (const { key, value } of this.#bolt.bucket('meta') ?? []) {
+    for (const { key, value } of this.#bolt.readBucket('meta')) {
       const isMarker = compactionMarkers.some((name) => name === decodeUtf8(key));
       if (isMarker && decodeRevision(value) >= revision)
         [revision, latest] = [decodeRevision(value), []];
     }
     const isLive = new Uint8Array(index);
-    for (const live of lastChanges.values()) isLive[live] = 1;
-    const leases = this.#bolt.bucket('lease') ?? [];
+    const liveKeys = [...lastChanges.values()];
+    for (const live of liveKeys) {
+      checkRevisions(live, live.revision);
+      isLive[live.index] = 1;
+    }
+    const leases = this.#bolt.scanBucket('lease') ?? [];
     return {
       revision,
       bumpedRevision,
       keyCount: lastChanges.size,
       leases: Array.from(leases, ({ value }) => decodeRecord(storedLease, value)),
       auth: this.readAuth(),
+      liveKeys,
       keys: () => this.#liveKeys(isLive),
-      scanKeys: () => this.#liveKeys(isLive, takeView),
       splitLastRevision: (bytesMax) => this.#split(isLive, latest, revision, bytesMax),
     };
   }
@@ -142,25 +179,22 @@ export class EtcdSnapshotReader {
     return versions;
   }
 
-  *#liveKeys(isLive: Uint8Array, takeBytes?: TakeBytes): Generator<KeyValue> {
+  *#liveKeys(isLive: Uint8Array): Generator<KeyValue> {
+    // A few large values that wait for the disk must not retain all the small ones between them.
+    const [copySmall, copyLarge] = [createSlabCopier(), createSlabCopier()];
+    const copy: TakeBytes = (bytes, from, to) =>
+      (to - from < limits.diskValueBytesMin ? copySmall : copyLarge)(bytes, from, to);
     let index = 0;
     for (const { revision, value } of this.#changes()) {
       if (isLive[index++] !== 1) continue;
-      const kv = decodeRecord(keyValue, value, takeBytes);
-      const { createRevision, modRevision, version } = kv;
-      if (
-        modRevision !== revision ||
-        createRevision < 1 ||
-        createRevision > revision ||
-        version < 1
-      )
-        throw damagedFileError(`a key at revision ${revision} has impossible revisions or version`);
+      const kv = decodeStoredKey(value, copy);
+      checkRevisions(kv, revision);
       yield kv;
     }
   }
 
   *#changes(): Generator<{ revision: number; isDeletion: boolean; value: Uint8Array }> {
-    const entries = this.#bolt.bucket('key');
+    const entries = this.#bolt.scanBucket('key');
     if (entries === null)
       throw new SnapshotFileError('it is a bbolt database, but not one of etcd: it has no keys');
     let previous = 0;
@@ -171,6 +205,31 @@ export class EtcdSnapshotReader {
       yield { revision, isDeletion: key[revisionKeyBytes] === tombstoneMark, value };
     }
   }
+}
+
+const toLastChange = (
+  { key, createRevision, modRevision, version, lease, value }: KeyValue,
+  valueChecksum: number,
+  index: number,
+  revision: number,
+): LastChange => ({
+  key,
+  createRevision,
+  modRevision,
+  version,
+  lease,
+  valueLength: value.length,
+  valueChecksum,
+  index,
+  revision,
+});
+
+function checkRevisions(
+  { createRevision, modRevision, version }: Omit<KeyValue, 'value'>,
+  revision: number,
+): void {
+  if (modRevision !== revision || createRevision < 1 || createRevision > revision || version < 1)
+    throw damagedFileError(`a key at revision ${revision} has impossible revisions or version`);
 }
 
 function isSuccessor(old: KeyValue | undefined, kv: KeyValue, revision: number): boolean {

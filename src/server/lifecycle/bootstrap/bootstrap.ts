@@ -46,12 +46,15 @@ const behaviourVersion = newestVersion;
 const idBytes = 10;
 const bootstrapRetryMs = 50;
 
+/** A store whose log has been filled, and the state of its snapshot if that need not be loaded. */
+export type Bootstrapped = { readonly store: NodeStore; readonly state?: TreeState };
+
 /**
  * Fills the empty log of a node that knows no other nodes: from its cluster's backup if there is
  * one, and otherwise with the first entry of a new cluster. Like the next two functions, it returns
  * the store with the new contents of the log.
  */
-export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Promise<NodeStore> {
+export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Promise<Bootstrapped> {
   // This deletes the value files of an interrupted attempt.
   await loadState(store);
   const backup = new BackupSearch(
@@ -59,7 +62,7 @@ export async function bootstrapAlone(deps: InstanceDeps, store: NodeStore): Prom
     deps.shutdownSignal,
   );
   const restored = await restoreAlone(deps, backup).finally(() => backup.close());
-  if (restored !== null) return saveRestored(restored, store);
+  if (restored !== null) return { store: await saveRestored(restored, store) };
   return saveNewCluster(deps, store);
 }
 
@@ -77,10 +80,10 @@ export async function bootstrapIfPermitted(
   { absentSeeds, isValid, restoredState }: BootstrapPermission,
   deps: InstanceDeps,
   store: NodeStore,
-): Promise<NodeStore | null> {
+): Promise<Bootstrapped | null> {
   // The backup store has decided which node restores, because the permission to bootstrap may
   // expire during a long restore.
-  if (restoredState !== undefined) return saveRestored(restoredState, store);
+  if (restoredState !== undefined) return { store: await saveRestored(restoredState, store) };
   return isValid() ? saveNewCluster(deps, store, absentSeeds) : null;
 }
 
@@ -88,12 +91,12 @@ async function saveNewCluster(
   deps: InstanceDeps,
   store: NodeStore,
   absentSeeds: readonly string[] = [],
-): Promise<NodeStore> {
+): Promise<Bootstrapped> {
   const { initialEtcdData } = deps.options;
   const membership = soleMembership(store.nodeId, deps.address);
   if (initialEtcdData === undefined) {
     await store.intent?.permit('empty bootstrap');
-    return saveFirstEntry(membership, store);
+    return { store: await saveFirstEntry(membership, store) };
   }
   await store.intent?.record({
     isRepeatedByStart: true,
@@ -101,7 +104,8 @@ async function saveNewCluster(
     remedy: `start doozer-etcd as before, with the snapshot at "${initialEtcdData.path}"`,
   });
   const first = { membership, command: createBootstrapCommand(store.nodeId, deps, absentSeeds) };
-  return saveRestored(await buildStateFromEtcd(initialEtcdData, first, deps, store), store);
+  const state = await buildStateFromEtcd(initialEtcdData, first, deps, store);
+  return { store: await saveRestored(state, store), state };
 }
 
 /**
@@ -151,7 +155,7 @@ async function saveRestored(state: TreeState, store: NodeStore): Promise<NodeSto
     must(state.lineage, 'a first state has a lineage'),
     state.behaviourVersion,
   );
-  // The node loads this snapshot next, and would take a file that can still grow for a replaced one.
+  // Loading this snapshot would take a file that can still grow for a replaced one.
   await store.values.sealFiles();
   return { ...store, recovered: { ...store.recovered, ...saved, entries: [] } };
 }

@@ -13,15 +13,20 @@ import {
   type Change,
   type Command,
   type EtcdAction,
+  EtcdBulkImport,
   emptyTree,
   residentUsage,
   stateUsage,
   type TreeState,
 } from '../../../core/tree/index.ts';
 import { chooseEtcdHistoryBytes } from '../../autopilot/index.ts';
+import type { Values } from '../../values/index.ts';
 import { applyOffline, toOfflineCommand } from '../first-state.ts';
 import type { NodeStore } from '../node-store.ts';
 import type { InitialEtcdData, InstanceDeps } from '../types.ts';
+
+/** Holds the values of several chunks, so that the disk keeps up with one write per chunk. */
+const valueBatchBytes = 2 * 1024 * 1024;
 
 /**
  * Applies the bootstrap command and an import to an empty tree. Unlike `doozer etcd import`, it keeps
@@ -32,18 +37,17 @@ import type { InitialEtcdData, InstanceDeps } from '../types.ts';
 export async function buildStateFromEtcd(
   data: InitialEtcdData,
   first: { readonly membership: Membership; readonly command: Command },
-  { env, logger, options: { memory } }: InstanceDeps,
+  deps: InstanceDeps,
   { nodeId, values }: NodeStore,
 ): Promise<TreeState> {
-  const fail = (reason: string): ClusterError =>
-    new ClusterError('ERR_BAD_ARGUMENT', `Cannot import "${data.path}": ${reason}`);
+  const { env, logger, options } = deps;
   env.onLoadProgress?.({ nodeId, step: 'importing the etcd snapshot' });
   let state = emptyTree();
   const applyBody = (body: Change['body']): void => {
     const { events, reply, state: next } = applyOffline(state, term(1), body);
-    if (reply?.kind === 'refused') throw fail(reply.detail);
+    if (reply?.kind === 'refused') throw importError(data, reply.detail);
     if (reply?.kind === 'etcd' && reply.outcome.kind === 'rejected')
-      throw fail(reply.outcome.reason);
+      throw importError(data, reply.outcome.reason);
     state = next;
     values.adoptWritten(state, events);
   };
@@ -54,26 +58,60 @@ export async function buildStateFromEtcd(
   run(first.command);
   run({ kind: 'set', path: etcdSourceFile, body: utf8(data.description), guard: -1 });
   run({ kind: 'set', path: etcdDigestFile, body: utf8(data.digest), guard: -1 });
-  act({ kind: 'enable', historyBytesMax: chooseEtcdHistoryBytes(state, nodeId, memory) });
+  act({ kind: 'enable', historyBytesMax: chooseEtcdHistoryBytes(state, nodeId, options.memory) });
   act({ kind: 'importBegin' });
   const importId = state.appliedIndex;
   for (const { id, ttl } of data.leases)
     act({ kind: 'importLease', importId, id, ttlSeconds: ttl });
-  const measure = memory?.diskQuotaBytes ? residentUsage : stateUsage;
-  for (const keys of data.readChunks()) {
-    act({ kind: 'importKeys', importId, keys });
-    if (memory && measure(state) > memory.quotaBytes)
-      throw fail(
-        `it exceeds the memory quota of ${formatByteSize(memory.quotaBytes)}; give the node more memory`,
-      );
-    await values.waitIfBacklogged();
-  }
+  state = await importKeys(state, data, deps, values);
   const { auth, path, revision } = data;
   if (auth) act({ kind: 'importFinishWithAuth', importId, revision, auth });
   logger.info({ path, revision }, 'imported the restored etcd snapshot');
   const etcd = must(state.etcd, 'the etcd API was enabled');
   return { ...state, etcd: { ...etcd, importId: 0, revision, compactRevision: revision } };
 }
+
+/** Writes the large values to the disk while it builds the state. They are durable when it returns. */
+async function importKeys(
+  state: TreeState,
+  data: InitialEtcdData,
+  { env: { clock }, options: { memory } }: InstanceDeps,
+  values: Values,
+): Promise<TreeState> {
+  const appender = values.shouldStoreSnapshot(data.totalBytes) ? values.createBulkAppender() : null;
+  if (appender !== null) appender.batchBytesMax = valueBatchBytes;
+  const bulk = new EtcdBulkImport(
+    state,
+    appender && {
+      shouldAdopt: (path, length) => values.isLarge(path, length),
+      adopt: (file) => appender.append(file, file.body),
+    },
+  );
+  const usage = memory?.diskQuotaBytes ? residentUsage : stateUsage;
+  try {
+    for (const keys of data.readChunks()) {
+      const rejection = bulk.add(keys);
+      if (rejection !== null) throw importError(data, rejection);
+      if (memory && bulk.measure(usage) > memory.quotaBytes)
+        throw importError(
+          data,
+          `it exceeds the memory quota of ${formatByteSize(memory.quotaBytes)}; give the node more memory`,
+        );
+      if (appender === null) continue;
+      // The next write starts only when the event loop has seen the previous one finish.
+      await new Promise<void>((resolve) => clock.soon(resolve));
+      await appender.waitIfBacklogged();
+    }
+    appender?.endFile();
+    await appender?.flush();
+    return bulk.finish();
+  } finally {
+    if (appender !== null) await values.stopAppender(appender);
+  }
+}
+
+const importError = ({ path }: InitialEtcdData, reason: string): ClusterError =>
+  new ClusterError('ERR_BAD_ARGUMENT', `Cannot import "${path}": ${reason}`);
 
 /** @throws ERR_WRONG_CLUSTER unless the cluster was bootstrapped from the same snapshot as `data`. */
 export function checkEtcdSource({ files }: TreeState, data: InitialEtcdData): void {

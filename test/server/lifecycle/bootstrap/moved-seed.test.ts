@@ -18,6 +18,7 @@ const restored: Partial<InstanceOptions> = {
     path: 'db',
     description: 'revision 5, 0 keys',
     digest: 'digest',
+    totalBytes: 0,
     revision: 5,
     leases: [],
     readChunks: () => [],
