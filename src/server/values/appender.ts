@@ -8,6 +8,12 @@ import { computeChecksum, type ValueFile, type ValueFiles, valuesDirectory } fro
 const batchBytesMax = 256 * 1024;
 /** Syncing in steps keeps the last sync before a snapshot from delaying the log. */
 const syncEveryBytes = 8 * 1024 * 1024;
+/**
+ * Waiting batches are merged up to this size. Each write takes an iteration of the event loop, in
+ * which a busy node appends several batches.
+ */
+const mergedBytesMax = 4 * 1024 * 1024;
+/** Writing lags behind when more is queued than this many batches, and than a quarter of the cache. */
 const queuedBatchesMax = 16;
 
 /** Consecutive values for one file. */
@@ -34,6 +40,8 @@ type AppenderEvents = {
 export class ValueAppender {
   readonly #files: ValueFiles;
   readonly #events: AppenderEvents;
+  readonly #batchBytes: number;
+  readonly #backlogBytes: number;
   /** The file that takes new values, and the batch that does. */
   #current: ValueFile | null = null;
   #openBatch: Batch | null = null;
@@ -47,12 +55,13 @@ export class ValueAppender {
   #isStopped = false;
   /** Receives each new file, if set. */
   createdFiles: ValueFile[] | null = null;
-  /** One batch is written per event loop iteration, so a caller that rarely yields needs larger ones. */
-  batchBytesMax: number = batchBytesMax;
 
   constructor(files: ValueFiles, events: AppenderEvents) {
     this.#files = files;
     this.#events = events;
+    const cacheShareBytes = files.options.valueCacheBytes / 4;
+    this.#batchBytes = Math.min(batchBytesMax, cacheShareBytes);
+    this.#backlogBytes = Math.max(queuedBatchesMax * this.#batchBytes, cacheShareBytes);
   }
 
   /**
@@ -82,8 +91,7 @@ export class ValueAppender {
     files.addBytes(file, body.length);
     file.unwrittenBytes += body.length;
     if (file.bytes >= files.fileBytesMax) this.endFile();
-    else if (batch.bytes >= Math.min(this.batchBytesMax, files.options.valueCacheBytes / 4))
-      this.#submit();
+    else if (batch.bytes >= this.#batchBytes) this.#submit();
   }
 
   /** Queues values for a file that the caller has allocated, and in which it has located them. */
@@ -110,7 +118,8 @@ export class ValueAppender {
    * @throws ERR_DISK_FAILED
    */
   async waitIfBacklogged(): Promise<void> {
-    if (this.#queue.length > queuedBatchesMax) await this.#lastOperation;
+    const queuedBytes = this.#queue.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (queuedBytes > this.#backlogBytes) await this.#lastOperation;
     if (this.#failure !== null) throw this.#failure.error;
   }
 
@@ -134,6 +143,10 @@ export class ValueAppender {
   }
 
   #enqueue(batch: Batch): void {
+    // The write of the first batch may have started.
+    const waiting = this.#queue.length > 1 ? this.#queue.at(-1) : undefined;
+    if (waiting?.file === batch.file && waiting.bytes + batch.bytes <= mergedBytesMax)
+      return mergeBatch(waiting, batch);
     this.#queue.push(batch);
     this.#exclusively(() => this.#writeNext()).catch((error: unknown) => {
       if (!isDiskFull(error) && !this.#isStopped) this.#events.onDiskError(error);
@@ -235,6 +248,13 @@ export class ValueAppender {
     this.#unsynced = null;
     this.#unsyncedBytes = 0;
   }
+}
+
+function mergeBatch(into: Batch, { owners, bodies, bytes, isLastOfFile }: Batch): void {
+  for (const owner of owners) into.owners.push(owner);
+  for (const body of bodies) into.bodies.push(body);
+  into.bytes += bytes;
+  into.isLastOfFile = isLastOfFile;
 }
 
 const createBatch = (file: ValueFile): Batch => ({

@@ -25,9 +25,6 @@ import { applyOffline, toOfflineCommand } from '../first-state.ts';
 import type { NodeStore } from '../node-store.ts';
 import type { InitialEtcdData, InstanceDeps } from '../types.ts';
 
-/** Holds the values of several chunks, so that the disk keeps up with one write per chunk. */
-const valueBatchBytes = 2 * 1024 * 1024;
-
 /**
  * Applies the bootstrap command and an import to an empty tree. Unlike `doozer etcd import`, it keeps
  * the revision, which the operator has chosen with etcd's own restore command.
@@ -79,7 +76,6 @@ async function importKeys(
   values: Values,
 ): Promise<TreeState> {
   const appender = values.shouldStoreSnapshot(data.totalBytes) ? values.createBulkAppender() : null;
-  if (appender !== null) appender.batchBytesMax = valueBatchBytes;
   const bulk = new EtcdBulkImport(
     state,
     appender && {
