@@ -77,6 +77,7 @@ export const coverageMinimums: Readonly<Record<string, number>> = {
   'disk.namesLost': 5,
   'disk.valuesRead': 5000,
   'disk.valueFilesRemoved': 1000,
+  'disk.filesAllocated': 500,
   'disk.valueFilesDamaged': 10,
 };
 

@@ -73,6 +73,8 @@ export function getNodeOptions(plan: Plan): InstanceOptions {
     wal: {
       ...(steps.some(({ kind }) => kind === 'overrule') ? largeSegments : smallSegments),
       ...shape.values,
+      // The mean size of a run's syncs moves around this.
+      ...(seed % 13 >= 7 && { largeSyncBytes: 256 }),
     },
     // A run has too few entries to reach the default.
     packedEntries: 5,

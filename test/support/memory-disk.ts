@@ -268,6 +268,11 @@ function memoryFile(
       use(`truncate ${inode.name} to ${size}`);
       inode.resize(size);
     },
+    tryAllocate: async (size) => {
+      use(`allocate ${inode.name}: ${size}`);
+      inode.resize(size);
+      return true;
+    },
     size: async () => {
       use(null);
       return inode.bytes.length;

@@ -33,7 +33,7 @@ export const modules = {
   'io/async':               { kind: 'ported', may: ['io/interfaces'], npm: [] },
   'io/directories':         { kind: 'system', may: [], npm: [] },
   'io/addresses':           { kind: 'system', may: ['base'], npm: [] },
-  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/addresses', 'io/directories'], npm: ['pino', 'bcryptjs'] },
+  'io/system':              { kind: 'system', may: ['base', 'core/health', 'io/interfaces', 'io/addresses', 'io/directories'], npm: ['pino', 'bcryptjs', 'koffi'] },
   'io/tls':                 { kind: 'system', may: ['base', 'core/health', 'io/interfaces'], npm: [] },
   'io/x509':                { kind: 'system', may: [], npm: ['@peculiar/asn1-schema', '@peculiar/asn1-x509'] },
   'io/catalog':             { kind: 'system', may: ['base', 'core/catalog', 'io/interfaces'], npm: [] },

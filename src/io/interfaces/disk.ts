@@ -22,6 +22,11 @@ export type DiskFile = ReadableFile & {
   readonly sync: () => Promise<void>;
   /** Shrinks the file to `size` bytes, or extends it with zeros. Not durable until `sync`. */
   readonly truncate: (size: number) => Promise<void>;
+  /**
+   * Extends an empty file with `size` zeros and reserves their space, without writing them. Returns
+   * false if it cannot, and may then have done so for a part. Not durable until `sync`.
+   */
+  readonly tryAllocate?: (size: number) => Promise<boolean>;
   /** Closes the file without syncing it. Call at most once. */
   readonly close: () => Promise<void>;
 };

@@ -18,6 +18,7 @@ import {
 import { assert } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { DiskFile } from '../interfaces/index.ts';
+import { tryAllocate } from './allocate.ts';
 import { diskFailedError, systemErrorCode } from './failure.ts';
 import { InlineSyncPolicy } from './inline-sync-policy.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
@@ -202,6 +203,14 @@ export class SystemFile implements DiskFile {
     );
     this.#size = size;
     this.#isResizedSinceSync = true;
+  }
+
+  async tryAllocate(size: number): Promise<boolean> {
+    this.#assertWritable();
+    if (!(await tryAllocate(this.descriptor, size))) return false;
+    this.#size = size;
+    this.#isResizedSinceSync = true;
+    return true;
   }
 
   async size(): Promise<number> {

@@ -8,7 +8,7 @@ import { isFileMissing, withFile } from './files.ts';
 import { dataDirNames } from './format/layout.ts';
 import type { OldSegments } from './old-segments.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
-import { createZeroFilled, type SegmentPreallocator } from './segment-preallocator.ts';
+import { preallocateFile, type SegmentPreallocator } from './segment-preallocator.ts';
 
 /**
  * The reserve file is not refilled on the first disk space check, so that this does not compete
@@ -122,7 +122,7 @@ export class DiskReserve {
     const { disk } = this.#deps;
     if (this.#isStopped || (await disk.exists(path))) return;
     try {
-      await (await createZeroFilled(disk, path, bytes, () => this.#isStopped))?.close();
+      await (await preallocateFile(disk, path, bytes, () => this.#isStopped))?.file.close();
     } catch (error) {
       // Another writer used the space or removed the file. The next check detects that.
       if (!isDiskFull(error) && !isFileMissing(error)) throw error;

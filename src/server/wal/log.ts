@@ -41,6 +41,7 @@ import { type PreparedSegment, SegmentPreallocator } from './segment-preallocato
 import { activateSegment, type Segment, takeIntactSegment } from './segments.ts';
 import type { DiskSnapshotStore } from './snapshots.ts';
 import type { SparseIndex } from './sparse-index.ts';
+import { ZeroFillPolicy } from './zero-fill-policy.ts';
 
 /** The maximum number of bytes written per sync, unless a single record is larger. */
 const syncBytesMax = 8 * 1024 * 1024;
@@ -55,6 +56,7 @@ export type LogDeps = {
   readonly scrubIntervalMs: number;
   readonly lineage: () => Lineage | null;
   readonly segmentBytes: number;
+  readonly largeSyncBytes: number;
   readonly reserveBytes: number;
   readonly readableBytes: number;
   /** Paces the background scan for corruption; `null` disables the scan. */
@@ -68,6 +70,7 @@ export type LogDeps = {
 export class DiskLog implements LogStore {
   readonly #deps: LogDeps;
   readonly #preallocator: SegmentPreallocator;
+  readonly #zeroFill: ZeroFillPolicy;
   readonly #reserve: DiskReserve;
   #scrubber: Scrubber | null = null;
   readonly #segmentRepair: SegmentRepair;
@@ -118,9 +121,12 @@ export class DiskLog implements LogStore {
       old,
       image.segments.slice(0, image.skippedSegmentCount),
     );
-    this.#preallocator = new SegmentPreallocator(deps.disk, deps.logger, () =>
-      this.#segmentsKeptForReaders.shrinkTo(0),
-    );
+    this.#zeroFill = new ZeroFillPolicy(deps.largeSyncBytes);
+    this.#zeroFill.beginSegment(activeSegmentBytes, false);
+    this.#preallocator = new SegmentPreallocator(deps.disk, deps.logger, {
+      tryFreeSpace: () => this.#segmentsKeptForReaders.shrinkTo(0),
+      shouldSkipZeros: (size) => this.#zeroFill.shouldSkipZeros(size),
+    });
     this.#reserve = new DiskReserve({
       disk: deps.disk,
       preallocator: this.#preallocator,
@@ -371,7 +377,9 @@ export class DiskLog implements LogStore {
     const { buffers, bytes, chainChecksum } = this.#batch.finish(lastPosition);
     const syncNumber = this.#lastSyncMark.syncNumber + 1;
     const endOffset = this.#lastSyncMark.offset + bytes;
-    await this.#activeFile.write(this.#lastSyncMark.offset, buffers);
+    const zeroBytes = this.#zeroFill.planSync(bytes, endOffset);
+    const parts = zeroBytes === 0 ? buffers : [...buffers, new Uint8Array(zeroBytes)];
+    await this.#activeFile.write(this.#lastSyncMark.offset, parts);
     const ringEntry = this.#encodeRingEntry({
       syncNumber,
       lastPosition,
@@ -493,6 +501,7 @@ export class DiskLog implements LogStore {
     this.#segments.push(segment);
     this.#activeFile = prepared.file;
     this.#activeSegmentCapacityBytes = prepared.size;
+    this.#zeroFill.beginSegment(prepared.size, prepared.isZeroFilled);
     this.#lastSyncMark = { ...this.#lastSyncMark, offset: recordsOffset };
     this.#sparseIndex.beginSegment(segment, this.#lastSyncMark, this.#extent.lastPosition);
     this.#beginBatch();

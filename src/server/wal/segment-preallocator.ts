@@ -4,7 +4,24 @@ import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
 import { createFile, isFileMissing, parentDirectory } from './files.ts';
 import { dataDirNames, headerBytes, preparedSegmentPath } from './format/layout.ts';
 
-export type PreparedSegment = { readonly file: DiskFile; readonly size: number };
+/** A durable file whose space is reserved, and which reads as zeros. */
+export type PreparedSegment = {
+  readonly file: DiskFile;
+  readonly size: number;
+  /** True if the zeros are known to be written, and not only allocated. */
+  readonly isZeroFilled: boolean;
+};
+
+type PreallocatorHooks = {
+  /** Frees space by removing expendable files. Returns false if there was nothing to remove. */
+  readonly tryFreeSpace: () => Promise<boolean>;
+  readonly shouldSkipZeros: (size: number) => boolean;
+};
+
+const noHooks: PreallocatorHooks = {
+  tryFreeSpace: async () => false,
+  shouldSkipZeros: () => false,
+};
 
 /**
  * The size of each write while zero-filling. Linux caches a write in the largest folio (group of
@@ -19,26 +36,26 @@ const zeros = new Uint8Array(chunkBytes);
 const fallbackBytesMin = 1024 * 1024;
 
 /**
- * Creates a durable, zero-filled file at `path` and returns it open, or returns `null` if stopped.
+ * Creates a durable file of zeros at `path` and returns it open, or returns `null` if stopped.
  * If the disk is full, the partial file is removed, which is safe because it contains no data.
  *
+ * @param skipsZeros  only allocates the space, if the file system can do that.
  * @throws ERR_DISK_FAILED, including when the disk is full (`isDiskFull`).
  */
-export async function createZeroFilled(
+export async function preallocateFile(
   disk: Disk,
   path: string,
   size: number,
   isStopped: () => boolean,
-): Promise<DiskFile | null> {
+  skipsZeros = false,
+): Promise<PreparedSegment | null> {
   const partialPath = `${path}.part`;
   await disk.remove(partialPath);
   const file = await createFile(disk, partialPath);
+  let isAllocated: boolean;
   try {
-    for (let at = 0; at < size && !isStopped(); at += chunkBytes) {
-      const end = Math.min(at + chunkBytes, size);
-      await file.write(at, [zeros.subarray(0, end - at)]);
-      if (end === size || end % syncIntervalBytes === 0) await file.sync();
-    }
+    isAllocated = skipsZeros && (await file.tryAllocate?.(size)) === true;
+    await (isAllocated ? file.sync() : writeZeros(file, size, isStopped));
   } catch (error) {
     await file.close().catch(() => undefined);
     if (isDiskFull(error)) await disk.remove(partialPath);
@@ -52,7 +69,15 @@ export async function createZeroFilled(
   // Make this rename durable before the next one, so that an earlier file of the same name cannot
   // take its place after a crash.
   await disk.syncDirectory(parentDirectory(path));
-  return file;
+  return { file, size, isZeroFilled: !isAllocated };
+}
+
+async function writeZeros(file: DiskFile, size: number, isStopped: () => boolean): Promise<void> {
+  for (let at = 0; at < size && !isStopped(); at += chunkBytes) {
+    const end = Math.min(at + chunkBytes, size);
+    await file.write(at, [zeros.subarray(0, end - at)]);
+    if (end === size || end % syncIntervalBytes === 0) await file.sync();
+  }
 }
 
 /**
@@ -76,12 +101,11 @@ async function checkSpaceFor(disk: Disk, size: number): Promise<void> {
   throw new ClusterError('ERR_DISK_FAILED', message, { cause });
 }
 
-/** Fills the next segment with zeros while the log writes to the current one. */
+/** Prepares the next segment while the log writes to the current one. */
 export class SegmentPreallocator {
   readonly #disk: Disk;
   readonly #logger: Logger;
-  /** Frees space by removing expendable files. Returns false if there was nothing to remove. */
-  readonly #tryFreeSpace: () => Promise<boolean>;
+  readonly #hooks: PreallocatorHooks;
   #nextSegment: Promise<PreparedSegment | null> | null = null;
   /**
    * An error from background preparation, thrown when the segment is needed. It is never retried.
@@ -93,10 +117,10 @@ export class SegmentPreallocator {
   #isPreparing = false;
   #isStopped = false;
 
-  constructor(disk: Disk, logger: Logger, tryFreeSpace = async (): Promise<boolean> => false) {
+  constructor(disk: Disk, logger: Logger, hooks: PreallocatorHooks = noHooks) {
     this.#disk = disk;
     this.#logger = logger;
-    this.#tryFreeSpace = tryFreeSpace;
+    this.#hooks = hooks;
   }
 
   /** The background error, if any, so that callers can fail early. */
@@ -155,7 +179,7 @@ export class SegmentPreallocator {
         // The partial file was removed meanwhile.
         if (isFileMissing(error) && (await this.#disk.exists(''))) continue;
         if (!isDiskFull(error)) throw error;
-        if (await this.#tryFreeSpace()) continue;
+        if (await this.#hooks.tryFreeSpace()) continue;
         this.#recordNoSpace(size);
         bytes = Math.floor(bytes / 2);
         if (bytes < fallbackBytesMin) throw error;
@@ -213,7 +237,7 @@ export class SegmentPreallocator {
 
   async #awaitPrepared(size: number): Promise<PreparedSegment | null> {
     // Retry a failed allocation only if space was freed, because the log is blocked meanwhile.
-    if (this.#failedAllocationBytes === 0 || (await this.#tryFreeSpace())) this.start(size);
+    if (this.#failedAllocationBytes === 0 || (await this.#hooks.tryFreeSpace())) this.start(size);
     const prepared = await this.#nextSegment;
     this.#nextSegment = null;
     if (this.#failure !== null) throw this.#failure;
@@ -232,7 +256,7 @@ export class SegmentPreallocator {
       { disk: this.#disk.name, bytes: size },
       'disk is full: the log is using its reserve; free up disk space',
     );
-    return { file: reserve, size };
+    return { file: reserve, size, isZeroFilled: true };
   }
 
   async #prepare(size: number): Promise<PreparedSegment | null> {
@@ -242,18 +266,18 @@ export class SegmentPreallocator {
       // gets this name once it is durable.
       if ((await leftover.size()) === size) {
         await clearHeader(leftover);
-        return { file: leftover, size };
+        return { file: leftover, size, isZeroFilled: false };
       }
       await leftover.close();
       await this.#disk.remove(preparedSegmentPath);
     }
     if (!this.#isTakingSegment) await checkSpaceFor(this.#disk, size);
-    const file = await createZeroFilled(
+    return preallocateFile(
       this.#disk,
       preparedSegmentPath,
       size,
       () => this.#isStopped,
+      this.#hooks.shouldSkipZeros(size),
     );
-    return file === null ? null : { file, size };
   }
 }

@@ -1,4 +1,4 @@
-// Creates and lists segment files. A segment is zero-filled in advance and gets its header and
+// Creates and lists segment files. A segment is allocated in advance and gets its header and
 // number when it becomes active.
 import type { Position } from '../../core/raft/index.ts';
 import type { Disk, Logger } from '../../io/interfaces/index.ts';
@@ -88,11 +88,11 @@ export async function takeIntactSegment(
   bytes: number,
 ): Promise<PreparedSegment> {
   for (;;) {
-    const { file: opened, size } = await preallocator.takeSegment(bytes);
+    const { file: opened, size, isZeroFilled } = await preallocator.takeSegment(bytes);
     await opened.close();
     const file = await disk.open(preparedSegmentPath, 'write');
     if (file !== null && size >= recordsOffset && (await file.size()) === size)
-      return { file, size };
+      return { file, size, isZeroFilled };
     await file?.close();
     await disk.remove(preparedSegmentPath);
   }

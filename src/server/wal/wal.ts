@@ -66,6 +66,8 @@ export type WalOptions = ValueOptions & {
   readonly segmentBytes: number;
   /** The size of the first segment. Later ones double until they reach `segmentBytes`. */
   readonly firstSegmentBytes: number;
+  /** See `limits.largeSyncBytes`. */
+  readonly largeSyncBytes: number;
   /** Space reserved for use when the disk is full. 0 disables the reserve. */
   readonly reserveBytes: number;
   /**
@@ -81,6 +83,7 @@ export const walDefaults: WalOptions = {
   ...valueDefaults,
   segmentBytes: limits.segmentBytes,
   firstSegmentBytes: 1024 * 1024,
+  largeSyncBytes: limits.largeSyncBytes,
   reserveBytes: limits.diskReserveBytes,
   scrubIntervalMs: limits.scrubPassIntervalMs,
   readableBytes: limits.logReadableBytes,

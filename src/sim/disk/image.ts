@@ -28,6 +28,7 @@ export const diskCountNames = [
   'valuesWritten',
   'valuesRead',
   'valueFilesRemoved',
+  'filesAllocated',
   'valueFilesDamaged',
   /** Durable directory entries that vanished. */
   'entriesVanished',

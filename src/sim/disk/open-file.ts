@@ -84,6 +84,14 @@ export class OpenFile implements DiskFile {
       this.#image.resize(size);
     });
 
+  readonly tryAllocate = (size: number): Promise<boolean> =>
+    this.#enqueue({ costRelativeToSync: writeShare, mayCompleteAtOnce: false }, () => {
+      const allocatedBytes = Math.min(size, this.#disk.freeBytes() ?? size);
+      this.#image.resize(allocatedBytes);
+      this.#disk.counts.filesAllocated++;
+      return allocatedBytes === size;
+    });
+
   readonly sync = (): Promise<void> =>
     this.#enqueue({ costRelativeToSync: 1, mayCompleteAtOnce: false }, () => {
       const { counts, prng } = this.#disk;
