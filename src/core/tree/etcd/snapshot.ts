@@ -23,6 +23,7 @@ import type { File } from '../types.ts';
 import { EtcdHistory } from './history.ts';
 import { findItem, KeySorter, KeyTree } from './key-tree.ts';
 import { readEtcdLeaseId, writeEtcdLeaseId } from './outcomes.ts';
+import type { RecentFiles } from './recent-files.ts';
 import type { EtcdState } from './state.ts';
 import { createEtcdState, etcdLeaseId, longKeyPart, mixKey, withLease } from './state.ts';
 import {
@@ -162,6 +163,7 @@ type DecodedFiles = Pick<TreeState, 'leases'> & {
   readonly files: PathMap<File>;
   /** The files under /etcd, sorted by key. Their etcd fields are not set yet. */
   readonly etcdFiles: readonly EtcdFile[];
+  readonly recentFiles: RecentFiles;
 };
 
 /** A snapshot has only the etcd fields of a replaced version. */
@@ -322,12 +324,23 @@ export class EtcdIndexReader {
   }
 
   /** The keys from before the history are in order, so they need no search. */
-  #findFile(reader: ByteReader, key: string): EtcdFile {
+  #seekBaseFile(key: string): EtcdFile | undefined {
     const { etcdFiles } = this.#tree;
-    let at = this.#keysBeforeHistoryLeft === 0 ? findItem(etcdFiles, key) : this.#nextFileIndex;
+    let at = this.#nextFileIndex;
     while (at < etcdFiles.length && (etcdFiles[at] as EtcdFile).key < key) at++;
     this.#nextFileIndex = at + 1;
-    const file = etcdFiles[at];
+    return etcdFiles[at];
+  }
+
+  #seekChangedFile(key: string): EtcdFile | undefined {
+    const { etcdFiles, recentFiles } = this.#tree;
+    const predicted = recentFiles.peek();
+    return predicted?.key === key ? predicted : etcdFiles[findItem(etcdFiles, key)];
+  }
+
+  #findFile(reader: ByteReader, key: string): EtcdFile {
+    const isChange = this.#keysBeforeHistoryLeft === 0;
+    const file = isChange ? this.#seekChangedFile(key) : this.#seekBaseFile(key);
     if (file?.key !== key) return reader.fail('an etcd key has no file');
     if (file.version > 0) reader.fail('an etcd change does not follow its key');
     file.etcdLease = etcdLeaseId(this.#leaseOnlyState, file.lease);

@@ -25,6 +25,7 @@ import {
 } from '../../paths/index.ts';
 import { AuthorReader } from '../authors.ts';
 import { KeySorter } from '../etcd/key-tree.ts';
+import { RecentFiles } from '../etcd/recent-files.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from '../etcd/version.ts';
 import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
@@ -176,6 +177,8 @@ class TreeSnapshotDecoder {
   #etcdReader: EtcdIndexReader | null = null;
   readonly #etcdFiles: EtcdFile[] = [];
   readonly #keySorter = new KeySorter<EtcdFile>();
+  /** Replaced once the header is known. */
+  #recentFiles = new RecentFiles([], noRevision, 0);
   #etcdKeyUsage = 0;
   #fileCount = 0;
 
@@ -282,7 +285,11 @@ class TreeSnapshotDecoder {
     } else if (header.etcd !== null && this.#etcdReader?.isComplete !== true) {
       this.#etcdReader ??= new EtcdIndexReader(
         header.etcd,
-        { ...this.#finishTree(header), etcdFiles: this.#keySorter.takeSorted() },
+        {
+          ...this.#finishTree(header),
+          etcdFiles: this.#keySorter.takeSorted(),
+          recentFiles: this.#recentFiles,
+        },
         snapshotFormatFor(header.state.behaviourVersion),
         this.#diskValues,
       );
@@ -304,6 +311,8 @@ class TreeSnapshotDecoder {
     }
     if (!hasPreviousValue({ behaviourVersion, lastEvent: header.lastEvent }))
       this.#lastEventPreviousValue = null;
+    const changeCount = header.etcd?.changeCount ?? 0;
+    this.#recentFiles = new RecentFiles(this.#etcdFiles, header.state.revision, changeCount);
     return header;
   }
 
@@ -369,6 +378,7 @@ class TreeSnapshotDecoder {
 
   #addEtcdFile(file: EtcdFile): void {
     this.#etcdFiles.push(file);
+    this.#recentFiles.onAppended(file);
     this.#keySorter.add(file);
   }
 
