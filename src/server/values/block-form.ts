@@ -1,18 +1,13 @@
 // The form in which a member sends a local snapshot to another: its records as they are stored, and
 // its values in the order of their files. docs/internals/snapshot-format.md specifies it.
-import { crc32 } from 'node:zlib';
-import { concatBytes, limits } from '../../base/index.ts';
+import { limits } from '../../base/index.ts';
 import type { ValueReference } from '../../core/tree/index.ts';
 import type { SnapshotSource } from '../../io/interfaces/index.ts';
-import { computeChecksum } from './files.ts';
-import {
-  isLocalSnapshot,
-  listSections,
-  readValues,
-  type Section,
-  toPortableSnapshot,
-} from './portable.ts';
+import { combineChecksums } from './combine-checksums.ts';
+import { computeChecksum, type ValueFiles } from './files.ts';
+import { isLocalSnapshot, listSections, toPortableSnapshot } from './portable.ts';
 import { type LazySection, SectionedSource } from './sectioned-source.ts';
+import { ValueBlock } from './value-block.ts';
 import type { Values } from './values.ts';
 
 /** The first byte, which no snapshot format will have. */
@@ -31,88 +26,28 @@ export const toExtentIndex = (offset: number): number => offset >>> extentBits;
 export const toExtentKey = (fileNumber: number, extentIndex: number): number =>
   fileNumber * 2 ** (32 - extentBits) + extentIndex;
 
-type Block = {
-  readonly fileNumber: number;
-  readonly extentIndex: number;
+/** The receiver decodes a block of records in less time than the sender needs to fill its window. */
+const recordBlockBytes = 64 * 1024;
+/** Blocks are built together until this much is to be read, because each read wakes two threads. */
+const groupBytes = 2 * 1024 * 1024;
+
+type RecordBlock = {
+  readonly fileNumber: typeof recordsFileNumber;
+  readonly extentIndex: 0;
   readonly sizeBytes: number;
-  readonly fill: (block: Uint8Array, source: SnapshotSource, values: Values) => Promise<void>;
+  /** The range of the local snapshot. */
+  readonly startOffset: number;
+  readonly endOffset: number;
 };
 
-/** The live values of an extent, in the order of their references. */
-class ValueBlock implements Block {
-  readonly fileNumber: number;
-  readonly extentIndex: number;
-  sizeBytes = 0;
-  /** The offset, length and checksum of each value. */
-  #fields = new Int32Array(3 * 16);
-  #fieldCount = 0;
-  #startOffset = Infinity;
-  #endOffset = 0;
+type Block = RecordBlock | ValueBlock;
 
-  constructor({ fileNumber, offset }: ValueReference) {
-    this.fileNumber = fileNumber;
-    this.extentIndex = toExtentIndex(offset);
-  }
-
-  add({ offset, length, checksum }: ValueReference): void {
-    if (this.#fieldCount === this.#fields.length) {
-      const grown = new Int32Array(2 * this.#fieldCount);
-      grown.set(this.#fields);
-      this.#fields = grown;
-    }
-    this.#fields[this.#fieldCount++] = offset;
-    this.#fields[this.#fieldCount++] = length;
-    this.#fields[this.#fieldCount++] = checksum;
-    this.sizeBytes += length;
-    this.#startOffset = Math.min(this.#startOffset, offset);
-    this.#endOffset = Math.max(this.#endOffset, offset + length);
-  }
-
-  /** Reads the extent as one range, which costs far less than a range for each value. */
-  async fill(block: Uint8Array, _source: SnapshotSource, values: Values): Promise<void> {
-    const { files } = values;
-    if (files?.isRegistered(this.fileNumber)) {
-      const file = files.getOrRegister(this.fileNumber);
-      const [offset, length] = [this.#startOffset, this.#endOffset - this.#startOffset];
-      const [extent] = await files.readUnverified([{ file, offset, length }]);
-      if (extent && this.#copyIntact(extent, block)) return;
-    }
-    // This reports the failure, unless it was a bad sector with only dead values.
-    block.set(concatBytes(await readValues(values, this.#listReferences())));
-  }
-
-  /** Returns false if a value is damaged. */
-  #copyIntact(extent: Uint8Array, block: Uint8Array): boolean {
-    for (let at = 0, to = 0; at < this.#fieldCount; at += 3) {
-      const from = (this.#fields[at] as number) - this.#startOffset;
-      const value = extent.subarray(from, from + (this.#fields[at + 1] as number));
-      if (computeChecksum(value) !== this.#fields[at + 2]) return false;
-      block.set(value, to);
-      to += value.length;
-    }
-    return true;
-  }
-
-  #listReferences(): ValueReference[] {
-    const references: ValueReference[] = [];
-    for (let at = 0; at < this.#fieldCount; at += 3) {
-      references.push({
-        fileNumber: this.fileNumber,
-        offset: this.#fields[at] as number,
-        length: this.#fields[at + 1] as number,
-        checksum: this.#fields[at + 2] as number,
-      });
-    }
-    return references;
-  }
-}
-
-const toRecordBlock = ({ localFrom, localTo }: Section): Block => ({
-  fileNumber: recordsFileNumber,
-  extentIndex: 0,
-  sizeBytes: localTo - localFrom,
-  fill: async (block, source) => block.set(await source.read(localFrom, localTo - localFrom)),
-});
+type BlockSources = {
+  readonly source: SnapshotSource;
+  readonly values: Values;
+  readonly files: ValueFiles;
+  readonly headChecksum: number;
+};
 
 /** Returns `source` itself unless it is a local snapshot. Closes it on failure. */
 export async function toBlockSnapshot(
@@ -126,12 +61,12 @@ export async function toBlockSnapshot(
     const { blocks, layoutHash } = await listBlocks(source);
     if (blocks.length <= limits.snapshotBlocksMax) {
       const head = encodeHead(blocks, layoutHash);
-      const headChecksum = crc32(head);
+      const headChecksum = computeChecksum(head.subarray(0, -checksumBytes));
+      new DataView(head.buffer).setInt32(head.length - checksumBytes, headChecksum, true);
+      const sources = { source, values, files, headChecksum };
       const sections = [
-        withChecksum(head.length, async (bytes) => bytes.set(head), 0),
-        ...blocks.map((it) =>
-          withChecksum(it.sizeBytes, (bytes) => it.fill(bytes, source, values), headChecksum),
-        ),
+        { sizeBytes: head.length, build: async () => head },
+        ...groupBlocks(blocks).map((group) => toSection(group, sources)),
       ];
       const fileNumbers = new Set(blocks.map(({ fileNumber }) => fileNumber));
       return new SectionedSource(source, sections, files.holds.add(fileNumbers));
@@ -154,30 +89,39 @@ async function listBlocks(
 ): Promise<{ blocks: Block[]; layoutHash: number }> {
   const byExtent = new Map<number, ValueBlock>();
   let layoutHash = 0;
-  const sections = await listSections(source, (reference) => {
-    const key = toExtentKey(reference.fileNumber, toExtentIndex(reference.offset));
+  const addReference = (reference: ValueReference): void => {
+    const extentIndex = toExtentIndex(reference.offset);
+    const key = toExtentKey(reference.fileNumber, extentIndex);
     let block = byExtent.get(key);
     if (block === undefined) {
-      block = new ValueBlock(reference);
+      block = new ValueBlock(reference.fileNumber, extentIndex);
       byExtent.set(key, block);
     }
     block.add(reference);
     layoutHash = Math.imul(layoutHash ^ (layoutHash >>> 15) ^ key, 0x85ebca6b);
-  });
+  };
+  const sections = await listSections(source, addReference, (bytes) => bytes >= recordBlockBytes);
   const keys = Float64Array.from(byExtent.keys()).sort();
   // With both kinds spread evenly, the receiver decodes records while its disk writes values.
   const blocks: Block[] = [];
   let next = 0;
-  for (const [i, section] of sections.entries()) {
-    blocks.push(toRecordBlock(section));
+  for (const [i, { localFrom, localTo }] of sections.entries()) {
+    blocks.push({
+      fileNumber: recordsFileNumber,
+      extentIndex: 0,
+      sizeBytes: localTo - localFrom,
+      startOffset: localFrom,
+      endOffset: localTo,
+    });
     for (; next * sections.length < (i + 1) * keys.length; next++)
       blocks.push(byExtent.get(keys[next] as number) as Block);
   }
   return { blocks, layoutHash };
 }
 
+/** Leaves space for the checksum. */
 function encodeHead(blocks: readonly Block[], layoutHash: number): Uint8Array {
-  const head = new Uint8Array(headBytes + blocks.length * tableRowBytes);
+  const head = new Uint8Array(headBytes + blocks.length * tableRowBytes + checksumBytes);
   const view = new DataView(head.buffer);
   head[0] = blockFormMark;
   view.setUint32(1, blocks.length, true);
@@ -191,17 +135,63 @@ function encodeHead(blocks: readonly Block[], layoutHash: number): Uint8Array {
   return head;
 }
 
-const withChecksum = (
-  bodyBytes: number,
-  fill: (bytes: Uint8Array) => Promise<void>,
-  seed: number,
-): LazySection => ({
-  sizeBytes: bodyBytes + checksumBytes,
-  build: async () => {
-    const bytes = new Uint8Array(bodyBytes + checksumBytes);
-    const body = bytes.subarray(0, bodyBytes);
-    await fill(body);
-    new DataView(bytes.buffer).setUint32(bodyBytes, crc32(body, seed), true);
-    return bytes;
-  },
-});
+function groupBlocks(blocks: readonly Block[]): Block[][] {
+  const groups: Block[][] = [];
+  let readBytes = Infinity;
+  for (const block of blocks) {
+    if (readBytes >= groupBytes) {
+      groups.push([]);
+      readBytes = 0;
+    }
+    groups.at(-1)?.push(block);
+    readBytes += block.endOffset - block.startOffset;
+  }
+  return groups;
+}
+
+function toSection(blocks: readonly Block[], sources: BlockSources): LazySection {
+  const sizeBytes = blocks.reduce((sum, block) => sum + block.sizeBytes + checksumBytes, 0);
+  return { sizeBytes, build: () => encodeBlocks(blocks, sizeBytes, sources) };
+}
+
+async function encodeBlocks(
+  blocks: readonly Block[],
+  sizeBytes: number,
+  { source, values, files, headChecksum }: BlockSources,
+): Promise<Uint8Array> {
+  const extents = await readExtents(blocks, files);
+  const bytes = new Uint8Array(sizeBytes);
+  const view = new DataView(bytes.buffer);
+  let at = 0;
+  for (const block of blocks) {
+    const body = bytes.subarray(at, at + block.sizeBytes);
+    let checksum: number;
+    if (block instanceof ValueBlock) {
+      checksum = await block.fill(body, extents.get(block) ?? null, values);
+    } else {
+      body.set(await source.read(block.startOffset, block.sizeBytes));
+      checksum = computeChecksum(body);
+    }
+    view.setInt32(at + body.length, combineChecksums(headChecksum, checksum, body.length), true);
+    at += body.length + checksumBytes;
+  }
+  return bytes;
+}
+
+/** Reads each extent as one range, which costs far less than a range for each value. */
+async function readExtents(
+  blocks: readonly Block[],
+  files: ValueFiles,
+): Promise<Map<Block, Uint8Array | null>> {
+  const readable = blocks.filter(
+    (block) => block instanceof ValueBlock && files.isRegistered(block.fileNumber),
+  );
+  const extents = await files.readUnverified(
+    readable.map(({ fileNumber, startOffset, endOffset }) => ({
+      file: files.getOrRegister(fileNumber),
+      offset: startOffset,
+      length: endOffset - startOffset,
+    })),
+  );
+  return new Map(readable.map((block, i) => [block, extents[i] ?? null]));
+}

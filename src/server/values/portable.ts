@@ -16,7 +16,7 @@ import type { Values } from './values.ts';
 export const prefixBytes = 4;
 /** The header starts with the behaviour version, which takes one byte. */
 const behaviourVersionAt = 1 + prefixBytes;
-/** A section ends once its portable form has this size. */
+/** By default, a section ends once its portable form has this size. */
 const sectionBytes = 1024 * 1024;
 
 /** Whole records of a local snapshot, and the range that they have in the portable one. */
@@ -41,6 +41,7 @@ export const createSnapshotExpiredError = (): ClusterError =>
 export async function listSections(
   source: SnapshotSource,
   onReference?: (reference: ValueReference) => void,
+  isFull = (_localBytes: number, portableBytes: number): boolean => portableBytes >= sectionBytes,
 ): Promise<Section[]> {
   const sections: Section[] = [];
   let [localFrom, localTo, from, to] = [1, 1, 1, 1];
@@ -57,7 +58,7 @@ export async function listSections(
       const valueBytes = reference?.length ?? 0;
       localTo += prefixBytes + recordLength(prefix);
       to += prefixBytes + recordLength(prefix) - skipped + valueBytes;
-      if (to - from < sectionBytes && localTo < source.sizeBytes) continue;
+      if (!isFull(localTo - localFrom, to - from) && localTo < source.sizeBytes) continue;
       sections.push({ localFrom, localTo, portableFrom: from, portableTo: to });
       [localFrom, from] = [localTo, to];
     }
