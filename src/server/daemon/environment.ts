@@ -114,24 +114,31 @@ export function createSystemEnvironment(
       });
       peers.start(server);
       let isStopped = false;
+      let starting: Promise<void> = Promise.resolve();
+      const start = async (): Promise<void> => {
+        if (listen.etcd.length === 0) return main.start();
+        // Loaded on demand, so that other nodes start without protobuf.
+        const { EtcdListener } = await import('../api/etcd/listener/index.ts');
+        if (!isStopped) await main.start();
+        if (isStopped) return;
+        machines?.start(() => server.nodeAdmission.nodeAddresses);
+        etcd = new EtcdListener({
+          ...shared,
+          endpoints: listen.etcd,
+          browserRules: { ...browserRules, hosts: [...browserRules.hosts, ...etcdHosts] },
+          metrics: main.metrics,
+        });
+        await etcd.start();
+      };
       return {
-        start: async () => {
-          if (listen.etcd.length === 0) return main.start();
-          // Loaded on demand, so that other nodes start without protobuf.
-          const { EtcdListener } = await import('../api/etcd/listener/index.ts');
-          if (!isStopped) await main.start();
-          if (isStopped) return;
-          machines?.start(() => server.nodeAdmission.nodeAddresses);
-          etcd = new EtcdListener({
-            ...shared,
-            endpoints: listen.etcd,
-            browserRules: { ...browserRules, hosts: [...browserRules.hosts, ...etcdHosts] },
-            metrics: main.metrics,
-          });
-          await etcd.start();
+        start: () => {
+          if (!isStopped) starting = start();
+          return starting;
         },
         stop: async () => {
           isStopped = true;
+          // A port that is still opening would stay open, and the next instance could not listen.
+          await starting.catch(() => {});
           machines?.stop();
           await Promise.all([main.stop(), etcd?.stop()]);
           await peers.stop();
