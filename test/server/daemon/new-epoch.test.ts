@@ -9,9 +9,18 @@ import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { claimEpoch, initStore } from '../../../src/server/backup/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
-import { until } from '../../support/until.ts';
+import { eventually, until } from '../../support/until.ts';
 import { FakeLogCluster } from '../backup/fake-log-cluster.ts';
-import { read, runOfflineCommand, slots, TestNodes, textOf } from './support/test-nodes.ts';
+import {
+  captureLog,
+  findStableAddress,
+  read,
+  runOfflineCommand,
+  slots,
+  TestNodes,
+  textOf,
+  whileRunning,
+} from './support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -91,7 +100,12 @@ test('a replica follows its cluster into the new epoch and never returns to the 
   const daemons = await nodes.voters(2);
   const [first, second] = daemons;
   const attach = daemons.map(({ address }) => address);
-  const replica = await nodes.start('r', { attach, isReplica: true });
+  const replica = await nodes.start('r', {
+    ...captureLog().options,
+    listen: await findStableAddress(),
+    attach,
+    isReplica: true,
+  });
   const client = await nodes.client(replica);
   await client.set('/x', 'old', 0);
   await stopAll(daemons);
@@ -101,14 +115,14 @@ test('a replica follows its cluster into the new epoch and never returns to the 
   const write = () => survivor.set('/x', 'new', -1).then(Boolean, () => false);
   await until(write, 'the survivor accepts a write');
   const own = { addresses: [replica.address], onlyThese: true };
-  const isNew = async () => {
-    const reader = await nodes.clientWith(own).catch(() => null);
-    const file = await reader?.get('/x', { local: true }).catch(() => null);
-    return textOf(file?.body) === 'new';
+  const expectNewValue = async () => {
+    const reader = await nodes.clientWith(own);
+    const file = await reader.get('/x', { local: true }).finally(() => reader.close());
+    expect(textOf(file?.body)).toBe('new');
   };
-  await until(isNew, 'the replica is in the new epoch');
+  await whileRunning(replica, eventually(expectNewValue));
   await nodes.start('1', { listen: second?.address ?? '' }).catch(() => {});
-  expect(await isNew()).toBe(true);
+  await expectNewValue();
   const reader = await nodes.clientWith(own);
   expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
 });

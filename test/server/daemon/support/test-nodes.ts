@@ -1,6 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { onTestFailed } from 'vitest';
+import { freePorts } from '../../../../firedrills/support/processes.ts';
 import { ClusterError } from '../../../../src/base/index.ts';
 import { doozerd } from '../../../../src/cli/doozerd/main.ts';
 import { type Client, type ConnectOptions, connect } from '../../../../src/client/connect/index.ts';
@@ -113,6 +115,28 @@ async function startWithRetry(options: DaemonOptions, tries = 3): Promise<Daemon
     return startWithRetry(options, tries - 1);
   }
 }
+
+/**
+ * Returns an address for a node that closes its port and opens it again. Meanwhile the kernel could
+ * give a port that it has chosen to any other process.
+ */
+export const findStableAddress = async (): Promise<string> =>
+  `127.0.0.1:${(await freePorts(1))[0]}`;
+
+/** Collects the log of the node that is started with `options`, and prints it if the test fails. */
+export function captureLog() {
+  let text = '';
+  onTestFailed(() => void process.stderr.write(text));
+  const writeLog = (bytes: Buffer): number => {
+    text += bytes.toString();
+    return bytes.length;
+  };
+  return { options: { logLevel: 'info', writeLog } as const, text: () => text };
+}
+
+/** Waits for `work`, but fails with the daemon's error if that ends first. A daemon does not log it. */
+export const whileRunning = <T>(daemon: Daemon, work: Promise<T>): Promise<T> =>
+  Promise.race([work, daemon.stopped.then(() => work)]);
 
 /**
  * Runs an offline `doozerd` command, such as `check` or `new-epoch`, and returns its status and
