@@ -366,6 +366,7 @@ class RunningDaemon implements Daemon {
   async #startInstance(
     joinAddresses: readonly string[],
     isRejoining: boolean,
+    rejoinNote: InstanceDeps['rejoinNote'] = null,
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup, disk } = this.#options;
@@ -411,6 +412,7 @@ class RunningDaemon implements Daemon {
       logger: this.#logger,
       joinAddresses,
       isRejoining,
+      rejoinNote,
       shutdownSignal: this.#stopController.signal,
     };
     const { onInstanceStarted, isReplica } = this.#options;
@@ -433,7 +435,7 @@ class RunningDaemon implements Daemon {
         if (end.kind === 'stopped' || this.#stopController.signal.aborted) return;
         this.#web?.stop();
         instance = await (end.kind === 'restart'
-          ? this.#startInstance([], false)
+          ? this.#startInstance([], false, end.rejoinNote)
           : this.#startInstance(end.joinAddresses, true));
         this.#instance = instance;
         // `stop` was called during the start and could not see this instance.

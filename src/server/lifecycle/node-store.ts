@@ -102,14 +102,14 @@ function createMemoryStore(deps: InstanceDeps): NodeStore {
   const { recovered, log, snapshots } = createMemoryLog();
   const noop = async () => {};
   return {
-    nodeId: newNodeId(deps),
+    nodeId: deps.rejoinNote?.nodeId ?? newNodeId(deps),
     lineage: null,
     recovered,
     log,
     snapshots,
     values: new Values(),
     bootHistoryStore: createMemoryStartsStore(recovered.bootNumber, generateNonce(random)),
-    rejoinNote: null,
+    rejoinNote: deps.rejoinNote ?? null,
     saveLineage: noop,
     clearRejoinNote: noop,
     setAsideForRejoin: noop,

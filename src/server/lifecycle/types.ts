@@ -16,7 +16,7 @@ import type { Secrets, Server, ServerDeps } from '../api/rpc/index.ts';
 import type { ControllerOptions, EtcdListing, EtcdRetention } from '../autopilot/index.ts';
 import type { BackupStore, ValueSearch } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
-import type { WalOptions } from '../wal/index.ts';
+import type { RejoinNote, WalOptions } from '../wal/index.ts';
 import type { ProgramProfile } from './profile.ts';
 
 /** Options that are passed unchanged to the node's components. */
@@ -215,7 +215,7 @@ export type Environment = {
 export type InstanceEnd =
   /** `failure` is set if the data directory lacks data that the node had. */
   | { readonly kind: 'stopped'; readonly failure?: Error }
-  | { readonly kind: 'restart' }
+  | { readonly kind: 'restart'; readonly rejoinNote?: RejoinNote | null }
   | { readonly kind: 'removed'; readonly joinAddresses: readonly string[] };
 
 /** The bootstrapping node's connection to the boot cluster, and its lease there. */
@@ -233,6 +233,8 @@ export type InstanceDeps = {
    * True after a removal. The instance then retries attaching indefinitely and never bootstraps.
    */
   readonly isRejoining: boolean;
+  /** The previous instance's note, which a replica without a data directory cannot store. */
+  readonly rejoinNote?: RejoinNote | null;
   /** Aborted when the process is shutting down. Cancels a start in progress. */
   readonly shutdownSignal: AbortSignal;
 };

@@ -22,6 +22,13 @@ import type { Replica } from '../../node/index.ts';
 import { WaitLogger } from '../wait-logger.ts';
 import type { SourceSelector } from './source-selector.ts';
 
+export type ReloadOptions = {
+  /** True if the cluster's log is known to continue this replica's. */
+  readonly isContinued?: boolean;
+  /** The later epoch that the cluster is in. The next instance rejects sources in earlier ones. */
+  readonly lineage?: Lineage | null;
+};
+
 export type ReplicaFeedDeps = {
   readonly clock: Clock;
   readonly prng: Prng;
@@ -35,7 +42,7 @@ export type ReplicaFeedDeps = {
   /** @throws ERR_UNREACHABLE, ERR_WRONG_CLUSTER, ERR_ACCESS_DENIED */
   readonly connect: (address: string, signal: AbortSignal) => Promise<Client>;
   /** Called when the replica's data no longer matches the cluster and must be reloaded. */
-  readonly requestReload: (reason: string, isContinued?: boolean) => void;
+  readonly requestReload: (reason: string, options?: ReloadOptions) => void;
   /** Called when the replica is still empty and every configured source has rejected it. */
   readonly onRejectedByAllSources: (reason: ClusterError) => void;
   readonly onFatalError: (error: unknown) => void;
@@ -214,7 +221,7 @@ export class ReplicaFeed implements PeerLinks {
       }
       if (checkReplicaMemory(node(), health) === 'reload') {
         const reason = 'the data fits into this replica again';
-        this.#deps.requestReload(reason, true);
+        this.#deps.requestReload(reason, { isContinued: true });
         throw unusableSource(reason);
       }
       return client;
@@ -381,7 +388,7 @@ export class ReplicaFeed implements PeerLinks {
     }
     if (theirs.epoch === own.epoch || this.#lastPosition().index === 0) return;
     const reason = `the cluster is in epoch ${formatEpoch(theirs)}, this replica in ${formatEpoch(own)}`;
-    this.#deps.requestReload(reason);
+    this.#deps.requestReload(reason, { lineage: theirs });
     throw unusableSource(reason);
   }
 

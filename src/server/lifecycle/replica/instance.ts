@@ -13,7 +13,7 @@ import { type NodeStore, openStore } from '../node-store.ts';
 import { connectAs, type QueryTarget, scaleTimeout } from '../query.ts';
 import { type LoadedState, loadStateAtStart } from '../recovery.ts';
 import type { InstanceDeps, InstanceEnd } from '../types.ts';
-import { ReplicaFeed } from './feed.ts';
+import { type ReloadOptions, ReplicaFeed } from './feed.ts';
 import { SourceSelector } from './source-selector.ts';
 import { ReplicaUpstream } from './upstream.ts';
 
@@ -70,7 +70,7 @@ export class ReplicaInstance {
       node: () => this.node,
       lineage: () => this.#lineage,
       connect,
-      requestReload: (reason, isContinued) => this.#setDataAsideAndRestart(reason, isContinued),
+      requestReload: (reason, reload) => this.#setDataAsideAndRestart(reason, reload),
       onRejectedByAllSources: (reason) => shell.fail(reason),
       onFatalError: shell.halt,
     });
@@ -104,7 +104,7 @@ export class ReplicaInstance {
     // Requests that the listener lets finish may still have to connect to the source.
     shell.addPart({ stop: () => shell.abort() });
     this.node.onDiverged(() =>
-      this.#setDataAsideAndRestart("its state differs from the majority's", true),
+      this.#setDataAsideAndRestart("its state differs from the majority's", { isContinued: true }),
     );
     this.server = createServer(deps, this.node, () => ({ belongs: true, seeds: [] }));
     this.#common = addCommonParts(shell, deps, {
@@ -208,19 +208,18 @@ export class ReplicaInstance {
       .catch(this.#shell.halt);
   }
 
-  #setDataAsideAndRestart(reason: string, isContinued = false): void {
+  #setDataAsideAndRestart(
+    reason: string,
+    { isContinued = false, lineage = this.#lineage }: ReloadOptions = {},
+  ): void {
     if (this.#shell.isEnding) return;
     this.#deps.logger.error({ why: reason }, "setting this replica's data aside and reloading it");
-    const lineage = this.#lineage;
+    const addresses = [...this.node.status().membership.addresses.values()];
+    const rejoinNote = lineage && createRejoinNote(this.#deps, lineage, addresses);
     const prepareNext = async (): Promise<void> => {
-      if (lineage === null) return;
-      const addresses = [...this.node.status().membership.addresses.values()];
-      await this.#store.setAsideForRejoin(
-        createRejoinNote(this.#deps, lineage, addresses),
-        isContinued,
-      );
+      if (rejoinNote !== null) await this.#store.setAsideForRejoin(rejoinNote, isContinued);
     };
-    void this.#shell.end({ kind: 'restart' }, { prepareNext });
+    void this.#shell.end({ kind: 'restart', rejoinNote }, { prepareNext });
   }
 }
 
