@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { concatBytes, createPrng, limits } from '../../../src/base/index.ts';
+import { concatBytes, createPrng, limits, readUint32LE } from '../../../src/base/index.ts';
 import { IncomingBlocks, toBlockSnapshot } from '../../../src/server/values/index.ts';
 import { StoreBench, toSource } from './support.ts';
 
@@ -69,6 +69,22 @@ test.each([
   expect(await receiver.isIntact()).toBe(true);
 });
 
+test('a large snapshot arrives intact, and its records are spread between the values', async () => {
+  const options = { valueFileBytesMin: 2 ** 21, treeLimits: { valueBytesMax: 2 ** 16 } };
+  const sender = await StoreBench.create(1, options);
+  for (let i = 0; i < 100; i++) sender.set(`/large/${i}`, String(i).padEnd(50_000, '.'));
+  for (let i = 0; i < 4000; i++) sender.set(`/small/${String(i).padStart(50, '0')}`, '');
+  await sender.done(sender.checkpoint());
+  const bytes = await encode(sender);
+  const kinds = Array.from({ length: readUint32LE(bytes, 1) }, (_, i) =>
+    readUint32LE(bytes, 9 + 12 * i) === 0 ? 'r' : 'v',
+  );
+  expect(kinds.join('')).toMatch(/^(rv{3,5}){4,}$/);
+  const receiver = await createReceiver();
+  await receiver.done(receive(receiver, sender, bytes, 100_000));
+  expect(await receiver.isIntact()).toBe(true);
+});
+
 test('the sender reads its files in order, with one range for each extent', async () => {
   const sender = await createSender();
   const { files } = sender.values;
@@ -87,7 +103,8 @@ test('the sender reads the values singly if their extent is unreadable', async (
   const expected = await encode(sender);
   const { files } = sender.values;
   const read = files.readUnverified.bind(files);
-  files.readUnverified = async (reads) => (reads[0].length > 310 ? [null] : read(reads));
+  files.readUnverified = async (reads) =>
+    (await read(reads)).map((bytes) => (bytes.length > 310 ? null : bytes));
   expect(Buffer.compare(await encode(sender), expected)).toBe(0);
 });
 

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';
 import { encodeSnapshot } from '../../../src/core/tree/index.ts';
 import {
@@ -224,5 +224,19 @@ test('the stored sample of format 4 is written and read', async () => {
   bench.powerCut();
   await bench.restart();
   expect(await bench.done(bench.read(bench.file('/etcd/k=')))).toBe(live);
+  expect(await bench.isIntact()).toBe(true);
+});
+
+test('values that wait for the disk share one write', async () => {
+  const bench = await StoreBench.create(1, { valueFileBytesMin: 2 ** 20 });
+  bench.set('/first', text(0));
+  await bench.done(bench.values.flush());
+  const write = vi.spyOn(bench.file('/first').source.handle, 'write');
+  for (let i = 0; i < 50; i++) bench.set(`/f/${i}`, text(i));
+  await bench.done(bench.values.flush());
+  expect(write.mock.calls.map(([, bodies]) => bodies.length)).toEqual([1, 49]);
+  await bench.done(bench.checkpoint());
+  bench.powerCut();
+  await bench.restart();
   expect(await bench.isIntact()).toBe(true);
 });

@@ -187,3 +187,17 @@ test('a file under /etcd that encodes no key is rejected although the digest mat
   const { etcd } = new EtcdDriver();
   expect(() => decode(encode({ ...driver.state, etcd }))).toThrow('a file under /etcd has no key');
 });
+
+test('a history is read whatever the number of native writes between its changes', () => {
+  for (const nativeCount of [0, 3, 5, 30]) {
+    const driver = createSample();
+    for (const key of ['/z', '/m', '/b', '/m', '/y']) {
+      driver.act(txn(put(key, 'value')));
+      for (let i = 0; i < nativeCount; i++)
+        driver.command({ kind: 'set', path: '/native', body: Uint8Array.of(i), guard: -1 });
+    }
+    const decoded = decode(encode(driver.state));
+    checkTree(decoded);
+    expect(listChanges(decoded)).toEqual(listChanges(driver.state));
+  }
+});
