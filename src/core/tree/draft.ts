@@ -10,6 +10,7 @@ import {
 } from '../../base/index.ts';
 import { etcdPathToKey, isInEtcd, type Path, rootPath } from '../paths/index.ts';
 import { noAuthorship } from './authors.ts';
+import type { WriteBatch } from './etcd/key-tree.ts';
 import { isEtcdMirror } from './etcd/mirror-state.ts';
 import { scanSort } from './etcd/sort.ts';
 import {
@@ -23,7 +24,6 @@ import {
 import {
   createShortEtcdFile,
   createTombstone,
-  type EtcdFile,
   type EtcdVersion,
   isEtcdFile,
   isShortValue,
@@ -57,7 +57,8 @@ const keyOf = (file: File): string | null => (isEtcdFile(file) ? file.key : null
 /**
  * The mutable files and leases of a tree while one change is applied. Each file operation takes the
  * next revision and emits exactly one event, which keeps revisions and events aligned (T1). All changes
- * under /etcd share one etcd revision.
+ * under /etcd share one etcd revision. A write under /etcd invalidates the `files` and `etcd` that were
+ * read from this draft since its first such write.
  */
 export class Draft {
   /**
@@ -74,6 +75,7 @@ export class Draft {
   mayUseAnyLease = false;
   readonly #etcdBefore: EtcdState | null;
   readonly #isEtcdMirror: boolean;
+  readonly #etcdBatch: WriteBatch = {};
   #retainedEtcdRevision: number | undefined;
   #events: Event[] | null = null;
   #nativeFiles: PathMap<File>;
@@ -173,7 +175,7 @@ export class Draft {
   ): void {
     if (this.etcd !== null && isInEtcd(at)) {
       const key = must(etcdPathToKey(at), 'a file under /etcd must encode a key');
-      return this.putEtcdKey(key, at, body, lease, isEtcdFile(old) ? old : null);
+      return this.putEtcdKey(key, at, body, lease);
     }
     const path = old instanceof NativeFile ? old.path : at;
     const record = this.#createRecord(old, lease);
@@ -192,10 +194,11 @@ export class Draft {
     path: Path,
     body: Uint8Array,
     lease: LeaseId,
-    old: EtcdFile | null,
     imported?: Pick<EtcdVersion, 'createRevision' | 'modRevision' | 'version'>,
   ): void {
     const etcd = must(this.etcd, 'the etcd API must be enabled');
+    const position = etcd.keys.locate(key);
+    const old = position.item?.file ?? null;
     const record = this.#createRecord(old ?? undefined, lease);
     const digest = mixFileFields(path, body, record);
     // All versions of a key share one string.
@@ -208,8 +211,9 @@ export class Draft {
     file.version = imported?.version ?? (old?.version ?? 0) + 1;
     file.etcdLease = etcdLeaseId(etcd, lease);
     this.#recordWrite(path, file, digest, old);
-    this.#etcdFiles = this.#etcdFiles.with(file);
-    this.etcd = imported ? withKey(etcd, file, old) : withChange(etcd, file, old);
+    this.#etcdFiles = this.#etcdFiles.with(file, this.#etcdBatch);
+    const keys = etcd.keys.withAt(position, file, this.#etcdBatch);
+    this.etcd = imported ? withKey(etcd, file, old, keys) : withChange(etcd, file, old, keys);
   }
 
   /**

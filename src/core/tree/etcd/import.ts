@@ -54,9 +54,8 @@ export function importKeys(
       skipped++;
       continue;
     }
-    const old = draft.etcd?.keys.get(key)?.file ?? null;
-    if (lease !== old?.lease && isLeaseFull(draft, state, lease, path)) return 'tooManyLeaseKeys';
-    draft.putEtcdKey(key, path, value, lease, old, imported);
+    if (isLeaseFull(draft, state, lease, key, path)) return 'tooManyLeaseKeys';
+    draft.putEtcdKey(key, path, value, lease, imported);
     revision = Math.max(revision, modRevision);
   }
   draft.etcd = restartHistoryAt(draft.etcd ?? before, revision);

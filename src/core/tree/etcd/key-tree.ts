@@ -7,22 +7,46 @@ type Keyed = { readonly key: string };
 
 /** Negative if `other` precedes the key of one search. `null` compares their bytes, without a call. */
 type Comparer = ((other: string) => number) | null;
-type Order = ((key: string) => Comparer) | null;
+type Order = ((key: string) => NonNullable<Comparer>) | null;
 
 /** No node is empty, except the root of an empty tree. */
 type Node<T> = readonly T[] | Branch<T>;
 
-class Branch<T> {
-  readonly children: readonly Node<T>[];
-  /** `bounds[i]` is above the keys of child `i`, and at most the first key of child `i + 1`. */
-  readonly separatorKeys: readonly string[];
-  /** The number of items in the subtree. */
-  readonly length: number;
+/**
+ * Identifies a series of writes whose intermediate trees are not retained. Each write modifies the
+ * branches that the earlier ones copied. Branches refer to this object, so it must be empty.
+ */
+export type WriteBatch = Record<string, never>;
 
-  constructor(children: readonly Node<T>[], separatorKeys: readonly string[], length: number) {
+/** Where a key is in one tree, or would be inserted. */
+type Position<T> = {
+  readonly item: T | undefined;
+  /** The index in each node, from the root to the leaf. */
+  readonly indexes: readonly number[];
+  /** The nearest keys or separators on either side, if the key is missing. */
+  readonly lowerKey: string | undefined;
+  readonly upperKey: string | undefined;
+};
+
+class Branch<T> {
+  children: Node<T>[];
+  /** Separator `i` is above the keys of child `i`, and at most the first key of child `i + 1`. */
+  separatorKeys: readonly string[];
+  /** The number of items in the subtree. */
+  length: number;
+  /** Only the writes of this batch may modify the branch. */
+  readonly batch: WriteBatch | null;
+
+  constructor(
+    children: Node<T>[],
+    separatorKeys: readonly string[],
+    length: number,
+    batch: WriteBatch | null = null,
+  ) {
     this.children = children;
     this.separatorKeys = separatorKeys;
     this.length = length;
+    this.batch = batch;
   }
 }
 
@@ -92,9 +116,30 @@ export class KeyTree<T extends Keyed> {
     for (let at = 0; at < this.size; at += 256) yield* this.slice(at, at + 256);
   }
 
-  /** Returns a tree with `item`, which replaces any item with the same key. */
-  with(item: T): KeyTree<T> {
-    const root = insert(this.#root, item, this.#order?.(item.key) ?? null);
+  /** Like `get`, but also returns the position, so that `withAt` needs no second search. */
+  locate(key: string): Position<T> {
+    // Comparing bytes takes less than half as long, and usually leads to the same position.
+    const guess = locate(this.#root, key, null);
+    const order = this.#order;
+    if (order === null || guess.item !== undefined) return guess;
+    const { lowerKey, upperKey } = guess;
+    const isCorrect =
+      (lowerKey === undefined || order(key)(lowerKey) <= 0) &&
+      (upperKey === undefined || order(key)(upperKey) > 0);
+    return isCorrect ? guess : locate(this.#root, key, order(key));
+  }
+
+  /**
+   * Returns a tree with `item`, which replaces any item with the same key. It invalidates the other
+   * trees that were derived since the first write of `batch`.
+   */
+  with(item: T, batch: WriteBatch | null = null): KeyTree<T> {
+    return this.withAt(this.locate(item.key), item, batch);
+  }
+
+  /** Like `with`, given the position of the item's key in this tree. */
+  withAt(position: Position<T>, item: T, batch: WriteBatch | null): KeyTree<T> {
+    const root = insert(this.#root, 0, position, item, batch);
     if (width(root) <= nodeSizeMax) return new KeyTree(root, this.#order);
     const [left, bound, right] = split(root);
     return new KeyTree(new Branch([left, right], [bound], root.length), this.#order);
@@ -173,25 +218,52 @@ function replaced<T>(items: readonly T[], at: number, item: T): T[] {
   return copy;
 }
 
-/** The result may be too wide by one, and the caller must then split it. */
-function insert<T extends Keyed>(node: Node<T>, item: T, compare: Comparer): Node<T> {
-  if (!(node instanceof Branch)) {
-    const at = findItem(node, item.key, compare);
-    return node[at]?.key === item.key ? replaced(node, at, item) : node.toSpliced(at, 0, item);
+function locate<T extends Keyed>(root: Node<T>, key: string, compare: Comparer): Position<T> {
+  // An empty array would grow to 17 elements at once.
+  const indexes = [0, 0, 0, 0, 0];
+  let lowerKey: string | undefined;
+  let upperKey: string | undefined;
+  let node = root;
+  let depth = 0;
+  while (node instanceof Branch) {
+    const { children, separatorKeys } = node;
+    const at = findChild(node, key, compare);
+    if (at > 0) lowerKey = separatorKeys[at - 1];
+    if (at < separatorKeys.length) upperKey = separatorKeys[at];
+    indexes[depth++] = at;
+    node = children[at] as Node<T>;
   }
-  const { children, separatorKeys } = node;
-  const at = findChild(node, item.key, compare);
-  const old = children[at] as Node<T>;
-  const child = insert(old, item, compare);
-  const length = node.length + child.length - old.length;
-  if (width(child) <= nodeSizeMax)
-    return new Branch(replaced(children, at, child), separatorKeys, length);
-  const [left, bound, right] = split(child);
-  return new Branch(
-    children.toSpliced(at, 1, left, right),
-    separatorKeys.toSpliced(at, 0, bound),
-    length,
-  );
+  const at = findItem(node, key, compare);
+  if (at > 0) lowerKey = (node[at - 1] as T).key;
+  if (at < node.length) upperKey = (node[at] as T).key;
+  indexes[depth] = at;
+  return { item: upperKey === key ? node[at] : undefined, indexes, lowerKey, upperKey };
+}
+
+/** The result may be too wide by one, and the caller must then split it. */
+function insert<T extends Keyed>(
+  node: Node<T>,
+  depth: number,
+  position: Position<T>,
+  item: T,
+  batch: WriteBatch | null,
+): Node<T> {
+  const at = position.indexes[depth] as number;
+  const isNew = position.item === undefined;
+  if (!(node instanceof Branch))
+    return isNew ? node.toSpliced(at, 0, item) : replaced(node, at, item);
+  const { children, separatorKeys, length } = node;
+  const child = insert(children[at] as Node<T>, depth + 1, position, item, batch);
+  const isCopied = batch !== null && node.batch === batch;
+  const branch = isCopied ? node : new Branch(children.slice(), separatorKeys, length, batch);
+  if (isNew) branch.length++;
+  if (width(child) <= nodeSizeMax) branch.children[at] = child;
+  else {
+    const [left, bound, right] = split(child);
+    branch.children = children.toSpliced(at, 1, left, right);
+    branch.separatorKeys = separatorKeys.toSpliced(at, 0, bound);
+  }
+  return branch;
 }
 
 function split<T extends Keyed>(node: Node<T>): [Node<T>, string, Node<T>] {

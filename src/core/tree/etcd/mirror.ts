@@ -104,7 +104,7 @@ function* applyChanges(
       if (path === null || path.length > state.limits.pathBytesMax) return 'keyTooLong';
       const lease = id === 0n ? noLease : findEtcdLease(before, id);
       if (lease === undefined) return 'leaseNotFound';
-      draft.putEtcdKey(key, path, value, lease, old);
+      draft.putEtcdKey(key, path, value, lease);
     }
     yield;
   }

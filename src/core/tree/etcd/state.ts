@@ -83,6 +83,7 @@ function update(
   etcd: EtcdState,
   kv: EtcdVersion,
   previous: EtcdVersion | null,
+  keys: EtcdKeys,
   history: EtcdHistory,
   revision: number,
 ): EtcdState {
@@ -95,7 +96,7 @@ function update(
   return {
     revision,
     compactRevision: etcd.compactRevision,
-    keys: isLive ? etcd.keys.with(kv) : etcd.keys.without(kv.key),
+    keys,
     history,
     historyBytesMax: etcd.historyBytesMax,
     leases: etcd.leases,
@@ -108,19 +109,28 @@ function update(
   };
 }
 
-/** Stores a version, or removes the key of a tombstone, without a revision or a change in the history. */
+const updateKeys = ({ keys }: EtcdState, kv: EtcdVersion): EtcdKeys =>
+  kv.version > 0 ? keys.with(kv) : keys.without(kv.key);
+
+/**
+ * Stores a version, or removes the key of a tombstone, without a revision or a change in the history.
+ *
+ * @param keys  the resulting live keys, if the caller already has them.
+ */
 export const withKey = (
   etcd: EtcdState,
   kv: EtcdVersion,
   previous: EtcdVersion | null,
-): EtcdState => update(etcd, kv, previous, etcd.history, etcd.revision);
+  keys = updateKeys(etcd, kv),
+): EtcdState => update(etcd, kv, previous, keys, etcd.history, etcd.revision);
 
 /** Stores a version or tombstone, appends it to the history, and advances to its revision. */
 export const withChange = (
   etcd: EtcdState,
   kv: EtcdVersion,
   previous: EtcdVersion | null,
-): EtcdState => update(etcd, kv, previous, etcd.history.with(kv, previous), kv.modRevision);
+  keys = updateKeys(etcd, kv),
+): EtcdState => update(etcd, kv, previous, keys, etcd.history.with(kv, previous), kv.modRevision);
 
 /** Returns the tree's id of the etcd lease `id`, or `undefined` if there is no such lease. */
 export const findEtcdLease = (etcd: EtcdState, id: bigint): LeaseId | undefined =>

@@ -74,10 +74,17 @@ export function findUsableLease(draft: Draft, etcd: EtcdState, id: bigint): Leas
   return draft.lease(lease)?.owner === importedLeaseOwner ? lease : draft.usableLease(lease)?.id;
 }
 
-/** Returns true if `path` cannot be attached to the lease. */
-export const isLeaseFull = (draft: Draft, state: TreeState, lease: LeaseId, path: Path): boolean =>
+/** Returns true if the key at `path` is not attached to the lease, and cannot be. */
+export const isLeaseFull = (
+  draft: Draft,
+  state: TreeState,
+  lease: LeaseId,
+  key: string,
+  path: Path,
+): boolean =>
   lease !== noLease &&
-  (draft.lease(lease)?.files.size ?? 0) >= etcdLeaseKeysMax(state.behaviourVersion, path);
+  (draft.lease(lease)?.files.size ?? 0) >= etcdLeaseKeysMax(state.behaviourVersion, path) &&
+  draft.etcd?.keys.get(key)?.file?.lease !== lease;
 
 function checkPuts(draft: Draft, etcd: EtcdState, { operations }: TxnPlan): EtcdReason | null {
   let reusedBytes = 0;
@@ -147,15 +154,15 @@ function toStorablePath({ limits: { pathBytesMax } }: TreeState, key: string): P
 function put(draft: Draft, state: TreeState, etcd: EtcdState, it: EtcdPut): EtcdReason | null {
   const path = toStorablePath(state, it.key);
   if (path === null) return 'keyTooLong';
-  const old = draft.etcd?.keys.get(it.key)?.file ?? null;
   let lease = it.lease === 0n ? noLease : (findEtcdLease(etcd, it.lease) ?? noLease);
   if (it.ignoreValue || it.ignoreLease) {
+    const old = draft.etcd?.keys.get(it.key)?.file ?? null;
     // An earlier operation may have deleted the key.
     if (old === null) return 'keyNotFound';
     if (it.ignoreLease) lease = old.lease;
   }
-  if (lease !== old?.lease && isLeaseFull(draft, state, lease, path)) return 'tooManyLeaseKeys';
-  draft.putEtcdKey(it.key, path, it.value, lease, old);
+  if (isLeaseFull(draft, state, lease, it.key, path)) return 'tooManyLeaseKeys';
+  draft.putEtcdKey(it.key, path, it.value, lease);
   return null;
 }
 

@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import { createPrng } from '../../../../src/base/index.ts';
+import { compareText, createPrng } from '../../../../src/base/index.ts';
+import {
+  comparePaths,
+  createEtcdPathComparer,
+  etcdKeyToPath,
+} from '../../../../src/core/paths/index.ts';
 import { KeySorter, KeyTree } from '../../../../src/core/tree/etcd/key-tree.ts';
 
 it('matches a sorted list while it grows and shrinks, and leaves older versions unchanged', () => {
@@ -36,6 +41,40 @@ it('matches a sorted list while it grows and shrinks, and leaves older versions 
     }
   }
   expect(tree.size).toBe(0);
+});
+
+const compareWalk = (a: string, b: string) => comparePaths(etcdKeyToPath(a), etcdKeyToPath(b));
+
+it.each([
+  ['byte order', 'abc/-0 \xff', null, compareText],
+  ['a walk order close to byte order', 'abcdefghijklm0', createEtcdPathComparer, compareWalk],
+  ['a walk order far from byte order', 'abc/-0 \xff', createEtcdPathComparer, compareWalk],
+])('writes batches in %s without changing earlier trees', (_, alphabet, order, compare) => {
+  const { below } = createPrng(Number(process.env['RANDOM_SEED'] ?? 1));
+  const randomKey = () =>
+    Array.from({ length: 1 + below(5) }, () => alphabet[below(alphabet.length)]).join('');
+  type Item = { key: string; round: number };
+  const held = [{ tree: new KeyTree<Item>([], order), items: new Map<string, Item>() }];
+  for (let round = 0; round < 24; round++) {
+    // A rejected entry's tree is discarded.
+    const base = held.at(round % 4 === 3 ? -2 : -1)!;
+    const [items, batch] = [new Map(base.items), {}];
+    let { tree } = base;
+    for (let left = below(800); left > 0; left--) {
+      const item = { key: randomKey(), round };
+      expect(tree.locate(item.key).item).toBe(items.get(item.key));
+      const isAdded = below(8) > 0;
+      tree = isAdded ? tree.with(item, batch) : tree.without(item.key);
+      if (isAdded) items.set(item.key, item);
+      else items.delete(item.key);
+    }
+    held.push({ tree, items });
+  }
+  for (const { tree, items } of held) {
+    const sorted = [...items.values()].sort((a, b) => compare(a.key, b.key));
+    expect(JSON.stringify([...tree])).toBe(JSON.stringify(sorted));
+    expect(sorted.filter(({ key }, i) => tree.rank(key) !== i)).toEqual([]);
+  }
 });
 
 it.each([0, 1, 17, 257, 600])('is built from %i sorted items', (length) => {
