@@ -118,7 +118,8 @@ export class EtcdHistory {
     const chunk = list.chunks[list.chunks.length - 1] as ChangeChunk;
     chunk.versions.push(kv);
     chunk.previousVersions.push(previous);
-    if (previous !== null) previous.replacedAtPosition = this.endPosition;
+    if (previous !== null && !this.#mayHaveReplaced(previous))
+      previous.replacedAtPosition = this.endPosition;
     const endBytes = this.#cumulativeBytesAtEnd + changeBytes(kv, previous);
     const largeBytes = largePartBytes(previous?.length ?? 0);
     return new EtcdHistory(
@@ -137,9 +138,9 @@ export class EtcdHistory {
    * key. A lookup for every version would take nearly half of the time of a snapshot.
    */
   isLatest(kv: EtcdVersion): boolean | null {
+    if (!this.#mayHaveReplaced(kv)) return true;
     const position = kv.replacedAtPosition;
-    if (position < 0) return true;
-    if (position < this.startPosition || position >= this.endPosition) return null;
+    if (position < this.startPosition) return null;
     const nth = this.#findChunk(({ firstPosition }) => firstPosition <= position);
     const { firstPosition, previousVersions } = this.#list.chunks[nth] as ChangeChunk;
     return previousVersions[position - firstPosition] === kv ? false : null;
@@ -282,6 +283,10 @@ export class EtcdHistory {
   /** Returns the revision of the change at `position`, or infinity at `endPosition`. */
   revisionAt(position: number): number {
     return this.slice(position, position + 1)[0]?.kv.modRevision ?? Number.POSITIVE_INFINITY;
+  }
+
+  #mayHaveReplaced({ replacedAtPosition }: EtcdVersion): boolean {
+    return replacedAtPosition >= 0 && replacedAtPosition < this.endPosition;
   }
 
   #listForAppend(): ChunkList {

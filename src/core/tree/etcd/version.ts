@@ -23,7 +23,10 @@ export type EtcdVersion = {
   readonly file: EtcdFile | null;
   /** The length of the value. */
   readonly length: number;
-  /** Where a history last recorded a change to this version, or -1. That entry may have been rejected. */
+  /**
+   * The lowest position at which any history recorded a change to this version, or -1. That entry may
+   * have been rejected.
+   */
   replacedAtPosition: number;
 };
 
