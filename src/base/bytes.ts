@@ -2,11 +2,16 @@
 declare const TextEncoder: new () => { encode(text: string): Uint8Array };
 declare const TextDecoder: new (label?: string) => { decode(bytes: Uint8Array): string };
 
-/** Available only in Node. msgpackr relies on the same method. */
-declare const Buffer:
-  | { prototype: { latin1Slice?: (this: Uint8Array, from: number, end: number) => string } }
-  | undefined;
+type BufferMethods = {
+  latin1Slice?: (this: Uint8Array, from: number, end: number) => string;
+  latin1Write?: (this: Uint8Array, text: string, offset: number, length: number) => number;
+};
+/** Available only in Node. msgpackr relies on `latin1Slice` too. */
+declare const Buffer: { prototype: BufferMethods } | undefined;
 const latin1Slice = typeof Buffer === 'undefined' ? undefined : Buffer.prototype.latin1Slice;
+const latin1Write = typeof Buffer === 'undefined' ? undefined : Buffer.prototype.latin1Write;
+/** For a shorter string, a loop is faster than a native call. */
+const nativeWriteLengthMin = 32;
 /**
  * Below this length, V8 copies concatenated strings instead of building a rope, and they are cheap
  * to create.
@@ -33,6 +38,14 @@ export function decodeAsciiRange(bytes: Uint8Array, from: number, length: number
   let text = '';
   for (let at = from; at < end; at++) text += String.fromCharCode(bytes[at] ?? 0);
   return text;
+}
+
+/** Writes one byte for each character of `text`, starting at `offset`. The bytes must fit. */
+export function writeLatin1(text: string, into: Uint8Array, offset: number): void {
+  const { length } = text;
+  if (length >= nativeWriteLengthMin && latin1Write !== undefined)
+    latin1Write.call(into, text, offset, length);
+  else for (let i = 0; i < length; i++) into[offset + i] = text.charCodeAt(i);
 }
 
 /** Decodes UTF-8, with a fast path for short ASCII strings. */

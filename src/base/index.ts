@@ -23,6 +23,7 @@ export {
   readUint32LE,
   sameBytes,
   utf8,
+  writeLatin1,
 } from './bytes.ts';
 export {
   type ChangePurpose,

@@ -1,4 +1,4 @@
-import { limits } from '../base/index.ts';
+import { limits, writeLatin1 } from '../base/index.ts';
 import {
   type AuthChange,
   type EtcdAction,
@@ -6,6 +6,7 @@ import {
   type EtcdOperation,
   type EtcdPut,
   type EtcdTxn,
+  isShortValue,
   permissionTypes,
 } from '../core/tree/index.ts';
 import {
@@ -32,17 +33,22 @@ import type { Writer } from './writer.ts';
 const key: BinaryCodec<string> = {
   write(to, text) {
     to.u32(text.length);
-    to.ascii(text);
+    const at = to.reserveAndAdvance(text.length);
+    writeLatin1(text, to.bytes, at);
   },
   read: (from) => from.ascii(from.u32()),
 };
 
-/** Values outlive the entry, and must not keep a large frame alive. */
+/** Long values outlive the entry, and must not keep a large frame alive. The tree copies short ones. */
 const value: BinaryCodec<Uint8Array> = {
   write: (to, bytes) => to.bytesWithU32Length(bytes),
   read(from) {
-    const at = from.skip(from.u32());
-    return retainValue(from.bytes, at, from.offset);
+    const { bytes } = from;
+    const length = from.u32();
+    const at = from.skip(length);
+    return isShortValue(length)
+      ? new Uint8Array(bytes.buffer, bytes.byteOffset + at, length)
+      : retainValue(bytes, at, from.offset);
   },
 };
 

@@ -8,6 +8,7 @@ import {
   noBytes,
   sameBytes,
   utf8,
+  writeLatin1,
 } from '../../src/base/index.ts';
 
 describe('base32', () => {
@@ -96,4 +97,14 @@ describe('compareText()', () => {
     expect(compareText('x', 'y')).toBe(-1);
     expect(compareText('y', 'x')).toBe(1);
   });
+});
+
+test('writeLatin1 writes strings of any length into a view, and changes no other byte', () => {
+  const { below } = createPrng(1);
+  for (let length = 0; length < 100; length++) {
+    const codes = Array.from({ length }, () => below(256));
+    const bytes = new Uint8Array(length + 4).fill(7);
+    writeLatin1(String.fromCharCode(...codes), bytes.subarray(1), 2);
+    expect([...bytes]).toEqual([7, 7, 7, ...codes, 7]);
+  }
 });

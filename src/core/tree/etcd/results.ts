@@ -4,7 +4,7 @@ import { EtcdKeyValue } from './key-value.ts';
 import { checkEtcdRevision, positionAfter, scanRangeAt } from './ranges.ts';
 import type { EtcdResult, EtcdTxnResult } from './result-types.ts';
 import type { EtcdState } from './state.ts';
-import type { EtcdDecision, EtcdOperation, EtcdTxn } from './types.ts';
+import type { EtcdDecision, EtcdOperation, EtcdPut, EtcdTxn } from './types.ts';
 import type { ValueScan } from './value-scans.ts';
 
 const changesPerStep = 1024;
@@ -56,7 +56,10 @@ class TxnReplay {
     const succeeded = this.#branches.next().value === true;
     const results: EtcdResult[] = [];
     for (const operation of succeeded ? success : failure) {
-      const result = yield* this.#replayOperation(operation);
+      const result =
+        operation.kind === 'put'
+          ? this.#replayPut(operation)
+          : yield* this.#replayOperation(operation);
       if (result === null) return null;
       results.push(result);
     }
@@ -71,7 +74,19 @@ class TxnReplay {
     return this.#etcd.history.findPosition(this.#revisionBefore + 1) + this.#replayedChangeCount;
   }
 
-  *#replayOperation(it: EtcdOperation): ValueScan<EtcdResult | null> {
+  #replayPut({ prevKv }: EtcdPut): EtcdResult | null {
+    let previous: EtcdKeyValue | null = null;
+    if (prevKv) {
+      if (!this.#isHistoryRetained) return null;
+      const at = this.#historyPosition;
+      const replaced = this.#etcd.history.slice(at, at + 1)[0]?.previous ?? null;
+      if (replaced !== null) previous = new EtcdKeyValue(replaced);
+    }
+    this.#replayedChangeCount++;
+    return { kind: 'put', revision: this.#revision, previous };
+  }
+
+  *#replayOperation(it: Exclude<EtcdOperation, EtcdPut>): ValueScan<EtcdResult | null> {
     if (it.kind === 'txn') return yield* this.replayTxn(it);
     if (it.kind === 'range') {
       const position = this.#findPosition(it.revision);
@@ -80,8 +95,7 @@ class TxnReplay {
       if (kvs.length > 1) yield kvs.length >>> 4;
       return { kind: 'range', revision: this.#revision, kvs, count, more };
     }
-    const deletedCount = it.kind === 'put' ? 0 : Number(this.#deletedCounts.next().value);
-    const count = it.kind === 'put' ? 1 : deletedCount;
+    const count = Number(this.#deletedCounts.next().value);
     const previous: EtcdKeyValue[] = [];
     if (it.prevKv && count > 0) {
       if (!this.#isHistoryRetained) return null;
@@ -95,9 +109,7 @@ class TxnReplay {
       }
     }
     this.#replayedChangeCount += count;
-    const revision = this.#revision;
-    if (it.kind === 'put') return { kind: 'put', revision, previous: previous[0] ?? null };
-    return { kind: 'deleteRange', revision, deletedCount, previous };
+    return { kind: 'deleteRange', revision: this.#revision, deletedCount: count, previous };
   }
 
   #findPosition(revision: number): number | null {

@@ -115,8 +115,10 @@ export class Directories {
   /** Returns the directories after a file was created at `path`. */
   withFile(path: Path): Directories {
     const parent = must(parentPath(path), 'the root cannot be a file');
-    const count = this.#storedChildCount(parent);
-    if (count !== undefined) return this.withChildCount(parent, count + 1);
+    // Most files join an existing shallow directory, which needs no check of its depth.
+    const { shallowChildCounts: shallow, deepChildCounts: deep } = this;
+    const count = shallow.get(parent);
+    if (count !== undefined) return new Directories(shallow.with(parent, count + 1), deep);
     const nearest = this.nearestAncestor(path);
     let result = this.withChildCount(nearest, (this.get(nearest) ?? 0) + 1);
     for (const directory of listNewDirectories(nearest, path))

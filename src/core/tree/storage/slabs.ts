@@ -1,4 +1,4 @@
-import { copyBytes, noBytes } from '../../../base/index.ts';
+import { copyBytes, noBytes, writeLatin1 } from '../../../base/index.ts';
 
 /**
  * Slabs are small because one live value keeps its whole slab in memory. At 4 KiB, a slab still
@@ -36,7 +36,7 @@ export class SlabAllocator {
   copyLatin1(text: string): Uint8Array {
     if (text === '') return noBytes;
     const copy = this.#allocate(text.length);
-    for (let i = 0; i < text.length; i++) copy[i] = text.charCodeAt(i);
+    writeLatin1(text, copy, 0);
     return copy;
   }
 

@@ -75,31 +75,26 @@ function toResponseOp(result: EtcdResult): Init<ResponseOp> {
   }
 }
 
+const measureKey = ({ key, valueLength }: EtcdKeyValue): number =>
+  key.length + valueLength + keyOverheadBytes;
+
 /** Returns an upper bound on the encoded size of the keys and values. */
 export function* scanKeysBytes(kvs: readonly EtcdKeyValue[]): Scan<number> {
   let bytes = 0;
   let count = 0;
-  for (const { key, valueLength } of kvs) {
-    bytes += key.length + valueLength + keyOverheadBytes;
+  for (const kv of kvs) {
+    bytes += measureKey(kv);
     if (++count % keysPerStep === 0) yield 16;
   }
   return bytes;
 }
 
-export function* scanResultBytes(result: EtcdResult): Scan<number> {
-  switch (result.kind) {
-    case 'range':
-      return yield* scanKeysBytes(result.kvs);
-    case 'put':
-      return result.previous === null ? 0 : yield* scanKeysBytes([result.previous]);
-    case 'deleteRange':
-      return yield* scanKeysBytes(result.previous);
-    case 'txn': {
-      let bytes = 0;
-      for (const each of result.results) bytes += yield* scanResultBytes(each);
-      return bytes;
-    }
-    default:
-      return unreachable(result);
+export function* scanResultBytes({ results }: EtcdTxnResult): Scan<number> {
+  let bytes = 0;
+  for (const result of results) {
+    if (result.kind === 'put') bytes += result.previous === null ? 0 : measureKey(result.previous);
+    else if (result.kind === 'txn') bytes += yield* scanResultBytes(result);
+    else bytes += yield* scanKeysBytes(result.kind === 'range' ? result.kvs : result.previous);
   }
+  return bytes;
 }
