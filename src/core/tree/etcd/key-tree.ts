@@ -3,6 +3,8 @@ const nodeSizeMax = 32;
 /** The history retains a copy of a node for most changes, so full nodes would cost more memory. */
 const builtNodeSize = 16;
 
+const binaryKey = /[^ -~]/;
+
 type Keyed = { readonly key: string };
 
 /** Negative if `other` precedes the key of one search. `null` compares their bytes, without a call. */
@@ -118,10 +120,12 @@ export class KeyTree<T extends Keyed> {
 
   /** Like `get`, but also returns the position, so that `withAt` needs no second search. */
   locate(key: string): Position<T> {
-    // Comparing bytes takes less than half as long, and usually leads to the same position.
-    const guess = locate(this.#root, key, null);
     const order = this.#order;
-    if (order === null || guess.item !== undefined) return guess;
+    if (order === null) return locate(this.#root, key, null);
+    if (binaryKey.test(key)) return locate(this.#root, key, order(key));
+    // Comparing bytes takes less than half as long, and usually leads a text key to the same position.
+    const guess = locate(this.#root, key, null);
+    if (guess.item !== undefined) return guess;
     const { lowerKey, upperKey } = guess;
     const isCorrect =
       (lowerKey === undefined || order(key)(lowerKey) <= 0) &&
