@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { isMainThread } from 'node:worker_threads';
+import type * as Koffi from 'koffi';
 
 type Fallocate = (fd: number, mode: number, offset: number, length: number) => Promise<number>;
 
@@ -22,7 +23,7 @@ function loadFallocate(): Fallocate | null {
   try {
     // A bundler would follow an `import` into the native addon.
     const require = createRequire(import.meta.url);
-    const { load }: typeof import('koffi') = require('koffi');
+    const { load }: typeof Koffi = require('koffi');
     return promisify(
       load(null).func('int fallocate(int, int, int64_t, int64_t)').async,
     ) as Fallocate;
