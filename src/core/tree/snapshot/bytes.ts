@@ -1,5 +1,14 @@
-import { assert, copyBytes, decodeUtf8Range, noBytes, utf8 } from '../../../base/index.ts';
+import {
+  assert,
+  copyBytes,
+  decodeUtf8Range,
+  noBytes,
+  utf8,
+  writeLatin1,
+} from '../../../base/index.ts';
 import type { SlabAllocator } from '../storage/slabs.ts';
+
+const asciiOnly = /^[^\x80-\uffff]*$/;
 
 /** A growable byte buffer. `bytes()` returns a copy of its contents. */
 export class ByteWriter {
@@ -59,30 +68,16 @@ export class ByteWriter {
 
   /** Writes the length in bytes, then the string as UTF-8. */
   text(text: string): void {
-    const { length } = text;
-    const before = this.#length;
-    this.varint(length);
-    this.#reserve(length);
-    // Fast path: almost all strings are ASCII and need no temporary buffer.
-    const buffer = this.#buffer;
-    let at = this.#length;
-    for (let i = 0; i < length; i++) {
-      const code = text.charCodeAt(i);
-      if (code > 0x7f) {
-        this.#length = before;
-        this.#writeNonAscii(text);
-        return;
-      }
-      buffer[at++] = code;
-    }
-    this.#length = at;
+    // Almost all strings are ASCII and need no temporary buffer.
+    if (!asciiOnly.test(text)) return this.#writeNonAscii(text);
+    this.varint(text.length);
+    this.latin1(text);
   }
 
   /** Writes one byte per character, without a length. */
   latin1(text: string): void {
     this.#reserve(text.length);
-    const [buffer, from] = [this.#buffer, this.#length];
-    for (let i = 0; i < text.length; i++) buffer[from + i] = text.charCodeAt(i);
+    writeLatin1(text, this.#buffer, this.#length);
     this.#length += text.length;
   }
 

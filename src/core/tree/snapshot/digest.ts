@@ -1,4 +1,4 @@
-import { readUint32LE } from '../../../base/index.ts';
+import { limits, readUint32LE, writeLatin1 } from '../../../base/index.ts';
 import type { Path, PathBytes } from '../../paths/index.ts';
 import { hashAuthor } from '../authors.ts';
 import type { FileRecord } from '../storage/file-record.ts';
@@ -131,6 +131,8 @@ const highBits = (n: number): number => Math.floor(n / 2 ** 32);
 /** For fewer bytes, creating a `DataView` costs more than it saves. */
 const viewBytesMin = 512;
 
+const pathScratch = new Uint8Array(limits.pathBytesMax);
+
 const rotate = (x: number, by: number): number => (x << by) | (x >>> (32 - by));
 
 function avalanche(lane: number): number {
@@ -160,24 +162,9 @@ class DigestMixer {
   /** Mixes one byte per character, which is sufficient for paths. */
   mixAscii(text: string): void {
     const { length } = text;
-    let i = 0;
-    for (; i + 16 <= length; i += 16) {
-      this.mixBlock(
-        packWord(text, i),
-        packWord(text, i + 4),
-        packWord(text, i + 8),
-        packWord(text, i + 12),
-      );
-    }
-    let [k1, k2, k3, k4] = [0, 0, 0, 0];
-    for (let n = 0; i < length; i++, n++) {
-      const code = text.charCodeAt(i) << ((n & 3) << 3);
-      if (n < 4) k1 |= code;
-      else if (n < 8) k2 |= code;
-      else if (n < 12) k3 |= code;
-      else k4 |= code;
-    }
-    this.mixBlock(k1, k2, k3, k4);
+    const bytes = length <= pathScratch.length ? pathScratch : new Uint8Array(length);
+    writeLatin1(text, bytes, 0);
+    this.mixByteRange(bytes, 0, length);
   }
 
   /** Copies the lanes into locals to avoid loading and storing fields in every round. */
@@ -261,10 +248,3 @@ class DigestMixer {
 
 /** Shared instance: callers consume each result before the next use. */
 const mixer = new DigestMixer();
-
-/** Packs four one-byte characters of `text` into a little-endian word. */
-const packWord = (text: string, i: number): number =>
-  text.charCodeAt(i) |
-  (text.charCodeAt(i + 1) << 8) |
-  (text.charCodeAt(i + 2) << 16) |
-  (text.charCodeAt(i + 3) << 24);
