@@ -57,6 +57,9 @@ class AuthRun {
     const [expected, actual] = both.map(({ error, response }) =>
       error ? normaliseError(error) : { ...normalise(name, request, response), token: null },
     );
+    // Like later releases of etcd, doozer shows the role `root` with access to all keys.
+    if (name === 'roleGet' && request.role === 'root' && !both[0].error)
+      expected.perm = [{ key: '', permType: 'READWRITE', rangeEnd: '\0' }];
     expect(actual, `${user}: ${name} ${inspect(request, { depth: 9 })}`).toEqual(expected);
     this.outcomes.add(expected.message ?? name);
     return both[0].error ? null : both.map(({ response }) => response);
