@@ -198,6 +198,7 @@ export {
 } from './types.ts';
 export {
   commandGrowth,
+  etcdGrowthBound,
   etcdKeyUsage,
   memoryUsage,
   overheadBytes,

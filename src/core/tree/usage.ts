@@ -134,7 +134,10 @@ export function commandGrowth(state: TreeState, command: Command | Operation): n
   }
 }
 
-function etcdGrowth(etcd: EtcdState, action: EtcdAction | EtcdOperation): number {
+/** Returns at least what `commandGrowth` does, by counting every key as new instead of searching it. */
+export const etcdGrowthBound = (action: EtcdAction): number => etcdGrowth(null, action);
+
+function etcdGrowth(etcd: EtcdState | null, action: EtcdAction | EtcdOperation): number {
   switch (action.kind) {
     case 'put':
       return keyGrowth(etcd, action);
@@ -159,14 +162,17 @@ function etcdGrowth(etcd: EtcdState, action: EtcdAction | EtcdOperation): number
   }
 }
 
-function etcdBranchGrowth(etcd: EtcdState, operations: readonly EtcdOperation[]): number {
+function etcdBranchGrowth(etcd: EtcdState | null, operations: readonly EtcdOperation[]): number {
   let bytes = 0;
   for (const operation of operations) bytes += etcdGrowth(etcd, operation);
   return bytes;
 }
 
-function keyGrowth(etcd: EtcdState, { key, value, lease }: EtcdImportedKey | EtcdPut): number {
-  const old = etcd.keys.get(key);
+function keyGrowth(
+  etcd: EtcdState | null,
+  { key, value, lease }: EtcdImportedKey | EtcdPut,
+): number {
+  const old = etcd?.keys.get(key);
   if (old === undefined) return newKeyBytes(key) + value.length;
   const isTied = lease !== 0n && old.etcdLease === 0n;
   return Math.max(0, value.length - old.length) + (isTied ? overheadBytes.leasedFile : 0);

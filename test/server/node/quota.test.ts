@@ -3,7 +3,7 @@ import { limits, unlimitedBudget } from '../../../src/base/index.ts';
 import { defaultTreeLimits, newestVersion, treeUsage } from '../../../src/core/tree/index.ts';
 import { Quota } from '../../../src/server/node/writes/quota.ts';
 import { Driver } from '../../core/tree/driver.ts';
-import { put, txn } from '../../core/tree/etcd/support.ts';
+import { EtcdDriver, put, txn } from '../../core/tree/etcd/support.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
 
 const kib = 1024;
@@ -270,3 +270,19 @@ test.each([
     expect(revision - compactRevision + 1).toBeLessThanOrEqual(max);
   },
 );
+
+test('an etcd write counts its keys as new only while that cannot reject or delay it', () => {
+  const driver = new EtcdDriver();
+  const action = txn(put('/a', 'value'), put('/b', 'value'));
+  const command = { kind: 'etcd', action };
+  const alone = { session: 0, seq: 0, ackedBelow: 0 };
+  const [ample, tight] = [64 * mib, 3 * mib].map(
+    (quotaBytes) => new Quota({ id: idOf('A'), memory: budget({ quotaBytes }), applier: driver }),
+  );
+  const newKeysBytes = ample.admit(command, alone, 0);
+  driver.act(action);
+  expect(ample.admit(command, alone, 0)).toBe(0);
+  expect(ample.admitIfAmple(command, alone, 0)).toBe(newKeysBytes);
+  expect(ample.admitIfAmple(command, alone, 2 * mib)).toBeNull();
+  expect(tight.admitIfAmple(command, alone, 0)).toBeNull();
+});

@@ -11,6 +11,7 @@ import {
 import {
   type Command,
   commandGrowth,
+  etcdGrowthBound,
   type InSession,
   type Operation,
   replyGrowth,
@@ -96,6 +97,21 @@ export class Quota {
     if (bytes === 0 || reserved === 0) return bytes;
     const mustWait = reserved + bytes > margin || (growth > 0 && used + reserved >= limit);
     return mustWait ? 'wait' : bytes;
+  }
+
+  /**
+   * Returns the bytes to reserve for an etcd command that fits easily even if all its keys are new,
+   * which saves a search for each key. Otherwise it returns `null`, and `admit` must decide.
+   */
+  admitIfAmple(command: Command, inSession: InSession, reserved: number): number | null {
+    const { state } = this.#deps.applier;
+    if (command.kind !== 'etcd' || inSession.session !== noSession) return null;
+    if (state.behaviourVersion !== this.#behaviourVersionAtRefresh) return null;
+    const quota = this.#findTightest();
+    if (quota === null || freeBytes(state, quota) < 2 * marginBytes(quota)) return null;
+    this.#updateLeaseBytesWhenFull(quota);
+    const bytes = etcdGrowthBound(command.action);
+    return reserved + bytes <= marginBytes(quota) / 2 ? bytes : null;
   }
 
   /**

@@ -194,13 +194,12 @@ export class Writes {
       if (clock.now() < this.#leaderDiskFullUntilMs) return diskFullError();
       this.#leaderDiskFullUntilMs = 0;
     }
+    const versionError = checkVersion(command, applier.state.behaviourVersion);
+    if (versionError !== null) return versionError;
+    if (priority !== 'normal') return quota.admit(command, inSession, 0);
+    const reserved = this.#proposals.reservedQuotaBytes;
     return (
-      checkVersion(command, applier.state.behaviourVersion) ??
-      quota.admit(
-        command,
-        inSession,
-        priority === 'normal' ? this.#proposals.reservedQuotaBytes : 0,
-      )
+      quota.admitIfAmple(command, inSession, reserved) ?? quota.admit(command, inSession, reserved)
     );
   }
 
