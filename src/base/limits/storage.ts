@@ -63,7 +63,7 @@ export const storageLimits = {
   lockSettleMs: 3000,
   /** The size of a WAL segment. */
   segmentBytes: 64 * mib,
-  /** While the log's syncs have at least this mean size, new segments are not filled with zeros. */
+  /** While the log's syncs have at least this mean size, it avoids filling new segments with zeros. */
   largeSyncBytes: 32 * kib,
   /** The default and maximum of `--log-kept`: extra log that a node retains for followers and feed readers. */
   logReadableBytes: 1024 * mib,

@@ -57,8 +57,8 @@ const keyOf = (file: File): string | null => (isEtcdFile(file) ? file.key : null
 /**
  * The mutable files and leases of a tree while one change is applied. Each file operation takes the
  * next revision and emits exactly one event, which keeps revisions and events aligned (T1). All changes
- * under /etcd share one etcd revision. A write under /etcd invalidates the `files` and `etcd` that were
- * read from this draft since its first such write.
+ * under /etcd share one etcd revision. Do not retain `files` or `etcd` across a put under /etcd, which
+ * may modify them. The initial state never changes.
  */
 export class Draft {
   /**

@@ -187,7 +187,7 @@ export class SystemFile implements DiskFile {
     }
   }
 
-  /** A preallocated file only needs its data synced, and `fdatasync` avoids a journal commit. */
+  /** For blocks that were written before, `fdatasync` avoids a journal commit. */
   async #syncInPool(): Promise<void> {
     const how = this.#isResizedSinceSync ? fsync : fdatasync;
     await this.#callFs('sync', (done: Callback<undefined>) =>

@@ -13,7 +13,7 @@ const syncEveryBytes = 8 * 1024 * 1024;
  * which a busy node appends several batches.
  */
 const mergedBytesMax = 4 * 1024 * 1024;
-/** Writing lags behind when more is queued than this many batches, and than a quarter of the cache. */
+/** A bulk writer may queue the bytes of this many batches, or a quarter of the cache if that is more. */
 const queuedBatchesMax = 16;
 
 /** Consecutive values for one file. */

@@ -26,7 +26,7 @@ export const toExtentIndex = (offset: number): number => offset >>> extentBits;
 export const toExtentKey = (fileNumber: number, extentIndex: number): number =>
   fileNumber * 2 ** (32 - extentBits) + extentIndex;
 
-/** The receiver decodes a block of records in less time than the sender needs to fill its window. */
+/** Small enough that the receiver decodes a block before the sender has filled its window. */
 const recordBlockBytes = 64 * 1024;
 /** Blocks are built together until this much is to be read, because each read wakes two threads. */
 const groupBytes = 2 * 1024 * 1024;

@@ -1,10 +1,10 @@
 // Decides which parts of the log are written with zeros before their records. The first sync of a
-// block also writes the file system's metadata. Zeros spare small syncs that cost, whereas for large
-// syncs they only double the bytes that the disk writes.
+// block also writes the file system's metadata. Writing zeros in advance therefore makes small
+// syncs faster. For large syncs, it only doubles the bytes that the disk writes.
 
 /** The weight of the latest sync in the mean size. */
 const latestWeight = 1 / 16;
-/** A segment for fewer large syncs than this always gets its zeros, which are cheap. */
+/** A segment below this multiple of `largeSyncBytes` is always filled, because that is cheap. */
 const largeSyncsPerSegmentMin = 128;
 /** The zeros that a small sync writes ahead, as a multiple of `largeSyncBytes`. */
 const zerosAheadFactor = 4;

@@ -55,7 +55,8 @@ class Branch<T> {
 /**
  * An immutable set of items, sorted by key: a B+ tree in which a write copies one node per level.
  * Branches store their sizes, so counting a range takes logarithmic time. Deletes remove empty
- * nodes but do not merge small ones, which never makes the tree deeper.
+ * nodes but do not merge small ones, which never makes the tree deeper. Only the intermediate
+ * trees of a `WriteBatch` change.
  */
 export class KeyTree<T extends Keyed> {
   readonly #root: Node<T>;

@@ -52,10 +52,7 @@ export function parseSegmentNumber(name: string): number | null {
   return digits === undefined ? null : Number(digits);
 }
 
-/**
- * The next segment, zero-filled and durable but not yet numbered. It has the `.part` name while it
- * is being filled.
- */
+/** The next segment, which has no number yet. It has the `.part` name until it is durable. */
 export const preparedSegmentPath = `${dataDirNames.log}/prepared`;
 export const partialSegmentPath = `${dataDirNames.log}/prepared.part`;
 /** A temporary copy of the tail of the log, written during startup. */
