@@ -97,9 +97,11 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
         ? true
         : null,
     );
-    const { stdout } = await scratch.doozer(secureUri, ['status', '--json']);
-    const { failureTolerance } = JSON.parse(stdout) as ClusterStatus;
-    expect(failureTolerance === 0, `the refused member does not count: ${stdout}`);
+    // The leader counts a member for a second after its last response.
+    await until('the refused member not to count', restartMs, async () => {
+      const { stdout } = await scratch.doozer(secureUri, ['status', '--json']);
+      return (JSON.parse(stdout) as ClusterStatus).failureTolerance === 0 || null;
+    });
   }
   reporter.result('the end state refuses clients and members without TLS or without the secret');
 }
