@@ -53,7 +53,12 @@ class WritesHarness {
       applier: { state: emptyTree() },
       wallMs: null,
       createRequestId: () => this.proposed.length + 1,
-      quota: { admit: () => 0, refresh: () => {}, rejectsForwarded: () => false },
+      quota: {
+        admit: () => 0,
+        admitIfAmple: () => null,
+        refresh: () => {},
+        rejectsForwarded: () => false,
+      },
       snapshotWriter: { isLogFull: false },
     });
     this.writes = new Writes(parts, term(bootTerm));
