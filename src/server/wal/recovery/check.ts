@@ -143,7 +143,7 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
     vows: state && { ...state, suspect: examined?.suspect ?? state.suspect },
     last: examined && getLastPosition(examined),
     segments,
-    snapshots: (snapshots?.intact ?? []).map(snapshotReport),
+    snapshots: (snapshots?.intact ?? []).map((snapshot) => snapshotReport(snapshot, examined)),
     rejoin,
     aside: (await disk.list(dataDirNames.aside)).map((name) => `${dataDirNames.aside}/${name}`),
     damagedCopies: (await disk.list(dataDirNames.damaged)).map(
@@ -302,18 +302,15 @@ async function segmentReports(
   return reports;
 }
 
-const snapshotReport = ({
-  path,
-  meta: { index, term },
-  isConfirmedByLog,
-  fileBytes,
-}: StoredSnapshot): SnapshotReport => ({
-  path,
-  index,
-  term,
-  vouched: isConfirmedByLog,
-  bytes: fileBytes,
-});
+function snapshotReport(
+  snapshot: StoredSnapshot,
+  examined: ExaminedDataDir | null,
+): SnapshotReport {
+  const { path, meta, isConfirmedByLog, fileBytes } = snapshot;
+  const vouched =
+    examined === null ? isConfirmedByLog : !examined.unrelatedSnapshots.includes(snapshot);
+  return { path, index: meta.index, term: meta.term, vouched, bytes: fileBytes };
+}
 
 const getFileSize = async (disk: Disk, path: string): Promise<number> =>
   withFile(await openExisting(disk, path, 'read'), (file) => file.size());
