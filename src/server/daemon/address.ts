@@ -1,4 +1,4 @@
-import { createServer, type Server } from 'node:net';
+import { connect, createServer, type Server } from 'node:net';
 import { type Advice, ClusterError, type NodeId } from '../../base/index.ts';
 import { defaultWebPort, parseAddress } from '../../client/discovery/index.ts';
 import {
@@ -19,6 +19,7 @@ import { generateNodeId } from '../lifecycle/index.ts';
 
 /** Number of ports to try for the web view if none is given. */
 const webPortsTried = 100;
+const reservationTimeoutMs = 1000;
 
 /**
  * Resolves `listens` to numeric addresses and checks that all are free. Port 0 becomes a free port.
@@ -30,18 +31,32 @@ export async function resolveFreeAddresses(listens: readonly string[]): Promise<
   const servers: Server[] = [];
   try {
     for (const listen of listens) {
+      const isAnyPort = !isSocketPath(listen) && getAddressPort(listen) === 0;
       // Reset early connections as if nothing were listening. An open one would block `close`.
       const server = createServer((socket) =>
-        isSocketPath(listen) ? socket.destroy() : socket.resetAndDestroy(),
+        isSocketPath(listen) || isAnyPort ? socket.destroy() : socket.resetAndDestroy(),
       );
       await listenOn(server, listen);
       servers.push(server);
+      if (isAnyPort) await reservePort(getBoundAddress(server));
     }
     return servers.map(getBoundAddress);
   } finally {
     // Close only after all are bound, to detect an address that was given twice.
     await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
   }
+}
+
+/**
+ * Leaves a connection to `address` in TIME_WAIT, for which its server must close first, without a
+ * reset. For a minute, Linux then gives the port only to a listener that asks for it by number.
+ */
+async function reservePort(address: string): Promise<void> {
+  if (process.platform !== 'linux') return;
+  const socket = connect(getAddressPort(address), stripHostBrackets(getAddressHost(address)));
+  // The port is still usable if a firewall blocks the connection.
+  socket.on('error', () => {}).setTimeout(reservationTimeoutMs, () => socket.destroy());
+  await new Promise((resolve) => socket.resume().once('close', resolve));
 }
 
 /** Allocates ids and free addresses for the members of an in-process cluster. */

@@ -134,6 +134,20 @@ describe('claimAddresses()', () => {
     expect(await resolveFreeAddresses(claimed)).toEqual(claimed);
   });
 
+  it.runIf(process.platform === 'linux')(
+    'keeps its ports from others that ask for port 0',
+    async () => {
+      const claimed = await resolveFreeAddresses(Array(50).fill('127.0.0.1:0'));
+      for (let attempt = 0; attempt < 2000; attempt++) {
+        const other = createServer();
+        await listenOn(other, '127.0.0.1:0');
+        const address = getBoundAddress(other);
+        other.close();
+        expect(claimed).not.toContain(address);
+      }
+    },
+  );
+
   it('rejects an address that is given twice', async () => {
     const [address = ''] = await resolveFreeAddresses(['127.0.0.1:0']);
     await expect(resolveFreeAddresses([address, address])).rejects.toMatchObject({
