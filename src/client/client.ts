@@ -272,8 +272,9 @@ export class Client extends Namespace {
   }
 
   /**
-   * Closes the client. Pending requests fail with ERR_STOPPED, the session and the leases that the
-   * client keeps alive are revoked, and the connection is closed. Waits at most half a second for
+   * Closes the client. Pending requests fail with ERR_STOPPED, or with ERR_OUTCOME_UNKNOWN if they
+   * are writes that were sent. The session and the leases that the client keeps alive are revoked,
+   * and the connection is closed. Waits at most half a second for
    * the revocations; otherwise the leases expire on their own. With `drain`, pending work may
    * finish first. The call is idempotent.
    */

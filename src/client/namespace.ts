@@ -357,8 +357,9 @@ export class Namespace {
    * does, or the whole tree without a `guard`. For those, a warning has the command that undoes the
    * deletion.
    *
-   * @throws ERR_BAD_PATH if such a deletion could not be undone. The errors of `walk` and `transact`,
-   * with an unknown effect if some files were deleted.
+   * @throws ERR_BAD_PATH if an empty variable may have produced the path, as with a trailing slash,
+   * and the deletion could not be undone. The errors of `walk` and `transact`, with an unknown effect
+   * if some files were deleted.
    */
   async deleteTree(path: string, options: DeleteTreeOptions = {}): Promise<number> {
     const captured = captureOptions(options, deleteTreeRules);
@@ -424,8 +425,8 @@ export class Namespace {
    * revision. A missing file counts as 0. With a `ttl`, a new counter is deleted after that time, and
    * an existing one keeps its expiry.
    *
-   * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer;
-   * ERR_RANGE if the sum is not a safe integer.
+   * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer,
+   * or the sum is not a safe integer.
    */
   async count(path: string, delta: number, options: CountOptions = {}): Promise<Counted> {
     const { guard, options: captured, ttlMs } = parseCountOptions(options);
@@ -470,7 +471,7 @@ export class Namespace {
 
   /**
    * Revokes a lease, even one held by another client, and deletes its files. Returns the revision
-   * after the deletions.
+   * after the deletions. A client from `doozer access` may revoke only its own leases.
    *
    * @throws ERR_NO_LEASE if the lease does not exist.
    */
@@ -479,7 +480,7 @@ export class Namespace {
   }
 
   /**
-   * Sends one keep-alive for any lease. Returns its minimum remaining time in milliseconds, or
+   * Sends one keep-alive for a lease. Returns its minimum remaining time in milliseconds, or
    * `null` if it does not exist.
    */
   async renew(lease: Lease | number, options: CallOptions = {}): Promise<number | null> {
@@ -828,7 +829,6 @@ export class Namespace {
 
   /**
    * Like `watch`, but yields the matching events of each transaction or other atomic write together.
-   * A node of 0.5.0 or earlier reports each event separately.
    */
   watchTransactions(
     glob: string,

@@ -105,7 +105,7 @@ export class WalkedFile extends FileContent {
   declare readonly lease: LeaseId;
   /**
    * etcd's create revision, which orders the queue of an etcd lock. Only an etcd key with a lease
-   * has it, and only from a node of release 0.5 or later.
+   * has it.
    */
   declare readonly etcdCreated?: number;
 

@@ -100,8 +100,8 @@ export type NativeOperation =
 /** The author and time of a write. */
 export type WrittenBy = {
   /**
-   * The name under which the client authenticated: `operator`, or a name from `doozer access`.
-   * Empty if it presented no secret.
+   * The name under which the client authenticated: `operator`, a name from `doozer access`, or
+   * `user:NAME` for an etcd user. Empty if it presented no secret.
    */
   readonly name: string;
   /** The client's address, without the port. */
@@ -179,7 +179,7 @@ export type NodeReport = {
   readonly address: string;
   /** The version of doozerd. */
   readonly version: string;
-  /** `joining`, `ready`, `draining`, `removed`, `stopped`. */
+  /** `joining`, `ready`, `draining`, `stopped`. */
   readonly life: string;
   /** `follower`, `preCandidate`, `candidate`, `leader`. */
   readonly role: string;
@@ -230,7 +230,7 @@ export type HistoryQuery = {
   readonly includesBodies: boolean;
   /**
    * If true, the page may start in the older part of the history, which omits counters, files with a
-   * lease and `/ctl`. See `HistoryPage.completeAfter`. Nodes up to release 0.5.0 ignore it.
+   * lease and `/ctl`. See `HistoryPage.completeAfter`.
    */
   readonly allowsGaps?: boolean | undefined;
 };
@@ -245,7 +245,7 @@ export type HistoryPage = {
    * node is too old to omit any.
    */
   readonly completeAfter?: number | undefined;
-  /** The author that the node would record for this client. Absent from nodes up to release 0.5.0. */
+  /** The author that the node would record for this client. Absent if the node is too old. */
   readonly reader?: Omit<WrittenBy, 'time'> | undefined;
 };
 
@@ -263,7 +263,7 @@ export type PastChange = {
     readonly created: number;
     readonly isLeased: boolean;
     readonly body: Uint8Array | null;
-    /** The revision that wrote it. 0 if it is unknown, and absent from nodes up to release 0.5.0. */
+    /** The revision that wrote it. 0 if it is unknown, and absent if the node is too old. */
     readonly revision?: number | undefined;
   } | null;
   /**
@@ -286,8 +286,8 @@ export type ConnectionReport = {
   /** The program name that the client reported, truncated. Empty if it reported none. */
   readonly program: string;
   /**
-   * The name under which the client authenticated: `operator`, or a name from `doozer access`.
-   * Empty if it has none.
+   * The name under which the client authenticated: `operator`, a name from `doozer access`, or
+   * `user:NAME` for an etcd user. Empty if it has none.
    */
   readonly name: string;
   /** How long the connection has been open. */

@@ -2,8 +2,7 @@ import type { Client, ConnectOptions } from '../../client/connect/index.ts';
 import type { Added } from '../../client/index.ts';
 
 /**
- * The options of `startNode`. Each description ends with the equivalent `doozerd` flag in
- * parentheses.
+ * The options of `startNode`. The equivalent `doozerd` flags are in parentheses.
  */
 export type StartNodeOptions = {
   /**
@@ -159,8 +158,8 @@ export type NodeBackup = {
 };
 
 /**
- * One line of a node's log, with additional fields that depend on the message. It never contains a
- * secret or a file's body.
+ * One line of a node's log, with additional fields that depend on the message. It contains no secret
+ * or file body, unless the message of an internal error quotes one.
  */
 export type LogLine = {
   readonly level: 'error' | 'info' | 'debug';
