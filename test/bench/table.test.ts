@@ -76,6 +76,17 @@ describe('benchmark table', () => {
     expect(table).not.toContain('cores with etcd');
   });
 
+  it('names a system that did not keep up with a paced load', () => {
+    const round = (writesPerS: number, p50Ms: number) => ({ offeredPerS: 500, writesPerS, p50Ms });
+    const paced = {
+      doozer: [round(400, 5), round(500, 900), round(500, 5)],
+      etcd: [round(499, 5), round(500, 20)],
+    };
+    const table = formatTable([{ name: 'kube', metrics: [rate(2)], samples: paced, faults: {} }]);
+    expect(table).toContain('kube: doozer was saturated in 2 of 3 rounds');
+    expect(table).not.toContain('etcd was saturated');
+  });
+
   it('shows the ratio of B to A over the rounds in which both were measured', () => {
     const round = (n: number, opsPerS: number) => ({ round: n, opsPerS });
     const paired = {

@@ -4,6 +4,8 @@ import { formatNumber, median, pairedRatio, summary } from './statistics.mjs';
 const peers = ['etcd', 'zookeeper'];
 /** A load generator that uses more cores than this may itself be the bottleneck. */
 const loadCoresMax = 0.8;
+/** A system is saturated if it serves less of a paced load than this, or most of it from a queue. */
+const [servedPartMin, pacedP50MsMax] = [0.99, 100];
 
 /** Formats one doozer build and any peers: median, range, ratio to the better peer, and target. */
 export function formatTable(results) {
@@ -102,15 +104,28 @@ export function isMet(result, metric, { than, least, most }) {
   return least === undefined ? value <= most : value >= least;
 }
 
-/** Lists failures, and load generators that may have been the bottleneck. */
+/** Lists failures, saturated systems, and load generators that may have been the bottleneck. */
 function formatRemarks(results) {
   const lines = results.flatMap(({ name, faults, samples }) => [
     ...Object.entries(faults).flatMap(([contender, all]) =>
       all.map((reason) => `${name}: ${contender} failed: ${reason.split('\n')[0]}`),
     ),
-    ...Object.entries(samples).flatMap(([contender, rounds]) => busyLoad(name, contender, rounds)),
+    ...Object.entries(samples).flatMap(([contender, rounds]) => [
+      ...formatSaturation(name, contender, rounds),
+      ...busyLoad(name, contender, rounds),
+    ]),
   ]);
   return lines.length === 0 ? '' : `\n${lines.join('\n')}\n`;
+}
+
+function formatSaturation(name, contender, rounds) {
+  const saturated = rounds.filter(
+    ({ offeredPerS, writesPerS, p50Ms }) =>
+      offeredPerS !== undefined &&
+      (writesPerS < servedPartMin * offeredPerS || p50Ms > pacedP50MsMax),
+  );
+  if (saturated.length === 0) return [];
+  return [`${name}: ${contender} was saturated in ${saturated.length} of ${rounds.length} rounds`];
 }
 
 function busyLoad(name, contender, rounds) {

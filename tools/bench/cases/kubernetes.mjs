@@ -20,6 +20,12 @@ const etcdArgs = ['--snapshot-count', '10000'];
 
 const cost = (key, unit, most = 1) => ({ key, unit, target: { than: 'etcd', most } });
 
+const paceMetrics = [
+  { key: 'writesPerS', unit: '/s' },
+  { key: 'p50Ms', unit: 'ms' },
+  cost('p99Ms', 'ms'),
+];
+
 const memberMetrics = [
   cost('returningMember', 's'),
   cost('newMember', 's'),
@@ -47,7 +53,7 @@ export const kubernetesCases = [
       cost('anonymousMb', 'MB', 0.8),
       cost('diskBytesPerByte', 'x'),
       cost('loadCpu', 's', 0.7),
-      cost('p99Ms', 'ms'),
+      ...paceMetrics,
       cost('listCpu', 's', 0.5),
       cost('restart', 's'),
     ],
@@ -56,7 +62,7 @@ export const kubernetesCases = [
   createCase({
     name: 'kube-cluster',
     about: 'three nodes with half of that data, at 500 writes per second',
-    metrics: [cost('p99Ms', 'ms'), ...memberMetrics],
+    metrics: [...paceMetrics, ...memberMetrics],
     voters: 3,
     scale: 0.5,
     measure: measureCluster,
@@ -112,6 +118,13 @@ const paced = (rate, { secs }, part = 1) => ({
   compact: compactionSeconds,
 });
 
+const toPaceFigures = (load, { rate, secs }) => ({
+  offeredPerS: rate,
+  writesPerS: load.writes / secs,
+  p50Ms: load.write_p50,
+  p99Ms: load.write_p99,
+});
+
 /** The device's bytes and the CPU time include the work that follows the fill. */
 async function measureFill({ cluster, kubeload, scratch }) {
   await waitUntilIdle(cluster);
@@ -126,22 +139,24 @@ async function measureFill({ cluster, kubeload, scratch }) {
 }
 
 async function measureNode({ cluster, kubeload, options }) {
-  const load = await kubeload('churn', paced(writesPerSecond, options));
+  const pace = paced(writesPerSecond, options);
+  const load = await kubeload('churn', pace);
   const list = await kubeload('lists', { n: 1, page: 10_000 });
   await cluster.restart(0);
   return {
     anonymousMb: load.anon_mb,
     diskBytesPerByte: load.device_per_byte,
     loadCpu: load.cpu_s,
-    p99Ms: load.write_p99,
+    ...toPaceFigures(load, pace),
     listCpu: list.cpu_s,
     restart: await timeUntilServing(kubeload, 0),
   };
 }
 
 async function measureCluster({ cluster, kubeload, options, size }) {
-  const load = await kubeload('churn', paced(writesPerSecond / 2, options, options.filesPart));
-  return { p99Ms: load.write_p99, ...(await measureMembers({ cluster, kubeload, size })) };
+  const pace = paced(writesPerSecond / 2, options, options.filesPart);
+  const load = await kubeload('churn', pace);
+  return { ...toPaceFigures(load, pace), ...(await measureMembers({ cluster, kubeload, size })) };
 }
 
 async function measureMembers({ cluster, kubeload, size }) {
