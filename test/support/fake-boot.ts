@@ -45,6 +45,7 @@ export class FakeBoot {
       const file = files.get(compare.path);
       if (compare.kind === 'exists') return (file !== undefined) === compare.exists;
       if (compare.kind === 'created') return (file?.created ?? 0) === compare.revision;
+      if (compare.kind === 'changed') return (file?.revision ?? 0) === compare.revision;
       throw new Error(`unsupported comparison: ${compare.kind}`);
     });
     if (!holds) return false;

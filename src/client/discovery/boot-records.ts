@@ -16,8 +16,8 @@ export type BootRecord = {
   readonly address: string | null;
   /** Written by a node that has data; `null` until then. */
   readonly clusterId: string | null;
-  /** The revision that created the file. */
-  readonly createdRevision: number;
+  /** The revision of the file's last write. */
+  readonly revision: number;
   /** True if the file is attached to a lease, and so expires automatically. */
   readonly isLeased: boolean;
 };
@@ -54,7 +54,7 @@ async function readRecords(
   at: CallOptions & { readonly revision: number },
 ): Promise<BootRecord[]> {
   const entries: BootRecord[] = [];
-  for await (const { body, created: createdRevision, lease, path } of client.walk(
+  for await (const { body, revision, lease, path } of client.walk(
     `${directory}/*`,
     at,
   )) {
@@ -64,7 +64,7 @@ async function readRecords(
       nodeId: path.slice(directory.length + 1),
       address: parseAddress(address),
       clusterId,
-      createdRevision,
+      revision,
       isLeased: lease !== 0,
     });
   }

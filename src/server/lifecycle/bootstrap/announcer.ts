@@ -164,7 +164,7 @@ export class Announcer {
     const clusterOf = new Map(
       names.nodesWithData.map(({ clusterId, nodeId }) => [nodeId, clusterId]),
     );
-    for (const { createdRevision, nodeId: id, path } of [
+    for (const { revision, nodeId: id, path } of [
       ...names.runningVoters,
       ...names.nodesWithData,
     ]) {
@@ -178,7 +178,7 @@ export class Announcer {
         continue;
       }
       await client.transact(
-        { compares: [when.created(path, '=', createdRevision)], ifTrue: [del(path)] },
+        { compares: [when.changed(path, '=', revision)], ifTrue: [del(path)] },
         { signal: this.#stopping.signal },
       );
     }

@@ -90,17 +90,18 @@ async function claimUnder(
   // If another node won the claim earlier, its entry is visible by now, because it was written
   // while that node's boot file existed.
   const { runningVoters, nodesWithData } = await readBootRecords(client, clusterName, options);
+  // An entry that was rewritten may name a new address, at which its node is alive.
   const isStale = (entry: BootRecord) =>
     staleEntries.some(
-      ({ path, createdRevision }) =>
-        path === entry.path && createdRevision === entry.createdRevision,
+      ({ path, revision }) =>
+        path === entry.path && revision === entry.revision,
     );
   const left = [...runningVoters, ...nodesWithData];
   if (!left.every(isStale)) return false;
   for (let at = 0; at < left.length; at += deleteBatchSize) {
     const batch = left.slice(at, at + deleteBatchSize);
-    const guards = batch.map(({ path, createdRevision }) =>
-      when.created(path, '=', createdRevision),
+    const guards = batch.map(({ path, revision }) =>
+      when.changed(path, '=', revision),
     );
     const removal = {
       compares: [ownsBootFile, ...guards],

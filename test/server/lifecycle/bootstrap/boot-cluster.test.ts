@@ -15,7 +15,7 @@ const entry = (nodeId: string, address: string | null, kind = 'kept'): BootRecor
   nodeId,
   address,
   clusterId: null,
-  createdRevision: 7,
+  revision: 7,
   isLeased: kind === 'ns',
 });
 const home = (id: typeof a, belongsToCluster: boolean): DiscoveryResponse => ({

@@ -63,21 +63,41 @@ describe('claimBootstrap()', () => {
     },
   );
 
-  test('deletes the entries of vanished nodes, unless they were recreated', async () => {
+  test('deletes the entries of vanished nodes', async () => {
     write('/ctl/kept/x/OTHER', 'o:1');
     write('/ctl/kept/y/OTHER', 'o:1');
     const { nodesWithData } = await readBootRecords(client, 'x');
     expect(nodesWithData).toMatchObject([
       { nodeId: 'OTHER', address: 'o:1', clusterId: null, isLeased: false },
     ]);
-    const recreated = nodesWithData.map((entry) => ({
-      ...entry,
-      createdRevision: entry.createdRevision + 1,
-    }));
-    expect(await claimBootstrap(client, self, recreated)).toBe(null);
     expect(await claimBootstrap(client, self, nodesWithData)).not.toBe(null);
     expect(boot.isThere('/ctl/kept/x/OTHER')).toBe(false);
     expect(boot.isThere('/ctl/kept/y/OTHER')).toBe(true);
+  });
+
+  test('fails if a node that seemed to have vanished announces a new address before its entry is deleted', async () => {
+    const path = '/ctl/kept/x/OTHER';
+    for (let step = 1; ; step++) {
+      boot = new FakeBoot();
+      write(path, 'o:1');
+      between = () => {};
+      const racing = new FakeBootClient(boot, clock, async () => between()).asClient;
+      const { nodesWithData } = await readBootRecords(racing, 'x');
+      let steps = 0;
+      let hasMoved = false;
+      between = () => {
+        if (++steps !== step || !boot.isThere(path)) return;
+        write(path, 'o:2');
+        hasMoved = true;
+      };
+      const claim = await claimBootstrap(racing, self, nodesWithData);
+      expect({ step, isClaimed: claim !== null }).toEqual({ step, isClaimed: !hasMoved });
+      if (!hasMoved) {
+        expect(step).toBeGreaterThan(5);
+        return;
+      }
+      expect(boot.isThere(path)).toBe(true);
+    }
   });
 
   test('fails if the process stalls beyond its lease at any step', async () => {
