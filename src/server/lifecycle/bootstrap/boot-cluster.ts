@@ -8,6 +8,7 @@ import {
 } from '../../../client/discovery/index.ts';
 import type { Client } from '../../../client/index.ts';
 import type { TlsFiles } from '../../../io/interfaces/index.ts';
+import { scaleTimeout } from '../query.ts';
 import type { InstanceOptions } from '../types.ts';
 import { claimBootstrap } from './claim.ts';
 import {
@@ -109,7 +110,8 @@ async function pollBootCluster(
     responses,
   );
   if (decision.kind === 'attach' || decision.kind === 'wait') return decision;
-  if (env.clock.now() - startMs > responseAgeMsMax || !mayBootstrap()) return { kind: 'retry' };
+  const isOutdated = env.clock.now() - startMs > scaleTimeout(deps, responseAgeMsMax);
+  if (isOutdated || !mayBootstrap()) return { kind: 'retry' };
   if (decision.kind === 'bootstrap')
     return { kind: 'bootstrap', permission: { isValid: () => true } };
   const candidate = { clusterName, id: nodeId, address, hasDataDirectory: dataDirectory !== null };

@@ -202,3 +202,34 @@ test.each([
     }
   },
 );
+
+test('a node with a long election timeout bootstraps although each round takes over five seconds', async () => {
+  const clock = new FakeClock();
+  const slowHop = () => new Promise<void>((resolve) => clock.after(1000, resolve));
+  const client = new FakeBootClient(new FakeBoot(), clock, slowHop).asClient;
+  const context = {
+    deps: {
+      env: { clock, connect: async () => ({ ...client, close: async () => {} }) },
+      options: {
+        clusterName: 'x',
+        dataDirectory: 'data',
+        timing: { electionTimeoutTicks: 10, tickMs: 500 },
+      },
+      address: 'm:1',
+      logger: silentLogger,
+    },
+    nodeId: 'SELFAAAAAAAAAAAA',
+    belongsToCluster: () => false,
+    backup: { restore: async () => null, diagnoseWait: async () => null },
+    mayBootstrap: () => true,
+  };
+  const boot = { addresses: ['boot'], secret: '' };
+  let mayBootstrap = false;
+  void discoverByBootCluster(context as never, boot, false, new AbortController().signal).then(
+    (permission) => {
+      mayBootstrap = permission?.isValid() === true;
+    },
+  );
+  await clock.advance(120_000);
+  expect(mayBootstrap).toBe(true);
+});
