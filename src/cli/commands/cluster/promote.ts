@@ -25,7 +25,7 @@ export const promote: Subcommand = {
   examples: ['doozer promote 10.0.0.4:8046'],
   help: `Assigns a spare, which may be parked, to a slot under /ctl/cal and waits until it is a voter. If the node has just
 started, the command also waits for it to join. Without <slot>, it uses an empty slot, or creates one and so adds a voter.
-If a voter holds <slot>, the spare replaces it in one step, and the former voter becomes a parked spare.
+If a voter holds <slot>, the spare replaces it, and the former voter becomes a parked spare.
 
 The command is rejected if the spare is unresponsive, or if too few of the resulting voters respond. --force skips these
 checks.
