@@ -4,7 +4,7 @@ import { AssertionError, assert } from './assert.ts';
 export type LogIndex = Brand<number, 'LogIndex'>;
 /** A Raft term. Increases with each election; 0 is "before any election". */
 export type Term = Brand<number, 'Term'>;
-/** The number of operations applied to the tree, which identifies its state at that point. */
+/** Identifies a state of the tree. It counts the applied operations, and jumps in a new epoch. */
 export type Revision = Brand<number, 'Revision'>;
 /**
  * The milliseconds for which this cluster has had a leader. Stored in log entries, and never
@@ -25,12 +25,12 @@ export type LeaseId = Brand<number, 'LeaseId'>;
 export type SessionId = Brand<number, 'SessionId'>;
 
 /**
- * Identifies one epoch of a cluster. A forced recovery from a lost quorum starts a new epoch. Two
- * lineages are equal only if all fields match.
+ * Identifies one epoch of a cluster. A restore, or a forced recovery from a lost quorum, starts a
+ * new epoch. Two lineages are equal only if all fields match.
  */
 export type Lineage = {
   readonly clusterId: ClusterId;
-  /** Starts at 1 and increases with each forced recovery. */
+  /** Starts at 1 and increases with each restore or forced recovery. */
   readonly epoch: number;
   /** Distinguishes two concurrent recoveries. Empty in epoch 1. */
   readonly epochId: string;

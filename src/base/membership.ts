@@ -7,14 +7,11 @@ import type { NodeId } from './ids.ts';
  * final one.
  */
 export type Membership = {
-  /**
-   * The voters (the new ones in a joint membership), in order of admission. Empty only on a node
-   * without a cluster.
-   */
+  /** The voters (the new ones in a joint membership). Empty only on a node without a cluster. */
   readonly voters: readonly NodeId[];
   /** The old voters in a joint membership, or `null` in a final one. */
   readonly outgoing: readonly NodeId[] | null;
-  /** Non-voting members that receive the log, in the order in which they joined. */
+  /** Non-voting members that receive the log, in the order in which they became learners. */
   readonly learners: readonly NodeId[];
   /**
    * Outgoing voters that become learners in the final membership. Empty unless the membership is
@@ -22,8 +19,8 @@ export type Membership = {
    */
   readonly learnersNext: readonly NodeId[];
   /**
-   * Current or future learners that an operator demoted. They are promoted again only if their id
-   * is written to a voter slot in /ctl/cal.
+   * Current or future learners that an operator demoted. They are promoted automatically only if
+   * their id is written to a voter slot in /ctl/cal.
    */
   readonly parked: readonly NodeId[];
   /** The host:port of exactly the members listed above. */

@@ -171,8 +171,8 @@ export class Admin {
   }
 
   /**
-   * Returns the id for `doozer undo --change`. It is `null` before `beginChange`, and if the cluster
-   * still awaited `doozer finish-upgrade` when the client connected.
+   * Returns the id for `doozer undo --change`. It is `null` before `beginChange`, and until the
+   * client has connected to a cluster with behaviour version 6 or later.
    */
   getChangeId(): string | null {
     return this.#requests.getChangeId();
@@ -197,8 +197,8 @@ export class Admin {
    * Transfers leadership to the voter `to`, or to the most suitable voter if `to` is `null`.
    * Resolves once the former leader has stepped down.
    *
-   * @throws ERR_MEMBERSHIP_REFUSED with the reason; ERR_TIMEOUT if no node took over;
-   * ERR_OUTCOME_UNKNOWN.
+   * @throws ERR_MEMBERSHIP_REFUSED with the reason; ERR_BAD_ARGUMENT if `to` is the leader;
+   * ERR_TIMEOUT if no node took over; ERR_OUTCOME_UNKNOWN.
    */
   async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
     return this.#requestMembers('Cannot transfer leadership', { kind: 'transfer', to }, options);
@@ -217,7 +217,7 @@ export class Admin {
 
   /**
    * Reports whether the connected node belongs to a cluster, or is empty and waiting to bootstrap
-   * one with other nodes. The node responds immediately in any state.
+   * one with other nodes. The node needs no leader to respond.
    *
    * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_UNKNOWN_VERB if the node is too
    * old.
@@ -239,7 +239,7 @@ export class Admin {
     };
   }
 
-  /** Returns the cluster's members, as known to the connected node. */
+  /** Returns the cluster's current members. Like a read, it needs a majority. */
   async members(options: CallOptions = {}): Promise<Members> {
     return this.#requestMembers('Cannot list the members', { kind: 'members' }, options);
   }
@@ -279,9 +279,9 @@ export class Admin {
   }
 
   /**
-   * Returns the committed log entries that follow `after` on the connected node, as many as fit in
-   * one response. If there are none yet, waits up to `waitMs` for them. Use it to copy the log
-   * outside the cluster; see docs/reference/log-feed.md.
+   * Returns one page of the committed log entries that follow `after` on the connected node. If
+   * there are none yet, waits up to `waitMs` for them. Use it to copy the log outside the cluster;
+   * see docs/reference/log-feed.md.
    *
    * @throws ERR_ACCESS_DENIED without the read-write secret; ERR_CONDEMNED; ERR_UNKNOWN_VERB if the
    * node is too old.

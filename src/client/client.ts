@@ -131,7 +131,10 @@ export class Client extends Namespace {
     return (await this.#requests.send('Cannot commit a nop', { kind: 'nop' }, captured)).revision;
   }
 
-  /** Returns the length, remaining time and paths of a lease, or `null` if it does not exist. */
+  /**
+   * Returns the length, remaining time and paths of a lease, or `null` if it does not exist or this
+   * client may not see it.
+   */
   async lease(lease: Lease | number, options: CallOptions = {}): Promise<LeaseReport | null> {
     return this.#components.leases.getReport(lease, captureOptions(options, callRules));
   }
@@ -159,9 +162,9 @@ export class Client extends Namespace {
   }
 
   /**
-   * Returns a live view of a service's instances, once they have been read. `pick()` returns a
-   * healthy instance, even while the cluster is unreachable. With `tag`, only instances with that
-   * tag are included.
+   * Returns a live view of a service's instances, once they have been read. `pick()` prefers
+   * healthy instances, and works even while the cluster is unreachable. With `tag`, only instances
+   * with that tag are included.
    *
    * @example
    * const web = await client.service('web');
@@ -186,8 +189,9 @@ export class Client extends Namespace {
 
   /**
    * Registers an instance of a service, and keeps it registered until the registration or the
-   * client is closed. Resolves once the cluster has stored it. A wildcard address
-   * stands for this machine's external address, so you can pass the result of `server.address()`.
+   * client is closed. Resolves once the cluster has stored it. A wildcard address stands for this
+   * machine's external address, so on a machine with only one you can pass the result of
+   * `server.address()`.
    *
    * @throws ERR_ACCESS_DENIED without permission to write /service/NAME; ERR_CANCELLED.
    */

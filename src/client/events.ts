@@ -4,14 +4,11 @@ import type { Diagnostics } from './types.ts';
 
 /** The connection events of a client, and the argument that each passes to its listeners. */
 export type ClientEvents = {
-  /**
-   * The host:port of the node that the client now uses, after a failover or a switch to a preferred
-   * node.
-   */
+  /** The host:port of the node that the client now uses, after each new connection. */
   readonly connected: string;
   /**
-   * The reason why the connection was lost. The client reconnects, and requests wait until their
-   * timeouts.
+   * The reason why the connection was lost. The client reconnects, and by default requests wait
+   * until their timeouts.
    */
   readonly disconnected: ClusterError;
 };

@@ -5,8 +5,8 @@ import { checkString } from './arguments/arguments.ts';
 const emptyName = '=';
 
 /**
- * Encodes any text as one name of a path. Letters, digits and `. - _ : @ + ,` are kept, and every
- * other byte of its UTF-8 form becomes `=XX`. Different texts have different names.
+ * Encodes any text as one name of a path. ASCII letters, digits and `. - _ : @ + ,` are kept, and
+ * every other byte of its UTF-8 form becomes `=XX`. Different texts have different names.
  *
  * @throws TypeError if the text has an unpaired surrogate, which UTF-8 cannot represent.
  *

@@ -157,7 +157,7 @@ export class Namespace {
 
   /**
    * The highest revision that this client has seen. Reads of the current state never return an
-   * older one.
+   * older one, unless the cluster is reverted to older data, which lowers it.
    */
   get floor(): number {
     return this.#requests.highestSeenRevision;
@@ -227,9 +227,9 @@ export class Namespace {
 
   /**
    * Writes `body` to the file at `path` and returns the new revision, once a majority has the write
-   * on disk. The write is unconditional unless you pass `ifAbsent` or `ifRevision`. With a `lease`,
-   * the file is deleted when the lease ends, and with a `ttl` after that time. A write with a `ttl`
-   * takes several requests, so await it before you write or delete the file.
+   * on disk. The write is unconditional unless you pass `ifAbsent`, `ifRevision` or a guard. With a
+   * `lease`, the file is deleted when the lease ends, and with a `ttl` after that time. A write
+   * with a `ttl` takes several requests, so await it before you write or delete the file.
    *
    * A number as the third argument is a guard: the write succeeds only if the file's revision is at
    * most that number. Use 0 to require that the file does not exist, or -1 to write
@@ -334,7 +334,7 @@ export class Namespace {
   /**
    * Deletes the file at `path` and returns the revision of the deletion. The deletion is
    * unconditional unless you pass `ifRevision` or a numeric guard, as for `set`. A missing file is
-   * an error only with `ifRevision`.
+   * an error only with an `ifRevision` above 0.
    *
    * @throws The same errors as `set`.
    */
@@ -442,7 +442,7 @@ export class Namespace {
   /**
    * Runs a transaction atomically: applies `ifTrue` if all `compares` hold, and `ifFalse`
    * otherwise. A failed compare is not an error. If an operation of the chosen branch is rejected,
-   * the call throws and nothing is applied.
+   * or either branch has an invalid or forbidden path, the call throws and nothing is applied.
    *
    * @throws The same errors as `set`; ERR_TOO_LARGE for more than 128 compares and operations, or
    * more than 1 MiB.
@@ -772,9 +772,9 @@ export class Namespace {
    * Lists the files that match `glob`, as of one revision, depth first and with names in byte
    * order. Pages are fetched on demand.
    *
-   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the revision is lost: the caller paused for a minute,
-   * too much was overwritten meanwhile, or the client moved to a node that has compacted it.
-   * `after` resumes at a later revision.
+   * @throws ERR_BAD_GLOB; ERR_COMPACTED if the revision is lost, as when the caller paused for a
+   * minute, too much was overwritten meanwhile, or the client moved to a node that has compacted
+   * it. `after` resumes at a later revision.
    */
   walk(glob: string, options: ListOptions = {}): Listing<WalkedFile> {
     return this.#walk(glob, options);
@@ -859,9 +859,10 @@ export class Namespace {
   }
 
   /**
-   * Reads the files below `directory` as an object, validates it with `schema`, and keeps it current.
-   * A subdirectory is a nested object or a list. A file is a string if the schema accepts that, and
-   * otherwise a number, a boolean or JSON. Waits for the cluster, unless you pass a timeout.
+   * Reads the files below `directory` as an object, validates it with `schema`, and keeps it
+   * current. A subdirectory is a nested object or a list. A file is a string if the schema accepts
+   * that, and otherwise a number, a boolean or JSON; the text `null` is tried as `null` first.
+   * Waits for the cluster, unless you pass a timeout.
    *
    * @example
    * const config = await client.config('/config/shop', z.object({ port: z.number() }));

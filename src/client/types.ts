@@ -66,7 +66,7 @@ export type ClientOptions = {
    * or an earlier epoch.
    */
   readonly lineage?: Lineage | null;
-  /** The secret to authenticate with. By default none is sent. */
+  /** The secret to authenticate with. Defaults to the `sk` of the URI, if there is one. */
   readonly secret?: string;
   /**
    * The timeout of a request, including the time to find a node. Defaults to 5,500 ms, slightly
@@ -122,8 +122,8 @@ export type ReadOptions = CallOptions & {
   readonly revision?: number;
   /**
    * Reads the connected node's own state without consulting the other nodes, so it also works
-   * without a majority. The state may be stale, but is never older than one that this client has
-   * seen.
+   * without a majority, unless the node has restarted and may lack writes to the path. The state
+   * may be stale, but is never older than `floor`.
    */
   readonly local?: boolean;
   /** Like `local`, but waits until the node has reached this revision. */
@@ -159,10 +159,10 @@ export type Reading = {
   /** The revision of the state that was read. */
   readonly at: number;
   /**
-   * For a `local` or `atLeast` read, the time since the node last heard from the leader or, if it
-   * is the leader, from a majority. The state may be older than that by the network delay, and by
-   * the time that a partitioned leader takes to step down. `null` for other reads, and if the node
-   * knows no leader or has not caught up since it started.
+   * For a `local` or `atLeast` read, the time since the node's state was last known to be current.
+   * It also grows on a lagging follower that hears from the leader. The state may be older than
+   * that by the network delay, and by the time that a partitioned leader takes to step down. `null`
+   * for other reads, and if the node cannot tell, as on a member without a leader.
    */
   readonly ageMs: number | null;
 };
@@ -194,7 +194,8 @@ export type CountOptions = CallOptions & {
   readonly guard?: number;
   /**
    * If this call creates the counter, deletes it after this time, such as `'30s'` or `'10m'`. Later
-   * counts do not extend it. From 1 s to 24 h. A number is ignored with a warning.
+   * counts do not extend it. From 1 s to 24 h. Any other value, such as a number, is ignored with a
+   * warning.
    */
   // oxlint-disable-next-line typescript/no-explicit-any -- Programs of earlier releases pass objects with a `ttl` of their own.
   readonly ttl?: any;
@@ -211,7 +212,7 @@ export type DeleteTreeOptions = CallOptions & {
    * the whole tree is meant by `/`.
    */
   readonly guard?: number;
-  /** Called after each step, with the number of files deleted so far. */
+  /** Called after each step that deleted files, with the total so far. */
   readonly onProgress?: (deleted: number) => void;
 };
 
@@ -219,7 +220,7 @@ export type DeleteTreeOptions = CallOptions & {
 export type GrantOptions = CallOptions & {
   /**
    * If `true` (the default), the client keeps the lease alive and revokes it on close. If `false`,
-   * the lease expires one length after its grant or the last `renew` by any client.
+   * the lease lasts at least one length after its grant or the last `renew` by any client.
    */
   readonly keep?: boolean;
 };
@@ -229,14 +230,17 @@ export type LeaseReport = {
   readonly lengthMs: number;
   /** The minimum remaining time without another keep-alive, counted from the call. */
   readonly leftMs: number;
-  /** The paths of the attached files, in byte order. */
+  /** The paths of the attached files that this client may read, in the order of `walk`. */
   readonly paths: readonly string[];
 };
 
 /** The options of a stream, which has a cancellation signal but no timeout. */
 export type EventOptions = { readonly signal?: AbortSignal };
 
-/** The timeout and cancellation signal of a wait. Without either, it waits indefinitely. */
+/**
+ * The timeout and cancellation signal of a wait. Without either, it waits indefinitely, except that
+ * `Keys` fails when its request times out.
+ */
 export type WaitOptions = EventOptions & {
   /** Fails with ERR_TIMEOUT after this time. */
   readonly timeoutMs?: number;
@@ -295,7 +299,7 @@ export type LogEntries = {
   readonly outcome: 'entries' | 'compacted' | 'diverged';
   /** Consecutive entries, encoded as in the log. Empty if none arrived in time. */
   readonly entries: readonly Uint8Array[];
-  /** The last entry that the node has and knows to be committed. */
+  /** The last committed entry that the node has applied. */
   readonly committed: LogPosition;
   /** State digests on which a majority of the voters agreed, latest first. */
   readonly digests: readonly LogDigest[];

@@ -19,7 +19,7 @@ export type ConnectOptions = Omit<ClientOptions, 'addresses'> & {
   /**
    * Enables TLS with the public CAs (`true`), with PEM files, or with a function that returns PEM
    * strings for each connection. These files override those in the URI. A URI must then begin with
-   * `doozers:`; with `addresses` alone, this option turns TLS on.
+   * `doozers:` or `https:`; with `addresses` alone, this option turns TLS on.
    */
   readonly tls?: boolean | TlsFiles | (() => TlsTexts);
   /** How long to look for a node before giving up. Defaults to 5,000 ms. */

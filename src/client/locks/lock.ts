@@ -23,8 +23,8 @@ import {
 /** The options of `Namespace.lock` and `Namespace.tryLock`. */
 export type LockOptions = PlaceOptions & {
   /**
-   * Cancels the wait. The call fails with ERR_CANCELLED once its file in the queue has been
-   * deleted.
+   * Cancels the wait. The call fails with ERR_CANCELLED once it has tried to delete its file in the
+   * queue.
    */
   readonly signal?: AbortSignal;
   /**

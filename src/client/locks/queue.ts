@@ -59,15 +59,15 @@ export type Lock = {
   /** The path of the holder's file. */
   readonly path: string;
   /**
-   * The fencing token: the revision that created the file. It is higher than that of every previous
-   * holder.
+   * The fencing token: the revision that created the file. For an exclusive lock, it is higher than
+   * that of every previous holder.
    */
   readonly token: number;
   /** The lease of the holder's file. Other files attached to it are deleted when it ends. */
   readonly lease: Lease;
   /**
-   * Aborted when the lease is lost or the file is deleted by someone else. `release` does not abort
-   * it.
+   * Aborted when the lease is lost or the file is deleted by someone else or can no longer be
+   * watched. `release` does not abort it.
    */
   readonly lost: AbortSignal;
   /**

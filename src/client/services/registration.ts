@@ -60,8 +60,9 @@ export type Registration = {
   readonly move: (address: string) => void;
   /**
    * Aborted, with the error as its reason, when the instance is no longer registered: it or its
-   * client was closed, the client lacks write permission, or another cluster has replaced this one.
-   * If the program has never read this property, such a failure causes a process warning.
+   * client was closed, or a request failed permanently, as when the client lacks write permission
+   * or another cluster has replaced this one. If the program has never read this property, such a
+   * failure causes a process warning.
    */
   readonly lost: AbortSignal;
   /**

@@ -45,7 +45,8 @@ export type Endpoint = Pick<
   'address' | 'ports' | 'tags' | 'version' | 'meta' | 'state'
 > & {
   /**
-   * The id of the instance that registered the address. If several did, the first in byte order.
+   * The id of the instance that registered the address. If several did, the first in byte order
+   * among those with this `state`.
    */
   readonly id: string;
   /** 1 to 1,000. */

@@ -43,8 +43,8 @@ import {
 
 /**
  * Common fields of read replies. `at` is the revision that was read. `ageMs` is set only if the
- * request had `least`: it is the time since the node last heard from a current leader or, on the
- * leader, from a majority. It is `null` if the node knows no leader or has not caught up with it.
+ * request had `least`: it is the time since the node's state was last known to be current. It is
+ * `null` if the node cannot tell, as on a member without a leader.
  */
 const read = { tag: whole, at: revision };
 const ageMs = orNull(whole);

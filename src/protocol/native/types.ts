@@ -213,7 +213,7 @@ export type UsageEntry = {
   readonly files: number;
   /** The total size of the files' values. */
   readonly valueBytes: number;
-  /** The bytes that count towards the memory quota: values, paths and overhead. */
+  /** The bytes that count towards the quotas: values, paths and overhead. */
   readonly bytes: number;
 };
 
@@ -268,7 +268,7 @@ export type PastChange = {
   } | null;
   /**
    * The request that made the change. `tag` is the id of its command or bulk call, or else a number
-   * for its connection. Absent for the cluster's own changes, and before `doozer finish-upgrade`.
+   * for its connection. Absent for the cluster's own changes, and before behaviour version 6.
    */
   readonly source?: WriteSource | undefined;
 };
@@ -305,8 +305,8 @@ export type MemberHealth = {
   readonly id: NodeId;
   readonly address: string;
   /**
-   * `parked` is a spare that an operator demoted. It is promoted again only if it is assigned to a
-   * slot.
+   * `parked` is a spare that an operator demoted. It is promoted automatically only if it is
+   * assigned to a slot.
    */
   readonly part: 'voter' | 'spare' | 'parked';
   /** The member's slot according to this node's tree, or `null` if it has none. */
@@ -319,7 +319,7 @@ export type MemberHealth = {
   readonly matchedIndex: LogIndex | null;
   /**
    * How long the member has been missing committed entries, and (`flow`) its replication mode. Only
-   * the leader reports these.
+   * the leader knows these for other members.
    */
   readonly behindMs: number | null;
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
@@ -371,7 +371,7 @@ export type OldSecretUser = {
 /** A previous read-write or read-only secret that the node still accepts. */
 export type OldSecret = {
   readonly secret: 'rw' | 'ro';
-  /** The users of this secret since the node started. */
+  /** The most recent users of this secret since the node started. */
   readonly users: readonly OldSecretUser[];
 };
 
@@ -382,7 +382,7 @@ export type NodeHealth = {
   readonly logLevel: LogLevel;
   /** The newest native protocol version that the node supports. */
   readonly protocol: number;
-  /** True while a member is being added, promoted or removed. */
+  /** True while a membership change is in progress. */
   readonly changePending: boolean;
   /** True if the node has a state that it may serve. */
   readonly serves: boolean;
@@ -415,8 +415,8 @@ export type NodeHealth = {
   /** `null` if the node is a member rather than a replica. */
   readonly replica: ReplicaHealth | null;
   /**
-   * The replicas that are currently reading this node's log. `null` if the node is too old to
-   * report them.
+   * Up to 100 of the replicas that are currently reading this node's log. `null` if the node is too
+   * old to report them.
    */
   readonly replicas: readonly ReplicaReader[] | null;
   /** `null` if the node accepts no old secrets, or the caller is not an operator. */
@@ -436,7 +436,7 @@ export type NodeHealth = {
   readonly etcdHistoryCutoffMs?: number | null;
   /**
    * How much the node's history retains for an undo. `changes` is `null` unless `--history` is a
-   * number of revisions.
+   * number of revisions, or under ten minutes, which gives 0.
    */
   readonly historyCapacity?: { readonly bytes: number; readonly changes: number | null } | null;
   /** The program that runs the node: `doozerd` or `doozer-etcd`. */
@@ -487,7 +487,8 @@ export type DirectoryUsage = {
 export type MemoryHealth = {
   readonly usedBytes: number;
   /**
-   * The smallest quota of all members. On a replica, the size at which it stops reading the log.
+   * The smallest quota of all members. For a replica's memory, the size at which it stops reading
+   * the log.
    */
   readonly quotaBytes: number;
   /** The node that has this quota. */

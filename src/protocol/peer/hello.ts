@@ -29,7 +29,7 @@ import { proofBytes } from './proof.ts';
  *   periodic heartbeats.
  * - 4: the same messages as 3; implies support for behaviour version 3.
  * - 5: adds the `backup` message; implies support for behaviour version 4.
- * - 6: the same messages as 5; implies support for behaviour version 5.
+ * - 6: adds `valuesWanted` and `valuesFound`; implies support for behaviour version 5.
  * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
  * - 8: the same messages as 7; implies support for behaviour version 7.
  */

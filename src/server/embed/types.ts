@@ -11,8 +11,9 @@ export type StartNodeOptions = {
    */
   readonly listen?: string;
   /**
-   * The HOST or HOST:PORT at which others reach this node. Defaults to the listen address.
-   * (--advertise)
+   * The HOST or HOST:PORT at which others reach this node. Defaults to the listen address, or the
+   * machine's address for a wildcard. A HOST alone gets port 8046, whichever port the node listens
+   * on. (--advertise)
    */
   readonly advertise?: string;
   /**
@@ -74,7 +75,8 @@ export type StartNodeOptions = {
    */
   readonly silenceMs?: number;
   /**
-   * The cluster never shrinks automatically below this many voters. Defaults to 2. (--min-voters)
+   * The removal of unresponsive members leaves at least this many voters. Defaults to 2.
+   * (--min-voters)
    */
   readonly minVoters?: number;
   /**
@@ -91,7 +93,10 @@ export type StartNodeOptions = {
    * The minimum interval between two writes of this node's own status. Defaults to 1,000. (--status-interval)
    */
   readonly pulseMs?: number;
-  /** How much old log to retain for returning members and backups. Defaults to 1 GiB. (--log-kept) */
+  /**
+   * How much old log to retain for returning members and backups, up to a tenth of the free disk
+   * space. Defaults to 1 GiB. (--log-kept)
+   */
   readonly logKeptBytes?: number;
   /**
    * Writes that add data are rejected once the data uses this much memory. Default: derived from the heap limit and
@@ -99,13 +104,17 @@ export type StartNodeOptions = {
    */
   readonly quotaBytes?: number;
   /**
-   * Writes that add data are rejected once all data, including the values on disk, has this size. Default: 8 GiB, or a
-   * quarter of the disk if that is less. If only `quotaBytes` is set, it limits all data. (--disk-quota)
+   * Writes that add data are rejected once all data, including the values on disk, has this size.
+   * Default: 8 GiB, or a quarter of the disk if that is less. If only `quotaBytes` is set, it
+   * limits all data. Ignored without `data`. (--disk-quota)
    */
   readonly diskQuotaBytes?: number;
   /** Backs up committed data continuously, in a separate process. (--backup) */
   readonly backup?: NodeBackup;
-  /** Paths or globs, such as `/config/**`. The node logs which client changed a matching file, but never its contents. (--audit) */
+  /**
+   * Paths or globs, such as `/config/**`. The node logs which of its own clients changed a matching
+   * file, but never the contents. Deletions through a lease are not logged. (--audit)
+   */
   readonly audit?: readonly string[];
   /** Receives the node's log lines. By default nothing is logged. */
   readonly log?: (line: LogLine) => void;
@@ -139,8 +148,8 @@ export type NodeBackup = {
   /** Encrypts the backup with the key in this file. (--backup-key) */
   readonly keyFile?: string;
   /**
-   * The backup interval, which bounds the writes lost if all nodes are lost at once. Defaults to
-   * 1,000. (--backup-every)
+   * The backup interval. While uploads keep up, it bounds the writes lost if all nodes are lost at
+   * once. Defaults to 1,000. (--backup-every)
    */
   readonly everyMs?: number;
   /** How far back any moment can be restored. Defaults to one week. (--backup-keep) */
@@ -230,8 +239,8 @@ export type StartClusterOptions = Pick<
 export type ClusterNode = RunningNode &
   Added<{
     /**
-     * Stops the node as if it had failed. It remains a member, so the cluster is unavailable while
-     * a majority of its nodes has crashed.
+     * Stops the node as if it had failed. It remains a member for at least `silenceMs`, and the
+     * cluster is unavailable while a majority of its nodes has crashed.
      */
     readonly crash: () => Promise<void>;
     /**

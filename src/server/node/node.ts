@@ -245,10 +245,11 @@ export class Node {
   }
 
   /**
-   * Returns the time since this node last heard from the leader or, as leader, from a majority. It
-   * is measured on the local clock and includes local stalls. Returns `null` if the node knows no
-   * leader or has not caught up with it. The state may be older than this by the network delay,
-   * plus the election timeout that a partitioned leader takes to step down.
+   * Returns the time since this node's state was last known to be current, so it also grows on a
+   * lagging follower that hears from the leader. It is measured on the local clock and includes
+   * local stalls. Returns `null` if the node knows no leader, has not caught up with it, or its
+   * cluster has a successor. The state may be older than this by the network delay, plus the
+   * election timeout that a partitioned leader takes to step down.
    *
    * @param ignoresLongEntry  omits the delay from a long entry, which every other node has too.
    */
