@@ -38,6 +38,8 @@ export type CallPlan<Kind extends RequestKind> = {
   readonly request: RequestFields<Kind>;
   /** Evaluated for each attempt, because the client may have seen a later revision by then. */
   readonly freshness?: () => Freshness;
+  /** Evaluated for each attempt, because a change has no id before the first connection. */
+  readonly getChangeId?: (() => string | null) | undefined;
   /** Defaults to the rule for the request's kind. */
   readonly retryRule?: RetryRule;
   readonly timeoutMs: number;
@@ -198,11 +200,14 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#inFlight = { connection, tag };
     const lastMs = this.#deps.clock.now();
     this.#sentAt = { lastMs, firstMs: this.#sentAt?.firstMs ?? lastMs };
-    const { freshness, request } = this.#plan;
+    const { freshness, getChangeId, request } = this.#plan;
     const { ackedBelow, seq, session } =
       this.#requestNumber?.session.toSessionFields(this.#requestNumber.seq) ?? noSessionFields;
+    const changeId = getChangeId?.();
     // Keep the spread last: V8 takes ten times as long if other fields follow it.
-    const copy = { tag, session, seq, ackedBelow, ...request };
+    const copy = changeId
+      ? { tag, session, seq, ackedBelow, changeId, ...request }
+      : { tag, session, seq, ackedBelow, ...request };
     return Object.assign(copy, freshness?.()) as never;
   }
 

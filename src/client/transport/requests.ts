@@ -45,7 +45,8 @@ export class Requests {
   #highestSeenRevision = 0;
   #rollbackController = new AbortController();
   /** The change that all writes belong to. Its id is created late, so that it has a recent revision. */
-  #change: { id: string | null; readonly nonce: number | undefined } | null = null;
+  /** Returns the id of the current change, which is fixed by the first call that can create one. */
+  #getCurrentChangeId: (() => string | null) | undefined;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
     this.pendingWork = new PendingWork(deps.clock);
@@ -82,13 +83,15 @@ export class Requests {
   }
 
   beginChange(nonce: number | undefined): void {
-    this.#change = { id: null, nonce };
+    let id: string | null = null;
+    this.#getCurrentChangeId = () => {
+      id ??= this.createChangeId(nonce);
+      return id;
+    };
   }
 
   getChangeId(): string | null {
-    if (this.#change === null) return null;
-    this.#change.id ??= this.createChangeId(this.#change.nonce);
-    return this.#change.id;
+    return this.#getCurrentChangeId?.() ?? null;
   }
 
   /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
@@ -111,10 +114,10 @@ export class Requests {
       ? (overrides.defaultTimeoutMs ?? this.defaultTimeoutMs)
       : checkDuration(timeoutMs, 'timeoutMs');
     const { onRevision } = this;
-    const changeId = this.#change && requestRules[request.kind].hasChangeId && this.getChangeId();
     const plan = {
       errorPrefix,
-      request: changeId ? { changeId, ...request } : request,
+      request,
+      getChangeId: requestRules[request.kind].hasChangeId && this.#getCurrentChangeId,
       signal,
       timeoutMs: ms,
       isTimeoutExtensible,

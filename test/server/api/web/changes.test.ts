@@ -48,6 +48,18 @@ test('a plan has only the writes of its change, and skips a file that changed ag
   });
 });
 
+test('a write before the first connection belongs to its change', async () => {
+  const early = await testNodes.clientWith({ addresses: [node.address], background: true });
+  early.admin.beginChange();
+  const first = early.set('/early/a', '');
+  expect(early.admin.getChangeId()).toBe(null);
+  await first;
+  expect(await plan('/early', await early.set('/early/b', ''))).toMatchObject({
+    name: early.admin.getChangeId(),
+    lines: ['delete /early/a', 'delete /early/b'],
+  });
+});
+
 test.each([
   ['/old/a', '/new'],
   ['/was-file', '/was-file'],
