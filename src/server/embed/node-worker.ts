@@ -121,11 +121,11 @@ class WorkerLogWriter {
   }
 
   readonly write = (bytes: Buffer): number => {
-    if (this.#destination === 'standard error') return writeSync(2, bytes);
     const line = parseLogLine(bytes.toString().trim());
     const { error, why } = line;
     if (typeof why === 'string') this.#send({ kind: 'waiting', reason: `it was waiting ${why}` });
     else if (typeof error === 'string') this.#send({ kind: 'waiting', reason: error });
+    if (this.#destination === 'standard error') return writeSync(2, bytes);
     if (this.#destination === 'program') {
       if (this.#unacknowledgedLineCount >= limits.logLinesWaitingMax)
         throw new Error('the program is not consuming log lines');

@@ -65,6 +65,14 @@ describe('an embedded node', () => {
       await expect(start).rejects.toMatchObject({ code: 'ERR_CANCELLED', message });
     },
   );
+
+  test('also reports what it was waiting for when it logs to standard error', async () => {
+    const options = { attach: ['127.0.0.1:1'], logLevel: 'info' } as const;
+    // A busy machine may need a longer timeout to get as far as the wait.
+    let attempts = 0;
+    const start = () => startNode({ ...options, timeoutMs: 1000 * 2 ** attempts++ }).catch(String);
+    await expect.poll(start).toMatch(/Cannot start the node within .*; .* 127\.0\.0\.1:1\b/);
+  });
 });
 
 test('rejects invalid options before starting anything', async () => {
