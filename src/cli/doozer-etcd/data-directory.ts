@@ -16,7 +16,7 @@ import type { InitialEtcdData } from '../../server/daemon/index.ts';
 import { unusableOptionError } from '../doozerd/setting.ts';
 import { toImportedAuth } from '../etcd/import-auth.ts';
 import { SnapshotFile } from '../etcd/snapshot-file.ts';
-import { checkLimits } from '../etcd/snapshot-limits.ts';
+import { checkLimits, splitLastRevision } from '../etcd/snapshot-limits.ts';
 import { toChunks } from '../etcd/write-snapshot.ts';
 import { isBarrier } from './etcd-barrier.ts';
 import { createMarker, syncDirectory } from './sync.ts';
@@ -79,12 +79,15 @@ export class EtcdDataDirectory {
       const snapshot = new EtcdSnapshotReader(file).readSummary({ checksum: crc32 });
       const { totalBytes } = checkLimits(snapshot);
       // The node retains `readChunks`, which therefore must not refer to the list of keys.
-      const { keyCount, keys, leases, revision } = snapshot;
+      const { keyCount, leases, revision } = snapshot;
+      const split = splitLastRevision(snapshot);
+      const { keys } = split?.before ?? snapshot;
       const leaseIds = new Set(leases.map(({ id }) => id));
       // etcd keeps a key for ever if its lease is missing from the database.
+      const withKnownLease = (kv: KeyValue): KeyValue =>
+        kv.lease === 0n || leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
       function* readKeys(): Generator<KeyValue> {
-        for (const kv of keys())
-          yield kv.lease === 0n || leaseIds.has(kv.lease) ? kv : { ...kv, lease: 0n };
+        for (const kv of keys()) yield withKnownLease(kv);
       }
       const description = `revision ${revision}, ${keyCount} keys`;
       return {
@@ -96,6 +99,7 @@ export class EtcdDataDirectory {
         leases,
         auth: toImportedAuth(snapshot.auth),
         readChunks: () => toChunks(readKeys()),
+        lastChanges: split?.changes.map(withKnownLease) ?? null,
       };
     });
   }

@@ -9,7 +9,12 @@ import {
   largePartBytes,
   overheadBytes,
 } from '../../core/tree/index.ts';
-import { SnapshotFileError, type SnapshotSummary } from '../../protocol/etcd/index.ts';
+import {
+  type KeyValue,
+  SnapshotFileError,
+  type SnapshotSummary,
+  type SplitSnapshot,
+} from '../../protocol/etcd/index.ts';
 import { quote } from '../arguments/quoted.ts';
 import { ImportRejected } from './import-commands.ts';
 
@@ -118,4 +123,14 @@ export async function checkCluster(
       `it needs about ${formatByteSize(bytes)}, but the ${resource} quota of node ${quota.limitedBy} leaves ${formatByteSize(freeBytes)}; raise ${flag}`,
     );
   }
+}
+
+/**
+ * A client resumes a watch without events at the revision of its creation, so the history needs the
+ * snapshot's last revision too. That may have deleted the very keys that did not fit.
+ */
+export function splitLastRevision(snapshot: SnapshotSummary): SplitSnapshot | null {
+  const split = snapshot.splitLastRevision(limits.etcdRequestBytesMax);
+  const fits = ({ key }: KeyValue): boolean => etcdKeyToPath(key).length <= limits.pathBytesMax;
+  return split?.changes.every(fits) ? split : null;
 }

@@ -114,6 +114,8 @@ export type InitialEtcdData = {
   readonly auth?: ImportedAuth | null;
   /** Each chunk must fit into one `importKeys` action, and no key may occur twice. */
   readonly readChunks: () => Iterable<readonly EtcdImportedKey[]>;
+  /** The changes of `revision`, if they are known. The chunks then have the keys as they were before. */
+  readonly lastChanges?: readonly EtcdImportedKey[] | null;
 };
 
 /** The identity that a node's peer links present. */

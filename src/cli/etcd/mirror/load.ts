@@ -1,18 +1,17 @@
 // Copies etcd's keys or users from a snapshot.
-import { limits } from '../../../base/index.ts';
-import { etcdDirectory, etcdKeyToPath } from '../../../core/paths/index.ts';
+import { etcdDirectory } from '../../../core/paths/index.ts';
 import type { ImportedAuth } from '../../../core/tree/index.ts';
-import type {
-  KeyValue,
-  SnapshotAuth,
-  SnapshotSummary,
-  SplitSnapshot,
-} from '../../../protocol/etcd/index.ts';
+import type { KeyValue, SnapshotAuth, SnapshotSummary } from '../../../protocol/etcd/index.ts';
 import { readEtcdAuth } from '../../access/etcd-users.ts';
 import type { ProgressReporter } from '../../output/progress.ts';
 import { toImportedAuth } from '../import-auth.ts';
 import { ImportRejected, toRejection } from '../import-commands.ts';
-import { checkCluster, checkLimits, type KeptFiles } from '../snapshot-limits.ts';
+import {
+  checkCluster,
+  checkLimits,
+  type KeptFiles,
+  splitLastRevision,
+} from '../snapshot-limits.ts';
 import { toProgress, writeSnapshot } from '../write-snapshot.ts';
 import { ClaimLost, MirrorError } from './errors.ts';
 import type { EtcdClient } from './etcd-client.ts';
@@ -88,16 +87,6 @@ async function measureOtherFiles({ client }: MirrorTarget): Promise<KeptFiles> {
     kept.valueBytes += valueBytes;
   }
   return kept;
-}
-
-/**
- * A client resumes a watch without events at the revision of its creation, so the history needs the
- * snapshot's last revision too. That may have deleted the very keys that did not fit.
- */
-function splitLastRevision(snapshot: SnapshotSummary): SplitSnapshot | null {
-  const split = snapshot.splitLastRevision(limits.etcdRequestBytesMax);
-  const fits = ({ key }: KeyValue): boolean => etcdKeyToPath(key).length <= limits.pathBytesMax;
-  return split?.changes.every(fits) ? split : null;
 }
 
 /** Only a snapshot has the hashes of the passwords. */

@@ -61,11 +61,20 @@ export async function buildStateFromEtcd(
   for (const { id, ttl } of data.leases)
     act({ kind: 'importLease', importId, id, ttlSeconds: ttl });
   state = await importKeys(state, data, deps, values);
-  const { auth, path, revision } = data;
+  const { auth, lastChanges, path, revision } = data;
   if (auth) act({ kind: 'importFinishWithAuth', importId, revision, auth });
-  logger.info({ path, revision }, 'imported the restored etcd snapshot');
   const etcd = must(state.etcd, 'the etcd API was enabled');
-  return { ...state, etcd: { ...etcd, importId: 0, revision, compactRevision: revision } };
+  if (lastChanges) {
+    // A mirror's commands put the changes into the history, for watches that start at `revision`.
+    state = { ...state, etcd: { ...etcd, importId } };
+    act({ kind: 'mirrorStart', importId, revision: revision - 1, record: '' });
+    act({ kind: 'mirrorChanges', importId, keys: lastChanges });
+    act({ kind: 'mirrorOpen', importId, revision });
+  } else {
+    state = { ...state, etcd: { ...etcd, importId: 0, revision, compactRevision: revision } };
+  }
+  logger.info({ path, revision }, 'imported the restored etcd snapshot');
+  return state;
 }
 
 /** Writes the large values to the disk while it builds the state. They are durable when it returns. */

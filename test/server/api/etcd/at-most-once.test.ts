@@ -135,7 +135,7 @@ describe('a lock that waits for its turn', () => {
     },
   );
 
-  test('ends with code 14 when the node stops, so that a retry keeps its place', () => {
+  test('ends with code 14 when the node stops, so that the client retries', () => {
     const fake = start();
     const [, waiter] = [10n, 11n].map((lease) => fake.call('lock', { name: 'l', lease }));
     fake.etcd.close();
