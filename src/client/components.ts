@@ -72,6 +72,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const cleanups = new Cleanups(common);
   const rollbackCheck = new RollbackCheck(requests, ({ message }) => {
     cleanups.cancelAll();
+    sessions.dropSession();
     keepAlives.dropAll();
     warnEachTime(message);
   });
