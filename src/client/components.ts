@@ -72,7 +72,6 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
   const cleanups = new Cleanups(common);
   const rollbackCheck = new RollbackCheck(requests, ({ message }) => {
     cleanups.cancelAll();
-    sessions.dropSession();
     keepAlives.dropAll();
     warnEachTime(message);
   });

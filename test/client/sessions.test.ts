@@ -233,32 +233,6 @@ describe('a write in a session', () => {
     expect(world.of('nop').at(-1)).toMatchObject({ seq: 1 });
   });
 
-  it.each([
-    ['still has', false, 1],
-    ['has ended', true, 2],
-  ])(
-    'never runs after a later write, after a long outage of a cluster that %s the session',
-    async (_, isEnded, grantCount) => {
-      const { client, world } = begin(1);
-      await client.nop();
-      world.fates('set', 'cutLater');
-      const abandoned = outcomeOf(client.set('/a', 'earlier', -1));
-      for (const node of world.nodes) node.mood = 'down';
-      await world.clock.advance(45_000);
-      expect(abandoned.of()).toMatchObject({ effect: 'unknown' });
-      if (isEnded) world.cluster.revokeAllLeases();
-      for (const node of world.nodes) node.mood = 'up';
-      expect(await world.outcomeAfter(100, client.set('/a', 'later', -1))).toBeTypeOf('number');
-      world.cluster.applyDeferred();
-      expect(world.cluster.textAt('/a')).toBe('later');
-      expect(world.of('grant')).toHaveLength(grantCount);
-
-      const renewalCount = world.of('keepAlive').length;
-      await world.clock.advance(15_000);
-      expect(world.of('keepAlive').length).toBeGreaterThan(renewalCount);
-    },
-  );
-
   it('delays close() by at most half a second to revoke the session', async () => {
     const { client, world } = begin(2);
     await client.nop();

@@ -44,8 +44,7 @@ export class Requests {
   readonly #diagnostics: Diagnostics | null;
   #highestSeenRevision = 0;
   #rollbackController = new AbortController();
-  /** The change that all writes belong to. Its id is created late, so that it has a recent revision. */
-  /** Returns the id of the current change, which is fixed by the first call that can create one. */
+  /** Returns the id of the change that all writes belong to. It is created late, to have a recent revision. */
   #getCurrentChangeId: (() => string | null) | undefined;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {

@@ -2,7 +2,6 @@ import { backoffMs, ClusterError, limits } from '../../base/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import type { ClientKeepAlives } from '../leases/keep-alives.ts';
 import { Call, type CallDeps } from './call.ts';
-import type { ReplyTo, RequestFields } from './retry.ts';
 import { retryDelayMs } from './retry-delay.ts';
 import {
   type NumberWaiter,
@@ -46,13 +45,7 @@ export class SessionManager implements RequestNumbering {
   readonly #activeWriteBarrierIds = new Set<number>();
   #lastWriteBarrierId = 0;
   #session: Session | null = null;
-  /**
-   * A session that was not renewed in time, and in which an attempt may still run. A new leader may
-   * have extended it, so later writes use it unless the cluster has ended it. In a new session, they
-   * could run before that attempt.
-   */
-  #lapsedSession: Session | null = null;
-  #openSessionCall: { readonly lastRefusal: ClusterError | null } | null = null;
+  #openSessionCall: Call<'grant'> | null = null;
   #openRetryCount = 0;
   #openRetryTimer: Timer | null = null;
   #lastOpenError: ClusterError | null = null;
@@ -89,12 +82,6 @@ export class SessionManager implements RequestNumbering {
     this.#keepAlives.remove(session.lease);
     this.#session = null;
     this.#assignNumbers();
-  }
-
-  /** Gives up the session without revoking it, because the cluster may have reused its id. */
-  dropSession(): void {
-    this.#lapsedSession = null;
-    if (this.#session !== null) this.onSessionLost(this.#session);
   }
 
   /**
@@ -137,37 +124,18 @@ export class SessionManager implements RequestNumbering {
 
   #openSession(lengthMs: number): void {
     if (this.#openSessionCall !== null || this.#openRetryTimer !== null || this.#isClosed) return;
-    const lapsed = this.#lapsedSession;
-    if (lapsed === null) {
-      this.#sendOpen({ kind: 'grant', lengthMs, window: windowSize }, ({ lease, leftMs }, atMs) =>
-        this.#onOpened(new Session(lease, windowSize), lengthMs, atMs + leftMs),
-      );
-      return;
-    }
-    this.#sendOpen({ kind: 'keepAlive', leases: [lapsed.lease], renew: true }, (reply, atMs) => {
-      const leftMs = this.#lapsedSession === lapsed ? (reply.leftMs[0] ?? 0) : 0;
-      this.#lapsedSession = null;
-      if (leftMs === 0) this.#assignNumbers();
-      else this.#onOpened(lapsed, lengthMs, atMs + Math.min(leftMs, lengthMs));
-    });
-  }
-
-  #sendOpen<Kind extends 'grant' | 'keepAlive'>(
-    request: RequestFields<Kind>,
-    onReply: (reply: ReplyTo<Kind>, sentAtMs: number) => void,
-  ): void {
     const opening = new Call(this.#deps, {
       errorPrefix: 'Cannot open a session',
-      request,
+      request: { kind: 'grant', lengthMs, window: windowSize },
       retryRule: 'repeat',
       // If one node does not respond, the queued writes still have time to try another.
       timeoutMs: backoffMs(this.#openRetryCount, firstAttemptMs, this.#options.timeoutMs / 2),
     });
     this.#openSessionCall = opening;
     opening.start().then(
-      (reply) => {
+      ({ lease, leftMs }) => {
         this.#openSessionCall = null;
-        onReply(reply, opening.sentAt.lastMs);
+        this.#onOpened(new Session(lease, windowSize), lengthMs, opening.sentAt.lastMs + leftMs);
       },
       (error: unknown) => {
         this.#openSessionCall = null;
@@ -187,20 +155,15 @@ export class SessionManager implements RequestNumbering {
       lengthMs,
       goodUntilMs,
       onRenewed: () => undefined,
-      markLost: (_reason, hasExpired) => {
-        if (hasExpired && session.mayHavePendingAttempts) this.#lapsedSession = session;
-        this.onSessionLost(session);
-      },
+      // Open requests complete in the old session or fail with it. New requests use a new session.
+      markLost: () => this.onSessionLost(session),
     });
     this.#assignNumbers();
   }
 
   #onOpenFailed(error: ClusterError): void {
     if (this.#isClosed) return;
-    if (error.retry === 'never') {
-      this.#lapsedSession = null;
-      return this.#rejectAll(error);
-    }
+    if (error.retry === 'never') return this.#rejectAll(error);
     // Only record the error: each queued request fails on its own timeout.
     this.#lastOpenError = error.cause instanceof ClusterError ? error.cause : error;
     const { clock, prng } = this.#deps;

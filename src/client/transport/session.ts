@@ -42,11 +42,6 @@ export class Session {
     return this.#highestInDoubt < ackedBelow && this.#nextNumber < ackedBelow + this.#windowSize;
   }
 
-  /** False if no attempt of any request can still run. */
-  get mayHavePendingAttempts(): boolean {
-    return this.#highestInDoubt > 0 || this.#unfinishedRequestNumbers.size > 0;
-  }
-
   /** Issues the next number. */
   issueNumber(): number {
     assert(this.hasCapacity, 'the open requests of a session must fit in its window');
