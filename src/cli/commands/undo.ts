@@ -74,8 +74,8 @@ further back.
 
 The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
 "doozer run", and files with a lease, such as locks. It prints the commands that finish an interrupted undo and that reverse
-it. Exit status 1: another client wrote some files meanwhile, nothing could be undone, or Kubernetes deleted restored
-objects again.
+it. Exit status 1: another client wrote some files meanwhile, nothing could be undone with --change or --deleted, or
+Kubernetes deleted restored objects again.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",

@@ -12,6 +12,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { withLongestHistory } from './members.ts';
 import { type CommandPlan, fingerprintBody } from './plan.ts';
 import type { UndoRequest } from './request.ts';
 
@@ -51,13 +52,10 @@ async function checkUnselectedWrites(
   const revertedByPath = new Map(
     plan.changes.map(({ current, path }) => [path, current?.fingerprint]),
   );
-  let warning: string | null = null;
-  let precedingValue: Fingerprint | undefined;
-  try {
-    const client = await context.connect();
-    const { changes } = await readHistory(client, '/**', target, false, {
-      allowsGaps: true,
-    });
+  const check = async (client: Client): Promise<string | null> => {
+    let warning: string | null = null;
+    let precedingValue: Fingerprint | undefined;
+    const { changes } = await readHistory(client, '/**', target, false, { allowsGaps: true });
     for await (const record of changes) {
       const { kind, path, source } = record;
       // A move writes its target and then deletes its source.
@@ -71,11 +69,16 @@ async function checkUnselectedWrites(
         );
       warning ??= `this undoes only a part of the change, which also includes ${path}; ${advice}`;
     }
+    return warning;
+  };
+  try {
+    return await withLongestHistory(context, '/**', check);
   } catch (error) {
-    // The plan may come from a source that reaches further back.
+    // The plan may come from the backup, which reaches further back.
     if (!(error instanceof ClusterError)) throw error;
+    if (plan.changes.every(({ current }) => current === null)) return null;
+    return `cannot check whether the change also moved files here from elsewhere (${error.code}), in which case this discards their only copy; ${advice}`;
   }
-  return warning;
 }
 
 async function hasReplaced(

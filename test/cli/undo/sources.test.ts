@@ -124,6 +124,35 @@ it("uses another member's history if the connected node has just joined", async 
   expect(await read(node.client, '/a')).toBe('old');
 });
 
+it('refuses to undo only the target of a move on a node that has just joined', async () => {
+  const node = await start();
+  await node.client.set('/source', 'only copy');
+  await node.run('mv /source /target');
+  const [id] = /\d+:[0-9a-f]{8}/.exec((await node.run('undo /target --json')).output);
+  await node.forceSnapshot();
+  const joined = await nodes.start('b', { attach: [node.daemon.address] });
+  const { errors } = await run(joined.address, `undo /target --change ${id} --yes`);
+  expect(errors).toContain('could delete the only copy; nothing was changed');
+  expect(await read(node.client, '/target')).toBe('only copy');
+});
+
+it('warns if only the backup has the move whose target it undoes', async () => {
+  const url = nodes.data('store');
+  mkdirSync(url);
+  await doozer(['backup', 'init', url], new FakeTerminal());
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const backup = { url, keyFile: null, everyMs: 50, keep: { everyMs: 1e9, dailyMs: 1e9 }, program };
+  const node = await start({ historyRevisions: 200, eventSeconds: 0, backup });
+  await expect.poll(async () => (await node.run('backup status')).status).toBe(0);
+  await node.client.set('/source', 'only copy');
+  await node.run('mv /source /target');
+  const [id] = /\d+:[0-9a-f]{8}/.exec((await node.run('undo /target --json')).output);
+  await Promise.all(Array.from({ length: 600 }, (_, n) => node.client.set(`/a/${n}`, '')));
+  await expect
+    .poll(async () => (await node.run(`undo /target --change ${id} --dry-run`)).errors)
+    .toContain('cannot check whether the change also moved files here');
+});
+
 /** Deletes more keys at once than the node keeps events for. Returns the etcd revision before that. */
 async function deleteManyKeys({ etcd }) {
   vi.spyOn(limits, 'entryEventsMax', 'get').mockReturnValue(limits.applySteps);
