@@ -269,6 +269,7 @@ describe.concurrent('damaged values', { timeout: 180_000 }, () => {
     const newReplica = cluster.nodes.start('new', options);
     const client = await cluster.nodes.clientWith({ addresses: [address], onlyThese: true });
     await expect(client.get('/data/2')).rejects.toMatchObject(corrupt);
+    expect((await fetch(`http://${address}/v1/tree/data/2`)).status).toBe(500);
     await eventually(async () => {
       const { pending } = await client.admin.lostValues({ recheck: 'none', from: 0 });
       expect(pending.join()).toContain('source cannot be searched');

@@ -56,6 +56,7 @@ const statuses: { readonly [Code in ErrorCode]?: number } = {
   ERR_COMPACTED: 410,
   ERR_REV_MISMATCH: 412,
   ERR_TOO_LARGE: 413,
+  ERR_DISK_CORRUPT: 500,
   ERR_INTERNAL: 500,
   ERR_UNKNOWN_VERB: 501,
   ERR_SUPERSEDED: 503,
