@@ -54,10 +54,7 @@ async function readRecords(
   at: CallOptions & { readonly revision: number },
 ): Promise<BootRecord[]> {
   const entries: BootRecord[] = [];
-  for await (const { body, revision, lease, path } of client.walk(
-    `${directory}/*`,
-    at,
-  )) {
+  for await (const { body, revision, lease, path } of client.walk(`${directory}/*`, at)) {
     const [address = '', clusterId = null] = decodeUtf8(body).trim().split(/\s+/);
     entries.push({
       path,

@@ -164,10 +164,7 @@ export class Announcer {
     const clusterOf = new Map(
       names.nodesWithData.map(({ clusterId, nodeId }) => [nodeId, clusterId]),
     );
-    for (const { revision, nodeId: id, path } of [
-      ...names.runningVoters,
-      ...names.nodesWithData,
-    ]) {
+    for (const { revision, nodeId: id, path } of [...names.runningVoters, ...names.nodesWithData]) {
       if (id === announcement.id || announcement.memberIds?.has(id) !== false) continue;
       const theirs = clusterOf.get(id) ?? announcement.clusterId;
       if (theirs !== announcement.clusterId) {

@@ -92,17 +92,12 @@ async function claimUnder(
   const { runningVoters, nodesWithData } = await readBootRecords(client, clusterName, options);
   // An entry that was rewritten may name a new address, at which its node is alive.
   const isStale = (entry: BootRecord) =>
-    staleEntries.some(
-      ({ path, revision }) =>
-        path === entry.path && revision === entry.revision,
-    );
+    staleEntries.some(({ path, revision }) => path === entry.path && revision === entry.revision);
   const left = [...runningVoters, ...nodesWithData];
   if (!left.every(isStale)) return false;
   for (let at = 0; at < left.length; at += deleteBatchSize) {
     const batch = left.slice(at, at + deleteBatchSize);
-    const guards = batch.map(({ path, revision }) =>
-      when.changed(path, '=', revision),
-    );
+    const guards = batch.map(({ path, revision }) => when.changed(path, '=', revision));
     const removal = {
       compares: [ownsBootFile, ...guards],
       ifTrue: batch.map(({ path }) => del(path)),
