@@ -151,8 +151,8 @@ export const gatewayLimits = {
   proxyEjectionMsMin: 1000,
   proxyEjectionMsMax: 30_000,
   /**
-   * The retry budget per service: one retry per this many requests, with a burst limit. Once it is
-   * spent, a failed request gets 502.
+   * The retry budget per service and tag: one retry per this many requests, with a burst limit.
+   * Once it is spent, a failed request gets 502.
    */
   proxyRequestsPerRetry: 5,
   proxyRetryBurstMax: 1000,

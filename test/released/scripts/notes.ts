@@ -13,6 +13,7 @@ export const readNotes = (): string[] =>
 /** A part of each note that concerns an operator's work or a node's resources, but no program. */
 export const operatorNotes: readonly string[] = [
   'too new for them',
+  'the memory limit of a parent cgroup',
   'A node deletes [redundant copies]',
   'A member of 0.4.0 cannot join such a cluster',
   'A restart replays the log from disk',
