@@ -311,7 +311,10 @@ export type MemberHealth = {
   readonly part: 'voter' | 'spare' | 'parked';
   /** The member's slot according to this node's tree, or `null` if it has none. */
   readonly slot: string | null;
-  /** The time since the last message from the member. 0 for this node, and `null` if unknown. */
+  /**
+   * The time since the last message from the member, or else since this node started or the member
+   * was added. 0 for this node, and `null` if unknown.
+   */
   readonly silentMs: number | null;
   /**
    * The last index known to be in the member's log. Only the leader knows this for other members.
