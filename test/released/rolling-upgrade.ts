@@ -29,13 +29,16 @@ async function startProgram({ connect }, addresses) {
     }
   };
   const running = Promise.all([write(), watch()]);
-  running.catch(() => {});
+  let failure = null;
+  running.catch((error) => {
+    failure = error;
+  });
   const stop = async () => {
     isStopping = true;
     await running;
     return { written, watched, isLockLost: lock.isLost };
   };
-  return { written, stop, close: () => client.close() };
+  return { written, stop, getFailure: () => failure, close: () => client.close() };
 }
 
 export const describeUpgrades = (releases) =>
@@ -83,7 +86,10 @@ export const describeUpgrades = (releases) =>
         await client.count(counter, 1, { ttl: '1h' });
         expect((await client.get(counter)).lease).toBeGreaterThan(0);
         const count = program.written.length;
-        await eventually(() => expect(program.written.length).toBeGreaterThan(count));
+        await eventually(() => {
+          if (program.getFailure() === null) expect(program.written.length).toBeGreaterThan(count);
+        });
+        expect(program.getFailure()).toBe(null);
       };
 
       const hasNewRules = behaviourVersion < newestVersion;

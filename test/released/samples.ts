@@ -135,7 +135,8 @@ sample(
       await expectFullEtcdData(sandbox, client);
       await sandbox.expectHeldLocks(client, 15150);
     }
-    expect((await doozer(sandbox, '-json keys')).out).toBe(sandbox.read('expected-full-keys.txt'));
+    const keys = await doozer(sandbox, '-json keys');
+    expect(keys.out, keys.err).toBe(sandbox.read('expected-full-keys.txt'));
     expect((await doozer(sandbox, '-json route')).out).toBe(
       sandbox.read('expected-full-routes.txt'),
     );

@@ -162,7 +162,7 @@ function compare(tree: NaiveTree, state: TreeState): void {
   }
 }
 
-test('the reference model matches the tree for random commands', { timeout: 60_000 }, () => {
+test('the reference model matches the tree for random commands', () => {
   const seen = new Map<string, number>();
   for (let seed = 1; seed <= scale(20); seed++) {
     const generator = new CommandGenerator(createPrng(seed));

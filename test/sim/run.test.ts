@@ -32,7 +32,7 @@ function runSeed(
 }
 
 describe('a run', () => {
-  test('is identical for the same seed, with or without tracing', { timeout: 60_000 }, async () => {
+  test('is identical for the same seed, with or without tracing', async () => {
     const lines: string[] = [];
     const [first, again] = [await runSeed(3), await runSeed(3, { lines })];
     expect(again.fingerprint).toBe(first.fingerprint);
@@ -44,7 +44,6 @@ describe('a run', () => {
   // `.ci/run faults` runs more.
   test.each([2, 1, 3, 4, 5, 6, 7, 8, 9, 10].slice(0, scale(10, 1)))(
     'passes all checks with seed %i',
-    { timeout: 60_000 },
     async (seed) => {
       const { violation, happened } = await runSeed(seed);
       expect(violation).toBe(null);
@@ -57,14 +56,14 @@ describe('a run', () => {
     expect((await runSeed(910417)).violation).toBe(null);
   });
 
-  test('with etcd clients passes all checks and is reproducible', { timeout: 60_000 }, async () => {
+  test('with etcd clients passes all checks and is reproducible', async () => {
     const [first, again] = [await runSeed(4, { etcd: true }), await runSeed(4, { etcd: true })];
     expect(first.violation).toBe(null);
     expect(again.fingerprint).toBe(first.fingerprint);
     expect(first.happened['etcd.progress']).toBeGreaterThan(0);
   });
 
-  test('skips the steps and tasks that are omitted', { timeout: 60_000 }, async () => {
+  test('skips the steps and tasks that are omitted', async () => {
     const nothing: PlanSubset = { steps: new Set(), tasks: new Set() };
     const { violation, happened } = await runSeed(5, { left: nothing });
     expect(violation).toBe(null);

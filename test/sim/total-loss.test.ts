@@ -18,7 +18,6 @@ function runSeed(seed: number, lines: string[]): Promise<RunOutcome> {
 
 test.each([800_011, 7, 12].slice(0, scale(3)))(
   'restores the cluster from its backup with seed %i',
-  { timeout: 60_000 },
   async (seed) => {
     const lines: string[] = [];
     const { violation, happened } = await runSeed(seed, lines);

@@ -38,7 +38,7 @@ const keySpaces = jsonLike(
 const good = JSON.stringify({ address: '10.0.0.1:80', static: true });
 const crashing = '{"address":"10.0.0.5:80","state":{"toString":1}}';
 
-describe('arbitrary JSON', { timeout: 60_000 }, () => {
+describe('arbitrary JSON', () => {
   it('in instances, weights and routes does not stop a gateway from serving the valid instance', () => {
     const property = fc.property(instances, weights, routes, (instance, weight, route) => {
       const { table, lines } = createTable({
@@ -135,7 +135,7 @@ describe('arbitrary JSON', { timeout: 60_000 }, () => {
   });
 });
 
-describe('CLI commands', { timeout: 60_000 }, () => {
+describe('CLI commands', () => {
   async function commandsOn(files: Iterable<readonly [string, string]>) {
     const cluster = new FakeCluster();
     for (const [path, body] of files) cluster.set(path, body);

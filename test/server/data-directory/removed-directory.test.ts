@@ -22,7 +22,6 @@ const starters = {
 
 test.concurrent.for(Object.keys(starters))(
   '%s stops when its data directory is moved away',
-  { timeout: 60_000 },
   async (role, { expect, onTestFinished }) => {
     const nodes = new TestNodes();
     onTestFinished(() => nodes.end());

@@ -50,7 +50,7 @@ test.each([
   ['DELETE /v1/tree/a', jsonLike({}), 20],
   ['POST /v1/keys/orders', jsonLike({ n: 1 }), 20],
   ['POST /v1/transaction', jsonLike(...transactions), 400],
-] as const)('%s handles any body', { timeout: 60_000 }, async (what, bodies, numRuns) => {
+] as const)('%s handles any body', async (what, bodies, numRuns) => {
   const served = await open();
   const send = (body: string) =>
     expectHandled(served, what, { body, headers: { 'content-length': Buffer.byteLength(body) } });
@@ -58,7 +58,7 @@ test.each([
   expect(served.server.errors.counts).toEqual([]);
 });
 
-test('every route handles any path, parameter or header', { timeout: 60_000 }, async () => {
+test('every route handles any path, parameter or header', async () => {
   const served = await open();
   const targets = fc.constantFrom(
     ...['@', 'a?revision=@', 'a?local=@', '?recursive=@', 'a'].map(
@@ -86,7 +86,7 @@ test('every route handles any path, parameter or header', { timeout: 60_000 }, a
   expect(served.server.errors.counts).toEqual([]);
 });
 
-test('the web view handles any path and any stream message', { timeout: 60_000 }, async () => {
+test('the web view handles any path and any stream message', async () => {
   const { served, at } = await openWeb({ shouldRethrow: false });
   for (const value of fc.sample(short, 10)) {
     for (const path of [`${value}/?plain`, `$services/${value}`, `$ticket?${value}`]) {
