@@ -233,6 +233,51 @@ describe('a write in a session', () => {
     expect(world.of('nop').at(-1)).toMatchObject({ seq: 1 });
   });
 
+  it.each([
+    ['still has', false],
+    ['has ended', true],
+  ])(
+    'never runs after a later write, after a long outage of a cluster that %s the session',
+    async (_, isEnded) => {
+      const { client, world } = begin(1);
+      await client.nop();
+      world.fates('set', 'cutLater');
+      const abandoned = outcomeOf(client.set('/a', 'earlier', -1));
+      for (const node of world.nodes) node.mood = 'down';
+      await world.clock.advance(45_000);
+      expect(abandoned.of()).toMatchObject({ effect: 'unknown' });
+      if (isEnded) world.cluster.revokeAllLeases();
+      for (const node of world.nodes) node.mood = 'up';
+      expect(await world.outcomeAfter(100, client.set('/a', 'later', -1))).toBeTypeOf('number');
+      world.cluster.applyDeferred();
+      expect(world.cluster.textAt('/a')).toBe('later');
+      expect(world.of('grant')).toHaveLength(2);
+
+      const renewalCount = world.of('keepAlive').length;
+      await world.clock.advance(15_000);
+      expect(world.of('keepAlive').length).toBeGreaterThan(renewalCount);
+    },
+  );
+
+  it('learns its outcome in a lost session before that is ended', async () => {
+    const { client, world } = begin(1);
+    await client.nop();
+    world.fates('set', 'cutLater', 'cutLater');
+    const abandoned = outcomeOf(client.set('/a', 'earlier', -1));
+    const patient = outcomeOf(client.set('/b', 'patient', -1, { timeoutMs: 120_000 }));
+    for (const node of world.nodes) node.mood = 'down';
+    await world.clock.advance(45_000);
+    expect(abandoned.of()).toMatchObject({ effect: 'unknown' });
+    const later = outcomeOf(client.set('/a', 'later', -1));
+    for (const node of world.nodes) node.mood = 'up';
+    await world.clock.advance(5000);
+    world.cluster.applyDeferred();
+    expect([patient.of(), later.of()]).toEqual([expect.any(Number), expect.any(Number)]);
+    expect(world.cluster.textAt('/a')).toBe('later');
+    const [{ lease, session }] = world.of('revoke');
+    expect(session).toBe(lease);
+  });
+
   it('delays close() by at most half a second to revoke the session', async () => {
     const { client, world } = begin(2);
     await client.nop();

@@ -1,7 +1,8 @@
-import { backoffMs, ClusterError, limits } from '../../base/index.ts';
+import { backoffMs, ClusterError, limits, sessionId } from '../../base/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import type { ClientKeepAlives } from '../leases/keep-alives.ts';
 import { Call, type CallDeps } from './call.ts';
+import type { ReplyTo, RequestFields } from './retry.ts';
 import { retryDelayMs } from './retry-delay.ts';
 import {
   type NumberWaiter,
@@ -20,7 +21,7 @@ type SessionManagerOptions = {
 /** The maximum number of open requests in a session. */
 const windowSize = 256;
 /**
- * The timeout of the first attempt to open a session; it doubles with each retry. It is short
+ * The timeout of the first attempt to open or end a session; it doubles with each retry. It is short
  * because a node without a leader uses its whole timeout before it says so, while all writes wait
  * for their numbers.
  */
@@ -45,10 +46,13 @@ export class SessionManager implements RequestNumbering {
   readonly #activeWriteBarrierIds = new Set<number>();
   #lastWriteBarrierId = 0;
   #session: Session | null = null;
-  #openSessionCall: Call<'grant'> | null = null;
-  #openRetryCount = 0;
-  #openRetryTimer: Timer | null = null;
-  #lastOpenError: ClusterError | null = null;
+  /** The sessions that were given up while they had open or abandoned requests. */
+  readonly #lostSessions = new Set<Session>();
+  /** The request that opens or ends a session. */
+  #sessionCall: { readonly lastRefusal: ClusterError | null } | null = null;
+  #retryCount = 0;
+  #retryTimer: Timer | null = null;
+  #lastError: ClusterError | null = null;
   #isClosed = false;
 
   constructor(deps: CallDeps, options: SessionManagerOptions, keepAlives: ClientKeepAlives) {
@@ -58,7 +62,7 @@ export class SessionManager implements RequestNumbering {
   }
 
   get lastRefusal(): ClusterError | null {
-    return this.#openSessionCall?.lastRefusal ?? this.#lastOpenError;
+    return this.#sessionCall?.lastRefusal ?? this.#lastError;
   }
 
   queueForNumber(waiter: NumberWaiter): void {
@@ -81,6 +85,7 @@ export class SessionManager implements RequestNumbering {
     if (this.#session !== session) return;
     this.#keepAlives.remove(session.lease);
     this.#session = null;
+    this.#lostSessions.add(session);
     this.#assignNumbers();
   }
 
@@ -100,7 +105,7 @@ export class SessionManager implements RequestNumbering {
   /** Rejects all queued and future writes. */
   close(): void {
     this.#isClosed = true;
-    this.#openRetryTimer?.cancel();
+    this.#retryTimer?.cancel();
     this.#rejectAll(closed());
   }
 
@@ -109,6 +114,8 @@ export class SessionManager implements RequestNumbering {
     for (const [first, lastHold] of this.#writeBarrierIdByWaiter) {
       const [oldestHold = Number.POSITIVE_INFINITY] = this.#activeWriteBarrierIds;
       if (oldestHold <= lastHold) return;
+      const inDoubt = this.#findLostSessionInDoubt();
+      if (inDoubt !== null) return this.#endSession(inDoubt);
       const session = this.#session;
       if (this.#options.sessionLengthMs === null) {
         this.#writeBarrierIdByWaiter.delete(first);
@@ -122,33 +129,79 @@ export class SessionManager implements RequestNumbering {
     }
   }
 
+  #findLostSessionInDoubt(): Session | null {
+    for (const session of this.#lostSessions) {
+      if (session.isInDoubt) return session;
+      if (!session.hasOpenNumbers) this.#lostSessions.delete(session);
+    }
+    return null;
+  }
+
+  /**
+   * S3: a new leader may have extended a lost session, and an abandoned write could then run after
+   * those of the next one. Resuming it instead is not safe: after data directories are reverted, the
+   * id may belong to another client's session, whose cached responses would be taken for ours.
+   * Ending that session only makes its client open another.
+   */
+  #endSession(session: Session): void {
+    // Its open requests can still learn their outcomes.
+    if (session.hasOpenNumbers) return;
+    const { ackedBelow, lease } = session;
+    // Sent in the session itself, so that it cannot revoke a plain lease that has reused the id.
+    const inSession = { session: sessionId(lease), seq: ackedBelow, ackedBelow };
+    const onEnded = (): void => {
+      this.#lostSessions.delete(session);
+      this.#onRequestSucceeded();
+    };
+    this.#send('Cannot end a session', { kind: 'revoke', lease, ...inSession }, onEnded, (error) =>
+      // The second code means that the id belongs to another session.
+      error.code === 'ERR_SESSION_LOST' || error.code === 'ERR_REQUEST_NUMBER'
+        ? onEnded()
+        : this.#onRequestFailed(error),
+    );
+  }
+
   #openSession(lengthMs: number): void {
-    if (this.#openSessionCall !== null || this.#openRetryTimer !== null || this.#isClosed) return;
-    const opening = new Call(this.#deps, {
-      errorPrefix: 'Cannot open a session',
-      request: { kind: 'grant', lengthMs, window: windowSize },
+    this.#send(
+      'Cannot open a session',
+      { kind: 'grant', lengthMs, window: windowSize },
+      ({ lease, leftMs }, sentAtMs) =>
+        this.#onOpened(new Session(lease, windowSize), lengthMs, sentAtMs + leftMs),
+      (error) => this.#onRequestFailed(error),
+    );
+  }
+
+  /** Does nothing while another request is in flight or waits for its retry. */
+  #send<Kind extends 'grant' | 'revoke'>(
+    errorPrefix: string,
+    request: RequestFields<Kind>,
+    onReply: (reply: ReplyTo<Kind>, sentAtMs: number) => void,
+    onError: (error: ClusterError) => void,
+  ): void {
+    if (this.#sessionCall !== null || this.#retryTimer !== null || this.#isClosed) return;
+    const call = new Call(this.#deps, {
+      errorPrefix,
+      request,
       retryRule: 'repeat',
       // If one node does not respond, the queued writes still have time to try another.
-      timeoutMs: backoffMs(this.#openRetryCount, firstAttemptMs, this.#options.timeoutMs / 2),
+      timeoutMs: backoffMs(this.#retryCount, firstAttemptMs, this.#options.timeoutMs / 2),
     });
-    this.#openSessionCall = opening;
-    opening.start().then(
-      ({ lease, leftMs }) => {
-        this.#openSessionCall = null;
-        this.#onOpened(new Session(lease, windowSize), lengthMs, opening.sentAt.lastMs + leftMs);
+    this.#sessionCall = call;
+    call.start().then(
+      (reply) => {
+        this.#sessionCall = null;
+        onReply(reply, call.sentAt.lastMs);
       },
       (error: unknown) => {
-        this.#openSessionCall = null;
+        this.#sessionCall = null;
         if (!(error instanceof ClusterError)) throw error;
-        this.#onOpenFailed(error);
+        onError(error);
       },
     );
   }
 
   #onOpened(session: Session, lengthMs: number, goodUntilMs: number): void {
     if (this.#isClosed) return;
-    this.#openRetryCount = 0;
-    this.#lastOpenError = null;
     this.#session = session;
     this.#keepAlives.add({
       id: session.lease,
@@ -158,17 +211,23 @@ export class SessionManager implements RequestNumbering {
       // Open requests complete in the old session or fail with it. New requests use a new session.
       markLost: () => this.onSessionLost(session),
     });
+    this.#onRequestSucceeded();
+  }
+
+  #onRequestSucceeded(): void {
+    this.#retryCount = 0;
+    this.#lastError = null;
     this.#assignNumbers();
   }
 
-  #onOpenFailed(error: ClusterError): void {
+  #onRequestFailed(error: ClusterError): void {
     if (this.#isClosed) return;
     if (error.retry === 'never') return this.#rejectAll(error);
     // Only record the error: each queued request fails on its own timeout.
-    this.#lastOpenError = error.cause instanceof ClusterError ? error.cause : error;
+    this.#lastError = error.cause instanceof ClusterError ? error.cause : error;
     const { clock, prng } = this.#deps;
-    this.#openRetryTimer = clock.after(retryDelayMs(this.#openRetryCount++, prng), () => {
-      this.#openRetryTimer = null;
+    this.#retryTimer = clock.after(retryDelayMs(this.#retryCount++, prng), () => {
+      this.#retryTimer = null;
       this.#assignNumbers();
     });
   }

@@ -42,6 +42,15 @@ export class Session {
     return this.#highestInDoubt < ackedBelow && this.#nextNumber < ackedBelow + this.#windowSize;
   }
 
+  get hasOpenNumbers(): boolean {
+    return this.#unfinishedRequestNumbers.size > 0;
+  }
+
+  /** True if a request was ever abandoned while it could still run. */
+  get isInDoubt(): boolean {
+    return this.#highestInDoubt > 0;
+  }
+
   /** Issues the next number. */
   issueNumber(): number {
     assert(this.hasCapacity, 'the open requests of a session must fit in its window');
@@ -85,6 +94,6 @@ export type RequestNumbering = {
     isInDoubt?: boolean,
   ) => void;
   readonly onSessionLost: (session: Session) => void;
-  /** The error from the last attempt to open a session, if it failed. */
+  /** The error from the last attempt to open or end a session, if it failed. */
   readonly lastRefusal: ClusterError | null;
 };
