@@ -68,16 +68,14 @@ async function runNode(
 ): Promise<void> {
   const send = (message: MessageFromNode): void => port.postMessage(message);
   const log = new WorkerLogWriter(port, logTo);
-  let daemon: Daemon | null = null;
-  port.on('message', (message: MessageToNode) => {
-    if (message === 'logReceived') log.acknowledge();
-    else if (daemon !== null) {
-      const withAll = message === 'stop with all';
-      void stop(daemon, withAll).then(() => send({ kind: 'ended', error: null }));
-    }
+  // The program may give up on a node that is still starting.
+  const stopRequest = new Promise<MessageToNode>((resolve) => {
+    port.on('message', (message: MessageToNode) =>
+      message === 'logReceived' ? log.acknowledge() : resolve(message),
+    );
   });
   try {
-    daemon = await startDaemon({
+    const daemon = await startDaemon({
       ...config,
       writeLog: log.write,
       onInstanceStarted: (id) => send({ kind: 'began', id }),
@@ -85,6 +83,9 @@ async function runNode(
     onStarted?.(daemon);
     const { address, webAddress, etcdAddress, stopped } = daemon;
     send({ kind: 'ready', address, webAddress, etcdAddress });
+    void stopRequest
+      .then((message) => stop(daemon, message === 'stop with all'))
+      .then(() => send({ kind: 'ended', error: null }));
     await stopped;
   } catch (error) {
     send({ kind: 'ended', error: packError(error) });

@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 import { limits } from '../../base/index.ts';
 import { memoryLimits } from '../../io/system/index.ts';
@@ -62,6 +63,12 @@ export async function startNodesInThread(
     return [first.node, ...more.map(({ node }) => node)];
   } catch (error) {
     if (typeof target !== 'number') await thread.terminate();
+    // The next start needs the node's port, but a start that hangs cannot be stopped.
+    else
+      await Promise.race([
+        first.node.stopWithoutHandover(),
+        delay(limits.stopMs, 0, { ref: false }),
+      ]);
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 import { startCluster } from 'doozer/node';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
 import { until } from '../../support/until.ts';
 
@@ -67,6 +67,20 @@ test.each([1, 3])('%i stopped nodes start again and become voters', async (count
   expect((await client.get('/a', { timeoutMs: 30_000 }))?.text()).toBe('kept');
   const { voters } = (await client.members({ timeoutMs: 30_000 })).membership;
   expect([...voters].sort()).toEqual(cluster.nodes.map(({ id }) => id).sort());
+});
+
+test('a node whose start has timed out is stopped, and can start again', async () => {
+  await using cluster = await startCluster(1);
+  const [node] = cluster.nodes;
+  await node.crash();
+  vi.useFakeTimers({ toFake: ['setTimeout', 'setImmediate'] });
+  const starting = node.start();
+  while (vi.getTimerCount() === 0) await Promise.resolve();
+  vi.runAllTimers();
+  vi.useRealTimers();
+  await expect(starting).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+  await node.start();
+  await (await cluster.connect()).set('/a', 'b');
 });
 
 test('stopping a cluster closes its clients, and its nodes cannot start again', async () => {
