@@ -16,7 +16,7 @@ import type { InitialEtcdData } from '../../server/daemon/index.ts';
 import { unusableOptionError } from '../doozerd/setting.ts';
 import { toImportedAuth } from '../etcd/import-auth.ts';
 import { SnapshotFile } from '../etcd/snapshot-file.ts';
-import { checkLimits, splitLastRevision } from '../etcd/snapshot-limits.ts';
+import { checkLimits, splitLastRevision, splitWithUnknownValues } from '../etcd/snapshot-limits.ts';
 import { toChunks } from '../etcd/write-snapshot.ts';
 import { isBarrier } from './etcd-barrier.ts';
 import { createMarker, syncDirectory } from './sync.ts';
@@ -80,7 +80,9 @@ export class EtcdDataDirectory {
       const { totalBytes } = checkLimits(snapshot);
       // The node retains `readChunks`, which therefore must not refer to the list of keys.
       const { keyCount, leases, revision } = snapshot;
-      const split = splitLastRevision(snapshot);
+      const split = splitLastRevision(snapshot) ?? splitWithUnknownValues(snapshot);
+      // An empty revision ends the watches that would otherwise miss the last changes.
+      const losesChanges = split === null && snapshot.lastChangeCount > 0;
       const { keys } = split?.before ?? snapshot;
       const leaseIds = new Set(leases.map(({ id }) => id));
       // etcd keeps a key for ever if its lease is missing from the database.
@@ -95,7 +97,7 @@ export class EtcdDataDirectory {
         description,
         digest: computeDigest(snapshot),
         totalBytes,
-        revision,
+        revision: losesChanges ? revision + 1 : revision,
         leases,
         auth: toImportedAuth(snapshot.auth),
         readChunks: () => toChunks(readKeys()),

@@ -8,6 +8,7 @@ import {
   importedRevisionMax,
   largePartBytes,
   overheadBytes,
+  unknownEtcdValue,
 } from '../../core/tree/index.ts';
 import {
   type KeyValue,
@@ -129,8 +130,21 @@ export async function checkCluster(
  * A client resumes a watch without events at the revision of its creation, so the history needs the
  * snapshot's last revision too. That may have deleted the very keys that did not fit.
  */
-export function splitLastRevision(snapshot: SnapshotSummary): SplitSnapshot | null {
-  const split = snapshot.splitLastRevision(limits.etcdRequestBytesMax);
+export const splitLastRevision = (snapshot: SnapshotSummary): SplitSnapshot | null =>
+  checkKeyLengths(snapshot.splitLastRevision(limits.etcdRequestBytesMax));
+
+/** Each takes about 1 KiB of memory, which a snapshot that fits the quota may not have left. */
+const lastChangesMax = 20_000;
+
+/** For a snapshot that lacks the replaced versions, or in which they are too large. */
+export const splitWithUnknownValues = (snapshot: SnapshotSummary): SplitSnapshot | null =>
+  snapshot.lastChangeCount > lastChangesMax
+    ? null
+    : checkKeyLengths(
+        snapshot.splitWithStandIns(2 * limits.etcdRequestBytesCeiling, unknownEtcdValue),
+      );
+
+function checkKeyLengths(split: SplitSnapshot | null): SplitSnapshot | null {
   const fits = ({ key }: KeyValue): boolean => etcdKeyToPath(key).length <= limits.pathBytesMax;
   return split?.changes.every(fits) ? split : null;
 }

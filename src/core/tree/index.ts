@@ -85,7 +85,14 @@ export type {
 } from './etcd/types.ts';
 export { etcdLimitReasons, isMirrorAction } from './etcd/types.ts';
 export type { ValueBatch, ValueScan } from './etcd/value-scans.ts';
-export { type EtcdFile, type EtcdVersion, isEtcdFile, isShortValue } from './etcd/version.ts';
+export {
+  type EtcdFile,
+  type EtcdVersion,
+  hasUnknownValue,
+  isEtcdFile,
+  isShortValue,
+  unknownEtcdValue,
+} from './etcd/version.ts';
 export { checkTree, checkTreeStep } from './invariants.ts';
 export {
   extractKeySpaces,

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { etcdVersion, startEtcd } from '../../support/etcd-process.ts';
 import { grpc, lacks, nodes, start, stopAll } from './support.ts';
@@ -8,9 +8,21 @@ import { grpc, lacks, nodes, start, stopAll } from './support.ts';
 afterEach(stopAll);
 
 const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
+const everything = { key: '\0', rangeEnd: '\0' };
+
+async function startSourceEtcd() {
+  const { address, stop } = await startEtcd();
+  onTestFinished(stop);
+  return { etcdAddress: address };
+}
+
+const save = ({ etcdAddress }, ...flags) =>
+  run('etcdctl', ...flags, `--endpoints=${etcdAddress}`, 'snapshot', 'save', 'db');
+const restore = () =>
+  run(lacks('etcdutl') ? 'etcdctl' : 'etcdutl', 'snapshot', 'restore', 'db', '--data-dir=a');
 
 async function readEventsAt(client, startRevision: number) {
-  const createRequest = { key: '\0', rangeEnd: '\0', startRevision, prevKv: true };
+  const createRequest = { ...everything, startRevision, prevKv: true };
   const watch = client.stream('watch').send({ createRequest });
   await watch.next();
   // A node that lacks the events then sends this one, instead of nothing.
@@ -21,32 +33,86 @@ async function readEventsAt(client, startRevision: number) {
     .map(({ type, kv, prevKv }) => ({ type, kv, previous: prevKv?.value }));
 }
 
-test.for([
-  ['an overwritten large value', (client) => client.put('large', 'b'.repeat(5000))],
-  ['a deletion', (client) => client.call('deleteRange', { key: 'large' })],
-  ['the end of a lease', (client) => client.call('leaseRevoke', { id: 7n })],
-])('a watch at the revision of a restored snapshot gets %s', async ([, write], { skip }) => {
-  skip(etcdVersion === null, 'needs etcd');
-  const { address, stop } = await startEtcd();
-  onTestFinished(stop);
-  const source = await enableAuth(grpc({ etcdAddress: address }));
-  await source.call('leaseGrant', { id: 7n, ttl: 900 });
-  await source.put('large', 'a'.repeat(5000));
-  await source.put('leased', 'v', 7n);
-  const { revision } = (await write(source)).header;
-  const everything = { key: '\0', rangeEnd: '\0', revision };
-  const { kvs } = await source.call('range', everything);
-  await run('etcdctl', '--user=root:root-pw', `--endpoints=${address}`, 'snapshot', 'save', 'db');
-  const expected = await readEventsAt(source, revision);
-  expect(expected).toHaveLength(1);
+const withoutPrevious = (events) => events.map((event) => ({ ...event, previous: undefined }));
 
-  await run(lacks('etcdutl') ? 'etcdctl' : 'etcdutl', 'snapshot', 'restore', 'db', '--data-dir=a');
-  for (const writesBefore of [0, 1]) {
-    const node = await start('a');
-    const client = await grpc(node).logIn('root', 'root-pw');
-    const header = { revision: revision + writesBefore };
-    expect(await client.call('range', everything)).toMatchObject({ header, kvs });
-    expect(await readEventsAt(client, revision)).toEqual(expected);
-    await node.stop();
-  }
+describe.skipIf(etcdVersion === null)('a watch at the revision of a restored snapshot', () => {
+  test.for([
+    ['an overwritten large value', (client) => client.put('large', 'b'.repeat(5000))],
+    ['a deletion', (client) => client.call('deleteRange', { key: 'large' })],
+    ['the end of a lease', (client) => client.call('leaseRevoke', { id: 7n })],
+  ])('gets %s', async ([, write]) => {
+    const etcd = await startSourceEtcd();
+    const source = await enableAuth(grpc(etcd));
+    await source.call('leaseGrant', { id: 7n, ttl: 900 });
+    await source.put('large', 'a'.repeat(5000));
+    await source.put('leased', 'v', 7n);
+    const { revision } = (await write(source)).header;
+    const { kvs } = await source.call('range', { ...everything, revision });
+    await save(etcd, '--user=root:root-pw');
+    const expected = await readEventsAt(source, revision);
+    expect(expected).toHaveLength(1);
+
+    await restore();
+    for (const writesBefore of [0, 1]) {
+      const node = await start('a');
+      const client = await grpc(node).logIn('root', 'root-pw');
+      const header = { revision: revision + writesBefore };
+      const range = await client.call('range', { ...everything, revision });
+      expect(range).toMatchObject({ header, kvs });
+      expect(await readEventsAt(client, revision)).toEqual(expected);
+      await node.stop();
+    }
+  });
+
+  const put = (key: string) => ({ requestPut: { key, value: Uint8Array.of(1) } });
+  const deleteOld = { requestDeleteRange: { key: 'old' } };
+  test.for([
+    // Before 3.5.16, a compaction also removed the deletions of its own revision.
+    ['etcd was compacted there', startSourceEtcd, 1, [put('a'), put('b')], true],
+    ['the replaced values are large', startSourceEtcd, 1e6, [put('a'), deleteOld], false],
+    ['doozer saved it', () => start('source'), 1, [put('a'), put('b'), deleteOld], false],
+    ['doozer saved it after a deletion', () => start('source'), 1, [deleteOld], false],
+  ])(
+    'gets the events without previous values if %s',
+    async ([, startSource, valueLength, success, compacts]) => {
+      const server = await startSource();
+      const source = grpc(server);
+      for (const key of ['a', 'old']) await source.put(key, 'x'.repeat(valueLength));
+      const { revision } = (await source.call('txn', { success })).header;
+      if (compacts) await source.call('compact', { revision, physical: true });
+      const { kvs } = await source.call('range', everything);
+      await save(server);
+      const expected = withoutPrevious(await readEventsAt(source, revision));
+      expect(expected).toHaveLength(success.length);
+
+      await restore();
+      for (const writesBefore of [0, 1]) {
+        const node = await start('a');
+        const client = grpc(node);
+        const header = { revision: revision + writesBefore };
+        const readAt = (at: number) => client.call('range', { ...everything, revision: at });
+        expect(await readAt(revision)).toMatchObject({ header, kvs });
+        await expect(readAt(revision - 1)).rejects.toThrow('compacted');
+        expect(await readEventsAt(client, revision)).toEqual(expected);
+        await node.stop();
+      }
+    },
+  );
+
+  test('ends as compacted if the changes cannot be kept', async () => {
+    const etcd = await startSourceEtcd();
+    const source = grpc(etcd);
+    const key = 'k'.repeat(100_000);
+    await source.put(key, '');
+    const { revision } = (await source.call('deleteRange', { key })).header;
+    await save(etcd);
+    await restore();
+
+    const createRequest = { ...everything, startRevision: revision };
+    const watch = grpc(await start('a'))
+      .stream('watch')
+      .send({ createRequest });
+    await watch.next();
+    expect(await watch.next()).toMatchObject({ canceled: true, compactRevision: revision + 1 });
+  });
 });

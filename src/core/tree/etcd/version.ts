@@ -5,6 +5,7 @@ import {
   limits,
   noRevision,
   type Revision,
+  utf8,
 } from '../../../base/index.ts';
 import { etcdKeyToPath, type Path } from '../../paths/index.ts';
 import type { FileRecord } from '../storage/file-record.ts';
@@ -130,3 +131,13 @@ export const createTombstone = (key: string, modRevision: number): EtcdVersion =
   length: 0,
   replacedAtPosition: -1,
 });
+
+/**
+ * The value of a replaced version that a restored snapshot lacked. The history needs a version for
+ * each change to replace, but clients never see this one.
+ */
+export const unknownEtcdValue: Uint8Array = utf8('\0unknown previous value');
+
+export const hasUnknownValue = ({ file, length }: EtcdVersion): boolean =>
+  length === unknownEtcdValue.length &&
+  file?.body.every((byte, i) => byte === unknownEtcdValue[i]) === true;

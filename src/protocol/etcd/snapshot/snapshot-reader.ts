@@ -50,6 +50,13 @@ export interface SnapshotSummary {
    * revision, or if the changes and the versions that they replaced exceed `bytesMax`.
    */
   splitLastRevision(bytesMax: number): SplitSnapshot | null;
+  /** The number of changes of the last revision that the snapshot has. */
+  readonly lastChangeCount: number;
+  /**
+   * Like `splitLastRevision`, but makes up the replaced versions, with the value `standIn`. It therefore
+   * works after a compaction, and only the changes count towards `bytesMax`.
+   */
+  splitWithStandIns(bytesMax: number, standIn: Uint8Array): SplitSnapshot | null;
 }
 
 /** The keys as they were one revision before the snapshot, and the changes of that revision. */
@@ -106,7 +113,7 @@ export class EtcdSnapshotReader {
       const kv = decodeStoredKey(change.value, takeView);
       const { key } = kv;
       const replaced = lastChanges.get(key)?.index;
-      latest.push({ index, replaced });
+      if (key !== '') latest.push({ index, replaced });
       if (replaced !== undefined) lastChanges.delete(key);
       // `etcdutl snapshot restore --bump-revision` adds a record without a key.
       if (!change.isDeletion && key === '') bumpedRevision = change.revision;
@@ -115,11 +122,13 @@ export class EtcdSnapshotReader {
       index++;
       onProgress?.(index);
     }
-    // A compaction may have removed the last change, if that was a deletion.
+    let isCompacted = false;
     for (const { key, value } of this.#bolt.readBucket('meta')) {
       const isMarker = compactionMarkers.some((name) => name === decodeUtf8(key));
-      if (isMarker && decodeRevision(value) >= revision)
-        [revision, latest] = [decodeRevision(value), []];
+      if (!isMarker || decodeRevision(value) < revision) continue;
+      isCompacted = true;
+      // A compaction may have removed the last change, if that was a deletion.
+      if (decodeRevision(value) > revision) [revision, latest] = [decodeRevision(value), []];
     }
     const isLive = new Uint8Array(index);
     const liveKeys = [...lastChanges.values()];
@@ -136,7 +145,11 @@ export class EtcdSnapshotReader {
       auth: this.readAuth(),
       liveKeys,
       keys: () => this.#liveKeys(isLive),
-      splitLastRevision: (bytesMax) => this.#split(isLive, latest, revision, bytesMax),
+      splitLastRevision: (bytesMax) =>
+        isCompacted ? null : this.#split(isLive, latest, revision, bytesMax),
+      lastChangeCount: revision === 1 ? 0 : latest.length,
+      splitWithStandIns: (bytesMax, standIn) =>
+        this.#splitWithStandIns(isLive, latest, revision, bytesMax, standIn),
     };
   }
 
@@ -163,6 +176,37 @@ export class EtcdSnapshotReader {
     }
     const keyCount = wasLive.reduce((sum, live) => sum + live, 0);
     const keys = (): Iterable<KeyValue> => this.#liveKeys(wasLive);
+    return { before: { revision: revision - 1, keyCount, keys }, changes };
+  }
+
+  #splitWithStandIns(
+    isLive: Uint8Array,
+    latest: readonly ChangeIndexes[],
+    revision: number,
+    bytesMax: number,
+    standIn: Uint8Array,
+  ): SplitSnapshot | null {
+    if (latest.length === 0 || revision === 1) return null;
+    const versions = this.#readVersions(new Set(latest.map(({ index }) => index)), bytesMax);
+    if (versions === null) return null;
+    const changes = [...new Map([...versions.values()].map((kv) => [kv.key, kv])).values()];
+    const standIns: KeyValue[] = [];
+    for (const kv of changes) {
+      const old = kv.version === 1 ? undefined : createPredecessor(kv, standIn);
+      if (!isSuccessor(old, kv, revision)) return null;
+      if (old === undefined) continue;
+      // No key exists at revision 1, or before its creation.
+      if (old.modRevision < Math.max(2, old.createRevision)) return null;
+      standIns.push(old);
+    }
+    const isUnchanged = isLive.slice();
+    for (const { index } of latest) isUnchanged[index] = 0;
+    const keyCount = isUnchanged.reduce((sum, live) => sum + live, standIns.length);
+    const readUnchanged = (): Iterable<KeyValue> => this.#liveKeys(isUnchanged);
+    function* keys(): Generator<KeyValue> {
+      yield* readUnchanged();
+      yield* standIns;
+    }
     return { before: { revision: revision - 1, keyCount, keys }, changes };
   }
 
@@ -231,6 +275,15 @@ function checkRevisions(
   if (modRevision !== revision || createRevision < 1 || createRevision > revision || version < 1)
     throw damagedFileError(`a key at revision ${revision} has impossible revisions or version`);
 }
+
+const createPredecessor = (kv: KeyValue, value: Uint8Array): KeyValue => ({
+  key: kv.key,
+  createRevision: kv.version === 0 ? kv.modRevision - 1 : kv.createRevision,
+  modRevision: kv.modRevision - 1,
+  version: Math.max(1, kv.version - 1),
+  lease: 0n,
+  value,
+});
 
 function isSuccessor(old: KeyValue | undefined, kv: KeyValue, revision: number): boolean {
   if (kv.key === '' || kv.modRevision !== revision) return false;

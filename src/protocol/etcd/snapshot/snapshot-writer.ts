@@ -26,6 +26,8 @@ export interface SnapshotContents {
   readonly keys: Pick<readonly KeyValue[], 'length' | 'at'>;
   /** Supplies the values of `keys`, if they may not be in memory. */
   readonly values?: SnapshotValues;
+  /** The keys that `revision` deleted, for the watches that start there after a restore. */
+  readonly deletedKeys?: readonly string[];
   /** In the order of `compareSnapshotLeases`. */
   readonly leases: readonly SnapshotLease[];
   readonly auth?: SnapshotAuth | undefined;
@@ -50,15 +52,18 @@ const toBucket = <T>(
 
 /**
  * etcd's tools take the revision of a snapshot from its last record, so that must have the latest
- * revision. If no live key has it, the bucket ends with a deletion of the empty key.
+ * revision. If no change has it, the bucket ends with a deletion of the empty key.
  */
-function toKeyBucket({ keys, revision, values }: SnapshotContents): BoltBucket {
-  const needsMarker = (keys.at(-1)?.modRevision ?? 1) < revision;
+function toKeyBucket({ deletedKeys = [], keys, revision, values }: SnapshotContents): BoltBucket {
+  const needsMarker = deletedKeys.length === 0 && (keys.at(-1)?.modRevision ?? 1) < revision;
   const encode = (index: number, getValue: (kv: KeyValue) => Uint8Array): BoltEntry => {
     const kv = keys.at(index);
     // The position only has to distinguish the keys of one revision, so the index serves.
     const key = encodeRevisionKey(kv?.modRevision ?? revision, index);
-    if (kv === undefined) return { key: Uint8Array.of(...key, tombstoneMark), value: noBytes };
+    if (kv === undefined) {
+      const value = encodeProtobuf(keyValue, { key: deletedKeys[index - keys.length] ?? '' });
+      return { key: Uint8Array.of(...key, tombstoneMark), value };
+    }
     const { createRevision, modRevision, version, lease } = kv;
     const fields = {
       key: kv.key,
@@ -72,7 +77,7 @@ function toKeyBucket({ keys, revision, values }: SnapshotContents): BoltBucket {
   };
   return {
     name: 'key',
-    entryCount: keys.length + Number(needsMarker),
+    entryCount: keys.length + deletedKeys.length + Number(needsMarker),
     entryAt: (index) => encode(index, (kv) => values?.takeAt(index) ?? kv.value),
     measureAt(index) {
       const { key, value } = encode(index, () => noBytes);

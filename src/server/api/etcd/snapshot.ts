@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { limits, must, Ring } from '../../../base/index.ts';
 import {
   EtcdKeyValue,
+  type EtcdState,
   type EtcdVersion,
   leaseKey,
   type Scan,
@@ -125,12 +126,18 @@ class ValueWindow implements SnapshotValues {
 
 type Layout = { readonly file: BoltFile; readonly values: ValueWindow };
 
+function* scanDeletedKeys({ history, keys, revision }: EtcdState): Scan<string[]> {
+  const deleted: string[] = [];
+  for (let at = history.findPosition(revision); at < history.endPosition; at += keysPerStep) {
+    for (const { kv } of history.slice(at, at + keysPerStep))
+      if (kv.version === 0 && keys.get(kv.key) === undefined) deleted.push(kv.key);
+    yield keysPerStep;
+  }
+  return deleted;
+}
+
 /** Reads no values. */
-function* scanLayout(
-  state: TreeState,
-  etcd: NonNullable<TreeState['etcd']>,
-  includesUsers: boolean,
-): Scan<Layout> {
+function* scanLayout(state: TreeState, etcd: EtcdState, includesUsers: boolean): Scan<Layout> {
   const leases: SnapshotLease[] = [];
   for (const { id, lease } of etcd.leases) {
     const lengthMs = state.leases.get(leaseKey(lease))?.lengthMs ?? 0;
@@ -154,6 +161,7 @@ function* scanLayout(
       },
     },
     values,
+    deletedKeys: yield* scanDeletedKeys(etcd),
     leases: yield* scanSort(leases, compareSnapshotLeases),
   });
   for (;;) {

@@ -1,5 +1,10 @@
 import { limits } from '../../../../base/index.ts';
-import type { EtcdKeyRange, EtcdState, Scan } from '../../../../core/tree/index.ts';
+import {
+  type EtcdKeyRange,
+  type EtcdState,
+  hasUnknownValue,
+  type Scan,
+} from '../../../../core/tree/index.ts';
 import type { WatchEvent } from '../../../../protocol/etcd/index.ts';
 import type { Cancel, Slice } from '../../../node/index.ts';
 import { Reservation } from '../../rpc/index.ts';
@@ -205,9 +210,11 @@ export class WatchSet {
         this.#oversizedReadMemory.wait(bytes, this.resume);
       while (this.#oversizedReadMemory.isWaiting) yield limits.scanSliceSteps;
     }
-    const { events, bytes } = yield* scanEvents(changes, (change) => {
-      const isWatched = change.kv.key >= key && change.kv.key < end;
-      return isWatched ? new SharedChange(change).toEvent(eventOptions) : null;
+    const { events, bytes } = yield* scanEvents(changes, ({ kv, previous }) => {
+      if (kv.key < key || kv.key >= end) return null;
+      const isUnknown =
+        kv.modRevision === etcd.compactRevision && previous !== null && hasUnknownValue(previous);
+      return new SharedChange({ kv, previous: isUnknown ? null : previous }).toEvent(eventOptions);
     });
     return { events, bytes, throughRevision };
   }
