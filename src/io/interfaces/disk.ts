@@ -82,9 +82,10 @@ export type Disk = {
   /** Returns the free space in bytes, or `null` if it is unknown. */
   readonly getFreeBytes?: () => Promise<number | null>;
   /**
-   * Locks the directory for this process.
+   * Locks the directory for this process. Creates the file `takeoverMarker` first if the previous
+   * holder is only unresponsive, and so may still have files open.
    *
    * @throws ERR_LOCKED, naming the process that holds the lock.
    */
-  readonly lock: (path: string) => Promise<DiskLock>;
+  readonly lock: (path: string, takeoverMarker?: string) => Promise<DiskLock>;
 };

@@ -1,4 +1,4 @@
-import { access, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { access, mkdir, open, readdir, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { assert, ClusterError } from '../../base/index.ts';
@@ -7,7 +7,7 @@ import type { Disk } from '../interfaces/index.ts';
 import { diskFailedError, systemErrorCode } from './failure.ts';
 import { openFile } from './file.ts';
 import { createFreeSpaceReader } from './free-space.ts';
-import { type DirectoryLock, lockFile } from './lock.ts';
+import { type DirectoryLock, type LockTimes, lockFile } from './lock.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
 import { RangeReader } from './range-reader.ts';
 
@@ -19,7 +19,7 @@ const renameRetryMs = 50;
  *
  * @throws ERR_DISK_FAILED
  */
-export async function openDisk(directory: string): Promise<Disk> {
+export async function openDisk(directory: string, lockTimes?: LockTimes): Promise<Disk> {
   const root = resolve(directory);
   const at = (path: string): string => {
     assert(
@@ -55,8 +55,9 @@ export async function openDisk(directory: string): Promise<Disk> {
       assertHeld();
       return withDiskErrors('check the free space on', root, freeBytes);
     },
-    lock: async (path) => {
-      lock = await lockFile(at(path));
+    lock: async (path, takeoverMarker) => {
+      const mark = takeoverMarker ? () => createEmptyFile(at(takeoverMarker)) : undefined;
+      lock = await lockFile(at(path), lockTimes, mark);
       return lock;
     },
   };
@@ -85,6 +86,12 @@ async function renameWhenClosed(from: string, to: string): Promise<void> {
     }
     await pause(renameRetryMs);
   }
+}
+
+async function createEmptyFile(path: string): Promise<void> {
+  if (await pathExists(path)) return;
+  await writeFile(path, '');
+  await inheritOwner(path);
 }
 
 async function listSorted(path: string): Promise<readonly string[]> {

@@ -3,7 +3,8 @@
 //
 // - The holder reads and touches the file every `renewIntervalMs`. It may write to the directory
 //   for `validForMs` after a read that found its own name, and must reread the file after that. A
-//   paused process therefore detects a takeover before it writes.
+//   paused process therefore detects a takeover before it writes, except for a write that had
+//   already passed the check.
 // - A contender watches the file, and a touch means that the lock is held. After `staleAfterMs`
 //   without one, it replaces the file and waits `takeoverWaitMs`. The previous holder has stopped
 //   writing by then. If several contenders did this, the last one finds its name in the file and
@@ -56,14 +57,18 @@ export type DirectoryLock = DiskLock & {
 };
 
 /**
- * Acquires the lock.
+ * Acquires the lock. `beforeTakeover` runs before it is taken from a holder that may only be paused.
  *
  * @throws ERR_LOCKED naming the process that holds the directory, before anything is written.
  */
-export async function lockFile(path: string, times = defaultTimes): Promise<DirectoryLock> {
+export async function lockFile(
+  path: string,
+  times = defaultTimes,
+  beforeTakeover?: () => Promise<void>,
+): Promise<DirectoryLock> {
   const name = await bindLockSocket(path);
   try {
-    return await acquire(path, name, times);
+    return await acquire(path, name, times, beforeTakeover);
   } catch (error) {
     name?.server.close();
     throw error instanceof ClusterError ? error : diskFailedError('lock', path, error);
@@ -102,6 +107,7 @@ async function acquire(
   path: string,
   name: LockSocket | null,
   times: LockTimes,
+  beforeTakeover?: () => Promise<void>,
 ): Promise<DirectoryLock> {
   const mine = await formatOwnLockText(randomToken(), name?.scopedName ?? '');
   for (let attempt = 0; attempt < attemptsMax; attempt++) {
@@ -109,8 +115,10 @@ async function acquire(
     const existing = await readLockFile(path);
     const diedHere =
       existing !== null && name !== null && parseLockScope(existing.text) === name.scopedName;
-    if (existing !== null && !diedHere && !(await isHolderUnresponsive(path, existing, times)))
-      continue;
+    if (existing !== null && !diedHere) {
+      if (!(await isHolderUnresponsive(path, existing, times))) continue;
+      await beforeTakeover?.();
+    }
     if (!(await writeLockFile(path, mine, existing !== null))) continue;
     const { ino } = await stat(path);
     const lock = new HeldDirectoryLock(

@@ -1,5 +1,5 @@
 import { assert, ClusterError, getErrorCode, sameBytes } from '../../base/index.ts';
-import type { Disk, DiskFile } from '../../io/interfaces/index.ts';
+import type { Disk, DiskFile, ReadableFile } from '../../io/interfaces/index.ts';
 import { corruptError, type Damage } from './recovery/corrupt.ts';
 import { tryRead } from './recovery/unreadable.ts';
 
@@ -115,6 +115,16 @@ export async function writeAtomically(
     return writeAtomically(disk, path, bytes, tempPath);
   }
   await syncRename(disk, tempPath, path);
+}
+
+const copyChunkBytes = 1024 * 1024;
+
+export async function copyBytes(source: ReadableFile, target: DiskFile): Promise<void> {
+  const size = await source.size();
+  for (let at = 0; at < size; at += copyChunkBytes) {
+    await target.write(at, [await source.read(at, Math.min(copyChunkBytes, size - at))]);
+  }
+  await target.sync();
 }
 
 /** Makes a rename durable. */

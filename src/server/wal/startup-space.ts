@@ -7,6 +7,7 @@ import {
   preparedSegmentPath,
   snapshotPartPath,
   stagingPath,
+  takeoverCopyPath,
 } from './format/layout.ts';
 import { oldHistoryPartPath } from './history-file.ts';
 
@@ -14,6 +15,7 @@ import { oldHistoryPartPath } from './history-file.ts';
 export const spareFilePaths = [
   partialSegmentPath,
   snapshotPartPath,
+  takeoverCopyPath,
   stagingPath(dataDirNames.history),
   oldHistoryPartPath,
   `${dataDirNames.reserve}.part`,

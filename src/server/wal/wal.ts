@@ -31,6 +31,7 @@ import {
   partialSegmentPath,
   segmentBytesMin,
   snapshotPartPath,
+  takeoverMarkerPath,
 } from './format/layout.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
 import { HistoryFile } from './history-file.ts';
@@ -59,6 +60,7 @@ import { createFirstSegment, writeNextMarker } from './segments.ts';
 import { DiskSnapshotStore } from './snapshots.ts';
 import { encodeBootHistory, readBootHistory } from './starts.ts';
 import { freeSpaceForSmallFiles, retryWithSpace } from './startup-space.ts';
+import { finishTakeover } from './takeover.ts';
 import { wasDataDirUsed } from './used.ts';
 
 export type WalOptions = ValueOptions & {
@@ -107,12 +109,15 @@ export type WalDeps = {
  * @throws ERR_LOCKED, ERR_DISK_CORRUPT, ERR_DISK_FAILED
  */
 export async function openWal(deps: WalDeps): Promise<Wal> {
-  const lock = await retryWithSpace(deps.disk, () => deps.disk.lock(dataDirNames.lock));
+  const lock = await retryWithSpace(deps.disk, () =>
+    deps.disk.lock(dataDirNames.lock, takeoverMarkerPath),
+  );
   try {
     const wal = new Wal(deps, lock);
     if (deps.rebuildsLostFiles) await rebuildLostFiles(deps, walDefaults.firstSegmentBytes);
     if (deps.isRestore) await clearForRestore(deps.disk);
     else await wal.loadIdentity();
+    await finishTakeover(deps.disk, deps.logger);
     return wal;
   } catch (error) {
     await lock.release();

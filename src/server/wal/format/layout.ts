@@ -54,6 +54,10 @@ export function parseSegmentNumber(name: string): number | null {
 
 /** The next segment, which has no number yet. It has the `.part` name until it is durable. */
 export const preparedSegmentPath = `${dataDirNames.log}/prepared`;
+
+/** An empty file that exists until the previous holder of the lock can no longer write to the log. */
+export const takeoverMarkerPath = `${dataDirNames.lock}.takeover`;
+export const takeoverCopyPath = stagingPath('copy');
 export const partialSegmentPath = `${dataDirNames.log}/prepared.part`;
 /** A temporary copy of the tail of the log, written during startup. */
 export const tailCopyPath = `${dataDirNames.log}/again`;

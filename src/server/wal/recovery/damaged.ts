@@ -1,11 +1,9 @@
 // Retains a limited number of corrupt files for diagnosis. Nothing depends on them.
 import { isDiskFull, limits } from '../../../base/index.ts';
-import type { Disk, DiskFile, ReadableFile } from '../../../io/interfaces/index.ts';
-import { createFile, parentDirectory, withFile } from '../files.ts';
+import type { Disk } from '../../../io/interfaces/index.ts';
+import { copyBytes, createFile, parentDirectory, withFile } from '../files.ts';
 import { dataDirNames } from '../format/layout.ts';
 import { ErrorMaskingFile } from './unreadable.ts';
-
-const chunkBytes = 1024 * 1024;
 
 const baseName = (path: string): string => path.slice(parentDirectory(path).length + 1);
 
@@ -38,14 +36,6 @@ export async function copyToDamaged(
       if (mayBeOnlyCopy) throw error;
     }
   });
-}
-
-async function copyBytes(source: ReadableFile, target: DiskFile): Promise<void> {
-  const size = await source.size();
-  for (let at = 0; at < size; at += chunkBytes) {
-    await target.write(at, [await source.read(at, Math.min(chunkBytes, size - at))]);
-  }
-  await target.sync();
 }
 
 /**
