@@ -94,7 +94,8 @@ async function abort(migration: Migration): Promise<void> {
 
 /** Fails if the command has gained a step at which the drill does not kill it. */
 function expectKnownSteps(output: string): void {
-  const otherLine = /^($| {2}\d\. |Clients must|Until they have|Warning: |stop etcd)/;
+  const otherLine =
+    /^($| {2}\d\. |Clients must|Until they have|First stop|It would let|Warning: |stop etcd)/;
   const unknown = output
     .split('\n')
     .filter((text) => !otherLine.test(text) && !steps.some(({ line }) => text.startsWith(line)));
