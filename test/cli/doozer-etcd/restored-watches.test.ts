@@ -99,19 +99,33 @@ describe.skipIf(etcdVersion === null)('a watch at the revision of a restored sna
     },
   );
 
-  test('ends as compacted if the changes cannot be kept', async () => {
+  async function restoreAfterDeleting(count: number, keyLength: number) {
     const etcd = await startSourceEtcd();
     const source = grpc(etcd);
-    const key = 'k'.repeat(100_000);
-    await source.put(key, '');
-    const { revision } = (await source.call('deleteRange', { key })).header;
+    const puts = Array.from({ length: count }, (_, i) => put(`${i}`.padStart(keyLength, 'k')));
+    while (puts.length > 0) await source.call('txn', { success: puts.splice(0, 128) });
+    const { revision } = (await source.call('deleteRange', everything)).header;
     await save(etcd);
     await restore();
+    return { revision, client: grpc(await start('a')) };
+  }
 
+  test('gets 20,000 deletions', async () => {
+    const { client, revision } = await restoreAfterDeleting(20_000, 100);
+    expect((await client.call('range', everything)).header.revision).toBe(revision);
+    const events = await readEventsAt(client, revision);
+    expect(new Set(events.map(({ kv }) => kv.key)).size).toBe(20_000);
+    expect(events.filter(({ previous }) => previous !== undefined)).toEqual([]);
+  });
+
+  test.for([
+    ['a deleted key is too long', 1, 100_000],
+    ['the changes exceed 20,000', 20_001, 100],
+    ['the changes exceed 20 MiB', 5500, 4000],
+  ])('ends as compacted if %s', async ([, count, keyLength]) => {
+    const { client, revision } = await restoreAfterDeleting(count, keyLength);
     const createRequest = { ...everything, startRevision: revision };
-    const watch = grpc(await start('a'))
-      .stream('watch')
-      .send({ createRequest });
+    const watch = client.stream('watch').send({ createRequest });
     await watch.next();
     expect(await watch.next()).toMatchObject({ canceled: true, compactRevision: revision + 1 });
   });

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { openDisk } from '../../../src/io/system/index.ts';
+import { createDiskError } from '../../../src/sim/disk/failure.ts';
 import { memoryDisk } from '../../support/memory-disk.ts';
 import {
   createWal,
@@ -62,4 +63,24 @@ test('a file that cannot be copied is reported, and left to the recovery', async
   ]);
   expect(disk.paths()).toContain(segment);
   expect(disk.paths()).not.toContain('staging/copy.part');
+});
+
+test('a disk without room for the copies still opens with its entries', async () => {
+  const disk = memoryDisk();
+  const first = await createWal(disk);
+  await append(first, 1, 'before');
+  await first.stop();
+  await disk.open('lock.takeover', 'create');
+  disk.watch = (operation) => {
+    if (operation.startsWith('write staging/copy.part '))
+      throw createDiskError('write', 'staging/copy.part', 'ENOSPC');
+  };
+  const logger = recordingLogger();
+  const second = await open(disk, small, logger);
+  const error = { level: 'error', message: expect.stringContaining('previous holder') };
+  expect(logger.told).toEqual([error, error]);
+  expect(disk.paths()).not.toContain('staging/copy.part');
+  const { entries, hardState } = await second.recover();
+  expect([entries.map(textIn), hardState.term]).toEqual([['before'], 1]);
+  await second.stop();
 });
