@@ -32,6 +32,7 @@ export const notesTestedElsewhere: readonly (readonly [
   test: string,
 ])[] = [
   ['An etcd call that may have written', 'a write that stalls', 'server/api/etcd/at-most-once'],
+  ['[starts one revision later]', 'a snapshot of etcd', 'cli/doozer-etcd/restored-watches'],
   ['for a mirror that stays behind etcd', 'a running etcd', 'cli/etcd-mirror/behind'],
   ['has the effect `unknown` instead of `none`', 'an outage', 'outage/library'],
   ['no longer throws if the release fails', 'an outage', 'outage/library'],
