@@ -291,10 +291,11 @@ export class ShopDeployment {
     return kept ?? { savedAt: null };
   }
 
-  /** Reads a state file of the supervisor on a server. */
+  /** The supervisor overwrites only the first line of a state file, so remains of older ones may follow. */
   #readStateFile(nodeIndex: number, file: string): string {
     const disk = join(this.#scratch.folder, names[nodeIndex] ?? '');
-    return readFileSync(join(disk, 'state', 'run', 'shop', file), 'utf8');
+    const text = readFileSync(join(disk, 'state', 'run', 'shop', file), 'utf8');
+    return text.split('\n', 1)[0] ?? '';
   }
 
   /** Returns the number of lost orders. Orders confirmed up to `savedAtMs` must not be lost. */
@@ -327,6 +328,9 @@ export class ShopDeployment {
       tokens.every((token, i) => token >= (tokens[i - 1] ?? 0)),
       'tokens never decrease',
     );
+    const { cut, stopped } = this.#downtimesMs;
+    const [moves, losses] = [new Set(tokens).size - 1, cut.length + stopped.length];
+    expect(moves === losses, `the shop moves once per loss (${moves} moves, ${losses} losses)`);
     this.#reporter.result(`${writers.length} shops ran, one at a time`);
   }
 }

@@ -112,11 +112,10 @@ export class SingletonLock {
   #tenure: {
     stopController: AbortController;
     killController: AbortController;
-    tenure: SingletonTenure;
+    isHandoverOffered: boolean;
   } | null = null;
   #clusterId = '';
   #programHealth: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
-  #isHandoverRequested = false;
   /** Release the lock to the next waiter once the program has exited. */
   #isHandingOver = false;
   #isDisconnected = false;
@@ -168,7 +167,7 @@ export class SingletonLock {
   };
 
   readonly offerHandover = (): void => {
-    this.#isHandoverRequested = true;
+    if (this.#tenure !== null) this.#tenure.isHandoverOffered = true;
   };
 
   /** Releases the lock, which also deregisters the instance. */
@@ -186,14 +185,13 @@ export class SingletonLock {
     const stopController = new AbortController();
     const killController = new AbortController();
     const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(fencingToken) };
-    const tenure = {
+    this.#tenure = { stopController, killController, isHandoverOffered: false };
+    return {
       fencingToken,
       env,
       stopSignal: stopController.signal,
       killSignal: killController.signal,
     };
-    this.#tenure = { stopController, killController, tenure };
-    return tenure;
   }
 
   #remainingLeaseMs(): number {
@@ -242,7 +240,6 @@ export class SingletonLock {
   #release(): void {
     const lock = this.#lock;
     this.#isHandingOver = false;
-    this.#isHandoverRequested = false;
     this.#clearLock();
     void lock?.release().catch(() => undefined);
   }
@@ -303,7 +300,7 @@ export class SingletonLock {
       try {
         if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
           checkedAtMs = nowMs();
-          if (this.#isHandoverRequested) await this.#handOverIfContended(client);
+          await this.#handOverIfOffered(client);
           if (service !== null) address = await resolveAddress(service.advertisedAddress, address);
           if (!(await this.#isPublished(client, lock))) published = '';
         }
@@ -356,12 +353,15 @@ export class SingletonLock {
     );
   }
 
-  async #handOverIfContended(client: Client): Promise<void> {
+  async #handOverIfOffered(client: Client): Promise<void> {
+    const tenure = this.#tenure;
+    if (!tenure?.isHandoverOffered) return;
     const lockDirectory = await client.stat(this.#options.lockPath);
-    this.#isHandoverRequested = false;
+    tenure.isHandoverOffered = false;
+    if (this.#tenure !== tenure) return;
     if (lockDirectory?.kind !== 'directory' || lockDirectory.count < 2) return;
     this.#isHandingOver = true;
-    this.#tenure?.stopController.abort('it is not becoming healthy and other machines are waiting');
+    tenure.stopController.abort('it is not becoming healthy and other machines are waiting');
   }
 }
 

@@ -31,7 +31,7 @@ export type TenureSource = {
   readonly waitForTenure: (signal: AbortSignal) => Promise<Tenure | null>;
   /**
    * Releases the lock if other machines are waiting for it. Called when the program does not become
-   * healthy.
+   * healthy. The offer applies only to the current tenure, so it has no effect on a standby.
    */
   readonly offerHandover: () => void;
 };

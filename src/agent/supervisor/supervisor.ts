@@ -128,8 +128,9 @@ export class Supervisor {
   readonly #variables: ProgramVariables | null;
   /** `null` if the run needs no lock, or this machine does not hold it. */
   #tenure: Tenure | null = null;
-  /** When the program was last healthy for long enough, or when this machine acquired the lock. */
+  /** When the program was last healthy for long enough, or this machine got the lock and the data. */
   #lastStableAtMs = performance.now();
+  #isLoadingData = false;
 
   /**
    * The caller must hold the machine-wide lock `supervisorClaimName`, which excludes other
@@ -358,8 +359,12 @@ export class Supervisor {
     const { dataSync } = this.#plan;
     this.#updateRecord({ state: 'waiting' });
     const interrupted = this.#interruptSignal;
-    if (dataSync !== null && !(await dataSync.prepare(this.#tenure, this.#log, interrupted)))
-      return null;
+    if (dataSync !== null) {
+      this.#isLoadingData = true;
+      const isLoaded = await dataSync.prepare(this.#tenure, this.#log, interrupted);
+      this.#isLoadingData = false;
+      if (!isLoaded) return null;
+    }
     await this.#health.probePortBeforeStart();
     return this.#output.startWithRelays((fds) => this.#claimAndStart(fds, interrupted));
   }
@@ -522,6 +527,8 @@ export class Supervisor {
       this.#consecutiveDeaths = 0;
       this.#lastStableAtMs = now;
     }
+    // A load may take hours, and would take as long on the next machine.
+    if (this.#isLoadingData) this.#lastStableAtMs = now;
     const isUnhealthy =
       this.#healthySinceMs === null && now - this.#lastStableAtMs > this.#plan.unhealthyHandoverMs;
     if (isUnhealthy || this.#plan.dataSync?.isStuck === true) {

@@ -81,3 +81,25 @@ it('logs why the service could not be registered, and still releases the lock to
   await other;
   expect(lines).toEqual([expect.stringContaining('shop is not registered')]);
 });
+
+it('keeps the lock if a handover was offered only while it was on standby', async () => {
+  const service = { name: 'shop', advertisedAddress: '127.0.0.1:8080', instance: {} };
+  const { address, cluster, node, start } = await machine(service);
+  const { signal } = new AbortController();
+  const held = await (await connected({ addresses: [address] })).lock(lock);
+  const one = start();
+  const waiting = one.waitForTenure(signal);
+  await until(() => node.count('create') === 2);
+  const next = (await connected({ addresses: [address] })).lock(lock).catch(() => null);
+  await until(() => node.count('create') === 3);
+  one.offerHandover();
+  one.reportHealth('passing');
+  await held.release();
+
+  const { fencingToken, stopSignal } = await waiting;
+  // The instance is published after the first look at the offer.
+  await until(() => cluster.events.some(({ path }) => path.startsWith('/service/')));
+  expect(stopSignal.aborted).toBe(false);
+  const afterRestart = await Promise.race([one.waitForTenure(signal), next]);
+  expect(afterRestart?.fencingToken).toBe(fencingToken);
+});
