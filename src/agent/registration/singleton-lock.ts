@@ -113,6 +113,7 @@ export class SingletonLock {
     stopController: AbortController;
     killController: AbortController;
     isHandoverOffered: boolean;
+    waitersCheckedAtMs: number;
   } | null = null;
   #clusterId = '';
   #programHealth: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
@@ -166,8 +167,8 @@ export class SingletonLock {
     return null;
   };
 
-  readonly offerHandover = (): void => {
-    if (this.#tenure !== null) this.#tenure.isHandoverOffered = true;
+  readonly setHandoverOffer = (isOffered: boolean): void => {
+    if (this.#tenure !== null) this.#tenure.isHandoverOffered = isOffered;
   };
 
   /** Releases the lock, which also deregisters the instance. */
@@ -185,7 +186,12 @@ export class SingletonLock {
     const stopController = new AbortController();
     const killController = new AbortController();
     const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(fencingToken) };
-    this.#tenure = { stopController, killController, isHandoverOffered: false };
+    this.#tenure = {
+      stopController,
+      killController,
+      isHandoverOffered: false,
+      waitersCheckedAtMs: Number.NEGATIVE_INFINITY,
+    };
     return {
       fencingToken,
       env,
@@ -298,9 +304,9 @@ export class SingletonLock {
     while (!signal.aborted && this.#lock === lock && !lock.isLost) {
       let pauseMs = pollIntervalMs;
       try {
+        await this.#handOverIfOffered(client);
         if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
           checkedAtMs = nowMs();
-          await this.#handOverIfOffered(client);
           if (service !== null) address = await resolveAddress(service.advertisedAddress, address);
           if (!(await this.#isPublished(client, lock))) published = '';
         }
@@ -355,10 +361,11 @@ export class SingletonLock {
 
   async #handOverIfOffered(client: Client): Promise<void> {
     const tenure = this.#tenure;
-    if (!tenure?.isHandoverOffered) return;
+    if (!tenure?.isHandoverOffered || nowMs() - tenure.waitersCheckedAtMs < fileCheckIntervalMs)
+      return;
     const lockDirectory = await client.stat(this.#options.lockPath);
-    tenure.isHandoverOffered = false;
-    if (this.#tenure !== tenure) return;
+    tenure.waitersCheckedAtMs = nowMs();
+    if (this.#tenure !== tenure || !tenure.isHandoverOffered) return;
     if (lockDirectory?.kind !== 'directory' || lockDirectory.count < 2) return;
     this.#isHandingOver = true;
     tenure.stopController.abort('it is not becoming healthy and other machines are waiting');

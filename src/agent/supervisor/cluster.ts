@@ -30,10 +30,10 @@ export type TenureSource = {
    */
   readonly waitForTenure: (signal: AbortSignal) => Promise<Tenure | null>;
   /**
-   * Releases the lock if other machines are waiting for it. Called when the program does not become
-   * healthy. The offer applies only to the current tenure, so it has no effect on a standby.
+   * While the offer stands, the current tenure ends if other machines are waiting for the lock. It
+   * has no effect on a standby.
    */
-  readonly offerHandover: () => void;
+  readonly setHandoverOffer: (isOffered: boolean) => void;
 };
 
 /** The period during which this machine may run the program. */

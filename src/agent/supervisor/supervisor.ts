@@ -130,7 +130,7 @@ export class Supervisor {
   #tenure: Tenure | null = null;
   /** When the program was last healthy for long enough, or this machine got the lock and the data. */
   #lastStableAtMs = performance.now();
-  #isLoadingData = false;
+  #isWaitingToStart = false;
 
   /**
    * The caller must hold the machine-wide lock `supervisorClaimName`, which excludes other
@@ -224,12 +224,9 @@ export class Supervisor {
         this.#consecutiveDeaths = 0;
       }
       this.#stopOrRestartRequested = new AbortController();
-      if (
-        program === null &&
-        (await this.#untilVariablesKnown()) &&
-        (await this.#acquireTenure())
-      ) {
+      if (program === null && (await this.#acquireTenure())) {
         program = await this.#startProgram();
+        if (program === null) this.#logInterruptedStart();
       }
       if (program === null) continue;
       const over = await this.#waitForOutcome(program);
@@ -271,13 +268,6 @@ export class Supervisor {
     if (program === null) return;
     await this.#drainRequests();
     await this.#terminate(program.wrapperShell, this.#plan.stopGraceMs);
-  }
-
-  /** Returns false if a stop or restart is requested first. */
-  async #untilVariablesKnown(): Promise<boolean> {
-    if (this.#variables === null) return true;
-    if (this.#record.state !== 'standby') this.#updateRecord({ state: 'waiting' });
-    return this.#variables.untilKnown(this.#stopOrRestartRequested.signal);
   }
 
   /** Ending the run instead would make one wrong value stop it on every machine for good. */
@@ -337,11 +327,27 @@ export class Supervisor {
     if (turns === null) return true;
     const standbyTimer = setTimeout(() => this.#reportStandby(), standbyMs);
     const before = this.#tenure?.fencingToken;
-    this.#tenure = await turns
-      .waitForTenure(this.#stopOrRestartRequested.signal)
-      .finally(() => clearTimeout(standbyTimer));
+    this.#tenure = await this.#waitToStart(
+      turns.waitForTenure(this.#stopOrRestartRequested.signal),
+    ).finally(() => clearTimeout(standbyTimer));
     if (this.#tenure?.fencingToken !== before) this.#lastStableAtMs = performance.now();
     return this.#tenure !== null;
+  }
+
+  /** Time spent waiting for the lock or the data does not count as unhealthy. */
+  async #waitToStart<T>(wait: Promise<T>): Promise<T> {
+    this.#isWaitingToStart = true;
+    try {
+      return await wait;
+    } finally {
+      this.#isWaitingToStart = false;
+    }
+  }
+
+  #logInterruptedStart(): void {
+    const signal = this.#tenure?.stopSignal;
+    if (signal?.aborted)
+      this.#log(`${this.#plan.runDirectory.name} does not start on this machine: ${signal.reason}`);
   }
 
   #reportStandby(): void {
@@ -359,12 +365,9 @@ export class Supervisor {
     const { dataSync } = this.#plan;
     this.#updateRecord({ state: 'waiting' });
     const interrupted = this.#interruptSignal;
-    if (dataSync !== null) {
-      this.#isLoadingData = true;
-      const isLoaded = await dataSync.prepare(this.#tenure, this.#log, interrupted);
-      this.#isLoadingData = false;
-      if (!isLoaded) return null;
-    }
+    if (this.#variables !== null && !(await this.#variables.untilKnown(interrupted))) return null;
+    const loading = dataSync?.prepare(this.#tenure, this.#log, interrupted);
+    if (loading !== undefined && !(await this.#waitToStart(loading))) return null;
     await this.#health.probePortBeforeStart();
     return this.#output.startWithRelays((fds) => this.#claimAndStart(fds, interrupted));
   }
@@ -527,13 +530,11 @@ export class Supervisor {
       this.#consecutiveDeaths = 0;
       this.#lastStableAtMs = now;
     }
-    // A load may take hours, and would take as long on the next machine.
-    if (this.#isLoadingData) this.#lastStableAtMs = now;
+    if (this.#isWaitingToStart) this.#lastStableAtMs = now;
     const isUnhealthy =
       this.#healthySinceMs === null && now - this.#lastStableAtMs > this.#plan.unhealthyHandoverMs;
-    if (isUnhealthy || this.#plan.dataSync?.isStuck === true) {
-      this.#cluster?.tenureSource?.offerHandover();
-    }
+    const isStuck = this.#plan.dataSync?.isStuck === true;
+    this.#cluster?.tenureSource?.setHandoverOffer(isUnhealthy || isStuck);
     this.#pollCount += 1;
     // Go by time, not by count: on a busy machine, five polls can take as long as the watchdog's
     // timeout.

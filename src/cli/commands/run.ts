@@ -235,8 +235,9 @@ additional ports. It starts even if the cluster is unreachable. Clients are noti
 With --one, the program runs under the lock /run/NAME/lock, and its environment contains DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
 and DOOZER_URI, as with "doozer lock". If its machine dies, another one starts it after --length (15s). If the cluster does
 not respond, the program gets SIGTERM when a third of the lease is left, and SIGKILL when a tenth is left. If it is
-unhealthy for a minute, or for --start, another machine takes over. If both supervisor and watchdog are killed or
-suspended, two instances may run for a while, so guard their writes with the token (see "doozer help lock").
+unhealthy for a minute, or for --start, another machine takes over. Loading its data does not count. If both supervisor and
+watchdog are killed or suspended, two instances may run for a while, so guard their writes with the token (see
+"doozer help lock").
 
 The program inherits the environment. NODE_OPTIONS would also apply to the supervisor, so pass it with --env:
 

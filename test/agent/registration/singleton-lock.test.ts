@@ -75,7 +75,7 @@ it('logs why the service could not be registered, and still releases the lock to
   await until(() => lines.length > 0);
   const other = (await connected({ addresses: [address] })).lock(lock);
   await until(() => node.count('create') === 2);
-  one.offerHandover();
+  one.setHandoverOffer(true);
   await until(() => turn?.stopSignal.aborted);
   void one.waitForTenure(new AbortController().signal);
   await other;
@@ -92,7 +92,7 @@ it('keeps the lock if a handover was offered only while it was on standby', asyn
   await until(() => node.count('create') === 2);
   const next = (await connected({ addresses: [address] })).lock(lock).catch(() => null);
   await until(() => node.count('create') === 3);
-  one.offerHandover();
+  one.setHandoverOffer(true);
   one.reportHealth('passing');
   await held.release();
 
@@ -102,4 +102,22 @@ it('keeps the lock if a handover was offered only while it was on standby', asyn
   expect(stopSignal.aborted).toBe(false);
   const afterRestart = await Promise.race([one.waitForTenure(signal), next]);
   expect(afterRestart?.fencingToken).toBe(fencingToken);
+});
+
+it('keeps the lock if the offer is withdrawn while it looks for waiting machines', async () => {
+  const service = { name: 'shop', advertisedAddress: '127.0.0.1:8080', instance: {} };
+  const { address, cluster, node, start } = await machine(service);
+  const one = start();
+  const { stopSignal } = await one.waitForTenure(new AbortController().signal);
+  (await connected({ addresses: [address] })).lock(lock).catch(() => null);
+  await until(() => node.count('create') === 2);
+  node.refuse = (request) => {
+    if (request.kind !== 'stat' || request.path !== lock) return null;
+    one.setHandoverOffer(false);
+    one.reportHealth('passing');
+    return null;
+  };
+  one.setHandoverOffer(true);
+  await until(() => cluster.events.some(({ path }) => path.startsWith('/service/')));
+  expect(stopSignal.aborted).toBe(false);
 });

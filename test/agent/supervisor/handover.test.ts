@@ -1,27 +1,25 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Supervisor } from '../../../src/agent/supervisor/supervisor.ts';
+import { waitForAbort } from '../../../src/io/async/index.ts';
 import { until } from '../../support/until.ts';
 import { createTestRun } from './runs.ts';
 
-/** Starts a supervisor that holds the lock and is loading data, for a program that never gets healthy. */
-async function startLoading() {
+/** Starts a supervisor whose lock, load and health checks the test controls. */
+function supervise(plan = {}) {
   const { folder: runDirectory, state } = createTestRun();
   runDirectory.create();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
-  const { signal } = new AbortController();
-  const tenure = { fencingToken: 1, env: {}, stopSignal: signal, killSignal: signal };
-  const offerHandover = vi.fn();
-  const tenureSource = { waitForTenure: async () => tenure, offerHandover };
-  let finishLoad = null;
+  const waits = { lock: [], load: [], health: [] };
+  const waitFor = (what, signal) =>
+    Promise.race([new Promise((resolve) => waits[what].push(resolve)), waitForAbort(signal)]);
+  const setHandoverOffer = vi.fn();
+  const waitForTenure = async (signal) => (await waitFor('lock', signal)) ?? null;
+  const tenureSource = { waitForTenure, setHandoverOffer };
   const dataSync = {
     isStuck: false,
-    prepare: () =>
-      new Promise((resolve) => {
-        finishLoad = resolve;
-      }),
+    prepare: (_tenure, _log, signal) => waitFor('load', signal),
     saveFinal: async () => {},
   };
-  const watchHealth = vi.fn(async () => {});
   const supervisor = new Supervisor({
     runDirectory,
     program: ['sleep', '1000'],
@@ -33,38 +31,78 @@ async function startLoading() {
     restartCommand: null,
     print: async (bytes) => bytes.length,
     hangOptions: { livenessProbe: null, watchdogMs: null, startupTimeoutMs: 0 },
-    watchHealth,
+    watchHealth: async (report) => void waits.health.push(report),
     port: null,
     connectToCluster: () => ({ tenureSource, reportHealth: () => {}, close: async () => {} }),
     unhealthyHandoverMs: 60_000,
     dataSync,
     variables: null,
+    ...plan,
   });
   const ended = supervisor.run();
   onTestFinished(async () => {
     vi.useRealTimers();
     supervisor.stop();
-    finishLoad(false);
     await ended;
   });
-  await until(() => finishLoad !== null);
-  return { dataSync, finishLoad, offerHandover, watchHealth };
+  const next = async (what) => {
+    await until(() => waits[what].length > 0, `the supervisor to wait for the ${what}`);
+    return waits[what].shift();
+  };
+  const grantLock = async (grant) => {
+    const stop = new AbortController();
+    const { signal: killSignal } = new AbortController();
+    const resolve = grant ?? (await next('lock'));
+    resolve({ fencingToken: 1, env: {}, stopSignal: stop.signal, killSignal });
+    return stop;
+  };
+  const isOfferedAfter = (ms: number) => {
+    vi.advanceTimersByTime(ms);
+    return setHandoverOffer.mock.lastCall[0];
+  };
+  return { dataSync, grantLock, isOfferedAfter, next };
 }
 
-it('gives the program its full time to become healthy after a long load', async () => {
-  const { finishLoad, offerHandover, watchHealth } = await startLoading();
-  vi.advanceTimersByTime(120_000);
+it('gives the program its full time after a long load, and keeps it once it is healthy', async () => {
+  const { grantLock, isOfferedAfter, next } = supervise();
+  await grantLock();
+  const finishLoad = await next('load');
+  expect(isOfferedAfter(120_000)).toBe(false);
   finishLoad(true);
-  await until(() => watchHealth.mock.calls.length > 0);
-  vi.advanceTimersByTime(59_000);
-  expect(offerHandover).not.toHaveBeenCalled();
-  vi.advanceTimersByTime(2000);
-  expect(offerHandover).toHaveBeenCalled();
+  const reportHealth = await next('health');
+  expect(isOfferedAfter(59_000)).toBe(false);
+  expect(isOfferedAfter(2000)).toBe(true);
+  reportHealth('passing');
+  expect(isOfferedAfter(100)).toBe(false);
+});
+
+it('gives the program its full time after an outage that did not end the lock', async () => {
+  const { grantLock, isOfferedAfter, next } = supervise({ dataSync: null });
+  const tenure = await grantLock();
+  await next('health');
+  tenure.abort('the cluster is not responding');
+  const grant = await next('lock');
+  vi.advanceTimersByTime(120_000);
+  await grantLock(grant);
+  await next('health');
+  expect(isOfferedAfter(59_000)).toBe(false);
+  expect(isOfferedAfter(2000)).toBe(true);
 });
 
 it('offers a handover while the load keeps failing', async () => {
-  const { dataSync, offerHandover } = await startLoading();
+  const { dataSync, grantLock, isOfferedAfter, next } = supervise();
+  await grantLock();
+  await next('load');
   dataSync.isStuck = true;
-  vi.advanceTimersToNextTimer();
-  expect(offerHandover).toHaveBeenCalled();
+  expect(isOfferedAfter(100)).toBe(true);
+});
+
+it('gives up the lock if its variables stay unknown', async () => {
+  const variables = { follow: async (report) => report('permission denied') };
+  const { grantLock, isOfferedAfter, next } = supervise({ variables });
+  const tenure = await grantLock();
+  await new Promise(setImmediate);
+  expect(isOfferedAfter(61_000)).toBe(true);
+  tenure.abort('other machines are waiting');
+  await next('lock');
 });

@@ -110,7 +110,7 @@ export class DataSync {
     }
   }
 
-  /** True while the data cannot be prepared here. Another machine may have it. */
+  /** True between repeated failures to prepare the data here. Another machine may have it. */
   get isStuck(): boolean {
     return this.#isPrepareStuck;
   }
@@ -265,6 +265,7 @@ export class DataSync {
     orElse: (error: unknown) => boolean = () => false,
   ): Promise<T | undefined> {
     let logged: string | null = null;
+    let isRepeated = false;
     for (;;) {
       signal.throwIfAborted();
       try {
@@ -286,7 +287,9 @@ export class DataSync {
         if (isDone) return undefined;
       }
       const pauseMs = backoffMs(this.#prepareRetryCount, retryDelayMs, limits.keptRetryMsMax);
-      this.#isPrepareStuck = !(await this.#sleepUnlessAnswered(pauseMs, signal));
+      this.#isPrepareStuck = isRepeated;
+      isRepeated = !(await this.#sleepUnlessAnswered(pauseMs, signal));
+      this.#isPrepareStuck = false;
       this.#prepareRetryCount++;
     }
   }

@@ -1,5 +1,5 @@
 // `doozer run -save -load`: the user's commands move the data.
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
@@ -68,6 +68,28 @@ it('skips -load on the machine that ran last, and reports why -save fails', asyn
   expect(readFileSync(join(state, 'log'), 'utf8')).toBe('load\nload\n');
   expect(readKeptViews(folder)[0]?.problem).toBe('--save failed: no room (status 3)');
   expect(lines.at(-1)).toContain('NOT SAVED: --save failed: no room');
+});
+
+it('counts a load as stuck only between repeated failures', async () => {
+  const { folder, state } = createTestRun('shop');
+  folder.create();
+  const load =
+    'for n in 1 2; do mkdir failed$n && exit 1; done; touch loading; until [ -e loaded ]; do sleep 0.05; done';
+  const lastStart = () => ({ read: async () => null, write: async () => 'this machine' });
+  const commands = { load, save: 'true' };
+  const plan = { directories: [], commands, beforeSaveCommand: null, cwd: state, env: {} };
+  const dataSync = new DataSync(folder, { ...plan, lastStart });
+  const tenure = { fencingToken: 1, env: {}, stopSignal: never, killSignal: never };
+  const prepared = dataSync.prepare(tenure, () => {}, never);
+  const has = (name: string) => existsSync(join(state, name));
+
+  await until(() => dataSync.isStuck, 'a stuck load');
+  expect([has('failed2'), has('loading')]).toEqual([true, false]);
+  await until(() => has('loading'), 'the third attempt');
+  expect(dataSync.isStuck).toBe(false);
+  writeFileSync(join(state, 'loaded'), '');
+  expect(await prepared).toBe(true);
+  await dataSync.saveFinal(() => {}, never);
 });
 
 it('-before-save copies excluded data into the first save, and its failure after a stop is reported', async () => {
