@@ -92,12 +92,22 @@ export function flushAndReadDeviceBytes(folder) {
   return Number(readFileSync(counters, 'utf8').trim().split(/\s+/)[6]) * 512;
 }
 
-/** Returns the memory that a new Node process has reserved but not touched. `ulimit -d` counts it too. */
-export function readReservedKib() {
+/** A limit on a process's data also counts the memory that it has reserved but not touched. */
+function toDataLimitKib(status, limitMib) {
+  const kibOf = (name) => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)[1]);
+  return limitMib * 1024 + kibOf('VmData') - kibOf('RssAnon');
+}
+
+/** Returns the command prefix that limits the memory of a new Node process. */
+export function toNodeMemoryLimit(limitMib) {
   const script = "fs.promises.readFile('/proc/self/status', 'utf8').then(console.log)";
   const status = spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' }).stdout;
-  const kibOf = (name) => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)[1]);
-  return kibOf('VmData') - kibOf('RssAnon');
+  return ['sh', '-c', `ulimit -d ${toDataLimitKib(status, limitMib)} && exec "$0" "$@"`];
+}
+
+export function limitRunningProcess(pid, limitMib) {
+  const kib = toDataLimitKib(readFileSync(`/proc/${pid}/status`, 'utf8'), limitMib);
+  execFileSync('prlimit', [`--pid=${pid}`, `--data=${kib * 1024}`]);
 }
 
 export const sum = (numbers) => numbers.reduce((total, n) => total + n, 0);

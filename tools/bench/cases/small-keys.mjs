@@ -1,6 +1,6 @@
 // Keys of 56 bytes with values of 64, on one node: transactions, reads of the history, and how many
 // fit into a small pod. The sizes define these cases, so `--files-part` does not scale them.
-import { readCpuMs, readReservedKib } from '../kernel.mjs';
+import { limitRunningProcess, readCpuMs, toNodeMemoryLimit } from '../kernel.mjs';
 import { waitUntilIdle, withCluster } from '../kubeload.mjs';
 import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 
@@ -62,11 +62,13 @@ function podCase(limitMib, least) {
   const start = (stage) =>
     startWithEtcdFlags(stage, {
       voters: 1,
-      via: ['sh', '-c', `ulimit -d ${limitMib * 1024 + readReservedKib()} && exec "$0" "$@"`],
+      via: toNodeMemoryLimit(limitMib),
       // V8 chooses this heap in any container of up to 512 MiB.
       nodeArgs: ['--max-old-space-size=256', '--max-semi-space-size=1'],
     });
   const fill = async ({ contender }, { cluster, kubeload }) => {
+    // Node's allowance for untouched memory would give etcd over 500 MiB more.
+    if (contender.system === 'etcd') limitRunningProcess(cluster.pids()[0], limitMib);
     const filled = await kubeload('puts', { keys: 2 * least });
     const [node] = cluster.members;
     const isOutOfMemory = contender.system === 'etcd' && !node.isRunning();

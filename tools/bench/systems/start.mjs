@@ -29,13 +29,12 @@ export function startCluster({ contender, scratch, options }, more = {}) {
 /**
  * Starts etcd, or `doozer-etcd` with the same flags.
  *
- * @param plan Options for `startEtcd`, and `via`, a command prefix, and `nodeArgs`.
+ * @param plan Options for `startEtcd`, and for doozer `via`, a command prefix, and `nodeArgs`.
  */
 export function startWithEtcdFlags({ contender, scratch, options }, plan) {
   const { via = [], nodeArgs = [] } = plan;
   const folder = join(scratch, `${contender.name}-${++started}`);
-  if (contender.system === 'etcd')
-    return startEtcd({ ...plan, folder, command: [...via, options.etcd] });
+  if (contender.system === 'etcd') return startEtcd({ ...plan, folder, command: [options.etcd] });
   const program = join(dirname(contender.stand.doozerd), 'doozer-etcd.js');
   const command = [...via, process.execPath, ...nodeArgs, ...contender.nodeArgs, program];
   return startEtcd({ ...plan, folder, command, env: { ...nodeEnv, ...contender.env } });
