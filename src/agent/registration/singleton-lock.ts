@@ -120,6 +120,8 @@ export class SingletonLock {
   /** Release the lock to the next waiter once the program has exited. */
   #isHandingOver = false;
   #isDisconnected = false;
+  /** A machine that is not ready to start the program must not queue for the lock. */
+  #isLockWanted = false;
   #fatalError: unknown = null;
 
   constructor(options: SingletonLockOptions) {
@@ -154,14 +156,14 @@ export class SingletonLock {
   };
 
   readonly waitForTenure = async (signal: AbortSignal): Promise<SingletonTenure | null> => {
-    // The caller has already stopped the program.
-    this.#tenure = null;
+    this.#isLockWanted = true;
     if (this.#isHandingOver) this.#release();
+    // The caller has stopped the program, but may still be saving its data.
+    if (!this.#canStart) this.#tenure?.killController.abort();
+    this.#tenure = null;
     while (!signal.aborted) {
       if (this.#fatalError !== null) throw this.#fatalError;
-      const isHeld = this.#lock !== null && !this.#lock.isLost;
-      if (isHeld && this.#remainingLeaseMs() > this.#options.lengthMs * stopFraction)
-        return this.#startTenure();
+      if (this.#canStart) return this.#startTenure();
       await sleep(pollIntervalMs, null, { signal }).catch(() => null);
     }
     return null;
@@ -180,6 +182,11 @@ export class SingletonLock {
     await this.#connectionLoop;
     this.#clearLock();
   };
+
+  get #canStart(): boolean {
+    const isHeld = this.#lock !== null && !this.#lock.isLost;
+    return isHeld && this.#remainingLeaseMs() > this.#options.lengthMs * stopFraction;
+  }
 
   #startTenure(): SingletonTenure {
     const { path = '', token: fencingToken = 0 } = this.#storedLock ?? {};
@@ -267,6 +274,7 @@ export class SingletonLock {
       const stored = this.#storedLock;
       let lock = stored && (await client.resumeLock(stored, { signal }));
       if (stored !== null && lock === null) this.#clearLock();
+      while (lock === null && !this.#isLockWanted) await sleep(pollIntervalMs, null, { signal });
       lock ??= await this.#acquire(client, signal);
       if (lock === null) continue;
       this.#lock = lock;

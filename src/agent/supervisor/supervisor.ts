@@ -224,7 +224,11 @@ export class Supervisor {
         this.#consecutiveDeaths = 0;
       }
       this.#stopOrRestartRequested = new AbortController();
-      if (program === null && (await this.#acquireTenure())) {
+      if (
+        program === null &&
+        (await this.#untilVariablesKnown()) &&
+        (await this.#acquireTenure())
+      ) {
         program = await this.#startProgram();
         if (program === null) this.#logInterruptedStart();
       }
@@ -268,6 +272,13 @@ export class Supervisor {
     if (program === null) return;
     await this.#drainRequests();
     await this.#terminate(program.wrapperShell, this.#plan.stopGraceMs);
+  }
+
+  /** Returns false if a stop or restart is requested first. */
+  async #untilVariablesKnown(): Promise<boolean> {
+    if (this.#variables === null) return true;
+    if (this.#record.state !== 'standby') this.#updateRecord({ state: 'waiting' });
+    return this.#variables.untilKnown(this.#stopOrRestartRequested.signal);
   }
 
   /** Ending the run instead would make one wrong value stop it on every machine for good. */
@@ -325,6 +336,9 @@ export class Supervisor {
   async #acquireTenure(): Promise<boolean> {
     const turns = this.#cluster?.tenureSource ?? null;
     if (turns === null) return true;
+    // The tenure may also end between two starts.
+    if (this.#tenure?.stopSignal.aborted)
+      await this.#plan.dataSync?.saveFinal(this.#log, this.#skipGrace.signal);
     const standbyTimer = setTimeout(() => this.#reportStandby(), standbyMs);
     const before = this.#tenure?.fencingToken;
     this.#tenure = await this.#waitToStart(
@@ -365,7 +379,6 @@ export class Supervisor {
     const { dataSync } = this.#plan;
     this.#updateRecord({ state: 'waiting' });
     const interrupted = this.#interruptSignal;
-    if (this.#variables !== null && !(await this.#variables.untilKnown(interrupted))) return null;
     const loading = dataSync?.prepare(this.#tenure, this.#log, interrupted);
     if (loading !== undefined && !(await this.#waitToStart(loading))) return null;
     await this.#health.probePortBeforeStart();

@@ -121,3 +121,29 @@ it('keeps the lock if the offer is withdrawn while it looks for waiting machines
   await until(() => cluster.events.some(({ path }) => path.startsWith('/service/')));
   expect(stopSignal.aborted).toBe(false);
 });
+
+it('queues for the lock only once the program could start', async () => {
+  const { address, node, start } = await machine();
+  const one = start();
+  await until(() => node.count('members') > 0);
+  const other = await (await connected({ addresses: [address] })).lock(lock, { timeoutMs: 30_000 });
+  await other.release();
+  const { fencingToken } = await one.waitForTenure(new AbortController().signal);
+  expect(fencingToken).toBeGreaterThan(other.token);
+});
+
+it('ends the work of the previous tenure when it releases the lock, but not for a restart', async () => {
+  const { address, start } = await machine();
+  const { signal } = new AbortController();
+  const one = start();
+  const first = await one.waitForTenure(signal);
+  const second = await one.waitForTenure(signal);
+  expect(first.killSignal.aborted).toBe(false);
+  const other = (await connected({ addresses: [address] })).lock(lock);
+  one.setHandoverOffer(true);
+  await until(() => second.stopSignal.aborted);
+  expect(second.killSignal.aborted).toBe(false);
+  void one.waitForTenure(AbortSignal.abort());
+  await other;
+  expect(second.killSignal.aborted).toBe(true);
+});

@@ -18,7 +18,7 @@ function supervise(plan = {}) {
   const dataSync = {
     isStuck: false,
     prepare: (_tenure, _log, signal) => waitFor('load', signal),
-    saveFinal: async () => {},
+    saveFinal: vi.fn(async () => {}),
   };
   const supervisor = new Supervisor({
     runDirectory,
@@ -97,12 +97,15 @@ it('offers a handover while the load keeps failing', async () => {
   expect(isOfferedAfter(100)).toBe(true);
 });
 
-it('gives up the lock if its variables stay unknown', async () => {
-  const variables = { follow: async (report) => report('permission denied') };
-  const { grantLock, isOfferedAfter, next } = supervise({ variables });
+it('makes the final save if the lock is given up between two starts', async () => {
+  const { dataSync, grantLock, next } = supervise({ program: ['sh', '-c', 'exit 1'] });
+  await grantLock();
+  (await next('load'))(true);
   const tenure = await grantLock();
-  await new Promise(setImmediate);
-  expect(isOfferedAfter(61_000)).toBe(true);
+  const finishLoad = await next('load');
+  expect(dataSync.saveFinal).not.toHaveBeenCalled();
   tenure.abort('other machines are waiting');
+  finishLoad(false);
   await next('lock');
+  expect(dataSync.saveFinal).toHaveBeenCalledOnce();
 });

@@ -165,7 +165,8 @@ export class DataSync {
   ): Promise<boolean> {
     this.#log = note;
     const isReady =
-      this.#saveController !== null && tenure?.fencingToken === this.#tenure?.fencingToken;
+      this.#saveController?.signal.aborted === false &&
+      tenure?.fencingToken === this.#tenure?.fencingToken;
     this.#setTenure(tenure);
     if (isReady) return true;
     this.#saveController?.abort();
