@@ -2,12 +2,10 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { Supervisor } from '../../../src/agent/supervisor/supervisor.ts';
 import { waitForAbort } from '../../../src/io/async/index.ts';
 import { until } from '../../support/until.ts';
-import { createTestRun } from './runs.ts';
+import { createPlan } from './plan.ts';
 
 /** Starts a supervisor whose lock, load and health checks the test controls. */
 function supervise(plan = {}) {
-  const { folder: runDirectory, state } = createTestRun();
-  runDirectory.create();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
   const waits = { lock: [], load: [], health: [] };
   const waitFor = (what, signal) =>
@@ -21,22 +19,11 @@ function supervise(plan = {}) {
     saveFinal: vi.fn(async () => {}),
   };
   const supervisor = new Supervisor({
-    runDirectory,
-    program: ['sleep', '1000'],
-    launchedBy: { line: [], unit: null },
-    cwd: state,
-    env: {},
-    stopSignal: 'SIGTERM',
-    stopGraceMs: 0,
-    restartCommand: null,
-    print: async (bytes) => bytes.length,
-    hangOptions: { livenessProbe: null, watchdogMs: null, startupTimeoutMs: 0 },
+    ...createPlan(),
     watchHealth: async (report) => void waits.health.push(report),
-    port: null,
     connectToCluster: () => ({ tenureSource, reportHealth: () => {}, close: async () => {} }),
     unhealthyHandoverMs: 60_000,
     dataSync,
-    variables: null,
     ...plan,
   });
   const ended = supervisor.run();

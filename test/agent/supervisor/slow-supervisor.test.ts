@@ -1,30 +1,12 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Supervisor } from '../../../src/agent/supervisor/supervisor.ts';
-import { createTestRun } from './runs.ts';
+import { createPlan } from './plan.ts';
 
 it('writes a heartbeat in every iteration of a slow event loop', async () => {
-  const { folder: runDirectory, state } = createTestRun();
-  runDirectory.create();
+  const plan = createPlan();
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   onTestFinished(() => void vi.useRealTimers());
-  const supervisor = new Supervisor({
-    runDirectory,
-    program: ['sleep', '1000'],
-    launchedBy: { line: [], unit: null },
-    cwd: state,
-    env: {},
-    stopSignal: 'SIGTERM',
-    stopGraceMs: 0,
-    restartCommand: null,
-    print: async (bytes) => bytes.length,
-    hangOptions: { livenessProbe: null, watchdogMs: null, startupTimeoutMs: 0 },
-    watchHealth: null,
-    port: null,
-    connectToCluster: null,
-    unhealthyHandoverMs: 60_000,
-    dataSync: null,
-    variables: null,
-  });
+  const supervisor = new Supervisor(plan);
   const ended = supervisor.run();
   const heartbeats = new Set();
   const start = performance.now();
@@ -32,7 +14,7 @@ it('writes a heartbeat in every iteration of a slow event loop', async () => {
     const clock = vi.spyOn(performance, 'now').mockReturnValue(start + turn * 1500);
     vi.advanceTimersToNextTimer();
     clock.mockRestore();
-    heartbeats.add(runDirectory.readFirstLine('keeper'));
+    heartbeats.add(plan.runDirectory.readFirstLine('keeper'));
   }
   vi.useRealTimers();
   supervisor.stop();
