@@ -147,3 +147,12 @@ it('ends the work of the previous tenure when it releases the lock, but not for 
   await other;
   expect(second.killSignal.aborted).toBe(true);
 });
+
+it('ends the work of the previous tenure if the lease runs out just before a restart', async () => {
+  const { start } = await machine();
+  const one = start();
+  const { killSignal } = await one.waitForTenure(new AbortController().signal);
+  aMinuteLater();
+  void one.waitForTenure(AbortSignal.abort());
+  expect(killSignal.aborted).toBe(true);
+});
