@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isEtcdBefore } from '../../firedrills/support/etcd/version.ts';
-import { allocateInitialMembers } from '../../src/server/daemon/index.ts';
+import { findFreeAddresses } from './free-addresses.ts';
 import { until } from './until.ts';
 
 export { etcdVersion } from '../../firedrills/support/etcd/version.ts';
@@ -20,7 +20,7 @@ export async function startEtcd(
     join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-etcd-'),
   );
   // The gateway dials the configured address, so port 0 does not work.
-  const [address = '', peer] = (await allocateInitialMembers(2)).values();
+  const [address = '', peer] = await findFreeAddresses(2);
   const flags = {
     'bcrypt-cost': 4,
     'data-dir': join(directory, 'data'),

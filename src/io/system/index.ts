@@ -29,6 +29,7 @@ export type { LogFormat, ProcessLogger } from './logger.ts';
 export { pinoLogger } from './logger.ts';
 export { memoryLimits } from './memory.ts';
 export { openFilesMax, setOpenFilesAlarms } from './open-files.ts';
+export { type OpenPort, PortBinder } from './port-binder.ts';
 export { systemRandom } from './random.ts';
 export { createScratchDisk } from './scratch-disk.ts';
 export { type HttpRequestHead, sendText, type TextResponse } from './send-text.ts';

@@ -1,17 +1,14 @@
-import { connect, createServer, type Server } from 'node:net';
 import { type Advice, ClusterError, type NodeId } from '../../base/index.ts';
 import { defaultWebPort, parseAddress } from '../../client/discovery/index.ts';
 import {
   formatHostPort,
   getAddressHost,
   getAddressPort,
-  getBoundAddress,
   isLoopback,
-  isSocketPath,
   isWildcard,
-  listenOn,
   listLocalAddresses,
   listReachableAddresses,
+  PortBinder,
   stripHostBrackets,
   systemRandom,
 } from '../../io/system/index.ts';
@@ -19,51 +16,31 @@ import { generateNodeId } from '../lifecycle/index.ts';
 
 /** Number of ports to try for the web view if none is given. */
 const webPortsTried = 100;
-const reservationTimeoutMs = 1000;
 
-/**
- * Resolves `listens` to numeric addresses and checks that all are free. Port 0 becomes a free port.
- * Call this before writing anything, so that a port conflict leaves no files behind.
- *
- * @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT, naming the address.
- */
-export async function resolveFreeAddresses(listens: readonly string[]): Promise<string[]> {
-  const servers: Server[] = [];
-  try {
-    for (const listen of listens) {
-      const isAnyPort = !isSocketPath(listen) && getAddressPort(listen) === 0;
-      // Reset early connections as if nothing were listening. An open one would block `close`.
-      const server = createServer((socket) =>
-        isSocketPath(listen) || isAnyPort ? socket.destroy() : socket.resetAndDestroy(),
-      );
-      await listenOn(server, listen);
-      servers.push(server);
-      if (isAnyPort) await reservePort(getBoundAddress(server));
-    }
-    return servers.map(getBoundAddress);
-  } finally {
-    // Close only after all are bound, to detect an address that was given twice.
-    await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))));
-  }
-}
+/** The options that make a daemon one of the first members of an in-process cluster. */
+type InitialMember = {
+  readonly listen: string;
+  readonly portBinder: PortBinder;
+  readonly founders: ReadonlyMap<NodeId, string>;
+};
 
-/**
- * Leaves a connection to `address` in TIME_WAIT, for which its server must close first, without a
- * reset. For a minute, Linux then gives the port only to a listener that asks for it by number.
- */
-async function reservePort(address: string): Promise<void> {
-  if (process.platform !== 'linux') return;
-  const socket = connect(getAddressPort(address), stripHostBrackets(getAddressHost(address)));
-  // The port is still usable if a firewall blocks the connection.
-  socket.on('error', () => {}).setTimeout(reservationTimeoutMs, () => socket.destroy());
-  await new Promise((resolve) => socket.resume().once('close', resolve));
-}
-
-/** Allocates ids and free addresses for the members of an in-process cluster. */
-export async function allocateInitialMembers(count: number): Promise<ReadonlyMap<NodeId, string>> {
-  const addresses = await resolveFreeAddresses(Array.from({ length: count }, () => '127.0.0.1:0'));
+/** Allocates ids and binds ports for the members of an in-process cluster. */
+export async function allocateInitialMembers(count: number): Promise<InitialMember[]> {
   const random = systemRandom();
-  return new Map(addresses.map((address) => [generateNodeId(random), address]));
+  const founders = new Map<NodeId, string>();
+  const members: InitialMember[] = [];
+  try {
+    while (members.length < count) {
+      const portBinder = new PortBinder();
+      const [listen = ''] = await portBinder.claim(['127.0.0.1:0']);
+      founders.set(generateNodeId(random), listen);
+      members.push({ listen, portBinder, founders });
+    }
+    return members;
+  } catch (error) {
+    for (const { portBinder } of members) portBinder.release();
+    throw error;
+  }
 }
 
 /**

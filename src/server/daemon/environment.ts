@@ -89,7 +89,8 @@ export function createSystemEnvironment(
     },
     observeLog: (log) => timedLog(log, host.logWriteTimes),
     createListener: ({ server, logger }) => {
-      const shared = { server, clock, logger, limiter, browserRules, tls };
+      const { portBinder } = listen;
+      const shared = { server, clock, logger, limiter, browserRules, tls, portBinder };
       let etcd: EtcdListener | null = null;
       const main = new ClientListener({
         ...shared,

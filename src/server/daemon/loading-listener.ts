@@ -1,9 +1,9 @@
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { errorMessage, limits } from '../../base/index.ts';
 import type { Clock, Logger, Timer } from '../../io/interfaces/index.ts';
-import { listenOn, sendText } from '../../io/system/index.ts';
+import { type OpenPort, type PortBinder, sendText } from '../../io/system/index.ts';
 import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import { isApiPath, Problem, parseTarget, sendProblem } from '../api/http/index.ts';
 import type { ListenerTls } from '../api/listeners/index.ts';
@@ -11,7 +11,13 @@ import { type Environment, type LoadProgress, loadingReason } from '../lifecycle
 import { loadingHeader, peerUrlPath } from '../peer/websocket/index.ts';
 
 /** The addresses to listen on. `etcd` is empty if the node does not serve that API. */
-export type ListenAddresses = { readonly main: string; readonly etcd: readonly EtcdEndpoint[] };
+export type ListenAddresses = {
+  readonly main: string;
+  readonly etcd: readonly EtcdEndpoint[];
+  readonly portBinder: PortBinder;
+};
+
+type PortKind = 'main' | 'etcd';
 
 type LoadingListenerDeps = {
   readonly addresses: ListenAddresses;
@@ -30,7 +36,7 @@ const connectionsMax = 256;
  */
 export class LoadingListener {
   readonly #deps: LoadingListenerDeps;
-  readonly #servers: Server[] = [];
+  readonly #openPorts: OpenPort[] = [];
   readonly #sockets = new Set<Socket>();
   #startedAtMs = 0;
   /** `null` while this listener is stopped. */
@@ -82,7 +88,7 @@ export class LoadingListener {
     this.#listenTimer = null;
     this.#logTimer?.cancel();
     await this.#listening;
-    for (const server of this.#servers.splice(0)) server.close();
+    for (const port of this.#openPorts.splice(0)) port.close();
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -94,35 +100,36 @@ export class LoadingListener {
     this.#logTimer = clock.after(limits.progressLogMs, this.#logProgressPeriodically);
   };
 
-  async #listen(
-    address: string,
-    tls: ListenerTls | null,
-    port: keyof ListenAddresses,
-  ): Promise<void> {
-    const { clock, logger } = this.#deps;
+  async #listen(address: string, tls: ListenerTls | null, port: PortKind): Promise<void> {
+    const { addresses, clock, logger } = this.#deps;
     // While TLS is optional, probes may still use plaintext, and peers fall back to it.
     const isPlain = tls === null || tls.isOptional === true;
     const server = isPlain ? createServer() : createSecureServer(tls.certificates.serverOptions());
-    server.maxConnections = connectionsMax;
     server.on('request', (request, response) => this.#respond(port, request, response));
     // Clients of other protocols could not parse an HTTP error.
     server.on('clientError', (_error, socket) => socket.destroy());
-    server.on('connection', (socket: Socket) => {
+    let connectionCount = 0;
+    const onConnection = (socket: Socket): void => {
+      if (connectionCount >= connectionsMax) return void socket.destroy();
+      connectionCount += 1;
       const timeout = clock.after(limits.requestTimeoutMs, () => socket.destroy());
       this.#sockets.add(socket);
       socket.once('close', () => {
         timeout.cancel();
         this.#sockets.delete(socket);
+        connectionCount -= 1;
       });
-    });
+      server.emit('connection', socket);
+    };
     // If the address is unusable, the node's own listener fails the start.
     const onError = (error: unknown) =>
       logger.debug({ error: errorMessage(error) }, 'cannot answer probes while loading');
-    this.#servers.push(server.on('error', onError));
-    await listenOn(server, address).catch(onError);
+    await addresses.portBinder
+      .open(address, { onConnection, onAcceptError: onError })
+      .then((opened) => this.#openPorts.push(opened), onError);
   }
 
-  #respond(port: keyof ListenAddresses, request: IncomingMessage, response: ServerResponse): void {
+  #respond(port: PortKind, request: IncomingMessage, response: ServerResponse): void {
     const { path } = parseTarget(request);
     request.resume();
     response.shouldKeepAlive = false;

@@ -1,6 +1,6 @@
 import type { LogLevel, MemoryLimits, NodeId } from '../../base/index.ts';
 import type { Disk, TlsFiles } from '../../io/interfaces/index.ts';
-import type { LogFormat } from '../../io/system/index.ts';
+import type { LogFormat, PortBinder } from '../../io/system/index.ts';
 import type { TlsProtocol } from '../../io/tls/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import type { RetentionPolicy } from '../backup/index.ts';
@@ -24,6 +24,8 @@ export type DaemonOptions = InstanceOptions &
   EtcdPortOptions & {
     /** The address (host:port) for clients and peers. Port 0 selects a free port. */
     readonly listen: string;
+    /** Holds `listen`, if the caller has claimed it already. The daemon releases it. */
+    readonly portBinder?: PortBinder;
     /**
      * The HOST or HOST:PORT at which other nodes reach this one. Defaults to the listening address.
      */

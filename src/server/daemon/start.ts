@@ -5,6 +5,7 @@ import {
   getAddressPort,
   LogOutput,
   openFilesMax,
+  PortBinder,
   type ProcessLogger,
   pinoLogger,
   setOpenFilesAlarms,
@@ -28,7 +29,6 @@ import {
   chooseAdvertisedAddress,
   explainUnreachable,
   resolveAdvertisedAddress,
-  resolveFreeAddresses,
   startOnNextFreePort,
 } from './address.ts';
 import { openBackupStore } from './backup-store.ts';
@@ -55,6 +55,16 @@ import { NodeCertificates } from './tls.ts';
  * @throws ClusterError describing the cause. Nothing is left running.
  */
 export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
+  const { portBinder = new PortBinder() } = options;
+  try {
+    return await startOnPorts(options, portBinder);
+  } catch (error) {
+    portBinder.release();
+    throw error;
+  }
+}
+
+async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Promise<Daemon> {
   if (options.webEdit === true && options.web === null) {
     const reason = 'Cannot enable editing (--web-edit), because the web view is disabled';
     throw new ClusterError('ERR_BAD_ARGUMENT', `${reason}: give --web an address`);
@@ -89,8 +99,10 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
   const webAddresses = web === null || web === 'default' ? [] : [web];
   const etcdPorts = listEtcdPorts(options);
   const etcdAddresses = etcdPorts.map((port) => port.address);
-  const claimed = await resolveFreeAddresses([options.listen, ...etcdAddresses, ...webAddresses]);
+  // Claim the ports before writing anything, so that a conflict leaves no files behind.
+  const claimed = await portBinder.claim([options.listen, ...etcdAddresses, ...webAddresses]);
   const [listen = options.listen] = claimed;
+  const boundWeb = claimed[1 + etcdPorts.length] ?? web;
   const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: claimed[i + 1] ?? '' }));
   const { advertise: configured } = options;
   const members = configuredAddresses(options);
@@ -145,10 +157,10 @@ export async function startDaemon(options: DaemonOptions): Promise<Daemon> {
     ? await findClusterName(options, peers)
     : options.clusterName;
   const etcdEndpoints = boundPorts.map((port) => toEtcdEndpoint(port, tls, logger));
-  const resources = { logger, host, limiter, tls, peers, etcdEndpoints };
+  const resources = { logger, host, limiter, tls, peers, etcdEndpoints, portBinder };
   const secrets = { ...options.secrets, ...(options.backup && { copier: randomUUID() }) };
   const daemon = new RunningDaemon(
-    { ...budgeted, clusterName, etcdAdvertisedUrls, secrets },
+    { ...budgeted, clusterName, etcdAdvertisedUrls, secrets, web: boundWeb },
     resources,
     listen,
     address,
@@ -201,13 +213,14 @@ type ProcessResources = {
   readonly tls: NodeCertificates;
   readonly peers: PeerNetwork;
   readonly etcdEndpoints: readonly EtcdEndpoint[];
+  readonly portBinder: PortBinder;
 };
 
 const keepAliveMs = 60_000;
 
 class RunningDaemon implements Daemon {
   readonly address: string;
-  /** A numeric address that was free when it was checked. */
+  /** The numeric address that was claimed. */
   readonly #listenAddress: string;
   readonly #options: BudgetedOptions;
   readonly #logger: ProcessLogger;
@@ -218,6 +231,7 @@ class RunningDaemon implements Daemon {
   readonly #tls: NodeCertificates;
   readonly #peers: PeerNetwork;
   readonly #etcdEndpoints: readonly EtcdEndpoint[];
+  readonly #portBinder: PortBinder;
   #environment: SystemEnvironment | null = null;
   #web: WebListener | null = null;
   readonly #copier: CopierProcess | null;
@@ -231,7 +245,7 @@ class RunningDaemon implements Daemon {
 
   constructor(
     options: BudgetedOptions,
-    { logger, host, limiter, tls, peers, etcdEndpoints }: ProcessResources,
+    { logger, host, limiter, tls, peers, etcdEndpoints, portBinder }: ProcessResources,
     listenAddress: string,
     address: string,
   ) {
@@ -244,6 +258,7 @@ class RunningDaemon implements Daemon {
     this.#tls = tls;
     this.#peers = peers;
     this.#etcdEndpoints = etcdEndpoints;
+    this.#portBinder = portBinder;
     this.#copier = this.#createCopier(options);
     this.stopped = new Promise((resolve, reject) => {
       this.#resolveStopped = resolve;
@@ -292,6 +307,7 @@ class RunningDaemon implements Daemon {
     this.#copier?.start();
     const cleanUp = () => {
       this.#copier?.stop();
+      this.#portBinder.release();
       clearInterval(this.#processKeepAliveTimer);
       this.#tls.stop();
     };
@@ -342,6 +358,7 @@ class RunningDaemon implements Daemon {
   async #stopAll(withAll: boolean): Promise<void> {
     this.#stopController.abort();
     this.#host.stop();
+    this.#portBinder.release();
     this.#logger.info({ address: this.address }, 'stopping');
     this.#web?.stop();
     if (this.#instance instanceof NodeInstance) await this.#instance.stop(withAll);
@@ -370,7 +387,11 @@ class RunningDaemon implements Daemon {
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup, disk } = this.#options;
-    const addresses = { main: this.#listenAddress, etcd: this.#etcdEndpoints };
+    const addresses = {
+      main: this.#listenAddress,
+      etcd: this.#etcdEndpoints,
+      portBinder: this.#portBinder,
+    };
     this.#environment = {
       ...createSystemEnvironment(
         addresses,
@@ -458,6 +479,7 @@ class RunningDaemon implements Daemon {
     const start = async (address: string) => {
       const webListener = new WebListener({
         address,
+        portBinder: this.#portBinder,
         server: instance.server,
         metrics: this.#environment?.metrics() ?? null,
         clock: systemClock(),

@@ -45,15 +45,20 @@ async function startNodes({
   if (target !== 'cluster')
     return runNode(port, must(members[target], 'a restarted node must be a member'), logTo);
   try {
-    const founders = await allocateInitialMembers(ports.length);
-    const addresses = [...founders.values()];
-    for (const [i, listen] of addresses.entries()) {
+    const initialMembers = await allocateInitialMembers(ports.length);
+    const addresses = initialMembers.map(({ listen }) => listen);
+    for (const [i, { listen, ...firstStart }] of initialMembers.entries()) {
       const storage = { dataDirectory: 'memory', disk: new MemoryDisk(), wal, leavesOnStop: true };
       const member = { ...config, ...storage, listen, promoteAfterMs };
       const attach = addresses.filter((address) => address !== listen);
-      void runNode(ports[i] ?? port, { ...member, founders }, logTo, ({ etcdAddress: etcd }) => {
-        members[i] = { ...member, attach, ...(etcd !== null && { etcd }) };
-      });
+      void runNode(
+        ports[i] ?? port,
+        { ...member, ...firstStart },
+        logTo,
+        ({ etcdAddress: etcd }) => {
+          members[i] = { ...member, attach, ...(etcd !== null && { etcd }) };
+        },
+      );
     }
   } catch (error) {
     port.postMessage({ kind: 'ended', error: packError(error) } satisfies MessageFromNode);

@@ -5,12 +5,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { allocateInitialMembers } from '../../../src/server/daemon/index.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
+import { findFreeAddresses } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
 import { acceptsWrites, etcdctl, needsEtcd, startMirror, startRealEtcd } from './support.ts';
-
-const allocate = async (count: number) => [...(await allocateInitialMembers(count)).values()];
 
 /** Runs `etcd` in an empty directory, and waits until it serves `address`. */
 async function spawnEtcd(address: string, line: string) {
@@ -37,7 +35,7 @@ const listen = (client: string, peer: string) =>
 
 needsEtcd('refuses to cut over through a gRPC proxy, before it stops any write', async () => {
   const etcd = await startRealEtcd();
-  const [proxy] = await allocate(1);
+  const [proxy] = await findFreeAddresses(1);
   await spawnEtcd(
     proxy,
     `grpc-proxy start --endpoints=${etcd.address} --listen-addr=${proxy} --advertise-client-url=${proxy}`,
@@ -56,7 +54,7 @@ needsEtcd('refuses to cut over through a gRPC proxy, before it stops any write',
 
 needsEtcd('skips a learner, and blames it only if there is no other endpoint', async () => {
   const etcd = await startRealEtcd();
-  const [learner, peer, closed] = await allocate(3);
+  const [learner, peer, closed] = await findFreeAddresses(3);
   const added = etcdctl(etcd.address, `member add b --learner --peer-urls=http://${peer}`);
   const cluster = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)[1];
   await spawnEtcd(
@@ -73,7 +71,7 @@ needsEtcd('skips a learner, and blames it only if there is no other endpoint', a
 });
 
 needsEtcd('does not fence a new etcd that has the ids of the old one', async () => {
-  const [address, peer] = await allocate(2);
+  const [address, peer] = await findFreeAddresses(2);
   const line = `${listen(address, peer)} --initial-cluster=default=http://${peer}`;
   const stop = await spawnEtcd(address, line);
   const { follow, run } = await startMirror({ address });

@@ -1,5 +1,5 @@
-import { connect, createServer, Server } from 'node:net';
-import { describe, expect, it, vi } from 'vitest';
+import { createServer } from 'node:net';
+import { describe, expect, it } from 'vitest';
 import { getAdvice } from '../../../src/base/index.ts';
 import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
 import {
@@ -7,7 +7,6 @@ import {
   chooseAdvertisedAddress,
   explainUnreachable,
   resolveAdvertisedAddress,
-  resolveFreeAddresses,
   startOnNextFreePort,
 } from '../../../src/server/daemon/address.ts';
 
@@ -104,55 +103,6 @@ describe('advertisedAddress()', () => {
     expect(() => resolveAdvertisedAddress(configured, '127.0.0.1:1')).toThrow(
       `Cannot advertise "${configured}"`,
     );
-  });
-});
-
-describe('claimAddresses()', () => {
-  it('does not block on a client that connects during the check, as clients of a restarting node do', async () => {
-    const gone = new Promise((resolve) => {
-      // The client connects just before the address is released and stays until it is disconnected.
-      const close = Server.prototype.close;
-      const spy = vi.spyOn(Server.prototype, 'close').mockImplementation(function (
-        this: Server,
-        then,
-      ) {
-        spy.mockRestore();
-        const [host, port] = getBoundAddress(this).split(':');
-        const client = connect(Number(port), host).on('error', () => {});
-        client.once('close', resolve);
-        this.once('connection', () => close.call(this, then));
-        return this;
-      });
-    });
-    expect(await resolveFreeAddresses(['127.0.0.1:0'])).toHaveLength(1);
-    await gone;
-  });
-
-  it('allocates distinct ports and releases them before resolving', async () => {
-    const claimed = await resolveFreeAddresses(['127.0.0.1:0', '127.0.0.1:0']);
-    expect(new Set(claimed).size).toBe(2);
-    expect(await resolveFreeAddresses(claimed)).toEqual(claimed);
-  });
-
-  it.runIf(process.platform === 'linux')(
-    'keeps its ports from others that ask for port 0',
-    async () => {
-      const claimed = await resolveFreeAddresses(Array(50).fill('127.0.0.1:0'));
-      for (let attempt = 0; attempt < 2000; attempt++) {
-        const other = createServer();
-        await listenOn(other, '127.0.0.1:0');
-        const address = getBoundAddress(other);
-        other.close();
-        expect(claimed).not.toContain(address);
-      }
-    },
-  );
-
-  it('rejects an address that is given twice', async () => {
-    const [address = ''] = await resolveFreeAddresses(['127.0.0.1:0']);
-    await expect(resolveFreeAddresses([address, address])).rejects.toMatchObject({
-      code: 'ERR_ADDRESS_IN_USE',
-    });
   });
 });
 

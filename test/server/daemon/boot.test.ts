@@ -3,8 +3,8 @@
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Client } from '../../../src/client/connect/index.ts';
-import { resolveFreeAddresses } from '../../../src/server/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { findFreeAddresses } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
 import { read, slots, TestNodes, textOf } from './support/test-nodes.ts';
 
@@ -16,7 +16,7 @@ beforeEach(async () => {
   const node = await nodes.start('boot', { clusterName: 'boot', dataDirectory: null });
   boot = await nodes.client(node);
   bootUri = `doozer:?ca=${node.address}`;
-  addresses = await resolveFreeAddresses(['127.0.0.1:0', '127.0.0.1:0', '127.0.0.1:0']);
+  addresses = await findFreeAddresses(3);
 });
 afterEach(() => nodes.end());
 

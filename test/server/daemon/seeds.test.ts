@@ -2,15 +2,15 @@
 
 import { rmSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { resolveFreeAddresses } from '../../../src/server/daemon/address.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
+import { findFreeAddresses } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
 import { slots, TestNodes } from './support/test-nodes.ts';
 
 const nodes = new TestNodes();
 let seeds: string[];
 beforeEach(async () => {
-  seeds = (await resolveFreeAddresses(['127.0.0.1:0', '127.0.0.1:0', '127.0.0.1:0'])).sort();
+  seeds = (await findFreeAddresses(3)).sort();
 });
 afterEach(() => nodes.end());
 

@@ -1,6 +1,7 @@
 import type { Server as HttpServer, IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import type { PortBinder } from '../../../io/system/index.ts';
 import { MemberCertificates } from '../../../io/tls/index.ts';
 import { type BrowserRules, HttpApi, isApiPath } from '../http/index.ts';
 import { drainAndClose, type MemberProof, type PossibleNode, type Server } from '../rpc/index.ts';
@@ -15,6 +16,7 @@ import type { ListenerTls } from './tls.ts';
 export type ClientListenerDeps = {
   /** host:port. Port 0 selects a free port. */
   readonly address: string;
+  readonly portBinder?: PortBinder;
   readonly server: Server;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -110,7 +112,7 @@ export class ClientListener {
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   start(): Promise<void> {
-    return this.#port.listen(this.#deps.address);
+    return this.#port.listen(this.#deps.address, this.#deps.portBinder);
   }
 
   /** The resolved numeric address, which the node publishes. */

@@ -1,9 +1,9 @@
 import type { Server as HttpServer } from 'node:http';
-import { createServer, type Server, type Socket } from 'node:net';
+import type { Socket } from 'node:net';
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls';
 import { assert, type InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
-import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
+import { type OpenPort, PortBinder } from '../../../io/system/index.ts';
 import type { ConnectionRejection } from '../http/index.ts';
 import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
@@ -77,8 +77,8 @@ const getSentBytes = (socket: Socket): number => socket.bytesWritten - socket.wr
  */
 export class ListenerPort {
   readonly #deps: ListenerPortDeps;
-  readonly #server: Server;
-  /** Performs the TLS handshakes. `#server` does the listening. */
+  #openPort: OpenPort | null = null;
+  /** Performs the TLS handshakes. `#openPort` does the listening. */
   readonly #tlsServer: TlsServer | null;
   readonly #unsubscribeCertificates: () => void;
   /** The open sockets, each with the time at which it was accepted. */
@@ -90,7 +90,6 @@ export class ListenerPort {
    * report which raw socket a TLS socket wraps.
    */
   readonly #handshakingSockets = new Map<string, Socket>();
-  #address = '';
   #pastSocketsReceivedBytes = 0;
   #pastSocketsSentBytes = 0;
 
@@ -103,20 +102,20 @@ export class ListenerPort {
       tls?.certificates.onChange(() =>
         tlsServer?.setSecureContext(tls.certificates.serverOptions()),
       ) ?? (() => {});
-    this.#server = createServer({ noDelay: true }, (socket) => {
-      if (!deps.limiter.tryRegister(socket)) socket.destroy();
-      else if (tlsServer === null) this.#accept(socket);
-      else this.#startHandshake(tlsServer, socket);
-    });
   }
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT (see `listenOn`). */
-  async listen(address: string): Promise<void> {
-    await listenOn(this.#server, address);
-    this.#server.on('error', ({ message }) => {
-      this.#deps.logger.error({ error: message }, 'cannot accept a connection');
+  async listen(address: string, binder: PortBinder = new PortBinder()): Promise<void> {
+    const { limiter, logger } = this.#deps;
+    this.#openPort = await binder.open(address, {
+      onConnection: (socket) => {
+        if (!limiter.tryRegister(socket)) socket.destroy();
+        else if (this.#tlsServer === null) this.#accept(socket);
+        else this.#startHandshake(this.#tlsServer, socket);
+      },
+      onAcceptError: ({ message }) =>
+        logger.error({ error: message }, 'cannot accept a connection'),
     });
-    this.#address = getBoundAddress(this.#server);
     // This event starts Node's checks for request timeouts.
     this.#deps.httpServer.emit('listening');
   }
@@ -126,8 +125,8 @@ export class ListenerPort {
    * after `close`.
    */
   get address(): string {
-    assert(this.#address !== '', 'the port must be listening before its address is read');
-    return this.#address;
+    assert(this.#openPort !== null, 'the port must be listening before its address is read');
+    return this.#openPort.address;
   }
 
   /** The number of connections that count towards the limit. */
@@ -216,7 +215,7 @@ export class ListenerPort {
 
   /** Stops accepting connections and destroys those that no handler owns. */
   stopAccepting(): void {
-    if (this.#server.listening) this.#server.close();
+    this.#openPort?.close();
     this.#deps.httpServer.close();
     this.#unsubscribeCertificates();
     for (const socket of [...this.#unownedSockets, ...this.#handshakingSockets.values()])

@@ -2,8 +2,8 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { limits } from '../../../../src/base/index.ts';
 import { etcdErrors } from '../../../../src/protocol/etcd/index.ts';
 import { OperatorCall } from '../../../../src/server/api/etcd/cluster/operator-call.ts';
-import { allocateInitialMembers } from '../../../../src/server/daemon/index.ts';
 import { Node } from '../../../../src/server/node/node.ts';
+import { findFreeAddresses } from '../../../support/free-addresses.ts';
 import { eventually, until } from '../../../support/until.ts';
 import { EtcdNode, type GrpcClient, startEtcdCluster } from './support.ts';
 
@@ -28,7 +28,7 @@ async function start(options = {}, overrides = {}) {
 }
 
 async function addNode(through: EtcdNode, isLearner: boolean) {
-  const [listen] = (await allocateInitialMembers(1)).values();
+  const [listen] = await findFreeAddresses(1);
   const { member } = await through
     .grpc()
     .call('memberAdd', { peerUrls: [`http://${listen}`], isLearner });
@@ -142,7 +142,7 @@ test.each(['the leader', 'itself'])(
 describe('a reservation that is removed while its node joins', () => {
   async function reserve() {
     const first = await start();
-    const [listen] = (await allocateInitialMembers(1)).values();
+    const [listen] = await findFreeAddresses(1);
     const client = first.grpc();
     const { member } = await client.call('memberAdd', { peerUrls: [`http://${listen}`] });
     const native = await first.native();

@@ -257,9 +257,9 @@ export class EtcdNode {
 
 /** Starts `count` voters in memory, and resolves once all have published their etcd URLs. */
 export async function startEtcdCluster(count = 3, options: StartNodeOptions = {}) {
-  const founders = await allocateInitialMembers(count);
+  const members = await allocateInitialMembers(count);
   const nodes = (await Promise.all(
-    [...founders.values()].map((listen) => EtcdNode.start({ ...options, listen }, { founders })),
+    members.map(({ listen, ...member }) => EtcdNode.start({ ...options, listen }, member)),
   )) as [EtcdNode, EtcdNode, EtcdNode, ...EtcdNode[]];
   for (const node of nodes) {
     const client = node.grpc();

@@ -3,10 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFailed } from 'vitest';
 import { freePorts } from '../../../../firedrills/support/processes.ts';
-import { ClusterError } from '../../../../src/base/index.ts';
 import { doozerd } from '../../../../src/cli/doozerd/main.ts';
 import { type Client, type ConnectOptions, connect } from '../../../../src/client/connect/index.ts';
-import { listEtcdPorts } from '../../../../src/server/daemon/etcd-ports.ts';
 import {
   type Daemon,
   type DaemonOptions,
@@ -27,7 +25,7 @@ export class TestNodes {
 
   /** Starts a node on a free port, with its data in the directory `name`. */
   async start(name: string, options: Partial<DaemonOptions> = {}): Promise<Daemon> {
-    const daemon = await startWithRetry({
+    const daemon = await startDaemon({
       clusterName: 'test',
       listen: '127.0.0.1:0',
       attach: [],
@@ -93,26 +91,6 @@ export class TestNodes {
     if (this.#directory !== null) rmSync(this.#directory, { recursive: true, force: true });
     this.#directory = null;
     expectNoBlockingReads();
-  }
-}
-
-/**
- * Starts a daemon, and retries if another process takes the free port before the node listens on
- * it.
- */
-async function startWithRetry(options: DaemonOptions, tries = 3): Promise<Daemon> {
-  try {
-    return await startDaemon(options);
-  } catch (error) {
-    const isTaken = error instanceof ClusterError && error.code === 'ERR_ADDRESS_IN_USE';
-    const addresses = [
-      options.listen,
-      options.web,
-      ...listEtcdPorts(options).map(({ address }) => address),
-    ];
-    const isChosenByNode = addresses.some((address) => address?.endsWith(':0'));
-    if (!isTaken || tries === 1 || !isChosenByNode) throw error;
-    return startWithRetry(options, tries - 1);
   }
 }
 

@@ -1,7 +1,12 @@
 import type { Socket } from 'node:net';
 import { internalError } from '../../../../base/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
-import { type HttpRequestHead, sendText, type TextResponse } from '../../../../io/system/index.ts';
+import {
+  type HttpRequestHead,
+  type PortBinder,
+  sendText,
+  type TextResponse,
+} from '../../../../io/system/index.ts';
 import { getVerifiedCommonName } from '../../../../io/tls/index.ts';
 import { type EtcdError, grpcCodes } from '../../../../protocol/etcd/index.ts';
 import {
@@ -40,6 +45,7 @@ export type EtcdEndpoint = {
 };
 
 export type EtcdPortDeps = {
+  readonly portBinder?: PortBinder;
   readonly server: Server;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -131,7 +137,7 @@ export class EtcdPort {
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   async start(): Promise<void> {
-    await this.#port.listen(this.#deps.address);
+    await this.#port.listen(this.#deps.address, this.#deps.portBinder);
     const { logger, servesApi } = this.#deps;
     logger.info(
       { etcd: this.address() },

@@ -16,7 +16,7 @@ import {
   type View,
 } from '../../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
-import { sendText } from '../../../../io/system/index.ts';
+import { type PortBinder, sendText } from '../../../../io/system/index.ts';
 import type { NodeStatus } from '../../../node/index.ts';
 import { getHostRefusal, parseTarget } from '../../http/index.ts';
 import type { Metrics } from '../../listeners/index.ts';
@@ -48,6 +48,7 @@ import { WebViewSockets } from './web-view-sockets.ts';
 export type WebListenerDeps = {
   /** host:port. Port 0 selects a free port. */
   readonly address: string;
+  readonly portBinder?: PortBinder;
   readonly server: Server;
   /** Served at /metrics, as on the node's main port. */
   readonly metrics: Metrics | null;
@@ -151,7 +152,7 @@ export class WebListener {
 
   /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT. Both messages include the address. */
   async start(): Promise<void> {
-    await this.#port.listen(this.#deps.address);
+    await this.#port.listen(this.#deps.address, this.#deps.portBinder);
     this.#deps.server.clientPorts.add(this.#port);
     this.#liveView.start();
   }

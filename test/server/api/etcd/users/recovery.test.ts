@@ -6,7 +6,7 @@ import { isEtcdAuthEnabled } from '../../../../../src/core/tree/index.ts';
 import { openStore } from '../../../../../src/io/object-store/index.ts';
 import { systemClock } from '../../../../../src/io/system/index.ts';
 import { findCluster, initStore, restore } from '../../../../../src/server/backup/index.ts';
-import { allocateInitialMembers } from '../../../../../src/server/daemon/index.ts';
+import { findFreeAddresses } from '../../../../support/free-addresses.ts';
 import { until } from '../../../../support/until.ts';
 import { enableAuth, startNode } from './support.ts';
 
@@ -17,7 +17,7 @@ function createDirectory(): string {
 }
 
 it('stays closed after a restart, and open after auth disable and a restart', async () => {
-  const [listen] = (await allocateInitialMembers(1)).values();
+  const [listen] = await findFreeAddresses(1);
   const data = createDirectory();
   let node = await startNode({ listen, data });
   await node.grpc().put('/app/a', '1');
@@ -32,7 +32,7 @@ it('stays closed after a restart, and open after auth disable and a restart', as
 });
 
 it('admits a late seed without a secret while a slot is empty', async () => {
-  const seeds = [...(await allocateInitialMembers(2)).values()].sort();
+  const seeds = (await findFreeAddresses(2)).sort();
   const options = { listen: seeds[0], data: createDirectory() };
   const founder = await startNode(options);
   const { headers } = await enableAuth(founder.grpc());
@@ -53,7 +53,7 @@ it('restores users and the enabled state from a backup', async () => {
   const program = join(import.meta.dirname, '../../../../../bin/doozerd.js');
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
   const backup = { url, keyFile: null, everyMs: 100, keep, program };
-  const seeds = [...(await allocateInitialMembers(1)).values()];
+  const seeds = await findFreeAddresses(1);
   const startEmpty = () =>
     startNode({ listen: seeds[0], data: createDirectory() }, { seeds, backup, restoreWaitMs: 0 });
   const lost = await startEmpty();
