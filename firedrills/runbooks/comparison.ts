@@ -1,15 +1,16 @@
 // Runs one scenario or sequence on both servers, and compares the results.
 import { join } from 'node:path';
-import { errorMessage } from '../../src/base/index.ts';
+import { errorMessage, must } from '../../src/base/index.ts';
 import { Cluster } from '../support/etcd/cluster.ts';
 import { doozerEtcd } from '../support/etcd/member.ts';
 import type { Scratch } from '../support/processes.ts';
 import { slowMachineFactor } from '../support/wait.ts';
 import { type ChooseVictim, examine, formatObservation, type Observation } from './examine.ts';
+import { explainWorse, type Outcome } from './known-differences.ts';
 import { Operator } from './operator.ts';
 import { harmfulToEtcd } from './scenarios/index.ts';
 import type { Scenario } from './scenarios/procedures.ts';
-import { formatStep, type Step } from './sequence.ts';
+import { formatStep, machineNames, type Step } from './sequence.ts';
 import {
   chooseCommonVictim,
   compare,
@@ -19,10 +20,15 @@ import {
   verdicts,
 } from './verdict.ts';
 
-export const results = [...verdicts, 'worse only once', 'not compared'] as const;
+export const results = [
+  ...verdicts,
+  'known difference',
+  'worse only once',
+  'not compared',
+] as const;
 export type Comparison = { readonly result: (typeof results)[number]; readonly transcript: string };
 
-type Run = { outcomes: string[]; observations: Observation[]; error: string | null };
+type Run = { outcomes: Outcome[]; observations: Observation[]; error: string | null };
 
 const commands = { etcd: ['etcd'], doozer: doozerEtcd };
 /** The time that a cluster gets to recover at each stage. */
@@ -99,18 +105,37 @@ async function runSequence(
   if (etcd.error !== null) return { result: 'not compared', transcript, isFinal: false };
   const defects = [listDefects(etcd), listDefects(doozer)] as const;
   const result = doozer.error === null ? compare(...defects) : 'worse';
+  if (result === 'worse' && doozer.error === null) {
+    const compared = steps.map(({ action, machine }, i) => ({
+      action,
+      member: machineNames.charAt(machine),
+      etcd: must(etcd.outcomes[i], 'etcd ran every step'),
+      doozer: must(doozer.outcomes[i], 'doozer ran every step'),
+    }));
+    const cause = explainWorse(compared, ...defects);
+    if (cause !== null)
+      return {
+        result: 'known difference',
+        transcript: `${transcript}\n    cause: ${cause}`,
+        isFinal: true,
+      };
+  }
   return { result, transcript, isFinal: result !== 'worse' || harmsMoreData(...defects) };
 }
 
 function runOnBoth(
   scratch: Scratch,
   name: string,
-  act: (cluster: Cluster, outcomes: string[], chooseVictim: ChooseVictim) => Promise<Observation[]>,
+  act: (
+    cluster: Cluster,
+    outcomes: Outcome[],
+    chooseVictim: ChooseVictim,
+  ) => Promise<Observation[]>,
 ): Promise<[Run, Run]> {
   const serving = { etcd: createReport(), doozer: createReport() };
   const runOn = async (server: keyof typeof commands): Promise<Run> => {
     const cluster = await Cluster.plan(scratch, join(name, server), commands[server]);
-    const outcomes: string[] = [];
+    const outcomes: Outcome[] = [];
     const chooseVictim: ChooseVictim = async (names) => {
       serving[server].resolve(names);
       return chooseCommonVictim(await serving.etcd.promise, await serving.doozer.promise);
@@ -144,7 +169,9 @@ function formatTranscript(steps: readonly Step[], etcd: Run, doozer: Run): strin
       ? `${head}both:   ${left}`
       : `${head}etcd:   ${left}\n${' '.repeat(head.length)}doozer: ${right}`;
   };
-  const rows = steps.map((step, i) => formatRow(formatStep(step), (run) => run.outcomes[i]));
+  const rows = steps.map((step, i) =>
+    formatRow(formatStep(step), (run) => run.outcomes[i]?.summary),
+  );
   if (etcd.error !== null || doozer.error !== null)
     rows.push(formatRow('error', (run) => run.error ?? 'none'));
   for (const [i, stage] of stages.entries())

@@ -38,7 +38,11 @@ export const drill: Drill = async (scratch, reporter, argv) => {
       if (scratch.isClosing) return;
       finished.push({ name, result });
       writeFileSync(join(scratch.folder, name, 'transcript.txt'), `${transcript}\n`);
-      const isShown = jobs.length === 1 || isFailure(result) || result === 'worse only once';
+      const isShown =
+        jobs.length === 1 ||
+        isFailure(result) ||
+        result === 'worse only once' ||
+        result === 'known difference';
       reporter.log(
         `${name}: ${result}${title ? ` (${title})` : ''}${isShown ? `\n${transcript}` : ''}`,
       );

@@ -11,6 +11,7 @@ import {
 import type { Member } from '../support/etcd/member.ts';
 import { nowMs, pause } from '../support/wait.ts';
 import { settle, waitUntilLoaded } from './examine.ts';
+import type { Outcome } from './known-differences.ts';
 import type { Action, Step } from './sequence.ts';
 
 /** The time that the operator watches a member start, or waits for an election. */
@@ -18,6 +19,7 @@ const watchMs = 3000;
 /** etcd rejects changes of members until all have been connected for 5 s. */
 const retryMs = 7000;
 const transientError = /unhealthy cluster|in sync with leader|leader changed|no leader/;
+const refusalToForce = 'Cannot start a new epoch while other members are running';
 /** etcd commits its database every 100 ms, and a person is never faster than that. */
 const typingMs = 200;
 
@@ -36,7 +38,7 @@ export class Operator {
   readonly #postponedRemovals = new Set<Member>();
   #snapshot: Snapshot | null = null;
 
-  readonly #actions: Record<Action, (member: Member) => unknown> = {
+  readonly #actions: Record<Action, (member: Member) => void | Promise<void> | Promise<Outcome>> = {
     start: (member) => this.#start(member),
     stop: (member) => member.stop(),
     kill: (member) => member.stop('SIGKILL'),
@@ -99,33 +101,40 @@ export class Operator {
     this.#patience = patience;
   }
 
-  /** Returns the outcome of the step. */
-  async perform({ action, machine }: Step): Promise<string> {
+  async perform({ action, machine }: Step): Promise<Outcome> {
     await pause(typingMs);
     try {
-      return String((await this.#actions[action](this.#cluster.machines[machine])) ?? 'ok');
+      return (await this.#actions[action](this.#cluster.machines[machine])) ?? { summary: 'ok' };
     } catch (error) {
-      return `failed: ${errorMessage(error).replaceAll(`${this.#cluster.directory}/`, '').split('\n')[0]}`;
+      return {
+        summary: `failed: ${errorMessage(error).replaceAll(`${this.#cluster.directory}/`, '').split('\n')[0]}`,
+      };
     }
   }
 
-  async #start(member: Member): Promise<string> {
-    if (member.program !== null) return 'already runs';
+  async #start(member: Member): Promise<Outcome> {
+    if (member.program !== null) return { summary: 'already runs' };
     if ('force-new-cluster' in member.flags && member.received.size > 0)
       this.#cluster.requireOnly(member.received);
     const marker = join(member.directory, 'member', 'forced');
     const isForcedAgain = this.#forced.delete(member) && existsSync(marker);
     const program = member.start();
+    const logStart = program.output.length;
     await waitUntilLoaded(this.#cluster, member);
     await settle([member], watchMs * this.#patience);
-    if (await member.passesProbe()) return 'healthy';
+    if (await member.passesProbe()) return { summary: 'healthy' };
     if (isForcedAgain) {
       // doozer cannot tell this from a flag that was left in place, and its log says what to do.
       await member.stop();
       rmSync(marker, { force: true });
-      return `${await this.#start(member)}, after deleting member/forced`;
+      const outcome = await this.#start(member);
+      return { ...outcome, summary: `${outcome.summary}, after deleting member/forced` };
     }
-    return member.program === null ? `exits with ${await program.ended}` : 'not healthy yet';
+    if (member.program !== null) return { summary: 'not healthy yet' };
+    const summary = `exits with ${await program.ended}`;
+    return program.output.includes(refusalToForce, logStart)
+      ? { summary, refusedBeside: this.#cluster.running.map(({ name }) => name) }
+      : { summary };
   }
 
   async #wipe(member: Member): Promise<void> {
@@ -153,7 +162,7 @@ export class Operator {
     }
   }
 
-  async #put(preferred: Member): Promise<string> {
+  async #put(preferred: Member): Promise<Outcome> {
     const key = this.#cluster.createKey();
     const healthy = await this.#findHealthy();
     const at = healthy.includes(preferred) ? [preferred] : healthy.slice(0, 1);
@@ -167,15 +176,19 @@ export class Operator {
         if (this.#added.delete(member)) member.voterId = await this.#findId(member, [member]);
       }),
     );
-    return `wrote ${key}`;
+    return { summary: `wrote ${key}` };
   }
 
-  async #add(member: Member, ...options: readonly string[]): Promise<void> {
+  async #add(member: Member, ...options: readonly string[]): Promise<Outcome> {
     const args = ['member', 'add', member.name, `--peer-urls=${member.peerUrl}`, ...options];
-    member.initialFlags = parseInitialFlags(
-      await this.#run(args, await this.#findEndpoint(member)),
-    );
+    const at = await this.#findEndpoint(member);
+    const listed = await this.#cluster.listMembers(at).catch(() => null);
+    member.initialFlags = parseInitialFlags(await this.#run(args, at));
     this.#added.add(member);
+    return {
+      summary: 'ok',
+      voters: listed?.filter(({ isVoter }) => isVoter).map(({ name }) => name),
+    };
   }
 
   async #change(member: Member, command: string, ...options: readonly string[]): Promise<void> {

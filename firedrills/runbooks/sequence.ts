@@ -25,7 +25,7 @@ const actions = [
   'restore',
 ] as const;
 const machines = [0, 1, 2, 3] as const;
-const machineNames = 'abcd';
+export const machineNames = 'abcd';
 
 export type Action = (typeof actions)[number];
 export type Step = { readonly action: Action; readonly machine: (typeof machines)[number] };

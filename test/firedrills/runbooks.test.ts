@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { explainWorse } from '../../firedrills/runbooks/known-differences.ts';
 import { parseOptions } from '../../firedrills/runbooks/options.ts';
 import { formatStep, generateSequence, parseSteps } from '../../firedrills/runbooks/sequence.ts';
 import {
@@ -68,4 +69,66 @@ it.each([
   ['--round 1', /unknown option/],
 ])('rejects %s', (args, error) => {
   expect(() => parseOptions(args.split(' '))).toThrow(error);
+});
+
+const ok = { summary: 'ok' };
+const healthy = { summary: 'healthy' };
+const firstSteps = {
+  'an addition that etcd refuses': {
+    action: 'add',
+    member: 'd',
+    etcd: { summary: 'failed: etcdserver: unhealthy cluster' },
+    doozer: ok,
+  },
+  'an addition to two voters': {
+    action: 'add',
+    member: 'c',
+    etcd: ok,
+    doozer: { ...ok, voters: ['a', 'b'] },
+  },
+  'an addition to three voters': {
+    action: 'add',
+    member: 'd',
+    etcd: ok,
+    doozer: { ...ok, voters: ['a', 'b', 'c'] },
+  },
+  'a refused force': {
+    action: 'start',
+    member: 'a',
+    etcd: healthy,
+    doozer: { summary: 'exits with 1', refusedBeside: ['b', 'c'] },
+  },
+  'a crash': { action: 'start', member: 'a', etcd: healthy, doozer: { summary: 'exits with 1' } },
+} as const;
+const lost = defect('lost', 'x');
+
+it.each<[keyof typeof firstSteps, string, Defect[], boolean]>([
+  ['an addition that etcd refuses', 'start d, stop d', [defect('dead voter', 'd'), fragile], true],
+  ['an addition that etcd refuses', 'start d, stop d', [defect('dead voter', 'a')], false],
+  [
+    'an addition that etcd refuses',
+    'start d, stop d',
+    [defect('not serving', 'a'), fragile],
+    false,
+  ],
+  ['an addition that etcd refuses', 'start d, stop d', [fragile, lost], false],
+  ['an addition that etcd refuses', 'start d, remove d, stop d', [fragile], false],
+  ['an addition that etcd refuses', 'start d', [fragile], false],
+  ['an addition to three voters', 'start d, stop d', [fragile], false],
+  ['an addition to three voters', 'wipe a', [outage], false],
+  ['an addition to two voters', 'wipe a', [outage, defect('not serving', 'b')], true],
+  ['an addition to two voters', 'wipe a', [outage, defect('wrong probe', 'b')], false],
+  ['an addition to two voters', 'start c, wipe a', [outage], false],
+  ['a refused force', 'wipe b, wipe c', [outage], true],
+  ['a refused force', 'wipe b', [outage], false],
+  ['a refused force', 'wipe b, wipe c', [lost], false],
+  ['a refused force', 'wipe b, wipe c, wipe a', [lost], true],
+  ['a refused force', 'wipe b, wipe c, wipe a', [defect('split')], false],
+  ['a crash', 'wipe b, wipe c', [outage], false],
+])('after %s and "%s", expects the defects %j: %s', (first, list, defects, isExpected) => {
+  const later = parseSteps(list).map(({ action, machine }) => {
+    const outcome = action === 'start' ? healthy : ok;
+    return { action, member: 'abcd'[machine], etcd: outcome, doozer: outcome };
+  });
+  expect(explainWorse([firstSteps[first], ...later], [], defects) !== null).toBe(isExpected);
 });
