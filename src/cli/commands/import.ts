@@ -14,6 +14,7 @@ import {
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
+import { canMarkAsListImport } from '../files/stored-lists.ts';
 import { withUndo } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
@@ -124,7 +125,6 @@ another client writes an affected file meanwhile.`,
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
     const client = await context.connect();
-    beginChange(client, contents.lengthByListPath.size > 0 ? 'listImport' : 'command');
     const { changes, mergedLists, replacedLists } = await planImport(client, path, contents, {
       isDryRun,
       prunes,
@@ -147,6 +147,7 @@ another client writes an affected file meanwhile.`,
       pathsOf('changed'),
       pathsOf('deleted'),
     ];
+    beginChange(client, canMarkAsListImport(contents, addedPaths) ? 'listImport' : 'command');
     const kept = contents.files.size - addedPaths.length;
     const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
     const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);

@@ -34,6 +34,28 @@ const emptyItemsMax = 16;
 
 const itemNumber = /^(?:0|[1-9][0-9]*)$/;
 
+/**
+ * Returns true if the input has a list, and every number in `addedPaths` is an item of one. The mark covers the
+ * whole import, so a later import would take any other number for an item, and delete it.
+ */
+export function canMarkAsListImport(
+  { lengthByListPath }: DocumentContents,
+  addedPaths: readonly string[],
+): boolean {
+  const hasId = (path: string): boolean =>
+    splitPath(path).some(
+      ([directory, name]) =>
+        itemNumber.test(name) && Number(name) >= (lengthByListPath.get(directory) ?? 0),
+    );
+  return lengthByListPath.size > 0 && !addedPaths.some(hasId);
+}
+
+const splitPath = (path: string): (readonly [directory: string, name: string])[] =>
+  Array.from(path.matchAll(/\/([^/]+)/g), ({ 1: name = '', index }) => [
+    path.slice(0, index),
+    name,
+  ]);
+
 /** The existing contents of the directories for which the input has a list. */
 export class StoredLists {
   readonly #input: DocumentContents;
@@ -49,10 +71,7 @@ export class StoredLists {
   findItems(path: string): (readonly [list: string, name: string])[] {
     const { lengthByListPath } = this.#input;
     if (lengthByListPath.size === 0) return [];
-    return Array.from(
-      path.matchAll(/\/([^/]+)/g),
-      ({ 1: name = '', index }) => [path.slice(0, index), name] as const,
-    ).filter(([list]) => lengthByListPath.has(list));
+    return splitPath(path).filter(([list]) => lengthByListPath.has(list));
   }
 
   /** Records an existing file, and returns the innermost list in which it has a numeric name. */

@@ -423,6 +423,29 @@ describe('doozer export and import', () => {
     expect(await read('/shorter/servers')).toEqual({ '1/host': 'a', '2/host': 'b' });
   });
 
+  it.each([
+    ['', { tags: ['a'], servers: { 1: 'ada', 2: 'bob', 7: 'eve' } }],
+    ['', { servers: { 1: { tags: ['a'] }, 2: { tags: ['b'] } } }],
+    ['', { tags: [], 'servers/3': 'ada' }],
+    ['', { servers: [], 'servers/3': 'ada' }],
+    ['/servers/7', { tags: ['a'] }],
+  ])('keeps the ids that an import into "%s" of %j has created', async (path, document) => {
+    await client().deleteTree('/shorter');
+    await run(`import /shorter${path}`, JSON.stringify(document));
+    const records = await read('/shorter');
+    for (const servers of [[], [c], [c], []])
+      expect((await importList(servers)).errors).toMatch(/may be ids.*--prune/);
+    expect(await read('/shorter')).toMatchObject(records);
+  });
+
+  it('shortens a list that was imported beside existing ids', async () => {
+    await client().deleteTree('/shorter');
+    await fill('/shorter', { 'users/1': 'ada' });
+    await run('import /shorter', JSON.stringify({ servers: [{}, a], users: { 1: 'eve' } }));
+    await run('import /shorter', '{"servers": [], "users": []}');
+    expect(await read('/shorter')).toEqual({ 'users/1': 'eve' });
+  });
+
   it('keeps records of one second without a history, if the input adds an item', async () => {
     await client().deleteTree('/shorter');
     await fill('/shorter/servers', { '1/host': 'a', '2/host': 'b' });
