@@ -217,42 +217,74 @@ export class Client extends Namespace {
     return registered;
   }
 
-  /** An alias of `admin.status`. */
+  /**
+   * An older name of `admin.status`.
+   *
+   * @deprecated Use `admin.status`.
+   */
   async status(options: CallOptions = {}): Promise<NodeReport> {
     return this.admin.status(options);
   }
 
-  /** An alias of `admin.health`. */
+  /**
+   * An older name of `admin.health`.
+   *
+   * @deprecated Use `admin.health`.
+   */
   async health(options: CallOptions = {}): Promise<Health> {
     return this.admin.health(options);
   }
 
-  /** An alias of `admin.logLevel`. */
+  /**
+   * An older name of `admin.logLevel`.
+   *
+   * @deprecated Use `admin.logLevel`.
+   */
   async logLevel(level: LogLevel | null, options: CallOptions = {}): Promise<LogLevel> {
     return this.admin.logLevel(level, options);
   }
 
-  /** An alias of `admin.transferLeadership`. */
+  /**
+   * An older name of `admin.transferLeadership`.
+   *
+   * @deprecated Use `admin.transferLeadership`.
+   */
   async transferLeadership(to: NodeId | null, options: CallOptions = {}): Promise<Members> {
     return this.admin.transferLeadership(to, options);
   }
 
-  /** An alias of `admin.home`. */
+  /**
+   * An older name of `admin.home`.
+   *
+   * @deprecated Use `admin.home`.
+   */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     return this.admin.home(options);
   }
 
-  /** An alias of `admin.members`. */
+  /**
+   * An older name of `admin.members`.
+   *
+   * @deprecated Use `admin.members`.
+   */
   async members(options: CallOptions = {}): Promise<Members> {
     return this.admin.members(options);
   }
 
-  /** An alias of `admin.join`. */
+  /**
+   * An older name of `admin.join`.
+   *
+   * @deprecated Use `admin.join`.
+   */
   async join(node: Joiner, options: CallOptions = {}): Promise<Members> {
     return this.admin.join(node, options);
   }
 
-  /** An alias of `admin.changeMembership`. */
+  /**
+   * An older name of `admin.changeMembership`.
+   *
+   * @deprecated Use `admin.changeMembership`.
+   */
   async changeMembership(
     change: MemberChange,
     ifAt: LogPosition | null,

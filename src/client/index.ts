@@ -9,10 +9,10 @@ export type { Admin } from './admin.ts';
 export { checkDuration } from './arguments/arguments.ts';
 export type { OptionRules } from './arguments/options.ts';
 export { captureOptions, checkOptionNames } from './arguments/options.ts';
-export type { DeleteOptions, SetOptions } from './arguments/write-arguments.ts';
+export type { DeleteOptions, SetOptions, SetTerms } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
 export type { Config, ConfigOptions } from './config/config.ts';
-export { InvalidValueError, type Schema } from './config/schema.ts';
+export { InvalidValueError, type JsonOptions, type Schema } from './config/schema.ts';
 export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
 export type { ListingOrEvent } from './data/changes.ts';
 export { streamChanges, walkTogether } from './data/changes.ts';
@@ -35,7 +35,7 @@ export { TreeDeletion, type TreeDeletionDeps } from './data/tree-deletion.ts';
 export { type ChangeSize, findUndoObstacle, leasedFilesCaveat } from './data/undoable.ts';
 export type { Updater } from './data/update.ts';
 export type { ClientEvents, ClientListener } from './events.ts';
-export type { Lease, LeaseOptions } from './leases/lease.ts';
+export type { Lease, LeaseOptions, Releasable } from './leases/lease.ts';
 export type {
   CampaignOptions,
   Leader,

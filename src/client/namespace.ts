@@ -194,11 +194,14 @@ export class Namespace {
    *
    * @throws The same errors as `get`; `SyntaxError` if the body is not valid JSON; `InvalidValueError`.
    */
-  async getJson<Value = unknown>(
+  async getJson<Value = unknown, Plain extends JsonOptions<Value> = ReadOptions>(
     path: string,
-    schemaOrOptions: JsonOptions<Value> = {},
+    // Programs of 0.5.0 pass any `ReadOptions`, whatever their `schema`, and those of 0.6.0 read
+    // `schema` from this parameter's type. A call gets the default of `Plain`, and `Parameters` its
+    // constraint. The index prevents inference, as `NoInfer` does from TypeScript 5.4 on.
+    schemaOrOptions: JsonOptions<Value> | [Plain][Plain extends unknown ? 0 : never] = {},
   ): Promise<Value | undefined> {
-    const { options, schema } = separateSchema(schemaOrOptions);
+    const { options, schema } = separateSchema<Value>(schemaOrOptions);
     const file = await this.get(path, options);
     return file === null || schema === null
       ? file?.json<Value>()
@@ -415,7 +418,11 @@ export class Namespace {
     return { path, revision };
   }
 
-  /** An alias of `createNumbered`. */
+  /**
+   * An older name of `createNumbered`.
+   *
+   * @deprecated Use `createNumbered`.
+   */
   create(prefix: string, body: Uint8Array | string, options: LeaseOptions = {}): Promise<Created> {
     return this.createNumbered(prefix, body, options);
   }
@@ -712,7 +719,11 @@ export class Namespace {
     return this.#requests.fetchRevision(captureOptions(options, callRules));
   }
 
-  /** An alias of `revision`. */
+  /**
+   * An older name of `revision`.
+   *
+   * @deprecated Use `revision`.
+   */
   rev(options: CallOptions = {}): Promise<number> {
     return this.revision(options);
   }

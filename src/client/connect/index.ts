@@ -54,6 +54,7 @@ export type {
 export type { ClusterUri, InvalidUri } from '../discovery/index.ts';
 export { parseUri } from '../discovery/index.ts';
 export type {
+  Added,
   Admin,
   CallOptions,
   CampaignOptions,
@@ -85,6 +86,7 @@ export type {
   Health,
   InstanceOptions,
   Joiner,
+  JsonOptions,
   KeyOf,
   Keys,
   KeysOptions,
@@ -113,12 +115,14 @@ export type {
   ReadOptions,
   Registration,
   Relation,
+  Releasable,
   ResultOf,
   ResultsOf,
   Schema,
   Service,
   ServiceOptions,
   SetOptions,
+  SetTerms,
   Transaction,
   Updater,
   WaitOptions,
