@@ -10,7 +10,7 @@ const build = process.env['TEST_BUILD'] ?? `${import.meta.dirname}/dist`;
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
 const nightlyTests = 'test/**/*.nightly.test.ts';
-/** Expensive tests that `npm test` runs only if it is given a path, so that `.ci/run` stays within 15 minutes. */
+/** Expensive tests that a plain `npm test` omits. `.ci/run` runs them, with `TEST_TIER=full`. */
 const slowTests = [
   'server/api/*/estimates',
   'server/daemon/{backup,catch-up,disk-values,lost-values}',
