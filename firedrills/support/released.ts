@@ -19,6 +19,7 @@ export const releases: readonly Release[] = [
   { version: '0.3.0', commit: '3ff663f', behaviourVersion: 4 },
   { version: '0.4.0', commit: 'b92d714', behaviourVersion: 5 },
   { version: '0.5.0', commit: 'f467700', behaviourVersion: 6 },
+  { version: '0.6.0', commit: 'ab558d5', behaviourVersion: 7 },
 ];
 
 /**

@@ -69,7 +69,7 @@ export class EtcdReader {
     expect(revision).toBe(expectedRevision);
     const expected = this.#sandbox.lines(`expected-${name}-etcd-history.jsonl`).map(parseEtcdctl);
     const first = Number(expected[0].kv.mod_revision);
-    expect(await this.#readEvents(first, revision)).toEqual(expected);
+    expect(await this.readEvents(first, revision)).toEqual(expected);
 
     if (neverCompacted.includes(name)) return;
     const compacted = compactedBeforeFirstEvent.includes(name) ? first - 1 : first;
@@ -95,7 +95,7 @@ export class EtcdReader {
     expect(rows.sort()).toEqual(this.#sandbox.lines(`expected-${name}-members.txt`).sort());
   }
 
-  async #readEvents(first: number, last: number): Promise<object[]> {
+  async readEvents(first: number, last: number): Promise<object[]> {
     const create_request = { ...allKeys, start_revision: first, prev_kv: true };
     const input = Readable.fromWeb((await this.#post('watch', { create_request })).body);
     const events = [];

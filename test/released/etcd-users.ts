@@ -7,6 +7,7 @@ const fromBase64 = (text = '') => Buffer.from(text, 'base64').toString();
 function formatRange(permission) {
   const [key, end] = [permission.key, permission.range_end].map(fromBase64);
   if (end === '') return `\t${key}`;
+  if (key === '' && end === '\0') return '\t[, <open ended> (prefix )';
   if (end === '\0') return `\t[${key}, <open ended>`;
   const isPrefix = key.endsWith('/') && end === `${key.slice(0, -1)}0`;
   return `\t[${key}, ${end})${isPrefix ? ` (prefix ${key})` : ''}`;
@@ -22,9 +23,10 @@ export async function expectUsers(sandbox, port) {
   }
   for (const role of (await root.call('auth/role/list', {})).roles) {
     const { perm = [] } = await root.call('auth/role/get', { role });
-    // The root role implies its permission, and etcdctl does not list it.
+    // Releases up to 0.5.0 did not list the permission that the root role implies.
+    const isListed = role !== 'root' || !['0.4.0', '0.5.0'].includes(sandbox.version);
     const allBut = (type) =>
-      perm.filter(({ permType = 'READ' }) => permType !== type && role !== 'root').map(formatRange);
+      perm.filter(({ permType = 'READ' }) => permType !== type && isListed).map(formatRange);
     lines.push(`Role ${role}`, 'KV Read:', ...allBut('WRITE'), 'KV Write:', ...allBut('READ'));
   }
   expect(lines).toEqual(sandbox.lines('expected-users-auth.txt'));

@@ -7,6 +7,9 @@ import { transformSync } from 'esbuild';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { releases } from '../../firedrills/support/released.ts';
+import { Admin } from '../../src/client/admin.ts';
+import { Client } from '../../src/client/client.ts';
+import { Namespace } from '../../src/client/namespace.ts';
 import { isNightly } from '../support/scale.ts';
 import { Sandbox, top } from './support.ts';
 
@@ -45,7 +48,9 @@ describe('the sample programs compile', () => {
   const compile = (compiler, files, ...flags) =>
     sandbox.node([
       join(top, 'node_modules', compiler, 'bin/tsc'),
-      ...'--noEmit --strict --skipLibCheck --module nodenext --target es2023'.split(' '),
+      ...'--noEmit --declaration --strict --skipLibCheck --module nodenext --target es2023'.split(
+        ' ',
+      ),
       ...['--lib', 'es2023', '--types', 'node', '--typeRoots', join(top, 'node_modules/@types')],
       ...flags,
       ...files,
@@ -68,6 +73,18 @@ describe('the sample programs compile', () => {
 
   it('against the current types with only --strict', async () => {
     expect(await compile('typescript-7', programs)).toEqual(success);
+  });
+
+  // A declaration can name only the types that the package exports.
+  it('and so does a program that exports every method', async () => {
+    const lines = Object.entries({ Admin, Client, Namespace }).flatMap(([type, { prototype }]) => [
+      `declare const a${type}: import('doozer').${type};`,
+      ...Object.getOwnPropertyNames(prototype).map(
+        (name) => `export const ${name}Of${type} = a${type}.${name};`,
+      ),
+    ]);
+    writeFileSync(sandbox.path('current/methods.ts'), lines.join('\n'));
+    expect(await compile('typescript-7', ['current/methods.ts'])).toEqual(success);
   });
 });
 

@@ -9,6 +9,7 @@ import { checks as earlierChecks } from './samples.ts';
 import { checks as checksOf040 } from './samples-0.4.ts';
 import { checks as checksOf050 } from './samples-0.5.ts';
 import { checks as etcdChecksOf050 } from './samples-0.5-etcd.ts';
+import { checks as checksOf060 } from './samples-0.6.ts';
 import { Sandbox } from './support.ts';
 
 /** From 0.4.0, these are in `large-folders.tgz`. */
@@ -21,6 +22,7 @@ const large = [
     'changes',
     'rejoined',
     'lost',
+    'gaps',
     'expected-large-etcd.json',
   ],
   ...['mirror', 'mirror-source', 'cut-over-source'],
@@ -50,7 +52,13 @@ function unpack(version, tier) {
 /** @param tier  `quick` or `nightly`. Each check belongs to one of them. */
 export function describeSamples(tier) {
   for (const { version } of releases) {
-    const checks = [...earlierChecks, ...checksOf040, ...checksOf050, ...etcdChecksOf050].filter(
+    const checks = [
+      ...earlierChecks,
+      ...checksOf040,
+      ...checksOf050,
+      ...etcdChecksOf050,
+      ...checksOf060,
+    ].filter(
       (check) =>
         position(version) >= position(check.since) &&
         isQuick(version, check) === (tier === 'quick'),

@@ -14,6 +14,12 @@ export const isStable = (path) => !/^\/(ctl\/(node|cal|seen|ns)|session)\//.test
 /** A restore also starts a new epoch and rewrites the key spaces. */
 export const survivesRestore = (path) => isStable(path) && !/^\/ctl\/(keys\/|epoch )/.test(path);
 
+export const parseLines = (text) =>
+  text
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
+
 export const formatWriter = (by) => (by ? `${by.name}|${by.address}|${by.time}` : '-');
 
 /** Returns the variable that sets the clock of a process to `wallMs`, from where it runs on. */
@@ -23,11 +29,17 @@ export function setClock(wallMs) {
 }
 
 /** Returns all changes in the node's history that match `glob`, with their previous bodies. */
-export async function readChanges(client, glob) {
+export async function readChanges(client, glob, options = {}) {
   const changes = [];
   const revision = await client.revision();
   for (let [unit, after] = ['oldest', 0]; after < revision; unit = 'revision') {
-    const page = await client.admin.history({ glob, unit, after, includesBodies: true });
+    const page = await client.admin.history({
+      glob,
+      unit,
+      after,
+      includesBodies: true,
+      ...options,
+    });
     changes.push(...page.changes);
     after = page.through;
   }

@@ -4,16 +4,11 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { expect } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { eventually } from '../support/until.ts';
-import { isStable, readChanges, setClock, survivesRestore } from './sample-support.ts';
+import { isStable, parseLines, readChanges, setClock, survivesRestore } from './sample-support.ts';
 
 export const checks = [];
 const sample = (title, options, run) => checks.push({ title, since: '0.5.0', ...options, run });
 
-const parseLines = (text) =>
-  text
-    .split('\n')
-    .filter(Boolean)
-    .map((line) => JSON.parse(line));
 const undo = 'doozer -a 127.0.0.1:15170 --json undo';
 
 function openChanges(sandbox) {
@@ -51,7 +46,7 @@ sample(
     );
     expect(tags).toEqual(sandbox.lines('expected-changes-tags.txt'));
     const list = parseLines(await sandbox.output(`${undo} /tagged /tagged-2`));
-    expect(list.filter(({ part }) => !part)).toMatchObject(
+    expect(list.filter(({ part }) => !part || sandbox.version !== '0.5.0')).toMatchObject(
       parseLines(sandbox.read('expected-changes-list.jsonl')),
     );
     await expectPlans(sandbox);

@@ -1,4 +1,4 @@
-import { type Row, sh, unknownHistory } from '../row.ts';
+import { fromEach, type Row, sh, unknownHistory } from '../row.ts';
 
 const app = { '/app/db': 'postgres://db/x', '/app/web/PORT': '80', '/app/web/MOTD': 'good day' };
 /** About 40 KiB as a .env file. */
@@ -49,6 +49,26 @@ export const importRows: Row[] = [
     differs: {
       '0.4.0': { in: ['output', 'tree'], corrects: 'the records were deleted without --prune' },
     },
+  },
+  {
+    name: 'import an empty list over records that were imported beside a list',
+    since: '0.3.0',
+    notes: ['creates both lists and numbered records'],
+    sh: sh`
+      echo '{"tags": ["a"], "users": {"1": "ada", "2": "bob", "7": "eve"}}' | doozer import /app
+      echo '{"users": []}' | doozer import /app`,
+    warns: /warning.*users.*--prune/,
+    differs: fromEach(['0.4.0', '0.6.0'], {
+      in: ['output', 'tree'],
+      corrects: 'the records were deleted without --prune',
+    }),
+  },
+  {
+    name: 'import an empty list over a list whose first item is empty',
+    since: '0.6.0',
+    sh: sh`
+      echo '{"servers": [{}, {"host": "a"}], "region": "eu"}' | doozer import /app
+      echo '{"servers": []}' | doozer import /app`,
   },
   {
     name: 'import a shorter list',

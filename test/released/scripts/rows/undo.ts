@@ -106,9 +106,31 @@ export const undoRows: Row[] = [
     differs: failed('listed the whole import as a write'),
   },
   {
-    name: 'undo the latest change of the list by its id',
+    name: 'count the lines of a change that both writes and deletes',
     since: '0.5.0',
     notes: ['[another line]'],
+    given: { '/counted/a': '1', '/counted/b': '2' },
+    sh: sh`
+      echo '{"a": "new"}' | doozer import /counted --prune >/dev/null
+      doozer undo /counted --json >list
+      grep -cF "$(tail -n 1 list | grep -o '"id":"[^"]*"')" list`,
+    differs: {
+      '0.5.0': {
+        in: ['output'],
+        conflicts: '0.6.0 adds a line for the deletions, which scripts of 0.4.0 need',
+      },
+    },
+  },
+  {
+    name: 'undo the last two commands',
+    since: '0.6.0',
+    sh: sh`
+      for value in first second third; do doozer put /last/a $value >/dev/null; done
+      for round in 1 2; do doozer undo --last --yes --json; done`,
+  },
+  {
+    name: 'undo the latest change of the list by its id',
+    since: '0.5.0',
     isSlow: true,
     given: { '/latest/a': '1', '/latest/b': '2' },
     sh: sh`
