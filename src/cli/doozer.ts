@@ -1,6 +1,7 @@
 import type { ConnectOptions } from '../client/connect/index.ts';
 import { completeTlsFiles, uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
+import type { ConnectionPurpose } from '../protocol/native/index.ts';
 import { getBootUri, getUri, withDefaultAddressHint } from './arguments/cluster-address.ts';
 import { ignoredFlags, parseCommandLine, usedFlags } from './arguments/command-line.ts';
 import { getDurationFlag } from './arguments/durations.ts';
@@ -18,7 +19,7 @@ import { ignoreDebugSignal } from './process/debug-signal.ts';
 import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
 import { type CommandContext, formatArguments, takesArguments } from './subcommand.ts';
-import { allSubcommands, commandGroups } from './subcommands.ts';
+import { allSubcommands, commandGroups, operatorCommands } from './subcommands.ts';
 import {
   ClosedOutput,
   ignoringClosedOutput,
@@ -102,7 +103,8 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   const used = subcommand.outlivesReader?.(flags.positionals)
     ? ignoringClosedOutput(terminal)
     : terminal;
-  return withClient(`doozer ${name}`, flags, used, async (context) => {
+  const purpose = operatorCommands.has(subcommand) ? 'operator' : null;
+  return withClient({ program: `doozer ${name}`, purpose }, flags, used, async (context) => {
     for (const ignored of ignoredFlags(subcommand)) {
       if (lastGiven(flags, ignored.name) === null) continue;
       context.printNotice(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);
@@ -123,12 +125,12 @@ export const readCommandLine = (argv: readonly string[]) =>
 const asksForJson = (argv: readonly string[]): boolean =>
   isFlagOn(readCommandLine(argv).flags, 'json');
 
-/**
- * Runs `work` with a lazily opened connection, and always closes it. `program` is the client name
- * reported to nodes.
- */
+/** How a command introduces itself to nodes. */
+type Caller = { readonly program: string; readonly purpose: ConnectionPurpose | null };
+
+/** Runs `work` with a lazily opened connection, and always closes it. */
 async function withClient(
-  program: string,
+  caller: Caller,
   flags: ParsedFlags,
   terminal: Terminal,
   work: (context: CommandContext) => Promise<number>,
@@ -150,14 +152,14 @@ async function withClient(
         );
     },
     connect: async (signal = terminal.interrupted, where = flags) => {
-      client ??= await open(program, where, terminal, signal);
+      client ??= await open(caller, where, terminal, signal);
       return client;
     },
     connectOptions: async () => ({
       ...(await createConnectOptions(flags, terminal)),
-      client: program,
+      client: caller.program,
     }),
-    connectTo: (address, timeoutMs) => openAt(address, { timeoutMs, program }, flags, terminal),
+    connectTo: (address, timeoutMs) => openAt(address, { ...caller, timeoutMs }, flags, terminal),
     flags,
     // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
@@ -177,18 +179,21 @@ async function withClient(
 }
 
 async function open(
-  program: string,
+  { program, purpose }: Caller,
   flags: ParsedFlags,
   terminal: Terminal,
   signal: AbortSignal,
 ): Promise<Client> {
   const options = await createConnectOptions(flags, terminal);
-  const { connect } = await import('../client/connect/index.ts');
-  const client = await connect({ ...options, client: program, signal, openTimeoutMs }).catch(
-    (error: unknown) => {
-      throw withDefaultAddressHint(error, flags, terminal);
-    },
-  );
+  const { connectFor } = await import('../client/connect/routed/index.ts');
+  const client = await connectFor(purpose, {
+    ...options,
+    client: program,
+    signal,
+    openTimeoutMs,
+  }).catch((error: unknown) => {
+    throw withDefaultAddressHint(error, flags, terminal);
+  });
   beginChange(client, 'command');
   return client;
 }
@@ -222,14 +227,15 @@ async function createConnectOptions(
 /** Connects to one node, with the scheme and secret of the cluster URI. */
 async function openAt(
   address: string,
-  { program, timeoutMs }: { readonly program: string; readonly timeoutMs: number },
+  { program, purpose, timeoutMs }: Caller & { readonly timeoutMs: number },
   flags: ParsedFlags,
   terminal: Terminal,
 ): Promise<Client> {
-  const { connect, parseUri } = await import('../client/connect/index.ts');
+  const { connectFor } = await import('../client/connect/routed/index.ts');
+  const { parseUri } = await import('../client/connect/index.ts');
   const uri = uriWithAddress(getUri(flags, terminal), address);
   const parsed = parseUri(uri);
-  return connect({
+  return connectFor(purpose, {
     uri,
     client: program,
     ...(parsed.kind === 'uri' && parsed.tls && { tls: completeTlsFiles(parsed.tls, terminal.env) }),

@@ -66,3 +66,16 @@ export const commandGroups: readonly CommandGroup[] = [
 export const allSubcommands: readonly Subcommand[] = commandGroups.flatMap(
   ({ commands }) => commands,
 );
+
+/** The commands that inspect or repair a cluster, and so must work on a node at its connection limit. */
+export const operatorCommands: ReadonlySet<Subcommand> = new Set([
+  clusterStatus,
+  members,
+  clients,
+  logLevel,
+  access,
+  promote,
+  demote,
+  kick,
+  transfer,
+]);

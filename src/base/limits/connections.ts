@@ -78,6 +78,11 @@ export const connectionsLimits = {
    * rejected.
    */
   localConnectionsReserve: 16,
+  /**
+   * The part of `connectionsReserve` for each of: the queries of members and joining nodes, replicas,
+   * and operators' commands. Further ones count as ordinary clients.
+   */
+  purposeConnectionsReserve: 32,
   /** The length of a client's program name. A longer one is truncated in connection listings. */
   programNameMax: 64,
   /**

@@ -7,6 +7,7 @@ import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/in
 import { listReachableAddresses } from '../../io/addresses/index.ts';
 import type { Clock, Dial, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { createClientTlsLoader } from '../../io/tls/index.ts';
+import { type ConnectionPurpose, purposeHeader } from '../../protocol/native/index.ts';
 import { locateCluster, NotAnnouncedError, parseAddress, parseUri } from '../discovery/index.ts';
 import type { Diagnostics } from '../index.ts';
 import {
@@ -69,20 +70,24 @@ export async function connect(...args: [(string | ConnectOptions)?, unknown?]): 
     throw new TypeError(`connect() takes a URI or options, not ${String(given)}${advice}`);
   }
   const options = mergeArguments(given, extra);
-  if (!namesNoCluster(given) || !namesNoCluster(options)) return connectWith(options);
+  if (!namesNoCluster(given) || !namesNoCluster(options)) return connectFor(null, options);
   const completed = withDefaultCluster(options, process.env);
-  return connectWith(completed).catch((error: unknown) => {
+  return connectFor(null, completed).catch((error: unknown) => {
     explainDefaultCluster(error, completed);
     throw error;
   });
 }
 
-async function connectWith(options: ConnectOptions): Promise<Client> {
+/** Connects to the cluster that `options` name. With a purpose, a full node admits the client too. */
+export async function connectFor(
+  purpose: ConnectionPurpose | null,
+  options: ConnectOptions,
+): Promise<Client> {
   const { openTimeoutMs: timeoutMs = openTimeoutMs, signal } = options;
   const endMs = performance.now() + checkDuration(timeoutMs, 'openTimeoutMs');
   const leftMs = () => Math.max(1, Math.ceil(endMs - performance.now()));
-  const { clientOptions, tls } = await resolveOptions(options, leftMs);
-  const dial = webSocketDial(tls);
+  const { clientOptions, tls } = await resolveOptions(options, purpose, leftMs);
+  const dial = webSocketDial(tls, purpose === null ? {} : { [purposeHeader]: purpose });
   if (clientOptions.background && signal?.aborted !== true)
     return createClient(clientOptions, dial);
   return openClient(clientOptions, dial, leftMs(), signal);
@@ -108,6 +113,7 @@ export async function openClient(
 /** Resolves the addresses, cluster name and secret from the URI and the boot cluster. */
 async function resolveOptions(
   options: ConnectOptions,
+  purpose: ConnectionPurpose | null,
   leftMs: () => number,
 ): Promise<ResolvedOptions> {
   const {
@@ -161,7 +167,7 @@ async function resolveOptions(
   };
   // The TLS files and the secret in the boot cluster's own URI take precedence.
   const bootTls = typeof tlsOption === 'object' ? { ...tlsOption, ...bootFiles } : tlsOption;
-  const boot = await connect({
+  const boot = await connectFor(purpose, {
     ...rest,
     // The expected name and lineage are those of the target cluster, not the boot cluster.
     clusterName: null,

@@ -15,6 +15,7 @@ export {
   nativeProtocol,
   resumablePagesVersion,
 } from './hello.ts';
+export { type ConnectionPurpose, parsePurpose, purposeHeader } from './purpose.ts';
 export type { NativeReply } from './replies.ts';
 export { decodeReplies } from './replies.ts';
 export type { InSession, NativeRequest } from './requests.ts';

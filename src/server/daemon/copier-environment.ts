@@ -1,5 +1,5 @@
 import { parseLogLevel } from '../../base/index.ts';
-import { connect } from '../../client/connect/index.ts';
+import { connectFor } from '../../client/connect/routed/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../io/interfaces/index.ts';
 import {
@@ -46,7 +46,7 @@ function createNodeLog(
   let client: Promise<Client> | null = null;
   const open = (): Promise<Client> => {
     const texts = tls();
-    client ??= connect({
+    client ??= connectFor('member', {
       addresses: [listen],
       onlyThese: true,
       clusterName,

@@ -108,16 +108,13 @@ export class LoadingListener {
     server.on('request', (request, response) => this.#respond(port, request, response));
     // Clients of other protocols could not parse an HTTP error.
     server.on('clientError', (_error, socket) => socket.destroy());
-    let connectionCount = 0;
     const onConnection = (socket: Socket): void => {
-      if (connectionCount >= connectionsMax) return void socket.destroy();
-      connectionCount += 1;
+      if (this.#sockets.size >= connectionsMax) this.#evictOldest();
       const timeout = clock.after(limits.requestTimeoutMs, () => socket.destroy());
       this.#sockets.add(socket);
       socket.once('close', () => {
         timeout.cancel();
         this.#sockets.delete(socket);
-        connectionCount -= 1;
       });
       server.emit('connection', socket);
     };
@@ -127,6 +124,12 @@ export class LoadingListener {
     await addresses.portBinder
       .open(address, { onConnection, onAcceptError: onError })
       .then((opened) => this.#openPorts.push(opened), onError);
+  }
+
+  /** Idle connections of a leaking client must not keep probes and peers out. */
+  #evictOldest(): void {
+    const [oldest] = this.#sockets;
+    if (oldest !== undefined) this.#sockets.delete(oldest.destroy());
   }
 
   #respond(port: PortKind, request: IncomingMessage, response: ServerResponse): void {

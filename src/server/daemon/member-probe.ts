@@ -1,7 +1,7 @@
 // Finds out whether the members of an epoch still run, before an operator's command replaces it.
 import { connect as dial } from 'node:net';
 import { ClusterError, errorMessage } from '../../base/index.ts';
-import { connect } from '../../client/connect/index.ts';
+import { connectFor } from '../../client/connect/routed/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { getAddressHost, getAddressPort, stripHostBrackets } from '../../io/system/index.ts';
 
@@ -80,9 +80,9 @@ async function queryMember<T>(
   address: string,
   clusterName: string,
   { secret, tls }: ProbeCredentials,
-  query: (client: Awaited<ReturnType<typeof connect>>) => Promise<T>,
+  query: (client: Awaited<ReturnType<typeof connectFor>>) => Promise<T>,
 ): Promise<T> {
-  const client = await connect({
+  const client = await connectFor('operator', {
     addresses: [address],
     onlyThese: true,
     clusterName,

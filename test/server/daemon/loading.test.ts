@@ -1,5 +1,7 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
-import { openDisk } from '../../../src/io/system/index.ts';
+import { openDisk, parseHostPort } from '../../../src/io/system/index.ts';
 import { idOf } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { TestPeer } from '../peer/websocket/support.ts';
@@ -43,6 +45,12 @@ test('a node that loads slowly is live but not ready, tells its peers so, and lo
   try {
     await until(async () => (await get(address, '/livez')) === '200 live', 'the main port opens');
     await until(async () => (await get(etcdAddress, '/livez')) === '200 ok', 'the etcd port opens');
+    // A client leaks more idle connections than the node holds.
+    for (let i = 0; i < 300; i++)
+      await once(
+        connect(parseHostPort(address)).on('error', () => {}),
+        'connect',
+      );
     const reason = 'the node is loading its data';
     expect(await get(address, '/readyz')).toBe(`503 ${reason}`);
     expect(await get(etcdAddress, '/health')).toBe(`503 {"health":"false","reason":"${reason}"}`);

@@ -3,6 +3,7 @@ import { Socket } from 'node:net';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import type { PortBinder } from '../../../io/system/index.ts';
 import { MemberCertificates } from '../../../io/tls/index.ts';
+import { parsePurpose, purposeHeader } from '../../../protocol/native/index.ts';
 import { type BrowserRules, HttpApi, isApiPath } from '../http/index.ts';
 import { drainAndClose, type MemberProof, type PossibleNode, type Server } from '../rpc/index.ts';
 import { authenticateMetricsRequest, extractSecret } from './authentication.ts';
@@ -160,7 +161,8 @@ export class ClientListener {
 
   readonly #upgradeClient: UpgradeHandler = (request, socket, head) => {
     this.#identify(request, 'client', (possibleNode) => {
-      const refusal = this.#port.admitClient(request.socket);
+      const purpose = parsePurpose(request.headers[purposeHeader]);
+      const refusal = this.#port.admitClient(request.socket, purpose);
       if (refusal !== null) rejectSocket(socket, `${refusal.status} ${refusal.reason}`);
       else this.#clients.handleUpgrade(request, socket, head, possibleNode);
     });

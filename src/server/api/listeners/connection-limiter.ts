@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { getAdvice, limits, type ServerProgram, unmapIpv4Address } from '../../../base/index.ts';
 import type { Alarms } from '../../../core/health/index.ts';
+import type { ConnectionPurpose } from '../../../protocol/native/index.ts';
 
 export type ConnectionLimiterDeps = {
   /** The process's open-file limit, or `null` if it is unlimited. */
@@ -19,6 +20,9 @@ export type ConnectionLimiterDeps = {
 /** Which connection limit was reached: that of the node or that of one address. */
 export type LimitScope = 'node' | 'address';
 
+/** A group of clients of which a few may exceed the limits. */
+type Reserve = ConnectionPurpose | 'local';
+
 /**
  * Counts open connections. `nonClientCount` counts those that are not clients: peers, unidentified
  * connections above the client limit, and rejected connections that are closing.
@@ -35,6 +39,7 @@ type ConnectionTally = {
 
 type EvictableConnection = {
   readonly socket: Socket;
+  readonly addressTally: ConnectionTally;
   readonly unmarkEvictable: () => void;
   isRefused: boolean;
 };
@@ -52,12 +57,17 @@ const createTally = (): ConnectionTally => ({
 const connectionKey = ({ localAddress, localPort, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 
-function markEvictable(socket: Socket, tallies: readonly ConnectionTally[]): void {
+function markEvictable(
+  socket: Socket,
+  nodeTally: ConnectionTally,
+  addressTally: ConnectionTally,
+): void {
+  const tallies = [nodeTally, addressTally];
   const key = connectionKey(socket);
   const unmarkEvictable = (): void => {
     for (const { evictable } of tallies) evictable.delete(key);
   };
-  const entry = { socket, unmarkEvictable, isRefused: false };
+  const entry = { socket, addressTally, unmarkEvictable, isRefused: false };
   for (const { evictable } of tallies) evictable.set(key, entry);
   socket.once('close', unmarkEvictable);
 }
@@ -88,7 +98,7 @@ export class ConnectionLimiter {
   readonly #deps: ConnectionLimiterDeps;
   readonly #nodeTally = createTally();
   readonly #tallyByAddress = new Map<string, ConnectionTally>();
-  #localReserveUsedCount = 0;
+  readonly #freeCountByReserve: Record<Reserve, number>;
   /** Clears the `address-full` alarm. Set only while that alarm is active. */
   #addressAlarmTimer: NodeJS.Timeout | null = null;
 
@@ -101,11 +111,17 @@ export class ConnectionLimiter {
     this.clientsMax = Math.min(configuredMax, Math.floor(open - own - reserve));
     this.totalConnectionsMax = this.clientsMax + reserve;
     this.perAddressMax = deps.perAddressMax ?? this.clientsMax;
+    // A low open-file limit shrinks every part of the reserve, so that some is left for peers.
+    const scale = (count: number): number =>
+      Math.ceil((count * reserve) / limits.connectionsReserve);
+    const each = scale(limits.purposeConnectionsReserve);
+    const local = scale(limits.localConnectionsReserve);
+    this.#freeCountByReserve = { member: each, replica: each, operator: each, local };
   }
 
   /**
    * Counts a new connection until it closes, or returns false if there is no capacity for any kind
-   * of connection. If the spare capacity above the client limit is used up, the oldest idle
+   * of connection. If the spare capacity above the client limit is used up, an idle
    * connection there is evicted, so that peers can still connect and clients get an error message.
    */
   tryRegister(socket: Socket): boolean {
@@ -122,6 +138,7 @@ export class ConnectionLimiter {
     // Each address may also exceed its limit by a margin, for peers and for rejected connections
     // that are closing.
     if (
+      this.perAddressMax < this.clientsMax &&
       addressTally.totalCount >= this.perAddressMax + reserve &&
       !this.#evictOldest(addressTally, 'address')
     ) {
@@ -130,7 +147,7 @@ export class ConnectionLimiter {
     }
     this.#tallyByAddress.set(address, addressTally);
     for (const tally of [this.#nodeTally, addressTally]) tally.totalCount += 1;
-    if (this.exceededLimit(socket) !== null) markEvictable(socket, [this.#nodeTally, addressTally]);
+    if (this.exceededLimit(socket) !== null) markEvictable(socket, this.#nodeTally, addressTally);
     socket.once('close', () => {
       for (const tally of [this.#nodeTally, addressTally]) tally.totalCount -= 1;
       if (addressTally.totalCount === 0) this.#tallyByAddress.delete(address);
@@ -146,8 +163,15 @@ export class ConnectionLimiter {
     this.#countAsNonClientUntilClose(socket);
   }
 
+  /**
+   * Evicts from the address with the most evictable connections, so that a fast leak does not cut
+   * off the handshakes of other machines.
+   */
   #evictOldest({ evictable }: ConnectionTally, full: LimitScope): boolean {
-    const [oldest] = evictable.values();
+    let oldest: EvictableConnection | undefined;
+    for (const each of evictable.values())
+      if (each.addressTally.evictable.size > (oldest?.addressTally.evictable.size ?? 0))
+        oldest = each;
     if (oldest === undefined) return false;
     oldest.unmarkEvictable();
     if (!oldest.isRefused) this.recordRejectionAndRaiseAlarm(oldest.socket, full);
@@ -183,9 +207,10 @@ export class ConnectionLimiter {
 
   /**
    * Admits a connection as a client and returns `null`, or returns the reason to reject it. A few
-   * local clients may exceed the limit, so that `doozer status` still works on a full node.
+   * clients with a purpose, and a few local ones, may exceed the limit, so that nodes can join a full
+   * node and operators can inspect it.
    */
-  admitClient(socket: Socket): string | null {
+  admitClient(socket: Socket, purpose: ConnectionPurpose | null = null): string | null {
     const full = this.exceededLimit(socket);
     if (full === null) {
       this.#exemptFromEviction(socket);
@@ -194,15 +219,9 @@ export class ConnectionLimiter {
     // Stop counting the rejected connection as a client now. Otherwise every connection in a burst
     // would be rejected.
     this.#countAsNonClientUntilClose(socket);
+    if (purpose !== null && this.#tryAdmitToReserve(socket, purpose)) return null;
     const isLocal = socket.remoteAddress === socket.localAddress;
-    if (isLocal && this.#localReserveUsedCount < limits.localConnectionsReserve) {
-      this.#exemptFromEviction(socket);
-      this.#localReserveUsedCount += 1;
-      socket.once('close', () => {
-        this.#localReserveUsedCount -= 1;
-      });
-      return null;
-    }
+    if (isLocal && this.#tryAdmitToReserve(socket, 'local')) return null;
     this.recordRejectionAndRaiseAlarm(socket, full);
     const evictable = this.#nodeTally.evictable.get(connectionKey(socket));
     if (evictable !== undefined) evictable.isRefused = true;
@@ -213,6 +232,16 @@ export class ConnectionLimiter {
       return `This node has ${this.clientsMax} connections and takes no more; raise ${setting}`;
     }
     return `This node has ${this.perAddressMax} connections from ${getRemoteAddress(socket)} and takes no more from there`;
+  }
+
+  #tryAdmitToReserve(socket: Socket, reserve: Reserve): boolean {
+    if (this.#freeCountByReserve[reserve] === 0) return false;
+    this.#exemptFromEviction(socket);
+    this.#freeCountByReserve[reserve] -= 1;
+    socket.once('close', () => {
+      this.#freeCountByReserve[reserve] += 1;
+    });
+    return true;
   }
 
   /** Counts a rejected connection and raises the alarm. */

@@ -4,6 +4,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from 'node:
 import { assert, type InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { type OpenPort, PortBinder } from '../../../io/system/index.ts';
+import type { ConnectionPurpose } from '../../../protocol/native/index.ts';
 import type { ConnectionRejection } from '../http/index.ts';
 import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
@@ -198,7 +199,10 @@ export class ListenerPort {
   }
 
   /** Admits the socket as a client connection and returns `null`, or returns the reason to reject it. */
-  admitClient(socket: Socket): ConnectionRejection | null {
+  admitClient(
+    socket: Socket,
+    purpose: ConnectionPurpose | null = null,
+  ): ConnectionRejection | null {
     const { limiter, logger, tls } = this.#deps;
     if (tls?.clientsCertified === true && !tls.certificates.admitsClient(socket)) {
       logger.debug(
@@ -207,7 +211,7 @@ export class ListenerPort {
       );
       return { status: 403, reason: certificateRequiredMessage };
     }
-    const reason = limiter.admitClient(socket);
+    const reason = limiter.admitClient(socket, purpose);
     if (reason !== null) return { status: 503, reason };
     this.markOwned(socket);
     return null;

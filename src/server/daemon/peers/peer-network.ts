@@ -7,6 +7,7 @@ import {
   type DialSettings,
   readSystemAuthorities,
 } from '../../../io/tls/index.ts';
+import { type ConnectionPurpose, purposeHeader } from '../../../protocol/native/index.ts';
 import type { MemberProof, Server } from '../../api/rpc/index.ts';
 import type { DaemonOptions } from '../options.ts';
 import { type ConnectionRole, MemberCredentials } from './member-credentials.ts';
@@ -90,7 +91,11 @@ export class PeerNetwork {
    */
   listRoutes(address: string, role: ConnectionRole): DialRoute[] {
     const { getDialCertificates, options } = this.#deps;
-    const headers = this.#credentials?.createHeaders(address, role) ?? {};
+    const purpose: ConnectionPurpose = options.isReplica ? 'replica' : 'member';
+    const headers = {
+      ...this.#credentials?.createHeaders(address, role),
+      ...(role === 'client' && { [purposeHeader]: purpose }),
+    };
     const mayUseEither = options.mixedSchemes
       ? this.#record.listUrlsAt(address).some(this.#hasOtherScheme)
       : options.tls?.isOptional === true;

@@ -148,3 +148,43 @@ test('closes an idle connection above the limit after a timeout', async () => {
   await second.until(() => second.closed);
   expect(first.closed).toBe(false);
 });
+
+test.each([
+  [null, limits.purposeConnectionsReserve],
+  [128, 4],
+])(
+  'with the open-file limit %s, each purpose has %i connections of its own',
+  (openFilesMax, count) => {
+    const limiter = new ConnectionLimiter({ connectionsMax: 1, openFilesMax });
+    const leak = () => enter(limiter, ...Array(2 * limits.connectionsReserve).fill('10.0.0.7'));
+    const fill = (purpose) =>
+      Array.from({ length: count + 1 }, () => createSocket('10.0.0.7')).filter(
+        (socket) => limiter.tryRegister(socket) && limiter.admitClient(socket, purpose) === null,
+      );
+    leak();
+    const admitted = ['member', 'replica', 'operator'].map(fill);
+    expect(admitted.map(({ length }) => length)).toEqual([count, count, count]);
+    expect(leak()).not.toContain('closed');
+    expect(admitted.flat().filter(({ destroyed }) => destroyed)).toEqual([]);
+    admitted[0][0].destroy();
+    expect(leak()).not.toContain(null);
+    expect(fill('member')).toHaveLength(1);
+  },
+);
+
+test('a fast leak does not evict the handshake of another machine', () => {
+  const limiter = new ConnectionLimiter({ connectionsMax: 1 });
+  enter(limiter, '10.0.0.7');
+  const handshake = createSocket('10.0.0.8');
+  limiter.tryRegister(handshake);
+  enter(limiter, ...Array(2 * limits.connectionsReserve).fill('10.0.0.7'));
+  expect(handshake.destroyed).toBe(false);
+});
+
+test('evicts one connection for each new one, and blames no limit per address that is not set', () => {
+  const limiter = new ConnectionLimiter({ connectionsMax: 1 });
+  // A real socket reports its closure later.
+  for (let i = 0; i <= limiter.totalConnectionsMax; i++)
+    limiter.tryRegister(Object.assign(createSocket('10.0.0.7'), { destroy: () => {} }));
+  expect(limiter.rejectedCountByLimit).toEqual({ node: 1, address: 0 });
+});
