@@ -12,6 +12,15 @@ type LeftoverPrunerDeps = {
   readonly onFatalError: (error: unknown) => void;
 };
 
+/** Returns true if the node has lost neither entries nor values, and its state is not in doubt. */
+export function hasIntactData(node: Pick<NodeHandle, 'isServing' | 'status'>): boolean {
+  const { raft, valueDamage, digestComparison } = node.status();
+  const hasAllValues = !valueDamage.isRepairing && valueDamage.lostCount === 0;
+  return (
+    node.isServing() && raft.suspect === null && hasAllValues && digestComparison.dispute === null
+  );
+}
+
 /** Prunes `aside/` and `damaged/` periodically, except while an operator may need them to recover. */
 export class LeftoverPruner {
   readonly #deps: LeftoverPrunerDeps;
@@ -40,12 +49,9 @@ export class LeftoverPruner {
 
   async #prune(): Promise<void> {
     const { node, log, logger, getLineage } = this.#deps;
-    const { raft, valueDamage, digestComparison, diskSpace, isSuperseded } = node.status();
+    const { raft, diskSpace, isSuperseded } = node.status();
     const lineage = getLineage();
-    const hasAllValues = !valueDamage.isRepairing && valueDamage.lostCount === 0;
-    const isIntact = node.isServing() && raft.suspect === null && hasAllValues;
-    const hasCluster = raft.leader !== null && !isSuperseded && digestComparison.dispute === null;
-    if (lineage === null || !isIntact || !hasCluster) return;
+    if (lineage === null || raft.leader === null || isSuperseded || !hasIntactData(node)) return;
     const isCaughtUp = (node.stateAgeMs() ?? Infinity) < limits.leftoverCheckMs;
     const isShort = diskSpace?.isShort === true;
     try {

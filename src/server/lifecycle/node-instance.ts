@@ -17,6 +17,7 @@ import {
 } from '../autopilot/index.ts';
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { valuesDirectory } from '../values/index.ts';
+import type { ContinuedData } from '../wal/index.ts';
 import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap/bootstrap.ts';
 import type { BootstrapPermission } from './bootstrap/discovery.ts';
@@ -39,6 +40,7 @@ import {
   mayClusterLackEntry,
   PermanentRemovalError,
 } from './join/removal.ts';
+import { hasIntactData } from './leftover-pruner.ts';
 import type { NodeStore } from './node-store.ts';
 import { scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
@@ -508,20 +510,24 @@ export class NodeInstance {
       if (this.#lineage === null) return;
       await this.#store.setAsideForRejoin(
         createRejoinNote(this.#deps, this.#lineage, joinAddresses),
-        await this.#isLogContinued(this.#lineage, joinAddresses),
+        await this.#describeIfContinued(this.#lineage, joinAddresses),
       );
     });
   }
 
-  /** Returns true if the cluster has every entry that may have been committed on this node. */
-  async #isLogContinued(lineage: Lineage, addresses: readonly string[]): Promise<boolean> {
+  /** Describes this node's data if the cluster has every entry that may have been committed here. */
+  async #describeIfContinued(
+    lineage: Lineage,
+    addresses: readonly string[],
+  ): Promise<ContinuedData | undefined> {
     const node = this.#node;
-    if (!node.isLogContinuedByPeers()) return false;
+    if (!node.isLogContinuedByPeers()) return undefined;
     const { appliedIndex: index, appliedTerm: term } = node.view();
     // The stored commit index lags behind, so any recovered entry may be committed.
     const last =
       index >= this.#lastRecoveredIndex ? { index, term } : node.status().raft.lastPosition;
-    return !(await mayClusterLackEntry(this.#deps, node.id, lineage, last, addresses));
+    if (await mayClusterLackEntry(this.#deps, node.id, lineage, last, addresses)) return undefined;
+    return { nodeId: node.id, lastIndex: last.index, isIntact: hasIntactData(node) };
   }
 
   /** Lets pending requests finish, and then ends with `error`. The data directory stays as it is. */

@@ -24,6 +24,7 @@ import type { KnownStarts } from '../../protocol/index.ts';
 import { createMemoryStartsStore } from '../node/index.ts';
 import { Values } from '../values/index.ts';
 import {
+  type ContinuedData,
   canRebuild,
   createMemoryLog,
   describeSoleVoterLoss,
@@ -64,7 +65,7 @@ export type NodeStore = {
   readonly saveLineage: (lineage: Lineage, behaviourVersion: number) => Promise<void>;
   readonly clearRejoinNote: () => Promise<void>;
   /** Writes the rejoin note of a removed node and sets its old data aside. Call `stop` next. */
-  readonly setAsideForRejoin: (note: RejoinNote, isContinued: boolean) => Promise<void>;
+  readonly setAsideForRejoin: (note: RejoinNote, continued?: ContinuedData) => Promise<void>;
   /**
    * Lets the next instance continue with an outdated copy of the data directory. Call `stop` next.
    * See `Wal.resumeFromOutdatedCopy`.
@@ -214,7 +215,7 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
     // The rejoin note may be only in the page cache. It prevents a bootstrap, so make it durable
     // before the other files are moved.
     await wal.writeRejoinNote(note);
-    await wal.moveDataAside();
+    await wal.moveDataAside(note.continued);
   }
   checkClusterName(wal.identity?.clusterName ?? note?.clusterName ?? clusterName, clusterName);
   if (wal.identity === null) {
@@ -263,10 +264,10 @@ async function recovered(wal: Wal, deps: InstanceDeps): Promise<NodeStore> {
       await wal.intent.clear();
     },
     clearRejoinNote: () => wal.clearRejoinNote(),
-    setAsideForRejoin: async (rejoin, isContinued) => {
+    setAsideForRejoin: async (rejoin, continued) => {
       assert(rejoin.nodeId !== identity.nodeId, 'E2: a removed node must rejoin under a new id');
-      await wal.writeRejoinNote(rejoin);
-      await wal.moveDataAside(isContinued);
+      await wal.writeRejoinNote({ ...rejoin, continued });
+      await wal.moveDataAside(continued);
     },
     resumeOutdatedCopy: (term, known) => wal.resumeFromOutdatedCopy(term, known),
     stop: () => wal.stop(),

@@ -10,6 +10,7 @@ export { dataDirNames } from './format/layout.ts';
 export type { Identity } from './identity.ts';
 export { markRestore, readIdentity, readRestoreCommand } from './identity.ts';
 export type { IntentFile } from './intent.ts';
+export type { ContinuedData } from './leftovers.ts';
 export { findInLog } from './logged-values.ts';
 export type { MemoryLog } from './memory-log.ts';
 export { createMemoryLog } from './memory-log.ts';

@@ -1,20 +1,40 @@
 // Bounds `aside/` and `damaged/`. Only redundant files are deleted, so anything that may be the only
 // copy of some data stays until an operator removes it.
-import { ClusterError, isDiskFull, type Lineage, limits, sameLineage } from '../../base/index.ts';
+import {
+  ClusterError,
+  isDiskFull,
+  type Lineage,
+  type LogIndex,
+  limits,
+  type NodeId,
+  sameLineage,
+} from '../../base/index.ts';
 import type { Disk, LeftoverFacts, Logger } from '../../io/interfaces/index.ts';
-import { createFile, withFile } from './files.ts';
+import { withFile } from './files.ts';
+import { readWrapped, writeWrapped } from './format/envelope.ts';
+import { encodeU64, readU64, toDataView } from './format/fields.ts';
 import { dataDirNames, headerBytes, isDivergedStateName } from './format/layout.ts';
 import { decodeHeader } from './format/segment-header.ts';
 import { readIdentity } from './identity.ts';
 
 const { aside, damaged, history, log, snapshots, values } = dataDirNames;
 
-/** An empty file in a copy. The cluster's log continues the copy's committed entries. */
+/** A file in a copy. The cluster's log continues the copy's committed entries. */
 const continuedName = 'continued';
-/** Replaces `continued` once the node has caught up, which shows that all data was readable. */
+/** Version 1: the copy's last index. Earlier releases left the file empty. */
+const markFormat = { magic: 'dzr-cont', version: 1 };
+/** Replaces `continued` once the node has received the data again, which shows that it was readable. */
 const redundantName = 'redundant';
 /** A copy is renamed before it is deleted, so that a crash cannot leave an unmarked part of it. */
 const deletedPath = `${aside}/deleted`;
+
+/** Describes a node's data, of which the cluster has every entry that may have been committed. */
+export type ContinuedData = {
+  readonly nodeId: NodeId;
+  readonly lastIndex: LogIndex;
+  /** True if the node had lost neither entries nor values, and its state had not diverged. */
+  readonly isIntact: boolean;
+};
 
 type Leftover = { readonly path: string; readonly bytes: number };
 
@@ -31,13 +51,55 @@ export const openForReading = (disk: Disk, copy: string): Disk => ({
   exists: (path) => disk.exists(`${copy}/${path}`),
 });
 
-/** Needs no sync, because a copy without the mark is only retained for longer. */
-export async function markContinued(disk: Disk, copy: string): Promise<void> {
+/**
+ * Marks the latest copy, if it contains `data`, and prunes the earlier ones that it makes redundant.
+ * That cannot wait until the node has caught up, for which it may need their space. Idempotent.
+ */
+export async function recordContinuedCopy(
+  disk: Disk,
+  logger: Logger,
+  data: ContinuedData,
+): Promise<void> {
+  const [latest, ...earlier] = await listAsideCopies(disk);
+  if (latest === undefined) return;
+  const identity = await readIdentity(openForReading(disk, latest)).catch(ignoreUnreadable);
+  if (identity?.nodeId !== data.nodeId) return;
+  const { lineage } = identity;
   try {
-    await (await createFile(disk, `${copy}/${continuedName}`)).close();
+    if (data.isIntact && lineage !== null) {
+      for (const copy of earlier) {
+        const lastIndex = await readLastIndex(disk, copy);
+        if (lastIndex === null || lastIndex > data.lastIndex) continue;
+        if (await hasOnlyDataOf(disk, copy, lineage)) await markRedundant(disk, copy);
+      }
+      await pruneLeftovers(disk, logger, { lineage, isCaughtUp: false, isShort: false });
+    }
   } catch (error) {
+    // The node does not depend on these files, and an operator may be moving them.
+    if (!(error instanceof ClusterError)) throw error;
+    logger.error({ error: error.message }, 'cannot delete redundant copies of earlier data');
+  }
+  await markContinued(disk, latest, data.lastIndex);
+}
+
+async function markContinued(disk: Disk, copy: string, lastIndex: LogIndex): Promise<void> {
+  try {
+    await writeWrapped(disk, `${copy}/${continuedName}`, markFormat, encodeU64(lastIndex));
+  } catch (error) {
+    // A copy without the mark is only retained for longer.
     if (!isDiskFull(error)) throw error;
   }
+}
+
+/** Returns `null` unless the copy is marked as continued, and the mark has a readable index. */
+async function readLastIndex(disk: Disk, copy: string): Promise<number | null> {
+  const body = await readWrapped(disk, `${copy}/${continuedName}`, markFormat);
+  return typeof body !== 'string' && body?.length === 8 ? readU64(toDataView(body), 0) : null;
+}
+
+async function markRedundant(disk: Disk, copy: string): Promise<void> {
+  await disk.rename(`${copy}/${continuedName}`, `${copy}/${redundantName}`);
+  await disk.syncDirectory(copy);
 }
 
 /** A mark is written after the move, so its directory is never that of an interrupted one. */
@@ -79,7 +141,7 @@ async function listRedundantCopies(disk: Disk, facts: LeftoverFacts): Promise<Le
     const isNew = facts.isCaughtUp && names.includes(continuedName);
     if (!isNew && !names.includes(redundantName)) continue;
     if (!(await hasOnlyDataOf(disk, path, facts.lineage))) continue;
-    if (isNew) await disk.rename(`${path}/${continuedName}`, `${path}/${redundantName}`);
+    if (isNew) await markRedundant(disk, path);
     copies.push({ path, bytes: await measureCopy(disk, path) });
   }
   return copies;

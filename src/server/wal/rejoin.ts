@@ -1,11 +1,11 @@
-import { assert, concatBytes, type Lineage, type NodeId } from '../../base/index.ts';
+import { assert, concatBytes, type Lineage, logIndex, type NodeId } from '../../base/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { Reader } from '../../protocol/index.ts';
 import { readWrapped, writeWrapped } from './format/envelope.ts';
-import { encodeText, readNodeId } from './format/fields.ts';
+import { encodeFlag, encodeText, encodeU64, readNodeId } from './format/fields.ts';
 import { dataDirNames } from './format/layout.ts';
 import { encodeLineage, readLineage } from './identity.ts';
-import { leftoverMarkNames } from './leftovers.ts';
+import { type ContinuedData, leftoverMarkNames } from './leftovers.ts';
 import { corruptError, decodeVerified } from './recovery/corrupt.ts';
 import { spareFilePaths } from './startup-space.ts';
 
@@ -20,9 +20,11 @@ export type RejoinNote = {
   readonly addresses: readonly string[];
   /** The id to rejoin under. */
   readonly nodeId: NodeId;
+  /** Lets a start after a crash mark the data that is set aside. */
+  readonly continued?: ContinuedData | undefined;
 };
 
-/** Version 1: lineage, cluster name, new node id, address count, addresses. */
+/** Version 1: lineage, cluster name, new node id, address count, addresses, optionally `continued`. */
 const format = { magic: 'dzr-rejn', version: 1 };
 
 /** @throws ERR_DISK_CORRUPT */
@@ -48,11 +50,24 @@ function readNote(reader: Reader): RejoinNote {
   const clusterName = reader.text();
   const id = readNodeId(reader);
   const addresses = Array.from({ length: reader.u8() }, () => reader.text());
-  return { lineage, clusterName, addresses, nodeId: id };
+  const note = { lineage, clusterName, addresses, nodeId: id };
+  return reader.remainingBytes === 0 ? note : { ...note, continued: readContinued(reader) };
 }
 
+const readContinued = (reader: Reader): ContinuedData => ({
+  nodeId: readNodeId(reader),
+  lastIndex: logIndex(reader.u64()),
+  isIntact: reader.flag(),
+});
+
+const encodeContinued = ({ nodeId, lastIndex, isIntact }: ContinuedData): Uint8Array[] => [
+  encodeText(nodeId),
+  encodeU64(lastIndex),
+  encodeFlag(isIntact),
+];
+
 export async function writeRejoinNote(disk: Disk, note: RejoinNote): Promise<void> {
-  const { lineage, clusterName, addresses } = note;
+  const { lineage, clusterName, addresses, continued } = note;
   assert(addresses.length < 256, 'a rejoin note must not have more than 255 addresses');
   const count = Uint8Array.of(addresses.length);
   const fields = [encodeLineage(lineage), encodeText(clusterName), encodeText(note.nodeId), count];
@@ -60,7 +75,11 @@ export async function writeRejoinNote(disk: Disk, note: RejoinNote): Promise<voi
     disk,
     dataDirNames.rejoin,
     format,
-    concatBytes([...fields, ...addresses.map(encodeText)]),
+    concatBytes([
+      ...fields,
+      ...addresses.map(encodeText),
+      ...(continued ? encodeContinued(continued) : []),
+    ]),
   );
 }
 
@@ -86,13 +105,12 @@ const movedNames = [
 
 /**
  * Durably moves the node's data to `aside/<n>`, leaving the lock file and the rejoin note.
- * Idempotent: after a crash, calling it again completes the move. Returns the directory, or `null`
- * if there was nothing to move.
+ * Idempotent: after a crash, calling it again completes the move.
  */
-export async function moveDataAside(disk: Disk): Promise<string | null> {
+export async function moveDataAside(disk: Disk): Promise<void> {
   const existing: string[] = [];
   for (const name of movedNames) if (await disk.exists(name)) existing.push(name);
-  if (existing.length === 0) return null;
+  if (existing.length === 0) return;
   // The new node needs this space for its first files.
   for (const path of spareFilePaths) if (await disk.exists(path)) await disk.remove(path);
   const target = `${dataDirNames.aside}/${await nextAsideNumber(disk, existing)}`;
@@ -102,7 +120,6 @@ export async function moveDataAside(disk: Disk): Promise<string | null> {
     await disk.syncDirectory(target);
     await disk.syncDirectory('');
   }
-  return target;
 }
 
 /**

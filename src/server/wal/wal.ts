@@ -37,7 +37,7 @@ import { createHardState, type HardStateFile, openHardState } from './hard-state
 import { HistoryFile } from './history-file.ts';
 import { encodeIdentity, type Identity, readIdentity } from './identity.ts';
 import { IntentFile } from './intent.ts';
-import { markContinued } from './leftovers.ts';
+import { type ContinuedData, recordContinuedCopy } from './leftovers.ts';
 import { DiskLog } from './log.ts';
 import { FileMonitor } from './monitor/file-monitor.ts';
 import { SmallFiles } from './monitor/small-files.ts';
@@ -416,12 +416,12 @@ export class Wal {
   /**
    * Moves all data into a new numbered subdirectory. Afterwards the directory has no owner.
    *
-   * @param isContinued  true if the cluster's log is known to continue this node's committed entries.
+   * @param continued  given if the cluster's log is known to continue this node's committed entries.
    */
-  async moveDataAside(isContinued = false): Promise<void> {
+  async moveDataAside(continued?: ContinuedData): Promise<void> {
     await this.#close();
-    const copy = await moveDataAside(this.#disk);
-    if (copy !== null && isContinued) await markContinued(this.#disk, copy);
+    await moveDataAside(this.#disk);
+    if (continued) await recordContinuedCopy(this.#disk, this.#logger, continued);
     this.#identity = null;
   }
 

@@ -30,3 +30,24 @@ test.each([
   expect(paths).toContain('aside/1/node');
   expect(paths.filter((path) => /continued|redundant/.test(path))).toEqual(marks);
 });
+
+test('a member that is killed right after each rejoin does not accumulate copies', async () => {
+  const site = new Site();
+  await site.createCluster(3);
+  const [first, , removed] = site.machines;
+  for (let round = 1; round <= 4; round++) {
+    removed.kill();
+    await site.until(() => first.node.status().membership.addresses.size === 2);
+    await site.start(removed);
+    await site.until(
+      () =>
+        removed.isUp &&
+        removed.node.stateAgeMs() !== null &&
+        site.readFiles(removed).has(`aside/${round}/node`),
+    );
+  }
+  const marks = [...site.readFiles(removed).keys()].filter((path) =>
+    /continued|redundant/.test(path),
+  );
+  expect(marks.sort()).toEqual(['aside/3/redundant', 'aside/4/continued']);
+});

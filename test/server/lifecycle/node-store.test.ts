@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { systemClock, systemRandom } from '../../../src/io/system/index.ts';
 import { openStore } from '../../../src/server/lifecycle/node-store.ts';
 import { idOf } from '../../support/cluster.ts';
-import { allKept, memoryDisk } from '../../support/memory-disk.ts';
+import { allKept, allLost, memoryDisk } from '../../support/memory-disk.ts';
 import { small } from '../wal/support.ts';
 
 function open(disk) {
@@ -54,3 +54,47 @@ test('a removed node that then loses its identity file generates a fresh id inst
   expect(id).not.toBe(note.nodeId);
   expect(await start(disk)).toEqual({ id, boot: 2 });
 });
+
+test.each([
+  ['a kill', allKept],
+  ['a power cut', allLost],
+])(
+  '%s at any step of a second removal leaves only the later copy, with its mark',
+  async (_, survival) => {
+    const setAside = (store, id, lastIndex) =>
+      store.setAsideForRejoin(
+        { ...note, nodeId: idOf(id) },
+        { nodeId: store.nodeId, lastIndex, isIntact: true },
+      );
+    for (let killAt = 0, isDone = false; !isDone; killAt++) {
+      const disk = memoryDisk();
+      const first = await open(disk);
+      await first.saveLineage(lineage, 0);
+      await setAside(first, 'M', 10);
+      await first.stop();
+      // The fake disk would replay the first move over the directories that are created next.
+      disk.crash(allKept);
+      // The copy is too large to be retained once it is redundant.
+      const shortDisk = { ...disk, getFreeBytes: async () => 100_000 };
+      const second = await open(shortDisk);
+      await second.saveLineage(lineage, 0);
+      await second.clearRejoinNote();
+      let count = 0;
+      disk.watch = () => {
+        if (count++ >= killAt) throw new Error('killed');
+      };
+      await setAside(second, 'N', 20).catch(() => {});
+      isDone = count <= killAt;
+      await second.stop().catch(() => {});
+      disk.crash(survival);
+      disk.watch = () => {};
+      const third = await open(shortDisk);
+      if (third.nodeId === second.nodeId) await setAside(third, 'N', 20);
+      await third.stop();
+      expect(await disk.list('aside'), `step ${killAt}`).toEqual(['2']);
+      expect(disk.paths()).toEqual(
+        expect.arrayContaining(['aside/2/continued', 'aside/2/log/00000001.seg', 'aside/2/node']),
+      );
+    }
+  },
+);

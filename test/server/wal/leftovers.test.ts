@@ -10,10 +10,11 @@ import { identity, open, recordingLogger } from './support.ts';
 const lineage = { clusterId: 'C'.repeat(16), epoch: 2, epochId: 'second' };
 const earlier = { ...lineage, epoch: 1, epochId: 'first' };
 
-async function setAside(disk, isContinued = true, of = lineage): Promise<void> {
+async function setAside(disk, isContinued = true, of = lineage, data = {}): Promise<void> {
   const wal = await open(disk);
   await wal.initialiseDirectory({ ...identity, lineage: of });
-  await wal.moveDataAside(isContinued);
+  const continued = { nodeId: identity.nodeId, lastIndex: 10, isIntact: false, ...data };
+  await wal.moveDataAside(isContinued ? continued : undefined);
   await wal.stop();
 }
 
@@ -52,6 +53,32 @@ test('retains the copies of other clusters and epochs, and those that are not co
   await setAside(disk);
   await setAside(disk);
   expect(await prune(disk, { isShort: true })).toEqual(['1', '2', '3', '4']);
+});
+
+test.each([
+  ['replaces an earlier one', {}, ['2']],
+  ['is no substitute if it is damaged', { data: { isIntact: false } }, ['1', '2']],
+  ['is no substitute if its log is shorter', { data: { lastIndex: 9 } }, ['1', '2']],
+  ['is no substitute if the note describes another node', { data: { nodeId: 'X' } }, ['1', '2']],
+  ['is no substitute for one of another epoch', { of: earlier }, ['1', '2']],
+  ['is no substitute for one that is not continued', { isContinued: false }, ['1', '2']],
+])(
+  'before the node has caught up, a later copy %s',
+  async (_, { data, of = lineage, isContinued }, left) => {
+    const disk = memoryDisk();
+    await setAside(disk, isContinued, of);
+    await setAside(disk, true, lineage, { isIntact: true, ...data });
+    expect(await prune(disk, { lineage: of, isCaughtUp: false, isShort: true })).toEqual(left);
+  },
+);
+
+test('a copy with the empty mark of an earlier release stays until the node has caught up', async () => {
+  const disk = memoryDisk();
+  await setAside(disk, false);
+  await (await disk.open('aside/1/continued', 'create')).close();
+  await setAside(disk, true, lineage, { isIntact: true });
+  expect(await prune(disk, { isCaughtUp: false, isShort: true })).toEqual(['1', '2']);
+  expect(await prune(disk, { isShort: true })).toEqual([]);
 });
 
 test('a copy does not inherit the mark of one whose files an operator took away', async () => {

@@ -53,7 +53,7 @@ export const life = [
     test: 'test/server/lifecycle/node-store.test.ts',
     edits: [
       [
-        'await wal.writeRejoinNote(rejoin);\n            await wal.moveDataAside(isContinued);',
+        'await wal.writeRejoinNote({ ...rejoin, continued });\n            await wal.moveDataAside(continued);',
         'await wal.moveDataAside();\n            await wal.writeRejoinNote(rejoin);',
       ],
     ],

@@ -217,7 +217,14 @@ export class ReplicaInstance {
     const addresses = [...this.node.status().membership.addresses.values()];
     const rejoinNote = lineage && createRejoinNote(this.#deps, lineage, addresses);
     const prepareNext = async (): Promise<void> => {
-      if (rejoinNote !== null) await this.#store.setAsideForRejoin(rejoinNote, isContinued);
+      if (rejoinNote === null) return;
+      // A replica reloads because its state is unusable, so its copy replaces no earlier one.
+      const data = {
+        nodeId: this.#store.nodeId,
+        lastIndex: this.node.view().appliedIndex,
+        isIntact: false,
+      };
+      await this.#store.setAsideForRejoin(rejoinNote, isContinued ? data : undefined);
     };
     void this.#shell.end({ kind: 'restart', rejoinNote }, { prepareNext });
   }
