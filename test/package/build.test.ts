@@ -9,7 +9,7 @@ const clone = mkdtempSync(join(tmpdir(), 'git-clone'));
 const programs = join(clone, 'programs');
 
 beforeAll(() => {
-  for (const name of ['build', 'build/global-install', 'lib/ensure', 'lib/files']) {
+  for (const name of ['build', 'build/global-install', 'lib/ensure', 'lib/files', 'lib/npm-env']) {
     cpSync(join(top, 'tools', `${name}.mjs`), join(clone, 'tools', `${name}.mjs`));
   }
   mkdirSync(programs);

@@ -7,6 +7,7 @@ import { delimiter, join } from 'node:path';
 import { promisify } from 'node:util';
 import { startCluster } from 'doozer/node';
 import { top } from '../lib/files.mjs';
+import { createNpmEnv } from '../lib/npm-env.mjs';
 import { pack } from '../lib/pack.mjs';
 
 const jest = 'jest --testTimeout 60000 jest.spec';
@@ -35,7 +36,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'doozer-runtimes-'));
 const project = join(scratch, 'project');
 const cluster = await startCluster(1);
 const PATH = `${join(project, 'node_modules', '.bin')}${delimiter}${process.env.PATH}`;
-const env = { ...process.env, PATH, URI: cluster.uri, DO_NOT_TRACK: '1', NO_COLOR: '1' };
+const env = { ...createNpmEnv(), PATH, URI: cluster.uri, DO_NOT_TRACK: '1', NO_COLOR: '1' };
 const run = (command) =>
   promisify(execFile)('sh', ['-c', command], { cwd: project, env, timeout: 300_000 });
 try {

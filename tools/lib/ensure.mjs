@@ -4,6 +4,7 @@ import { spawn } from 'node:child_process';
 import { existsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { top } from './files.mjs';
+import { createNpmEnv } from './npm-env.mjs';
 
 const nodeVersionMin = [20, 19];
 export const compiler = join(top, 'node_modules', 'typescript-7', 'bin', 'tsc');
@@ -14,9 +15,9 @@ const slackMs = 2_000;
  * Runs a command in the project root with inherited stdio, forwards signals, and resolves with its
  * exit code.
  */
-export function run(command, args) {
+export function run(command, args, env = process.env) {
   return new Promise((resolve, reject) => {
-    const child = spawn(command, args, { cwd: top, stdio: 'inherit' });
+    const child = spawn(command, args, { cwd: top, env, stdio: 'inherit' });
     const forward = (signal) => child.kill(signal);
     const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'];
     for (const signal of signals) process.on(signal, forward);
@@ -36,9 +37,9 @@ export function runNode(...args) {
 
 /** On Windows, `npm` is a batch file, which only a shell can start. */
 function runNpm(args) {
-  if (process.platform !== 'win32') return run('npm', args);
+  if (process.platform !== 'win32') return run('npm', args, createNpmEnv());
   const bundled = join(dirname(process.execPath), 'node_modules', 'npm', 'bin', 'npm-cli.js');
-  return runNode(process.env.npm_execpath ?? bundled, ...args);
+  return run(process.execPath, [process.env.npm_execpath ?? bundled, ...args], createNpmEnv());
 }
 
 /** Runs `npm ci` if node_modules is missing or older than package-lock.json. */

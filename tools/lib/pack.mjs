@@ -9,7 +9,8 @@ import { top } from './files.mjs';
 export function pack(folder) {
   const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', folder];
   const stdout = execFileSync('npm', args, { cwd: top, encoding: 'utf8', stdio: 'pipe' });
-  const [{ filename }] = JSON.parse(stdout);
+  // npm 12 prints an object by package name, and earlier versions print an array.
+  const [{ filename }] = Object.values(JSON.parse(stdout));
   return join(folder, filename);
 }
 

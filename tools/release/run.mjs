@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { createNpmEnv } from '../lib/npm-env.mjs';
 
 const sources = {
   'dpkg-deb': 'the package dpkg',
@@ -11,7 +12,7 @@ const sources = {
 export function run(command, args, { cwd, env } = {}) {
   const { error, status, stderr, stdout } = spawnSync(command, args, {
     cwd,
-    env: { ...process.env, LC_ALL: 'C', ...env },
+    env: { ...createNpmEnv(), LC_ALL: 'C', ...env },
     encoding: 'utf8',
     maxBuffer: 64 * 1024 * 1024,
   });

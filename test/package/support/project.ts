@@ -13,6 +13,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { createNpmEnv } from '../../../tools/lib/npm-env.mjs';
 import { isNightly } from '../../support/scale.ts';
 
 /** The exit code and output of a command. */
@@ -106,7 +107,7 @@ function command(
   args: readonly string[],
 ): Promise<CommandResult> {
   return new Promise((resolve) => {
-    execFile(program, args, { cwd: directory }, (error, out, err) => {
+    execFile(program, args, { cwd: directory, env: createNpmEnv() }, (error, out, err) => {
       resolve({ code: error === null ? 0 : Number(error.code ?? 1), out, err });
     });
   });
