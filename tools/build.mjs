@@ -89,6 +89,7 @@ function hashFiles(directories) {
     'tools/build.mjs',
     ...filesUnder('tools/build', '.mjs'),
     'package.json',
+    'package-lock.json',
     'node_modules/.package-lock.json',
   ]) {
     const { mtimeMs, size } = statSync(join(top, file), { throwIfNoEntry: false }) ?? {};

@@ -1,9 +1,9 @@
 // Tests the package as a user gets it: packed, installed into an empty project, imported and
 // type-checked. Also runs every example on the library's pages and in docs/guides/embedding.md.
-import { readdirSync, readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { transformSync } from 'esbuild';
-import { afterAll, beforeAll, describe, expect, it, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { readExamples } from './support/examples.ts';
@@ -38,6 +38,8 @@ beforeAll(async () => {
   project = new Project();
   testNodes = new TestNodes();
   await project.install();
+  for (const file of ['main-job.mjs', 'embedded-job.mjs'])
+    project.write(file, readFileSync(new URL(`support/${file}`, import.meta.url), 'utf8'));
   for (const { code, i } of examples) project.write(source(i), code);
   for (const { code, file } of embedded) project.write(file, code);
 }, 300_000);
@@ -47,13 +49,11 @@ afterAll(async () => {
   project.remove();
 });
 
-/** The packages that the client may load: WebSockets and their optional addon. */
-const clientPackages = ['bufferutil', 'node-gyp-build', 'ws'];
+/** The packages that the client may load: MessagePack, WebSockets and their optional addon. */
+const clientPackages = ['bufferutil', 'msgpackr', 'node-gyp-build', 'ws'];
 
 describe('the package, installed into an empty project', () => {
   it('starts a node, writes with the library and reads with the CLI', async () => {
-    const program = fileURLToPath(new URL('support/main-job.mjs', import.meta.url));
-    project.write('main-job.mjs', readFileSync(program, 'utf8'));
     const [port] = await freePorts(1);
     expect(await project.run('main-job.mjs', String(port))).toEqual(success);
   });
@@ -70,11 +70,38 @@ describe('the package, installed into an empty project', () => {
     expect(matches(/node_modules\/doozer\/dist\/lib\/((?:package-)?[a-z]+)/)).toEqual([
       'chunk',
       'doozer',
-      'package-msgpackr',
     ]);
     const packages = matches(/node_modules\/(?!doozer\/)(@?[^/]+)\//);
     expect(packages.filter((name) => !clientPackages.includes(name))).toEqual([]);
-    expect(packages).toContain('ws');
+    expect(packages).toEqual(expect.arrayContaining(['msgpackr', 'ws']));
+  });
+
+  it.each([
+    ['commander', ['node_modules/doozer/bin/doozer.js', 'help']],
+    ['pino', ['embedded-job.mjs']],
+  ])('runs the installed %s', async (name, [file, ...args]) => {
+    const entry = createRequire(`${project.folder}/`).resolve(name);
+    const original = readFileSync(entry, 'utf8');
+    onTestFinished(() => writeFileSync(entry, original));
+    writeFileSync(entry, `${original};require('node:fs').writeSync(2, 'loaded');`);
+    expect(await project.run(file, ...args)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('loaded'),
+    });
+  });
+
+  it("is not affected by the application's msgpackr extensions", async () => {
+    const program = `
+      import { addExtension } from 'msgpackr';
+      addExtension({ Class: Uint8Array, type: 1, pack: () => Buffer.alloc(1), unpack: () => null });
+      await import('./embedded-job.mjs');`;
+    project.write('extended.mjs', program);
+    expect(await project.run('extended.mjs')).toEqual(success);
+  });
+
+  it('has a bill of materials', () => {
+    const path = `${project.folder}/node_modules/doozer/dist/lib/sbom.cdx.json`;
+    expect(JSON.parse(readFileSync(path, 'utf8')).metadata.component.name).toBe('doozer');
   });
 
   it('has types that accept valid code and reject mistakes, for Node and for bundlers', async () => {

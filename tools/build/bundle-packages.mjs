@@ -1,5 +1,5 @@
-// Bundles each third-party package into one file, which the other bundles share. Installed as they
-// are, these packages and their dependencies would take ten times the space.
+// Bundles each package that is not installed with doozer into one file, which the other bundles share.
+// Installed as they are, these packages and their dependencies would take ten times the space.
 import { isBuiltin } from 'node:module';
 import { join } from 'node:path';
 import { build } from 'esbuild';
@@ -8,7 +8,7 @@ import { top } from '../lib/files.mjs';
 /** The specifiers that the source imports, other than those of `dependencies` in package.json. */
 const specifiers = [
   ...['@bufbuild/protobuf/wire', '@peculiar/asn1-schema', '@peculiar/asn1-x509', 'aws4fetch'],
-  ...['chrono-node/en', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'msgpackr', 'pino'],
+  ...['chrono-node/en', 'diff', 'dotenv', 'jsonc-parser'],
   ...['prom-client', 'properties-file/parser', 'undici', 'yaml'],
 ];
 
@@ -16,6 +16,13 @@ const toBaseName = (specifier) => `package-${specifier.replace('@', '').replaceA
 
 /** The file of each specifier in dist/lib. */
 export const packageFiles = new Map(specifiers.map((name) => [name, `${toBaseName(name)}.cjs`]));
+
+/**
+ * Returns the specifier with which a bundle loads an installed package. msgpackr's main entry would load
+ * a native addon that only decodes, and would share the application's global extensions with doozer.
+ */
+export const toInstalledSpecifier = (name) =>
+  name === 'msgpackr' ? 'msgpackr/index-no-eval' : name;
 
 export const bundlePackages = () =>
   build({
@@ -33,8 +40,6 @@ export const bundlePackages = () =>
     metafile: true,
     // jsonc-parser's `main` hides its imports from a bundler.
     mainFields: ['module', 'main'],
-    // Leave out msgpackr's native addon, which needs an install script.
-    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
     plugins: [packageEntries],
   });
 
@@ -63,7 +68,8 @@ export const fromPackageFiles = {
     onResolve({ filter: /^import:/ }, ({ path }) => ({ path: path.slice(7), namespace: 'import' }));
     onResolve({ filter: /^[@a-z]/ }, ({ path, kind }) => {
       if (kind === 'entry-point' || isBuiltin(path)) return undefined;
-      if (!packageFiles.has(path)) return { external: true };
+      if (!packageFiles.has(path))
+        return { path: toInstalledSpecifier(path), external: true, sideEffects: false };
       if (kind === 'dynamic-import')
         return {
           errors: [

@@ -3,6 +3,10 @@ import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 import { top } from '../lib/files.mjs';
 import { listLicences } from './licences.mjs';
+import { listBundledComponents } from './sbom.mjs';
+
+/** The page's part of the bill of materials. */
+export const webComponentsName = 'components.json';
 
 /** Returns the contents of the page's files by name. */
 export async function bundleWeb() {
@@ -32,7 +36,11 @@ export async function bundleWeb() {
         : [[name, Buffer.from(text.replace(/^\/\/# sourceMappingURL=.*/m, ''))]];
     return [[name, name.endsWith('.map') ? omitPackageSources(text) : contents]];
   });
-  return new Map([...files, ['LICENSES.txt', listLicences('The web view includes', [metafile])]]);
+  return new Map([
+    ...files,
+    ['LICENSES.txt', listLicences('The web view includes', [metafile])],
+    [webComponentsName, Buffer.from(JSON.stringify(listBundledComponents([metafile])))],
+  ]);
 }
 
 /** Lets esbuild omit the files behind a pure module's index.ts that the page does not use. */

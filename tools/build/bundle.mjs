@@ -11,7 +11,9 @@ import { build } from 'esbuild';
 import { top } from '../lib/files.mjs';
 import { bundlePackages, fromPackageFiles, packageFiles } from './bundle-packages.mjs';
 import { bundlePrograms } from './bundle-programs.mjs';
+import { webComponentsName } from './bundle-web.mjs';
 import { listLicences } from './licences.mjs';
+import { formatSbom, listBundledComponents, listDependencyComponents, sbomName } from './sbom.mjs';
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
 const startedByName = ['node-worker', 'node-copier'];
@@ -22,7 +24,14 @@ const lib = join(top, 'dist', 'lib');
 /** Uses forward slashes on Windows too, as `filesUnder` does. */
 const nameInLib = (path) => relative(lib, path).replaceAll(sep, '/');
 const library = { doozer: 'client/connect', node: 'server/embed' };
-const common = { outdir: lib, write: false, bundle: true, platform: 'node' };
+const common = {
+  absWorkingDir: top,
+  metafile: true,
+  outdir: lib,
+  write: false,
+  bundle: true,
+  platform: 'node',
+};
 
 /** Returns the contents of the bundles, their types and `webFiles`, by path from dist/lib. */
 export async function bundle(webFiles) {
@@ -36,8 +45,14 @@ export async function bundle(webFiles) {
   const outputs = results.flatMap(({ outputFiles }) => outputFiles);
   const files = new Map(outputs.map(({ path, contents }) => [nameInLib(path), contents]));
   const add = (name, text) => files.set(nameInLib(join(lib, name)), Buffer.from(text));
-  const metafiles = [...results[3].metafiles, results[4].metafile];
+  const metafiles = results.flatMap((result) => result.metafiles ?? result.metafile);
   files.set('LICENSES.txt', listLicences('The bundles include', metafiles));
+  const components = [
+    ...listBundledComponents(metafiles),
+    ...JSON.parse(webFiles.get(webComponentsName)),
+    ...listDependencyComponents(),
+  ];
+  files.set(sbomName, formatSbom(components));
   const names = results[0].metafile.outputs['dist/lib/doozer.js'].exports.join(', ');
   add(
     'doozer-bundled.js',
@@ -78,8 +93,6 @@ const bundleModules = () =>
         startedByName.map((name) => [name, compiled(`server/embed/${name}.js`)]),
       ),
     },
-    absWorkingDir: top,
-    metafile: true,
     splitting: true,
     format: 'esm',
     plugins: [fromPackageFiles],

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { top } from '../lib/files.mjs';
+import { listIncludedPackages } from './included-packages.mjs';
 
 /** Returns the contents of the licence files in a package's directory. */
 export const readLicences = (directory) =>
@@ -10,12 +11,9 @@ export const readLicences = (directory) =>
 
 /** Returns the licences of the packages in some bundles, each after `heading` and its name. */
 export function listLicences(heading, metafiles) {
-  const inputs = metafiles.flatMap((metafile) => Object.keys(metafile.inputs));
-  const packagePattern = /^.*node_modules\/((?:@[^/]+\/)?[^/]+)/;
-  const packages = new Map(inputs.map((path) => packagePattern.exec(path)).filter(Boolean));
-  const notices = [...packages].sort().map(([directory, name]) => {
-    const own = inputs.filter((path) => path.startsWith(`${directory}/`));
-    const [text = composeLicence(directory, own)] = readLicences(join(top, directory));
+  const notices = listIncludedPackages(metafiles).map(({ directory, files }) => {
+    const name = directory.split('node_modules/').at(-1);
+    const [text = composeLicence(directory, files)] = readLicences(join(top, directory));
     return `${heading} ${name}:\n\n${text}`;
   });
   return Buffer.from(notices.join('\n\n'));

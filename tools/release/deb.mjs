@@ -3,7 +3,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { top } from '../lib/files.mjs';
 import { findSourceDate } from './archive.mjs';
-import { noticesName } from './notices.mjs';
+import { noticesName } from './inventory.mjs';
 import { run } from './run.mjs';
 import { listSystemLibraries } from './runtime.mjs';
 import { gccLibraries, glibcVersionMin, programs } from './targets.mjs';

@@ -1,8 +1,8 @@
 // The image that stands in for etcd's. Unlike docs/operations/deploy/Containerfile, it runs as root and
 // sets no option of the node, because kubeadm's flags and host directories decide those.
-import { appendFileSync, chmodSync, cpSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { noticesName } from './notices.mjs';
+import { addToInventory } from './inventory.mjs';
 import { writeOciArchive } from './oci.mjs';
 import { copySystemLibraries } from './runtime.mjs';
 import { installDirectory, nodeOptions, programs } from './targets.mjs';
@@ -23,8 +23,7 @@ export function writeImage(build, tree) {
     writeFileSync(join(root, path), text, { mode });
   };
   cpSync(tree, join(root, installDirectory), { recursive: true });
-  const notices = copySystemLibraries(build, tree, root);
-  appendFileSync(join(root, installDirectory, noticesName), `\n${notices.join('\n')}`);
+  addToInventory(join(root, installDirectory), copySystemLibraries(build, tree, root));
   for (const name of programs) write(`${binDirectory}/${name}`, launcher(name), 0o755);
   write(`${binDirectory}/etcd`, launcher('doozer-etcd'), 0o755);
   for (const [path, text] of Object.entries(systemFiles)) write(path, text);

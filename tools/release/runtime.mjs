@@ -2,8 +2,8 @@
 import { cpSync, existsSync, readFileSync, realpathSync } from 'node:fs';
 import { basename, join, relative } from 'node:path';
 import { installCondaPackages } from './conda.mjs';
+import { describeCondaPackage, describeNode } from './descriptions.mjs';
 import { downloadNode } from './node-site.mjs';
-import { describeCondaPackage, describeNode } from './notices.mjs';
 import { run } from './run.mjs';
 import {
   gccLibraries,
@@ -14,7 +14,7 @@ import {
 
 const glibcLibraries = ['libc.so.6', 'libdl.so.2', 'libm.so.6', 'libpthread.so.0', 'librt.so.1'];
 
-/** Fills `directory` with bin/node, and returns the licence notices of its files. */
+/** Fills `directory` with bin/node, and returns the descriptions of its packages. */
 export async function copyNode({ architecture, nodeSite, work }, directory) {
   if (nodeSite === null) return copyOfflineNode(architecture, work, directory);
   const unpacked = join(work, 'node');
@@ -44,7 +44,7 @@ export function listSystemLibraries(architecture, tree) {
   throw new Error(`Node needs the unknown library ${unknown}; add it to tools/release/targets.mjs`);
 }
 
-/** Adds the libraries that `tree` needs to the root directory of an image, and returns their notices. */
+/** Adds the libraries that `tree` needs to the root directory of an image, and returns their descriptions. */
 export function copySystemLibraries({ architecture, work }, tree, root) {
   const { condaPlatform, loader, triple } = architecture;
   const prefix = join(work, 'conda-system');
@@ -66,7 +66,7 @@ export function copySystemLibraries({ architecture, work }, tree, root) {
   ];
 }
 
-/** Copies files of a conda environment and their libraries, and returns the notices of their packages. */
+/** Copies files of a conda environment and their libraries, and returns the descriptions of their packages. */
 function copyWithLibraries({ architecture, prefix, records }, firstFiles, toTarget) {
   const files = new Set(firstFiles);
   const used = new Set();

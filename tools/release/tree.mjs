@@ -2,14 +2,19 @@
 import { copyFileSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { top } from '../lib/files.mjs';
-import { describeNpmPackages, noticesName } from './notices.mjs';
+import { describeNpmPackages } from './descriptions.mjs';
+import { addToInventory, createInventory } from './inventory.mjs';
 import { run } from './run.mjs';
 import { copyNode } from './runtime.mjs';
 import { nodeOptions, programs } from './targets.mjs';
 
-const noticesHeading = `doozer's own licence is in LICENSE. This file has the licences of the packages beside it.
-The packages inside its bundles are in dist/lib/LICENSES.txt and dist/lib/ui/LICENSES.txt.
-`;
+/** msgpackr's native decoder and its loader, which doozer never loads. */
+const unusedPackages = [
+  'msgpackr-extract',
+  '@msgpackr-extract',
+  'node-gyp-build-optional-packages',
+  'detect-libc',
+];
 
 /** Returns the path of the new directory. */
 export async function assembleTree(build, npmArchive) {
@@ -17,12 +22,12 @@ export async function assembleTree(build, npmArchive) {
   const tree = join(work, `doozer-${version}-linux-${architecture.name}`);
   mkdirSync(tree, { recursive: true });
   run('tar', ['--extract', '--strip-components=1', `--file=${npmArchive}`, `--directory=${tree}`]);
-  const nodeNotices = await copyNode(build, join(tree, 'runtime'));
+  const nodePackages = await copyNode(build, join(tree, 'runtime'));
   installDependencies(tree, architecture);
   for (const name of programs)
     writeFileSync(join(tree, 'bin', name), launcher(name), { mode: 0o755 });
-  const notices = [...nodeNotices, ...describeNpmPackages(tree)];
-  writeFileSync(join(tree, noticesName), [noticesHeading, ...notices].join('\n'));
+  createInventory(tree);
+  addToInventory(tree, [...nodePackages, ...describeNpmPackages(tree)]);
   run('chmod', ['-R', 'u+w,go=u,go-w', tree]);
   return tree;
 }
@@ -34,6 +39,7 @@ function installDependencies(tree, { npmCpu }) {
   const options = ['--omit=dev', '--ignore-scripts', '--no-bin-links', '--no-audit', '--no-fund'];
   run('npm', ['ci', `--prefix=${tree}`, ...platform, ...options], { cwd: tree });
   rmSync(lock);
+  for (const name of unusedPackages) rmSync(join(tree, 'node_modules', name), { recursive: true });
   // These packages contain add-ons for other platforms too.
   for (const [directory, ownName] of [
     ['bufferutil/prebuilds', `linux-${npmCpu}`],

@@ -5,15 +5,18 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'doozer';
 
+// Yarn's Plug'n'Play has no such directory, and puts the commands on the PATH of a script itself.
+process.env.PATH = `node_modules/.bin:${process.env.PATH}`;
+
 const address = `127.0.0.1:${process.argv[2]}`;
 const args = ['-l', address, '-w', 'false', '-data', 'none', '-log-level', 'error'];
-const node = spawn('node_modules/.bin/doozerd', args, { stdio: 'inherit' });
+const node = spawn('doozerd', args, { stdio: 'inherit' });
 const ended = once(node, 'exit');
 try {
   const client = await connect({ addresses: [address], openTimeoutMs: 30_000 });
   await client.set('/greeting', 'hello', 0);
   const get = ['-a', `doozer:?ca=${address}`, 'get', '/greeting'];
-  assert.equal(execFileSync('node_modules/.bin/doozer', get, { encoding: 'utf8' }), 'hello');
+  assert.equal(execFileSync('doozer', get, { encoding: 'utf8' }), 'hello');
   await client.close();
 } finally {
   node.kill();

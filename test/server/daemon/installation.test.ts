@@ -74,7 +74,7 @@ test('the check covers every package that the bundle of doozerd can load after t
 });
 
 test('every package that a bundle loads is installed with doozer, or is in a file of its own', () => {
-  const { dependencies, optionalDependencies, devDependencies } = readJson('package.json');
+  const { optionalDependencies, devDependencies } = readJson('package.json');
   const lib = join(top, 'dist/lib');
   const loaded = fs
     .readdirSync(lib)
@@ -87,6 +87,4 @@ test('every package that a bundle loads is installed with doozer, or is in a fil
     .map(([, name]) => name);
   expect(loaded).toEqual(expect.arrayContaining(['ws', ...Object.keys(optionalDependencies)]));
   expect(loaded.filter((name) => name in devDependencies)).toEqual([]);
-  for (const name of Object.keys(dependencies))
-    expect(readJson('node_modules', name, 'package.json').dependencies ?? {}).toEqual({});
 });
