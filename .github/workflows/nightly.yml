@@ -18,14 +18,15 @@ jobs:
         part: [tests, nodes, install, drills, artefacts, kubeadm, simulator, mutants, etcd]
     # .ci/nightly installs Debian packages. The drills create network namespaces and mounts, which needs
     # privileges, and the supervisor's tests need an init process that reaps orphans.
+    # The image has the oldest supported Node, and the script installs the later ones.
     container:
       image: node:20-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Trust the checkout, which another user owns

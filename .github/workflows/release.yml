@@ -13,13 +13,13 @@ jobs:
     timeout-minutes: 90
     # The drill boots machines with systemd-nspawn, which needs privileges.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Trust the checkout, which another user owns
@@ -36,7 +36,7 @@ jobs:
       - run: npm run release
       - name: Test the files for amd64
         run: DOOZER_DRILL_RELEASE=$PWD/dist/release .ci/nightly artefacts
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: dist/release
@@ -50,7 +50,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: release
       - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes 'See CHANGELOG.md.' ./*
