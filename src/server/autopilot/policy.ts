@@ -167,8 +167,7 @@ function unresponsiveVoters(view: MembershipView, options: ControllerOptions): O
 
 /**
  * Replaces a voter that has been unresponsive for --member-timeout with a spare, in one joint change, or
- * removes it if there is no spare. Never shrinks below --min-voters. Acts at most once per --member-timeout,
- * and only if all other voters respond and form a majority of both the old and the new membership.
+ * removes it if there is no spare. Never shrinks below --min-voters.
  */
 function removeUnresponsiveVoter(
   view: MembershipView,
@@ -178,26 +177,26 @@ function removeUnresponsiveVoter(
   const [out] = silent;
   if (out === undefined) return null;
   const isAtFloor = view.voters.length - 1 < options.minVoters;
-  if (mayRemove(view, out.id, options)) {
+  const responsiveCount = view.voters.filter(
+    (id) => id === view.self || (acknowledges(view, id) && !silent.some((it) => it.id === id)),
+  ).length;
+  // These voters all remain, so they are a majority of the new membership too.
+  if (responsiveCount >= majority(view.voters.length)) {
     const reason = formatSilence(out);
     const spare = findFreeSpare(view, options);
     if (spare !== null) {
       return change({ kind: 'replace', out: out.id, in: spare, keep: false }, reason);
     }
-    if (!isAtFloor) return change({ kind: 'remove', id: out.id }, reason);
+    // A voter that neither responds nor has timed out is a sign of a flapping network, which must
+    // not shrink the cluster step by step.
+    const isStable =
+      responsiveCount + silent.length === view.voters.length &&
+      view.sinceVoterChangeMs >= options.silenceMs;
+    if (!isAtFloor && isStable) return change({ kind: 'remove', id: out.id }, reason);
   }
   const unmarked = silent.find(({ id }) => !view.markedDown.has(id));
   if (!isAtFloor || unmarked === undefined) return null;
   return { kind: 'markDown', id: unmarked.id, reason: formatSilence(unmarked) };
-}
-
-function mayRemove(view: MembershipView, out: NodeId, options: ControllerOptions): boolean {
-  if (view.sinceVoterChangeMs < options.silenceMs) return false;
-  const remaining = view.voters.filter((id) => id !== out);
-  const allAcknowledge = remaining.every((id) => id === view.self || acknowledges(view, id));
-  // If all remaining voters respond, they are a majority of the new membership. They must be a
-  // majority of the old one too.
-  return allAcknowledge && remaining.length >= majority(view.voters.length);
 }
 
 const formatSilence = ({ silentMs }: OtherMember): string =>
