@@ -224,11 +224,8 @@ export class Admin {
    */
   async home(options: CallOptions = {}): Promise<NodeHome> {
     const action = 'Cannot determine which cluster the node belongs to';
-    const { belongs, etcdDigest, etcdSnapshot, nodeId, seeds, seedVote } = await this.#send(
-      action,
-      { kind: 'home' },
-      options,
-    );
+    const { belongs, etcdDigest, etcdSnapshot, nodeId, seedReport, seeds, seedVote } =
+      await this.#send(action, { kind: 'home' }, options);
     return {
       nodeId,
       belongs,
@@ -236,6 +233,7 @@ export class Admin {
       ...(etcdSnapshot && { etcdSnapshot }),
       ...(etcdDigest && { etcdDigest }),
       ...(seedVote !== null && { seedVote }),
+      ...(seedReport && { seedReport }),
     };
   }
 

@@ -136,6 +136,9 @@ export const clusterLimits = {
    * would have started.
    */
   memberAvailableMs: 1000,
+  /** How often a member repeats to the leader that it lacks a link, and how long that report counts. */
+  linkReportEveryMs: 500,
+  linkReportValidMs: 3000,
   /**
    * The cluster counts as unable to write if the leader has had an uncommitted entry for this long.
    */
@@ -169,6 +172,15 @@ export const clusterLimits = {
   promoteAfterMs: 1000,
   /** A new member of `doozer-etcd` waits this long for all initial members, before a majority suffices. */
   seedStartWaitMs: 5000,
+  /** How long the nodes behind a seed name must stay the same before they bootstrap a cluster. */
+  seedSettleMs: 2000,
+  /**
+   * How long an empty node keeps querying an address that is no longer listed. It also replaces
+   * `seedSettleMs` if the answers for a name omit some of its nodes.
+   */
+  seedMemoryMs: 20_000,
+  /** The addresses that an empty node queries. With more, it can join but does not bootstrap. */
+  seedAddressesMax: 256,
   /** The seeds of a new or restored cluster become voters together, unless one attaches this much later. */
   seedAttachWaitMs: 10_000,
   /** The same wait for a seed that has attached, but is still catching up. */

@@ -23,6 +23,8 @@ export const processLimits = {
    * ten seconds.
    */
   stopMs: 9000,
+  /** The part of `stopMs` for `--hand-over-slot`. The node then stops as a voter. */
+  slotHandOverMs: 3000,
   /** Active alarms per node. Further ones are only logged. */
   alarmsMax: 32,
   /** The default timeout for an embedded node to start and join its cluster. */

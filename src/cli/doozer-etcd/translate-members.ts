@@ -86,6 +86,11 @@ export function translateMembers(
   const addresses = isSoleMember ? [] : members.map(toDialAddress);
   if (new Set(addresses).size < addresses.length)
     throw t.invalidFlagError('initial-cluster', 'a different URL for each member');
+  if (t.settings.has('seed-count'))
+    throw t.unsupportedFlagError(
+      'initial-cluster',
+      'it lists each member, so remove DOOZERD_SEED_COUNT',
+    );
   // As in etcd, a new member finds its reservation by its own entry in --initial-cluster.
   const listed =
     (isJoining && !directory.hasDoozerData && chooseUrl(cluster.get(name) ?? [])) || own;

@@ -25,6 +25,7 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
     etcd: options.etcd,
     join: options.attach.join() || undefined,
     seed: options.seeds?.join(),
+    'hand-over-slot': String(options.handsOverSlot === true),
     replica: String(options.isReplica === true),
     'tls-client-auth': String(options.tls?.clientsCertified === true),
     'log-level': options.logLevel,

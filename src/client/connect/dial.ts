@@ -1,3 +1,4 @@
+import { isIP, type LookupFunction } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import type { Duplex } from 'node:stream';
 import WebSocket from 'ws';
@@ -17,15 +18,17 @@ const clientPath = '/client';
 /** The timeout of the closing handshake, which a suspended node never completes. */
 const closeTimeoutMs = 250;
 
-/** Dials over WebSockets. If `tls` is given, it is called for each connection. */
+/** Dials over WebSockets. If `tls` is given, it is called for each connection. `ip` replaces the lookup of a name. */
 export const webSocketDial = (
   tls: (() => TlsTexts) | null,
   headers: Record<string, string> = {},
+  ip?: string,
 ): Dial => ({
   connect: (address, timeoutMs, signal) =>
     new Promise<Socket>((opened, failed) => {
       const socket = new WebSocket(`${tls === null ? 'ws' : 'wss'}://${address}${clientPath}`, {
         ...connectionOptions(tls?.() ?? null),
+        ...(ip !== undefined && { lookup: resolveTo(ip) }),
         headers,
         // Compression must be disabled at both ends, or every message passes through zlib.
         perMessageDeflate: false,
@@ -56,6 +59,11 @@ export const webSocketDial = (
       throw unreachable(address, error);
     }),
 });
+
+const resolveTo =
+  (address: string): LookupFunction =>
+  (_name, _options, done) =>
+    process.nextTick(done, null, [{ address, family: isIP(address) }]);
 
 function unreachable(address: string, error: NodeJS.ErrnoException): ClusterError {
   const timeoutReason = error.message.includes('timed out') ? 'no response' : null;

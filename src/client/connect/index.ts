@@ -48,6 +48,7 @@ export type {
   PastChange,
   ReplicaHealth,
   ReplicaReader,
+  SeedReport,
   UsageEntry,
   WrittenBy,
 } from '../../protocol/native/index.ts';

@@ -1,5 +1,6 @@
 import { type Advice, getAdvice, isLoopback, limits, majority } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
+import { computeFailureTolerance, type UnlinkedPair } from './failure-tolerance.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
 /**
@@ -21,6 +22,8 @@ export type MemberHealth = {
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
   /** Why the member is unreachable, if known. */
   readonly trouble?: string | null;
+  /** The voters to which the member has no link. */
+  readonly unlinked?: readonly string[] | undefined;
 };
 
 /** The input to the health evaluation. A leader's health report has this shape. */
@@ -63,12 +66,14 @@ export const clusterAlarmNames = [
   'no-commit',
   'voter-silent',
   'voter-behind',
+  'voters-unlinked',
   'slot-empty',
   'few-voters',
 ] as const;
 
 /** The number of voters needed to tolerate one failure. */
 const recommendedVoters = 3;
+const pairsShownMax = 5;
 
 /**
  * Evaluates the health of a cluster. Status, alarms, metrics and the web view all use this pure
@@ -92,14 +97,17 @@ export function evaluateCluster(view: ClusterView): ClusterEvaluation {
   const obstacles = findObstacles(view.alarms);
   const isServing = firstObstacle(obstacles, 'requests') === null;
   const isDiskFull = obstacles.some(({ name }) => name === 'disk-full');
+  const pairs = listUnlinkedPairs(healthy);
   return {
     writes: isServing && firstObstacle(obstacles, 'space') === null,
     // A cluster that has reached its memory quota can still commit, so its failure tolerance is
     // unchanged.
-    failureTolerance: isServing && !isDiskFull ? Math.max(0, healthy.length - needed) : 0,
+    failureTolerance:
+      isServing && !isDiskFull ? computeFailureTolerance(healthy.length, needed, pairs) : 0,
     alarms: [
       ...checkUnresponsiveVoters(view, voters),
       ...checkLaggingVoters(view, voters),
+      ...checkLinks(healthy, pairs),
       ...emptySlots(view, voters.length),
       ...checkVoterCount(view, voters.length),
     ],
@@ -253,6 +261,33 @@ function checkLaggingVoters(
         ? 'wait; if the transfer does not finish, check the network'
         : `wait if the lag is shrinking; otherwise, ${formatRestart(getAdvice(view.program), formatAddresses(behind))}`,
       forMs: Math.max(...behind.map(({ behindMs }) => behindMs ?? 0)),
+    },
+  ];
+}
+
+/** One report is enough, because the other voter may run a release that sends none. */
+const listUnlinkedPairs = (voters: readonly MemberHealth[]): UnlinkedPair[] =>
+  voters.flatMap((a, i) =>
+    voters.flatMap((b, j): UnlinkedPair[] =>
+      i < j && (a.unlinked?.includes(b.id) || b.unlinked?.includes(a.id)) ? [[i, j]] : [],
+    ),
+  );
+
+function checkLinks(
+  voters: readonly MemberHealth[],
+  pairs: readonly UnlinkedPair[],
+): readonly ClusterAlarm[] {
+  if (pairs.length === 0) return [];
+  const shown = pairs
+    .slice(0, pairsShownMax)
+    .map((pair) => pair.map((i) => formatMembers(voters.slice(i, i + 1))).join(' and '));
+  const more = pairs.length > shown.length ? ` (${pairs.length} pairs in all)` : '';
+  return [
+    {
+      name: 'voters-unlinked',
+      cause: `there is no link between ${shown.join(', nor between ')}${more}: they cannot vote for each other if the leader fails`,
+      next: 'check the firewall, routes and certificates between these nodes, whose logs give the reason; keep the leader running until then',
+      forMs: null,
     },
   ];
 }

@@ -193,7 +193,7 @@ function planReplace(
   m: Membership,
   change: ChangeOf<'replace'>,
 ): ChangePlan {
-  const { out, keep } = change;
+  const { out, keep, park = true } = change;
   if (isVoter(m, change.in) && !isVoter(m, out)) return done;
   if (!isVoter(m, out)) return notAMember(out);
   if (!isLearner(m, change.in)) return notAMember(change.in);
@@ -202,7 +202,7 @@ function planReplace(
     voters: m.voters.map((id) => (id === out ? change.in : id)),
     learners: without(m.learners, change.in),
     learnersNext: keep ? [out] : [],
-    parked: keep ? [...parked, out] : parked,
+    parked: keep && park ? [...parked, out] : parked,
   });
 }
 

@@ -170,9 +170,15 @@ export type MembershipChange =
   | { readonly kind: 'remove'; readonly id: NodeId }
   /**
    * Replaces voter `out` with learner `in` in one joint change. With `keep`, `out` remains as a
-   * learner that is not promoted automatically.
+   * learner, which is not promoted automatically unless `park` is false.
    */
-  | { readonly kind: 'replace'; readonly out: NodeId; readonly in: NodeId; readonly keep: boolean }
+  | {
+      readonly kind: 'replace';
+      readonly out: NodeId;
+      readonly in: NodeId;
+      readonly keep: boolean;
+      readonly park?: boolean | undefined;
+    }
   | { readonly kind: 'setAddress'; readonly id: NodeId; readonly address: string };
 
 export type Input =

@@ -39,8 +39,10 @@ import { memberAddress } from './values.ts';
  *   the ids of changes, and the revision in the welcome; implies support for behaviour version 6.
  * - 14: a watch can ask where the log entries of its events end; `expiringCount`; `history` with gaps;
  *   scope ids; implies support for behaviour version 7.
+ * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
+ *   `park` in a replacement.
  */
-export const nativeProtocol = { newest: 14, oldest: 4 } as const;
+export const nativeProtocol = { newest: 15, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;

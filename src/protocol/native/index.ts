@@ -51,6 +51,7 @@ export type {
   PastChange,
   ReplicaHealth,
   ReplicaReader,
+  SeedReport,
   UsageEntry,
   WrittenBy,
 } from './types.ts';

@@ -201,6 +201,16 @@ const kinds = {
     etcdSnapshot: sinceVersion(12, text),
     seedVote: sinceVersion(13, text),
     etcdDigest: sinceVersion(13, text),
+    seedReport: optionalSince(
+      15,
+      record({
+        address: text,
+        count: whole,
+        nodes: list(text, limits.seedAddressesMax),
+        isSettled: flag,
+        vote: orNull(nodeId),
+      }),
+    ),
   }),
   /** Reply to `entries`. See `LogEntries` in the client library. */
   entries: kind(21, {

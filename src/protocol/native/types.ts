@@ -37,7 +37,14 @@ export type MemberChange =
   | { readonly kind: 'promote'; readonly id: NodeId }
   | { readonly kind: 'demote'; readonly id: NodeId; readonly park: boolean }
   | { readonly kind: 'remove'; readonly id: NodeId }
-  | { readonly kind: 'replace'; readonly out: NodeId; readonly in: NodeId; readonly keep: boolean }
+  | {
+      readonly kind: 'replace';
+      readonly out: NodeId;
+      readonly in: NodeId;
+      readonly keep: boolean;
+      /** With `keep`, whether `out` is parked. It is by default, and always by a leader before 0.7.0. */
+      readonly park?: boolean | undefined;
+    }
   | { readonly kind: 'setAddress'; readonly id: NodeId; readonly address: string };
 
 /** A condition for a transaction's first branch. Paths are not yet validated. */
@@ -170,6 +177,22 @@ export type NodeHome = {
   readonly etcdDigest?: string;
   /** The seed that it has chosen to bootstrap. Empty if it has not voted, and absent if it does not vote. */
   readonly seedVote?: string;
+  /** Present if the node has a `--seed-count`. */
+  readonly seedReport?: SeedReport;
+};
+
+/** What a node has found behind seeds that stand for several nodes. */
+export type SeedReport = {
+  /** The node's advertised address. */
+  readonly address: string;
+  /** Its `--seed-count`. */
+  readonly count: number;
+  /** The advertised addresses of the nodes that it last reached, including its own. */
+  readonly nodes: readonly string[];
+  /** True if those nodes are enough, are all empty, and have stayed the same for a while. */
+  readonly isSettled: boolean;
+  /** The node that it has chosen to bootstrap the cluster. */
+  readonly vote: NodeId | null;
 };
 
 /** A node's lifecycle state and Raft status, for operators and tools. */
@@ -326,6 +349,8 @@ export type MemberHealth = {
    */
   readonly behindMs: number | null;
   readonly flow: 'probe' | 'replicate' | 'snapshot' | null;
+  /** The voters to which the member has no link, if there are any. Only the leader knows this. */
+  readonly unlinked?: readonly NodeId[] | undefined;
 };
 
 /** The status of the cluster's backup, as reported by the process that uploads it on one node. */

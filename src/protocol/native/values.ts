@@ -132,7 +132,7 @@ export const change: MsgpackCodec<MemberChange> = oneOf({
   promote: kind(2, { id: nodeId }),
   demote: kind(3, { id: nodeId, park: flag }),
   remove: kind(4, { id: nodeId }),
-  replace: kind(5, { out: nodeId, in: nodeId, keep: flag }),
+  replace: kind(5, { out: nodeId, in: nodeId, keep: flag, park: optionalSince(15, flag) }),
   setAddress: kind(6, { id: nodeId, address: text }),
 });
 
@@ -333,6 +333,7 @@ const memberHealth: MsgpackCodec<MemberHealth> = record({
   matchedIndex: orNull(logIndex),
   behindMs: sinceVersion(5, whole),
   flow: sinceVersion(5, enumOf(['probe', 'replicate', 'snapshot'])),
+  unlinked: optionalSince(15, list(nodeId, limits.membersMax)),
 });
 
 const alarm: MsgpackCodec<Alarm> = record({ name: text, cause: text, next: text });

@@ -32,8 +32,9 @@ import { proofBytes } from './proof.ts';
  * - 6: adds `valuesWanted` and `valuesFound`; implies support for behaviour version 5.
  * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
  * - 8: the same messages as 7; implies support for behaviour version 7.
+ * - 9: adds `unlinked`.
  */
-export const peerProtocol = { newest: 8, oldest: 2 } as const;
+export const peerProtocol = { newest: 9, oldest: 2 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {

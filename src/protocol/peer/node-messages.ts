@@ -187,6 +187,8 @@ const nodeMessages = {
   valuesFound: kind(12, { term, n: whole, bodies: list(longBytes) }),
   /** Declines a snapshot in the block form, and requests the portable one. Since version 7. */
   portableWanted: kind(13, { term }),
+  /** Reports to the leader the voters to which the sender has no link. Since version 9. */
+  unlinked: kind(14, { term, voters: list(nodeId, limits.membersMax) }),
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;

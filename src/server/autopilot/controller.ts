@@ -126,7 +126,7 @@ export class MembershipController {
     if (status.missingVoterCount > 0) {
       // Most other steps need a write, which the cluster does not accept yet.
       const absent = readRoster(state).entries.filter(({ nodeId }) => nodeId === null);
-      const expectedCount = (options.seeds?.length ?? 0) - absent.length;
+      const expectedCount = (options.seedCount ?? 0) - absent.length;
       const awaited = { expectedCount, requiredCount: status.missingVoterCount };
       return (
         decideSeedPromotion(view, options, awaited) ?? removeUnresponsiveLearner(view, options)

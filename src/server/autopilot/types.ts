@@ -50,7 +50,8 @@ export type ControllerOptions = {
   readonly minVoters: number;
   /** How long a learner must stay caught up before it is promoted. */
   readonly promoteAfterMs: number;
-  readonly seeds?: readonly string[];
+  /** The number of voters with which the seeds bootstrap a cluster. */
+  readonly seedCount?: number;
   /** The cluster's timing, if it differs from the default. */
   readonly timing?: Timing;
 };

@@ -4,7 +4,14 @@ import { resolve } from 'node:path';
 import { createPrng, type HistogramView, limits } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import { connectByRoutes } from '../../client/connect/routed/index.ts';
-import { BcryptThread, openDisk, systemClock, systemRandom } from '../../io/system/index.ts';
+import {
+  BcryptThread,
+  getAddressHost,
+  openDisk,
+  stripHostBrackets,
+  systemClock,
+  systemRandom,
+} from '../../io/system/index.ts';
 import type { EtcdListener } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import {
@@ -16,6 +23,7 @@ import {
 import { type Environment, getTimeoutScale, type NodeClientOptions } from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
+import { createHostNetwork } from './host-network.ts';
 import type { ListenAddresses } from './loading-listener.ts';
 import type { DaemonOptions } from './options.ts';
 import { MemberMachines } from './peers/member-machines.ts';
@@ -59,6 +67,7 @@ export function createSystemEnvironment(
     clock,
     random,
     hostname: readHostname(),
+    network: createHostNetwork(listen.main),
     sha256: (text) => createHash('sha256').update(text).digest('hex'),
     passwordHasher: new BcryptThread(etcdBcryptCost),
     hasPeerCa: tls?.certificates.hasPeerCa === true,
@@ -148,10 +157,11 @@ export function createSystemEnvironment(
     },
     metrics: () => listener?.metrics ?? null,
     logWriteSeconds,
-    connect: ({ tls: files, ...options }) =>
+    connect: ({ tls: files, via, ...options }) =>
       files === undefined
         ? connectByRoutes((address) => peers.listRoutes(address, 'client'), {
             client: 'doozerd',
+            ip: via && stripHostBrackets(getAddressHost(via)),
             ...options,
           })
         : connect({ client: 'doozerd', ...options, tls: selectTls(files, tls) }),

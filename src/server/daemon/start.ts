@@ -19,7 +19,6 @@ import { WebListener } from '../api/web/listener/index.ts';
 import { knowsSuccessor } from '../backup/index.ts';
 import {
   checkEtcdSource,
-  configuredAddresses,
   type InstanceDeps,
   NodeInstance,
   ReplicaInstance,
@@ -41,6 +40,7 @@ import { createSystemEnvironment, type SystemEnvironment } from './environment.t
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
 import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
+import { listMemberAddresses } from './host-network.ts';
 import { verifyInstallation } from './installation.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
@@ -105,7 +105,7 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const boundWeb = claimed[1 + etcdPorts.length] ?? web;
   const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: claimed[i + 1] ?? '' }));
   const { advertise: configured } = options;
-  const members = configuredAddresses(options);
+  const members = await listMemberAddresses(options);
   const address =
     configured === undefined
       ? chooseAdvertisedAddress(listen, members)

@@ -25,6 +25,7 @@ const singleNodeOptions = [
   'listen',
   'replica',
   'seed',
+  'seedCount',
   'web',
   'webEdit',
 ];

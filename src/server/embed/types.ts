@@ -26,6 +26,11 @@ export type StartNodeOptions = {
    * list. They bootstrap one cluster together, only once. (--seed)
    */
   readonly seed?: readonly string[];
+  /**
+   * The number of initial voters, if one name or load balancer in `seed` stands for several nodes.
+   * (--seed-count)
+   */
+  readonly seedCount?: number;
   /** Addresses of nodes in an existing cluster to join. (--join) */
   readonly attach?: readonly string[];
   /**
@@ -79,6 +84,8 @@ export type StartNodeOptions = {
    * (--min-voters)
    */
   readonly minVoters?: number;
+  /** When the node is stopped, it first gives its vote to a ready spare. (--hand-over-slot) */
+  readonly handOverSlot?: boolean;
   /**
    * The maximum number of client connections, as far as the open file limit allows. By default it is
    * derived from the memory. (--max-connections)

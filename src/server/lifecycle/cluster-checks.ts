@@ -3,6 +3,7 @@
 import { ClusterError, getAdvice, type Lineage, quoteForShell } from '../../base/index.ts';
 import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
+import { type DialTarget, lookUp, toDialTargets } from './host-names.ts';
 import type { NodeStore } from './node-store.ts';
 import { queryNode, scaleTimeout } from './query.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
@@ -24,14 +25,15 @@ export async function checkSameCluster(
   lineage: Lineage,
   signal: AbortSignal,
 ): Promise<void> {
-  const { options, address, logger } = deps;
+  const { env, options, address, logger } = deps;
   const { clusterName, dataDirectory } = options;
   const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
-  const checkAddress = async (at: string): Promise<void> => {
+  const checkAddress = async (target: DialTarget): Promise<void> => {
+    const at = target.via ?? target.address;
     const { lineage: theirs, membership } = await queryNode(
       deps,
       node.id,
-      at,
+      target,
       timeoutMs,
       signal,
       (client) => client.members({ timeoutMs, signal }),
@@ -45,7 +47,16 @@ export async function checkSameCluster(
     }
     if (!signal.aborted) node.setReportedMembers(membership.addresses);
   };
-  const others = configuredAddresses(options).filter((at) => at !== address);
+  const targets = await Promise.all(
+    configuredAddresses(options)
+      .filter((at) => at !== address)
+      .map(async (at) => toDialTargets(at, await lookUp(env, at))),
+  );
+  const others = targets
+    .flat()
+    .filter(
+      ({ via }) => via === undefined || (via !== address && !env.network?.isListenAddress(via)),
+    );
   const errors: unknown[] = await Promise.any(others.map(checkAddress)).then(
     () => [],
     (error: AggregateError): unknown[] => error.errors,

@@ -1,18 +1,25 @@
+import { limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { Node } from '../node/index.ts';
 import { queryCluster } from './query.ts';
+import { handOverSlot } from './slot-hand-over.ts';
 import { configuredAddresses, type InstanceDeps } from './types.ts';
 
 const stepTimeoutMs = 2000;
 const pollIntervalMs = 10;
 
 /**
- * Prepares a node for shutdown. It transfers leadership to another voter, and an in-memory node
- * leaves the cluster permanently. Each step is limited to `stepTimeoutMs`, and a failure does not
- * prevent the shutdown. If a backup is configured, the last writes are copied to it.
+ * Prepares a node for shutdown. It hands over its slot if so configured, transfers leadership to
+ * another voter, and an in-memory node leaves the cluster permanently. Each step has a time limit, and
+ * a failure does not prevent the shutdown. If a backup is configured, the last writes are copied to it.
  */
 export async function handOver(node: Node, deps: InstanceDeps): Promise<void> {
+  if (deps.options.handsOverSlot) {
+    node.drain();
+    const action = (signal: AbortSignal) => handOverSlot(node, deps, signal);
+    await runWithTimeout(deps.env.clock, action, limits.slotHandOverMs);
+  }
   const flush = deps.env.backup?.flush;
   node.drain(flush === undefined);
   await Promise.all([giveUpLeadership(node, deps), flush && flushBackup(node, deps, flush)]);
@@ -52,13 +59,14 @@ async function giveUpLeadership(node: Node, deps: InstanceDeps): Promise<void> {
   );
 }
 
-/** Runs `action` and aborts it after `stepTimeoutMs`. */
+/** Runs `action` and aborts it after `timeoutMs`. */
 async function runWithTimeout(
   clock: Clock,
   action: (signal: AbortSignal) => Promise<unknown>,
+  timeoutMs = stepTimeoutMs,
 ): Promise<void> {
   const controller = new AbortController();
   const done = action(controller.signal).catch(() => {});
-  await Promise.race([done, pause(clock, stepTimeoutMs, controller.signal)]);
+  await Promise.race([done, pause(clock, timeoutMs, controller.signal)]);
   controller.abort();
 }

@@ -54,6 +54,7 @@ export { restoreDataDirectory } from './restore/restore-directory.ts';
 export { startNodeInstance } from './startup.ts';
 export type {
   Environment,
+  HostNetwork,
   InitialEtcdData,
   InstanceBackup,
   InstanceDeps,

@@ -30,6 +30,7 @@ import {
   isSecretOptional,
 } from './common-parts.ts';
 import { handOver } from './hand-over.ts';
+import { createAddressExpander } from './host-names.ts';
 import { InstanceShell } from './instance-shell.ts';
 import { keepAddressCurrent } from './join/address-update.ts';
 import { Joiner } from './join/joiner.ts';
@@ -48,6 +49,7 @@ import { createBackupFinder } from './restore/backup-values.ts';
 import type { JoinPlan } from './start-plan.ts';
 import {
   configuredAddresses,
+  countSeeds,
   type InstanceDeps,
   type InstanceEnd,
   type LinkIdentity,
@@ -132,7 +134,7 @@ export class NodeInstance {
     this.#membershipController = shell.addTask(
       new MembershipController(
         { node, clock, logger, isLoading: (id) => this.#links.isLoading?.(id) === true },
-        { promoteAfterMs: limits.promoteAfterMs, ...options },
+        { promoteAfterMs: limits.promoteAfterMs, ...options, seedCount: countSeeds(options) },
       ),
     );
     this.#nodeFilePublisher = shell.addTask(
@@ -218,13 +220,14 @@ export class NodeInstance {
   }
 
   #createLinkIdentity(): LinkIdentity {
-    const { options, address, logger, joinAddresses } = this.#deps;
+    const { env, options, address, logger, joinAddresses } = this.#deps;
+    const listConfigured = createAddressExpander(env, configuredAddresses(options));
     return {
       nodeId: this.#store.nodeId,
       boot: this.#store.recovered.bootNumber,
       address,
       getExtraAddresses: () => [
-        ...configuredAddresses(options),
+        ...listConfigured(),
         ...joinAddresses,
         ...this.#addressesFromBootCluster,
       ],
@@ -252,7 +255,7 @@ export class NodeInstance {
         id: nodeId,
         requestTimeoutMs: scaleTimeout(this.#deps, limits.requestTimeoutMs),
         wasStartedWithPeers,
-        seedCount: options.seeds?.length ?? 0,
+        seedCount: countSeeds(options),
       },
       {
         ...createNodeDeps(this.#deps, store, loaded),
@@ -363,12 +366,14 @@ export class NodeInstance {
   #describeForDiscovery() {
     const { initialEtcdData, seeds = [] } = this.#deps.options;
     const etcdSnapshot = initialEtcdData?.description ?? null;
-    const seedVote = this.#store.seedVote?.candidate ?? null;
+    const { seedReport } = this.#joiner;
+    const seedVote = seedReport ? null : (this.#store.seedVote?.candidate ?? null);
     return {
       belongs: this.#belongsToCluster(),
       seeds,
       etcdSnapshot,
       seedVote,
+      seedReport,
       etcdDigest: initialEtcdData?.digest ?? null,
     };
   }

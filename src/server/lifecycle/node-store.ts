@@ -55,7 +55,7 @@ export type NodeStore = {
   readonly historyStore?: HistoryStore;
   readonly intent?: IntentFile;
   readonly bootHistoryStore: BootHistoryStore;
-  /** Present if the node is empty, and a majority of its seeds may bootstrap the cluster. */
+  /** Present if the node is empty, and its seeds vote on which of them bootstraps the cluster. */
   readonly seedVote?: SeedVote;
   /**
    * The note that a removed node writes before it rejoins. While it exists, the node may attach
@@ -135,10 +135,13 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
     await checkRole(wal, options);
     const store = { ...(await recoverOrReset(wal, deps)), hasDataAside: await hasDataAside(disk) };
     await wal.monitorFiles(env.clock, (paths) => updateFileAlarm(deps, paths));
-    // A restore from the backup would replace a silent seed that may have later writes.
-    const mayVote =
-      options.seedUrls && !env.backup && store.lineage === null && isLogEmpty(store.recovered);
-    return mayVote ? { ...store, seedVote: await wal.openSeedVote(options.seeds ?? []) } : store;
+    const { seedCount, seeds = [], seedUrls } = options;
+    // A majority that restored the backup would replace a silent seed that may have later writes.
+    const votes = seedCount !== undefined || (seedUrls !== undefined && !env.backup);
+    if (!votes || store.lineage !== null || !isLogEmpty(store.recovered)) return store;
+    // The votes of the two rules differ in form, so neither may read the other's.
+    const electorate = seedCount === undefined ? seeds : ['counted', ...seeds];
+    return { ...store, seedVote: await wal.openSeedVote(electorate) };
   } catch (error) {
     await wal?.stop();
     if (!(error instanceof ClusterError)) throw error;

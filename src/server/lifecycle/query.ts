@@ -3,6 +3,7 @@
 import { ClusterError, type NodeId } from '../../base/index.ts';
 import type { Client, Health } from '../../client/index.ts';
 import { getTimeoutScale } from '../node/index.ts';
+import { type DialTarget, lookUp, toDialTargets } from './host-names.ts';
 import type { InstanceDeps, NodeClientOptions } from './types.ts';
 
 /** The addresses to query, and the timeouts. */
@@ -57,17 +58,18 @@ export async function queryCluster<T>(
   return queryAndClose(await connect(deps, self, target), query);
 }
 
-/** Runs `query` against the node at `address` only, without failing over to other members. */
+/** Runs `query` against the node at `target` only, without failing over to other members. */
 export function queryNode<T>(
   deps: QueryDeps,
   self: NodeId,
-  address: string,
+  target: string | DialTarget,
   timeoutMs: number,
   signal: AbortSignal,
   query: (client: Client) => Promise<T>,
 ): Promise<T> {
   const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs, signal };
-  const only = { addresses: [address], onlyThese: true, sessionLengthMs: null };
+  const { address, via } = typeof target === 'string' ? { address: target } : target;
+  const only = { addresses: [address], via, onlyThese: true, sessionLengthMs: null };
   return queryCluster(deps, self, { ...only, ...timeouts }, query);
 }
 
@@ -93,7 +95,7 @@ export async function queryLeaderHealth(
 /**
  * Runs `query` against a node that knows a leader. A partitioned node accepts connections too but
  * would stall the request, so all of `target.addresses` are probed in parallel and the first node
- * that reports a leader is used.
+ * that reports a leader is used. A name stands for all of its addresses.
  *
  * @throws ERR_NO_LEADER if nodes responded but none knows a leader; otherwise ERR_WRONG_CLUSTER,
  * ERR_ACCESS_DENIED, or ERR_UNREACHABLE if no node responded.
@@ -104,9 +106,18 @@ export async function queryWithLeader<T>(
   target: QueryTarget,
   query: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const probes = target.addresses.map((address) =>
-    connectIfLeaderKnown(deps, self, { ...target, addresses: [address] }),
+  const probes = target.addresses.map(async (address) =>
+    keepFirstClient(
+      toDialTargets(address, await lookUp(deps.env, address)).map(({ via }) =>
+        connectIfLeaderKnown(deps, self, { ...target, addresses: [address], via }),
+      ),
+    ),
   );
+  return queryAndClose(await keepFirstClient(probes), query);
+}
+
+/** Returns the client that connects first, and closes the others. */
+async function keepFirstClient(probes: readonly Promise<Client>[]): Promise<Client> {
   const first = await Promise.any(probes).catch(throwMostInformative);
   for (const each of probes) {
     each.then(
@@ -114,7 +125,7 @@ export async function queryWithLeader<T>(
       () => {},
     );
   }
-  return queryAndClose(first, query);
+  return first;
 }
 
 async function connectIfLeaderKnown(

@@ -63,6 +63,8 @@ export type InstanceOptions = ComponentOptions &
      * Optional.
      */
     readonly seeds?: readonly string[];
+    /** The number of initial voters. If set, each seed may stand for any number of nodes. */
+    readonly seedCount?: number;
     /** The etcd peer URL of each seed. If set, a majority of the seeds can bootstrap the cluster. */
     readonly seedUrls?: ReadonlyMap<string, string>;
     /**
@@ -90,6 +92,8 @@ export type InstanceOptions = ComponentOptions &
     readonly dataDirectory: string | null;
     /** The node leaves the cluster when it stops, although it has a data directory. */
     readonly leavesOnStop?: boolean;
+    /** A voter changes places with a ready spare before it stops. */
+    readonly handsOverSlot?: boolean;
     /** An empty string means no secret. Never logged. */
     readonly secrets: Secrets;
     readonly version: string;
@@ -150,6 +154,8 @@ export type Listener = {
 export type NodeClientOptions = ClientOptions & {
   /** Defaults to the TLS settings of this node's cluster. */
   readonly tls?: false | TlsFiles;
+  /** The numeric address (IP:port) at which to dial the first of `addresses`, which is a name. */
+  readonly via?: string | undefined;
   /** Timeout for reaching any of the nodes. */
   readonly openTimeoutMs?: number;
   readonly signal?: AbortSignal;
@@ -169,11 +175,22 @@ export const loadingReason = 'the node is loading its data';
 
 export type LoadProgress = { readonly nodeId: NodeId; readonly step: string };
 
+/** Name lookups, and the addresses of this machine. All addresses include a port. */
+export type HostNetwork = {
+  /** Returns the numeric addresses of `address`, or none if the lookup fails or times out. */
+  readonly lookUp: (address: string) => Promise<readonly string[]>;
+  readonly isOnThisMachine: (address: string) => boolean;
+  /** Returns true if this node's own socket, and not a proxy, accepts connections at the address. */
+  readonly isListenAddress: (address: string) => boolean;
+};
+
 /** The node's environment, real or simulated. */
 export type Environment = {
   readonly clock: Clock;
   readonly random: Random;
   readonly hostname: string;
+  /** If absent, each address stands for one node. */
+  readonly network?: HostNetwork;
   /**
    * Returns the SHA-256 of a string in hexadecimal. If absent, per-client secrets are not
    * supported.
@@ -240,6 +257,10 @@ export type InstanceDeps = {
   /** Aborted when the process is shutting down. Cancels a start in progress. */
   readonly shutdownSignal: AbortSignal;
 };
+
+/** Returns the number of voters with which the seeds bootstrap a cluster, or 0 without seeds. */
+export const countSeeds = ({ seedCount, seeds = [] }: InstanceOptions): number =>
+  seedCount ?? seeds.length;
 
 /** Returns the addresses of cluster nodes that the operator configured. */
 export const configuredAddresses = ({ attach, seeds = [] }: InstanceOptions): readonly string[] => [

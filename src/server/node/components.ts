@@ -40,6 +40,7 @@ import {
   type Timing,
 } from './options.ts';
 import { LagTracker } from './peers/lag.ts';
+import { LinkReports } from './peers/link-reports.ts';
 import { PeerLiveness } from './peers/liveness.ts';
 import { Outbox } from './peers/outbox.ts';
 import { Peers } from './peers/peers.ts';
@@ -92,6 +93,7 @@ export class Components implements CommonDeps {
   readonly leaderClock = new LeaderClock();
   readonly liveness: PeerLiveness;
   readonly peers: Peers;
+  readonly linkReports: LinkReports = new LinkReports(this);
   readonly outbox: Outbox;
   readonly rollbackDetector: RollbackDetector;
   readonly reads: Reads;

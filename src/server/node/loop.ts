@@ -376,6 +376,8 @@ export class Loop {
         return this.#components.peerCopies.onRequest(from, message);
       case 'valuesFound':
         return this.#components.peerCopies.onResponse(message);
+      case 'unlinked':
+        return this.#components.linkReports.onReport(from, message.voters);
       case 'backup':
         return this.#components.backupRelay.onMessage(message);
     }

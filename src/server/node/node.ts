@@ -592,6 +592,7 @@ export class Node {
       membershipChanges.settleTransfers('stillLeader');
     membershipChanges.expire(nowMs);
     parts.peers.expireRemovedMembers(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
+    parts.linkReports.sendIfDue(nowMs);
     parts.proposalGate.expire(nowMs);
     parts.keyGuard.expire(nowMs);
     if (this.isServing()) parts.historyCompactor.compactIfNeeded();

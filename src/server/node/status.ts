@@ -46,6 +46,7 @@ export function createNodeStatus(
       address,
       silentMs: liveness.silentMs(other, nowMs),
       behindMs: lagTracker.behindMs(other, awakeMs),
+      unlinkedVoters: components.linkReports.listUnlinkedVoters(other),
       trouble: components.links.lastErrorFor?.(other) ?? null,
     })),
     leadingForMs: liveness.leadingForMs(nowMs),

@@ -74,6 +74,8 @@ export type PeerStatus = {
    * How long the peer has been missing a committed entry. `null` unless this node is the leader.
    */
   readonly behindMs: number | null;
+  /** The voters to which the peer has no link. Only the leader receives these reports. */
+  readonly unlinkedVoters: readonly NodeId[];
   /**
    * A human-readable reason why the peer is not connected. `null` if it is connected or the reason
    * is unknown.

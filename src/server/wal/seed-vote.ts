@@ -75,6 +75,11 @@ export class SeedVote {
 
   async cast(candidate: string): Promise<void> {
     assert(this.#candidate === '', 'a seed must vote only once');
+    await this.replace(candidate);
+  }
+
+  /** The caller must know that the earlier candidate can no longer use the vote. */
+  async replace(candidate: string): Promise<void> {
     await this.#save(candidate, this.#seenMember);
   }
 

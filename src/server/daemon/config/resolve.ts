@@ -23,7 +23,7 @@ export function resolveConfig(
 ): NodeConfig {
   const values = validate(given, frontEnd);
   const { advertise, audit = [], diskQuotaBytes, listen, quotaBytes, seed = [] } = values;
-  const { clientsPerAddress, connectionsMax } = values;
+  const { clientsPerAddress, connectionsMax, seedCount } = values;
   const { flagDefault, default: libraryDefault } = nodeOptions.listen;
   const restoreWaitMs = values['backup.restoreWaitMs'];
   const backup = resolveBackup(values, frontEnd, backupProgram);
@@ -36,6 +36,8 @@ export function resolveConfig(
     attach: values.attach ?? [],
     // Sorted, so that nodes that were given the same seeds in a different order agree.
     ...(seed.length > 0 && { seeds: seed.toSorted() }),
+    ...(seedCount !== undefined && { seedCount }),
+    ...(values.handOverSlot === true && { handsOverSlot: true }),
     ...(values.replica === true && { isReplica: true }),
     bootUri: values.bootUri ?? null,
     web: values.web ?? null,

@@ -36,7 +36,7 @@ import { generateLineageId, saveFirstState } from '../first-state.ts';
 import { isLogEmpty, type NodeStore } from '../node-store.ts';
 import { loadState } from '../recovery.ts';
 import { BackupSearch } from '../restore/auto-restore.ts';
-import type { InstanceDeps } from '../types.ts';
+import { countSeeds, type InstanceDeps } from '../types.ts';
 import { WaitLogger } from '../wait-logger.ts';
 import { type BootstrapPermission, throwIfAborted } from './discovery.ts';
 import { buildStateFromEtcd } from './etcd-bootstrap.ts';
@@ -187,7 +187,8 @@ function createBootstrapCommand(
   { env, options, address }: InstanceDeps,
   absentSeeds: readonly string[],
 ): Command {
-  const { clusterName, founders, seeds = [], bootUri, version } = options;
+  const { clusterName, founders, bootUri, version } = options;
+  const seedCount = countSeeds(options);
   const files = [
     { path: clusterNameFile, body: utf8(clusterName) },
     { path: nodeFile(id, 'addr'), body: utf8(address) },
@@ -195,11 +196,11 @@ function createBootstrapCommand(
     { path: nodeFile(id, 'version'), body: utf8(version) },
     { path: slotPath('0'), body: utf8(id) },
   ];
-  const holders = founders === undefined ? seeds.map(() => '') : [...founders.keys()];
+  const holders = founders === undefined ? Array<string>(seedCount).fill('') : [...founders.keys()];
   for (const [slot, holder] of holders.entries()) {
     if (slot > 0) files.push({ path: slotPath(String(slot)), body: utf8(holder) });
   }
-  if (seeds.length > 1) files.push({ path: nodeFile(id, awaitsSeedsName), body: noBytes });
+  if (seedCount > 1) files.push({ path: nodeFile(id, awaitsSeedsName), body: noBytes });
   // etcd's operators expect to find, update or remove a member that has never started.
   const entries = absentSeeds.map((seed) => ({
     ...createReservation(env.random.bytes(idBytes), [options.seedUrls?.get(seed) ?? ''], 'voter'),

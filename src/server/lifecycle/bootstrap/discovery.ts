@@ -3,7 +3,9 @@
 import { ClusterError, limits, type NodeId } from '../../../base/index.ts';
 import type { TreeState } from '../../../core/tree/index.ts';
 import { pause } from '../../../io/async/index.ts';
+import type { SeedReport } from '../../../protocol/native/index.ts';
 import type { SeedVote } from '../../wal/index.ts';
+import type { DialTarget } from '../host-names.ts';
 import { queryNode, scaleTimeout } from '../query.ts';
 import type { BootClusterLease, InstanceDeps } from '../types.ts';
 import { WaitLogger } from '../wait-logger.ts';
@@ -54,6 +56,7 @@ export type DiscoveryResponse =
       readonly etcdSnapshot?: string;
       readonly etcdDigest?: string;
       readonly seedVote?: string;
+      readonly seedReport?: SeedReport;
     }
   | { readonly kind: 'failed'; readonly error: ClusterError };
 
@@ -69,6 +72,8 @@ export type DiscoveryDecision =
       readonly reason: string;
       readonly needsOperator: boolean;
       readonly isUnresponsive?: true;
+      /** Overrides the delay before the next round. */
+      readonly pauseMs?: number;
     };
 
 /**
@@ -110,7 +115,7 @@ export async function discover(
   let backupAtMs = 0;
   for (;;) {
     let result = await poll();
-    let pauseMs = pollIntervalMs;
+    let pauseMs = (result.kind === 'wait' && result.pauseMs) || pollIntervalMs;
     if (result.kind !== 'wait' || !result.isUnresponsive) respondedAtMs = clock.now();
     const silentMs = clock.now() - respondedAtMs;
     if (result.kind === 'bootstrap') {
@@ -172,28 +177,34 @@ export function throwIfAborted(signal: AbortSignal): void {
 
 /** Asks the nodes at all `addresses`, in parallel, which cluster they belong to. */
 export async function probeNodes(
-  { deps, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
+  context: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
   addresses: Iterable<string>,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, DiscoveryResponse>> {
-  const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
   const queries = [...new Set(addresses)].map(
-    async (address): Promise<[string, DiscoveryResponse]> => {
-      try {
-        const { belongs, ...identity } = await queryNode(
-          deps,
-          nodeId,
-          address,
-          timeoutMs,
-          signal,
-          (client) => client.home({ timeoutMs, signal }),
-        );
-        return [address, { kind: 'responded', ...identity, belongsToCluster: belongs }];
-      } catch (error) {
-        if (!(error instanceof ClusterError)) throw error;
-        return [address, { kind: 'failed', error }];
-      }
-    },
+    async (address) => [address, await probeNode(context, { address }, signal)] as const,
   );
   return new Map(await Promise.all(queries));
+}
+
+export async function probeNode(
+  { deps, nodeId }: Pick<DiscoveryContext, 'deps' | 'nodeId'>,
+  target: DialTarget,
+  signal: AbortSignal,
+): Promise<DiscoveryResponse> {
+  const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
+  try {
+    const { belongs, ...identity } = await queryNode(
+      deps,
+      nodeId,
+      target,
+      timeoutMs,
+      signal,
+      (client) => client.home({ timeoutMs, signal }),
+    );
+    return { kind: 'responded', ...identity, belongsToCluster: belongs };
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    return { kind: 'failed', error };
+  }
 }

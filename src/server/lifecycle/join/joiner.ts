@@ -1,4 +1,5 @@
 import { isVoter, type Lineage } from '../../../base/index.ts';
+import type { SeedReport } from '../../../protocol/native/index.ts';
 import type { Node } from '../../node/index.ts';
 import { discoverByBootCluster } from '../bootstrap/boot-cluster.ts';
 import {
@@ -7,6 +8,7 @@ import {
   tryAttach,
 } from '../bootstrap/discovery.ts';
 import { discoverBySeeds } from '../bootstrap/seeds/discover.ts';
+import { SeedGroup } from '../bootstrap/seeds/seed-group.ts';
 import type { NodeStore } from '../node-store.ts';
 import { BackupSearch } from '../restore/auto-restore.ts';
 import type { JoinPlan } from '../start-plan.ts';
@@ -47,10 +49,18 @@ export type JoinerDeps = {
  */
 export class Joiner {
   readonly #deps: JoinerDeps;
+  readonly #seedGroup: SeedGroup | null;
   #isAttaching = false;
 
   constructor(deps: JoinerDeps) {
     this.#deps = deps;
+    const { instanceDeps, store } = deps;
+    const { seedCount } = instanceDeps.options;
+    this.#seedGroup = seedCount ? new SeedGroup(instanceDeps, seedCount, store.seedVote) : null;
+  }
+
+  get seedReport(): SeedReport | undefined {
+    return this.#seedGroup?.report;
   }
 
   get isAttaching(): boolean {
@@ -73,7 +83,7 @@ export class Joiner {
         await this.#attach(attachTimeoutMs);
         return null;
       case 'discoverBySeeds':
-        return this.#discover((context) => discoverBySeeds(context, signal));
+        return this.#discover((context) => discoverBySeeds(context, signal, this.#seedGroup));
       case 'discoverByBootCluster': {
         if (await this.#tryAttachAddresses()) return null;
         const attachOnly = store.lineage !== null;

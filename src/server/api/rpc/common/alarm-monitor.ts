@@ -46,6 +46,7 @@ const slowMs = 5000;
 const peerErrorsShownMax = 3;
 const waitMaxMs: { readonly [name: string]: number } = {
   'no-commit': 3000,
+  'voters-unlinked': 3000,
   'slot-empty': 15_000,
   'few-voters': 15_000,
 };

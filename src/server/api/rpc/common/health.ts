@@ -182,6 +182,7 @@ function getMembersHealth(
       matchedIndex: isSelf ? status.raft.lastPosition.index : follower?.matched || null,
       behindMs: isSelf ? 0 : roundMs(peer?.behindMs),
       flow: follower?.mode ?? null,
+      ...(peer?.unlinkedVoters.length && { unlinked: peer.unlinkedVoters }),
     };
   });
 }

@@ -15,6 +15,7 @@ import type {
   NativeResult,
   NodeHealth,
   NodeReport,
+  SeedReport,
   WrittenBy,
 } from '../../../../protocol/native/index.ts';
 import type { ClientNode, NodeStatus } from '../../../node/index.ts';
@@ -41,6 +42,7 @@ export type NodeInfo = {
     readonly etcdSnapshot?: string | null;
     readonly etcdDigest?: string | null;
     readonly seedVote?: string | null;
+    readonly seedReport?: SeedReport | undefined;
   };
 };
 

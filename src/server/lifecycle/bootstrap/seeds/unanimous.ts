@@ -8,6 +8,7 @@ export type SeedPlan = {
   readonly address: string;
   /** Sorted, without duplicates. */
   readonly seeds: readonly string[];
+  readonly seedCount?: number | undefined;
   readonly hasBackup: boolean;
   readonly program: ServerProgram | undefined;
   readonly etcdSnapshot: string | undefined;
@@ -43,14 +44,7 @@ export function evaluateSeeds(
     if (address === own || response?.kind === 'responded') return [];
     return [`${address} (${response === undefined ? 'not queried' : response.error.message})`];
   });
-  if (missing.length > 0) {
-    return {
-      kind: 'wait',
-      reason: `for ${missing.join(', ')}`,
-      needsOperator: false,
-      isUnresponsive: true,
-    };
-  }
+  if (missing.length > 0) return waitForNodes(`for ${missing.join(', ')}`);
   if (own === null) {
     // The seeds form the cluster without this node, so no operator is needed.
     return waitDecision(
@@ -59,12 +53,22 @@ export function evaluateSeeds(
   }
   // All seeds responded, are empty and have the same list.
   if (own === seeds[0]) return waitForMissingSnapshot(plan, responses) ?? { kind: 'bootstrap' };
-  return waitDecision(
-    plan.hasBackup
-      ? `for ${seeds[0]} to restore the cluster from its backup, or to bootstrap it if there is none; see that node's log`
-      : `for ${seeds[0]} to bootstrap the cluster`,
-  );
+  return waitForBootstrap(`${seeds[0]}`, plan.hasBackup);
 }
+
+export const waitForNodes = (reason: string): DiscoveryDecision => ({
+  kind: 'wait',
+  reason,
+  needsOperator: false,
+  isUnresponsive: true,
+});
+
+export const waitForBootstrap = (address: string, hasBackup: boolean): DiscoveryDecision =>
+  waitDecision(
+    hasBackup
+      ? `for ${address} to restore the cluster from its backup, or to bootstrap it if there is none; see that node's log`
+      : `for ${address} to bootstrap the cluster`,
+  );
 
 /** Prevents a bootstrap that would serve clients without the data that another seed has restored. */
 export function waitForMissingSnapshot(
@@ -100,7 +104,7 @@ export function findOwnEntry(
   return seeds.find((seed) => seed === ownAddress || isSelf(responses.get(seed))) ?? null;
 }
 
-function findMisconfiguration(
+export function findMisconfiguration(
   plan: SeedPlan,
   address: string,
   response: DiscoveryResponse | undefined,
@@ -115,10 +119,17 @@ function findMisconfiguration(
   }
   if (response.nodeId === plan.nodeId) return null;
   const [ours, theirs] = [plan.seeds.join(','), response.seeds.join(',')];
-  if (ours === theirs) return null;
+  if (ours === theirs) return compareCounts(plan, address, response.seedReport?.count);
   const flag = getAdvice(plan.program).option('seed');
   const theirFlag = theirs === '' ? `no ${flag}` : `${flag} ${theirs}`;
   return `the seed lists differ: this node was given ${flag} ${ours}, ${address} was given ${theirFlag}`;
+}
+
+function compareCounts(plan: SeedPlan, address: string, theirs: number | undefined): string | null {
+  if (theirs === plan.seedCount) return null;
+  const flag = getAdvice(plan.program).option('seed-count');
+  const format = (count: number | undefined): string => (count ? `${flag} ${count}` : `no ${flag}`);
+  return `the seed counts differ: this node was given ${format(plan.seedCount)}, ${address} was given ${format(theirs)}`;
 }
 
 /**
