@@ -21,6 +21,7 @@ const usage = `usage: npm run sim -- [options]
   --backup       take a backup, lose all machines, and restore each cluster from it
   --etcd         replace most clients with etcd clients, which use gRPC
   --members      like --etcd, with etcd's member calls in every run (default: about every third)
+  --repair       form a cluster from one name, and lose voters and links without an operator
   --resume       continue the last --resume batch and add to its counts
   --workers N    number of processes (default: one per core)
   --no-floors    do not require minimum counts of rare events, for small batches
@@ -43,6 +44,7 @@ const { values: options } = parseArgs({
     replicas: { type: 'boolean', default: false },
     etcd: { type: 'boolean', default: false },
     members: { type: 'boolean', default: false },
+    repair: { type: 'boolean', default: false },
     resume: { type: 'boolean', default: false },
     workers: { type: 'string' },
     'no-floors': { type: 'boolean', default: false },
@@ -64,7 +66,12 @@ const wanted = {
   replicas: options.replicas,
   etcd: options.etcd || options.members,
   members: options.members,
+  repair: options.repair,
 };
+if (options.repair && (options.shrink || Object.values(wanted).filter(Boolean).length > 1)) {
+  console.error('--repair cannot be combined with --shrink or another kind of run');
+  process.exit(2);
+}
 process.exitCode =
   options.seed === undefined ? await runMany() : await runOne(parseInteger('seed'));
 
@@ -198,7 +205,7 @@ function report(sim, state) {
   }
   for (const spot of blind) console.error(`coverage too low: ${spot}`);
   for (const { seed, message } of state.failures.slice(0, 20)) {
-    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}`;
+    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${wanted.repair ? ' --repair' : ''}`;
     console.error(`npm run sim -- --seed ${seed}${also}   # ${message.split('\n')[0]}`);
   }
   return state.failures.length > 0 || blind.length > 0 ? 1 : 0;

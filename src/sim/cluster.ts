@@ -8,7 +8,7 @@ import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
 import type { PowerCutMode } from './disk/image.ts';
 import { ClientHistory } from './history.ts';
-import { Machine, type MachineDeps } from './machine.ts';
+import { findLeader, Machine, type MachineDeps } from './machine.ts';
 import { createSimDial } from './net/dial.ts';
 import { SimNet } from './net/net.ts';
 import type { PartitionShape } from './net/shapes.ts';
@@ -292,19 +292,8 @@ export class SimCluster {
     }
   }
 
-  /** Returns the machine whose node considers itself leader in the highest term. */
   findLeader(): Machine | null {
-    let best: Machine | null = null;
-    let bestTerm = -1;
-    for (const machine of this.machines) {
-      const { node } = machine;
-      if (node === null || machine.state === 'down' || !node.isLeader()) continue;
-      const { term } = node.status().raft;
-      if (term <= bestTerm) continue;
-      best = machine;
-      bestTerm = term;
-    }
-    return best;
+    return findLeader(this.machines);
   }
 
   /** Picks the leader one time in three, and otherwise any machine. */

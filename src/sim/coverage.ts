@@ -111,14 +111,26 @@ const floorsWithEtcd: CoverageCounts = Object.fromEntries([
   ...Object.entries(etcdCoverageMinimums).map(([name, floor]) => [`etcd.${name}`, floor]),
 ]);
 
+const floorsWithRepair: CoverageCounts = {
+  startsWithoutCount: 150,
+  hiddenFounders: 100,
+  severalVotersLost: 300,
+  shrinks: 80,
+  moves: 80,
+  turnovers: 200,
+  reportsChecked: 900,
+  reportsWithMissingLinks: 600,
+};
+
 /** Lists the thresholds that a batch of runs missed. */
 export function findCoverageGaps(
   counts: CoverageCounts,
   runs: number,
-  { oldCopies, backup, etcd }: PlanFeatures = {},
+  { oldCopies, backup, etcd, repair }: PlanFeatures & { readonly repair?: boolean } = {},
 ): string[] {
   const missed: string[] = [];
-  for (const [name, floor] of Object.entries(etcd === true ? floorsWithEtcd : coverageMinimums)) {
+  const floors = repair ? floorsWithRepair : etcd ? floorsWithEtcd : coverageMinimums;
+  for (const [name, floor] of Object.entries(floors)) {
     if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))
       continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;

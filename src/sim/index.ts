@@ -2,7 +2,8 @@
 // networks, injects faults, and checks the rules on the invariants page.
 //
 // Start at `drawPlan`, which derives a plan from a seed, and `Run`, which executes it. `shrink`
-// minimises a failing plan. The fire drills use the exported history checkers on real clusters.
+// minimises a failing plan. `RepairRun` checks that a cluster forms and repairs itself without an
+// operator. The fire drills use the exported history checkers on real clusters.
 //
 // The same plan always produces the same run, so all time and randomness must come from `World`. No
 // other module imports this one, and it is not packaged.
@@ -26,9 +27,11 @@ export type {
 export { ClientHistory } from './history.ts';
 export type { Plan, PlanStep, PlanSubset, RunShape } from './plan.ts';
 export { drawPlan } from './plan.ts';
-export type { RunOptions, RunOutcome } from './run.ts';
+export { RepairRun } from './repair/run.ts';
+export type { RunOptions } from './run.ts';
 export { Run } from './run.ts';
 export { shrink, toFullSubset } from './shrink.ts';
+export type { RunOutcome } from './simulation.ts';
 export { Violation } from './witness.ts';
 export {
   isSingleLegacyRequest,

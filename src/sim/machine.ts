@@ -6,12 +6,14 @@ import {
   type Prng,
   unlimitedBudget,
 } from '../base/index.ts';
+import type { ClusterEvaluation } from '../core/health/index.ts';
 import { compileGlob } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
 import type { Logger, LogStore, PeerLinks } from '../io/interfaces/index.ts';
 import { type Copier, type CopyReport, knowsSuccessor } from '../server/backup/index.ts';
 import {
   type Environment,
+  type HostNetwork,
   type InstanceBackup,
   type InstanceDeps,
   type InstanceEnd,
@@ -52,6 +54,8 @@ export type MachineDeps = {
   readonly store: SimStore | null;
   /** Receives the status reports of the node's backup copier. */
   readonly onCopyReport: (report: CopyReport) => void;
+  /** Enables names that stand for several machines. */
+  readonly createHostNetwork?: (address: string) => HostNetwork;
   /** Enables client accounts. */
   readonly sha256?: (text: string) => string;
 };
@@ -138,6 +142,11 @@ export class Machine {
   get clockAheadMsMax(): number {
     this.#clockAheadMsMax = Math.max(this.#clockAheadMsMax, this.#process?.clockAheadMsMax ?? 0);
     return this.#clockAheadMsMax;
+  }
+
+  /** Returns `null` unless the node is the leader. */
+  evaluateClusterHealth(): ClusterEvaluation | null {
+    return this.#instance?.server.clusterHealth() ?? null;
   }
 
   /** Calls `then` with the node if it is up. For a paused process the call is delayed. */
@@ -361,7 +370,7 @@ export class Machine {
   // The node's environment
 
   #createEnvironment(process: SimProcess): Environment {
-    const { world, net, observer, sha256 } = this.#deps;
+    const { world, net, observer, sha256, createHostNetwork } = this.#deps;
     const prng = world.createPrng(`life ${this.name} ${this.#instanceCount++}`);
     const openedAtMs = world.nowMs;
     let name: InstanceId | null = null;
@@ -374,6 +383,7 @@ export class Machine {
         seed: () => prng.below(2 ** 32),
       },
       hostname: this.name,
+      ...(createHostNetwork && { network: createHostNetwork(address) }),
       ...(sha256 && { sha256 }),
       rethrowsInternalErrors: true,
       openDisk: () => Promise.resolve(new MountedDisk(this.disk, process)),
@@ -463,6 +473,21 @@ export class Machine {
     };
     return logger;
   }
+}
+
+/** Returns the machine whose node considers itself leader in the highest term. */
+export function findLeader(machines: readonly Machine[]): Machine | null {
+  let best: Machine | null = null;
+  let bestTerm = -1;
+  for (const machine of machines) {
+    const { node } = machine;
+    if (node === null || machine.state === 'down' || !node.isLeader()) continue;
+    const { term } = node.status().raft;
+    if (term <= bestTerm) continue;
+    best = machine;
+    bestTerm = term;
+  }
+  return best;
 }
 
 /**

@@ -7,7 +7,7 @@ export const machineLetters = 'ABCDEFGHIJ';
 export const toAddress = (name: string): string => `${name.toLowerCase()}:1`;
 export const firstAddresses = [...machineLetters].slice(0, machinesMax).map(toAddress);
 
-const smallSegments = {
+export const smallSegments = {
   segmentBytes: 32 * 1024,
   firstSegmentBytes: 16 * 1024,
   reserveBytes: 16 * 1024,

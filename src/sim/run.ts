@@ -19,35 +19,19 @@ import { SimProcess } from './process.ts';
 import { replicaAddresses } from './replica-plan.ts';
 import { SimReplicas } from './replicas.ts';
 import { sampleStaleness } from './sample-ages.ts';
+import { Simulation, type SimulationOptions } from './simulation.ts';
 import { sleep, until } from './until.ts';
 import { Violation } from './witness.ts';
 import { endWorkload, runWorkload } from './workloads/run-workload.ts';
 import type { Task, WorkloadKind, WorkloadPlan } from './workloads/tasks.ts';
-import { World } from './world.ts';
 import { writeUntilAcknowledged } from './write-until-acknowledged.ts';
 
 /** The result of a run. */
-export type RunOutcome = {
-  readonly seed: number;
-  readonly violation: { readonly checker: string; readonly message: string } | null;
-  readonly happened: Readonly<Record<string, number>>;
-  readonly madeUpMs: number;
-  readonly actions: number;
-  /** Identical for any two runs of the same plan on the same build. */
-  readonly fingerprint: string;
-};
-
-export type RunOptions = {
-  /** Receives the trace, one line per event. */
-  readonly listener?: (line: string) => void;
+export type RunOptions = SimulationOptions & {
   /** Restricts the run to part of the plan. */
   readonly left?: PlanSubset;
 };
 
-/** A run that exceeds this simulated time is considered stuck. */
-const runMsMax = 300_000;
-/** A run that exceeds this number of actions is considered stuck. */
-const actionsMax = 3_000_000;
 const drainWithinMs = 30_000;
 const agesEveryMs = 53;
 const slowLinkEveryRuns = 13;
@@ -71,81 +55,39 @@ const mayDie: ReadonlySet<WorkloadKind> = new Set(['library', 'caller', 'locker'
  * One simulated run, in two phases. First, any fault may occur and the safety rules must hold. Then
  * a core of machines is healed and must make progress.
  */
-export class Run {
+export class Run extends Simulation {
   readonly #plan: Plan;
-  readonly #world: World;
   readonly #cluster: SimCluster;
   readonly #replicas: SimReplicas | null;
   readonly #planSubset: PlanSubset | null;
-  #isOver = false;
-  #failure: unknown = null;
   #unfinishedClientCount = 0;
   #healedAtMs = 0;
   #healedMachinesLackQuorum = false;
 
   constructor(plan: Plan, options: RunOptions) {
+    super(plan.seed, options);
     this.#plan = plan;
     this.#planSubset = options.left ?? null;
-    this.#world = new World(plan.seed);
-    if (options.listener !== undefined) this.#world.setTraceListener(options.listener);
-    this.#cluster = new SimCluster(this.#world, plan, (failure) => this.fail(failure));
+    this.#cluster = new SimCluster(this.world, plan, (failure) => this.fail(failure));
     this.#replicas = plan.replicas ? new SimReplicas(this.#cluster, plan.replicas) : null;
     this.#runScenario().catch((error: unknown) => this.fail(error));
   }
 
-  /**
-   * Runs one action, and returns false once the run is over. The caller must let pending promises
-   * settle before the next call.
-   */
-  step(): boolean {
-    if (this.#isOver) return false;
-    try {
-      this.#cluster.reportStateChanges();
-      const { nowMs, actionCount } = this.#world;
-      if (nowMs > runMsMax || actionCount > actionsMax) {
-        throw new Violation(
-          'progress',
-          `still running after ${nowMs} simulated ms and ${actionCount} actions`,
-        );
-      }
-      if (!this.#world.step())
-        throw new Violation('progress', 'no action is scheduled, but the run has not finished');
-    } catch (error) {
-      this.fail(error);
-    }
-    return !this.#isOver;
+  protected reportStateChanges(): void {
+    this.#cluster.reportStateChanges();
   }
 
-  outcome(): RunOutcome {
+  protected countEvents(): CoverageCounts {
     const { coverageCounts, checkers, machines, net } = this.#cluster;
     const disks: Record<string, number> = {};
     for (const { disk } of machines) addCounts(disks, disk.counts);
-    const failure = this.#failure;
     return {
-      seed: this.#plan.seed,
-      violation: failure === null ? null : describeFailure(failure),
-      happened: {
-        ...checkers.counts,
-        ...coverageCounts,
-        ...prefixed('frames', net.counts),
-        ...prefixed('disk', disks),
-        ...(this.#plan.etcd && prefixed('etcd', checkers.etcdChecker.counts)),
-      },
-      madeUpMs: this.#world.nowMs,
-      actions: this.#world.actionCount,
-      fingerprint: this.#world.fingerprint,
+      ...checkers.counts,
+      ...coverageCounts,
+      ...prefixed('frames', net.counts),
+      ...prefixed('disk', disks),
+      ...(this.#plan.etcd && prefixed('etcd', checkers.etcdChecker.counts)),
     };
-  }
-
-  /**
-   * Ends the run with a failure. The driver also calls it for errors that the run cannot detect
-   * itself.
-   */
-  fail(failure: unknown): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
-    this.#failure = failure;
-    this.#world.trace(() => `!! ${describeFailure(failure).message}`);
   }
 
   // The scenario
@@ -159,7 +101,7 @@ export class Run {
     await bootstrap(this.#cluster);
     if (etcd !== undefined) await prepareEtcd(this.#cluster, etcd);
     total?.startStoreFaults();
-    this.#world.trace(() => '-- founded');
+    this.world.trace(() => '-- founded');
     this.#cluster.net.settings = shape.net;
     this.#replicas?.start();
     this.#startWorkloads();
@@ -167,12 +109,12 @@ export class Run {
     this.#sampleStaleness();
     this.#plan.steps.forEach((step, i) => {
       if (this.#planSubset !== null && !this.#planSubset.steps.has(i)) return;
-      this.#world.after(step.atMs, () => executeStep(this.#cluster, step));
+      this.world.after(step.atMs, () => executeStep(this.#cluster, step));
     });
     await this.#sleep(shape.lengthMs);
     if (total) {
       await total.run(loss?.isHealedFirst === true && (await this.#healAndCheckProgress()));
-      this.#isOver = true;
+      this.isOver = true;
       return;
     }
     this.#cluster.haveFaultsStopped = true;
@@ -188,7 +130,7 @@ export class Run {
         this.#cluster,
         core.filter((one) => !this.#cluster.removedMachines.has(one)),
       );
-    this.#isOver = true;
+    this.isOver = true;
   }
 
   #healAndCheckProgress(): Promise<boolean> {
@@ -206,7 +148,7 @@ export class Run {
 
   #startWorkloads(): void {
     for (const plan of this.#plan.workloads) {
-      const process = new SimProcess(this.#world);
+      const process = new SimProcess(this.world);
       this.#cluster.clientProcesses.add(process);
       this.#unfinishedClientCount++;
       let isBusy = true;
@@ -220,8 +162,8 @@ export class Run {
       );
       const { killedAfterMs, kind } = plan;
       if (killedAfterMs === null || !mayDie.has(kind)) continue;
-      this.#world.after(killedAfterMs, () => {
-        this.#world.trace(() => `-- ${plan.name} is killed`);
+      this.world.after(killedAfterMs, () => {
+        this.world.trace(() => `-- ${plan.name} is killed`);
         this.#cluster.coverageCounts.clientsKilled++;
         endWorkload(this.#cluster, process);
         left();
@@ -239,7 +181,7 @@ export class Run {
 
   /** Samples the nodes' staleness periodically until the run ends. */
   #sampleStaleness(): void {
-    this.#world.after(agesEveryMs, () => {
+    this.world.after(agesEveryMs, () => {
       sampleStaleness(this.#cluster);
       this.#sampleStaleness();
     });
@@ -353,7 +295,7 @@ export class Run {
   /** Picks machines without which every membership that may be in force keeps its quorum. */
   #pickDispensableMachines(): Set<Machine> {
     const cluster = this.#cluster;
-    const prng = this.#world.createPrng('core');
+    const prng = this.world.createPrng('core');
     const away = new Set<Machine>();
     const candidates = [...cluster.machines];
     while (candidates.length > 0) {
@@ -375,7 +317,7 @@ export class Run {
     const settleMs = this.#cluster.coverageCounts.clones > 0 ? duplicateResolvedMs : 0;
     const replicaAttemptsMs = this.#plan.replicas ? replicaAddresses.length * replicaMs : 0;
     const withinMs = 10 * 2 * electionTimeoutTicks * tickMs + settleMs + replicaAttemptsMs;
-    const process = new SimProcess(this.#world);
+    const process = new SimProcess(this.world);
     const client = this.#cluster.createClient(process, 'progress');
     let alive = false;
     writeUntilAcknowledged(client, process, () => alive).then(
@@ -385,8 +327,8 @@ export class Run {
       (error: unknown) => this.fail(error),
     );
     const coreNames = core.map(({ name }) => name).join('');
-    const startMs = Math.max(this.#world.nowMs, this.#cluster.net.stalledUntilMs);
-    while (!alive && this.#world.nowMs < startMs + withinMs) {
+    const startMs = Math.max(this.world.nowMs, this.#cluster.net.stalledUntilMs);
+    while (!alive && this.world.nowMs < startMs + withinMs) {
       await this.#sleep(25);
     }
     if (!alive && this.#isProgressImpossible(core)) return false;
@@ -396,9 +338,7 @@ export class Run {
         `${coreNames} accepted no write within ${withinMs} ms after healing`,
       );
     }
-    this.#world.trace(
-      () => `-- alive after ${(this.#world.nowMs - this.#healedAtMs).toFixed(0)} ms`,
-    );
+    this.world.trace(() => `-- alive after ${(this.world.nowMs - this.#healedAtMs).toFixed(0)} ms`);
     return true;
   }
 
@@ -413,7 +353,7 @@ export class Run {
       this.#cluster.isQuorumLost(this.#getMachinesOutsideCore(core)) ||
       needsOperatorToProgress(core, haveForgotten);
     if (!this.#healedMachinesLackQuorum && !isLost) return false;
-    this.#world.trace(() => '-- the quorum is permanently lost');
+    this.world.trace(() => '-- the quorum is permanently lost');
     this.#cluster.coverageCounts.excused++;
     return true;
   }
@@ -484,23 +424,16 @@ export class Run {
   }
 
   #sleep(ms: number): Promise<void> {
-    return sleep(this.#world, ms);
+    return sleep(this.world, ms);
   }
 
   #until(condition: () => boolean, what: string, withinMs: number): Promise<void> {
-    return until(this.#world, condition, what, withinMs);
+    return until(this.world, condition, what, withinMs);
   }
 }
 
 const getNodeIds = (machines: Iterable<Machine>): ReadonlySet<NodeId> =>
   new Set([...machines].flatMap(({ everHostedNodeIds: nodeIds }) => [...nodeIds]));
-
-function describeFailure(failure: unknown): { checker: string; message: string } {
-  if (failure instanceof Violation) return { checker: failure.checker, message: failure.message };
-  const name = failure instanceof Error ? failure.name : 'thrown';
-  const text = failure instanceof Error ? (failure.stack ?? failure.message) : String(failure);
-  return { checker: name, message: text };
-}
 
 const prefixed = (prefix: string, counts: CoverageCounts): CoverageCounts =>
   Object.fromEntries(Object.entries(counts).map(([name, count]) => [`${prefix}.${name}`, count]));

@@ -7,7 +7,7 @@ export const sleep = (world: World, ms: number): Promise<void> =>
   new Promise((resolve) => world.after(ms, resolve));
 
 /**
- * Resolves once `condition` holds. On a timeout, throws a `progress` violation that includes
+ * Resolves once `condition` holds. On a timeout, throws a violation of `checker` that includes
  * `description`.
  */
 export async function until(
@@ -15,14 +15,12 @@ export async function until(
   condition: () => boolean,
   description: string,
   withinMs: number,
+  checker = 'progress',
 ): Promise<void> {
   const endMs = world.nowMs + withinMs;
   while (!condition()) {
     if (world.nowMs >= endMs) {
-      throw new Violation(
-        'progress',
-        `timed out after ${withinMs} ms waiting until ${description}`,
-      );
+      throw new Violation(checker, `timed out after ${withinMs} ms waiting until ${description}`);
     }
     await sleep(world, pollMs);
   }

@@ -30,8 +30,9 @@ export function drive(run) {
 
 /** Runs one seed. An unhandled promise rejection fails the run. */
 export async function runSeed({ sim }, seed, { wanted, ...options } = {}) {
-  const plan = sim.drawPlan(seed, wanted);
-  const run = new sim.Run(plan, options);
+  const run = wanted?.repair
+    ? new sim.RepairRun(seed, options)
+    : new sim.Run(sim.drawPlan(seed, wanted), options);
   const onUnhandledRejection = (error) => run.fail(error);
   process.on('unhandledRejection', onUnhandledRejection);
   try {

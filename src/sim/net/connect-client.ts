@@ -1,5 +1,6 @@
 import type { Prng } from '../../base/index.ts';
 import { Client } from '../../client/index.ts';
+import type { Dial } from '../../io/interfaces/index.ts';
 import type { NodeClientOptions } from '../../server/lifecycle/index.ts';
 import type { SimProcess } from '../process.ts';
 import { createSimDial } from './dial.ts';
@@ -10,9 +11,13 @@ export async function connectClient(
   net: SimNet,
   process: SimProcess,
   prng: Prng,
-  { openTimeoutMs = 5000, signal, ...rest }: NodeClientOptions,
+  { openTimeoutMs = 5000, signal, via, ...rest }: NodeClientOptions,
 ): Promise<Client> {
-  const client = new Client({ dial: createSimDial(net, process), clock: process, prng }, rest);
+  const { connect } = createSimDial(net, process);
+  const dial: Dial = {
+    connect: (to, ...args) => connect((to === rest.addresses[0] && via) || to, ...args),
+  };
+  const client = new Client({ dial, clock: process, prng }, rest);
   try {
     await client.open({ timeoutMs: openTimeoutMs, ...(signal && { signal }) });
     return client;

@@ -13,6 +13,8 @@ export type PortListener = {
 export class SimNet extends Network {
   /** An optional observer of native client requests and replies. */
   tap: NativeTap | null = null;
+  /** Returns the machine that a connection reaches, if `to` is a name or an alias. */
+  findDestination: (from: string, to: string) => string = (_, to) => to;
   readonly #listenersByAddress = new Map<string, PortListener>();
   readonly #addressByProcess = new Map<SimProcess, string>();
   readonly #endpointsByProcess = new Map<SimProcess, Set<Endpoint>>();
@@ -53,12 +55,8 @@ export class SimNet extends Network {
   /** Opens a connection. If the remote machine has no power, there is no response. */
   dial(process: SimProcess, to: string, kind: WireKind): Endpoint {
     this.counts.dials++;
-    const end = this.#createEndpoint(
-      process,
-      kind,
-      this.#addressByProcess.get(process) ?? clientsAddress,
-      to,
-    );
+    const from = this.#addressByProcess.get(process) ?? clientsAddress;
+    const end = this.#createEndpoint(process, kind, from, this.findDestination(from, to));
     const go = (): void => end.route.deliverAfterDelay(() => this.#deliverDial(process, end));
     this.world.at(this.#isolatedUntilMsByProcess.get(process) ?? 0, go);
     return end;
