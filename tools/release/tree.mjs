@@ -15,6 +15,8 @@ const unusedPackages = [
   'node-gyp-build-optional-packages',
   'detect-libc',
 ];
+/** Debian's policy forbids pages that load remote scripts, and Git's own files. */
+const unwantedFiles = ['pino/index.html', 'process-warning/.gitattributes'];
 
 /** Returns the path of the new directory. */
 export async function assembleTree(build, npmArchive) {
@@ -40,6 +42,7 @@ function installDependencies(tree, { npmCpu }) {
   run('npm', ['ci', `--prefix=${tree}`, ...platform, ...options], { cwd: tree });
   rmSync(lock);
   for (const name of unusedPackages) rmSync(join(tree, 'node_modules', name), { recursive: true });
+  for (const file of unwantedFiles) rmSync(join(tree, 'node_modules', file), { force: true });
   // These packages contain add-ons for other platforms too.
   for (const [directory, ownName] of [
     ['bufferutil/prebuilds', `linux-${npmCpu}`],
