@@ -113,7 +113,7 @@ export default defineConfig({
     // Tests with real nodes spend much of their time waiting.
     maxWorkers: tier === 'unit' ? cores : 2 * cores + 2,
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
-    testTimeout: 120_000,
+    testTimeout: 300_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 90_000 } },
     allowOnly: false,

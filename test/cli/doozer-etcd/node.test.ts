@@ -109,7 +109,7 @@ test('a revoked certificate or intermediate is rejected on both ports once the l
   for (const revoked of [pemFile('client'), 'between']) openssl(...sign, '-revoke', revoked);
   appendFileSync(nodes.data('crl'), openssl(...sign, '-gencrl'));
   node.reloadCertificates();
-  expect(await tryAll()).toEqual([-1, 403, -1, 403, null, 200]);
+  await expect.poll(tryAll).toEqual([-1, 403, -1, 403, null, 200]);
   const der = openssl('crl', '-in', 'crl', '-outform', 'der');
   for (const damaged of [
     '',

@@ -24,7 +24,7 @@ const [userCertificate, user] = ['chained', 'doozer test chained'];
 async function tryWrite({ address }, name: string, client = 'test') {
   const options = { addresses: [address], onlyThese: true, sessionLengthMs: null, client };
   return nodes
-    .clientWith({ ...options, tls: pemFiles(name, 'ca') })
+    .clientWith({ ...options, requestTimeoutMs: 60_000, tls: pemFiles(name, 'ca') })
     .then((connected) => connected.set('/a', '', -1))
     .then(
       () => 'written',

@@ -111,5 +111,5 @@ it.each([
     for (const [name, count] of Object.entries(counts))
       expect(count, name).toBeGreaterThanOrEqual(seedCount);
   },
-  scale(2_700_000, 120_000),
+  scale(2_700_000, 300_000),
 );

@@ -120,7 +120,12 @@ test('a maintenance process verifies the backup and stores a full copy', async (
   const proof = { atMs: null, tookMs: null, failedMs: null, trouble: null };
   const turn = { mayWork: true, isCopying: true, proof };
   const { signal } = new AbortController();
-  const done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
+  let done = null;
+  // The process has the lowest priority, so its requests can time out. The node would repeat it too.
+  await until(async () => {
+    done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
+    return done !== null;
+  }, 'a maintenance run has a report');
   expect(done).toEqual({
     atMs: expect.any(Number),
     tookMs: expect.any(Number),

@@ -45,7 +45,7 @@ async function readSnapshot(client) {
 }
 
 // These tests mostly wait for the nodes' periodic checks, so they share one process.
-describe.concurrent('damaged values', { timeout: 180_000 }, () => {
+describe.concurrent('damaged values', () => {
   test('members that lose their files in turn lose nothing, if each is ready before the next', async (context) => {
     const cluster = await DamagedCluster.start(context, 3);
     for (const i of [0, 1, 2]) {

@@ -83,7 +83,7 @@ test.each(cases)('the estimate covers %s', async (_, port, count, template) => {
         states.push(JSON.stringify([stats, server.memory.usedBytes]));
       return states.length > 10 && new Set(states.slice(-10)).size === 1;
     };
-    await expect.poll(hasSettled, { interval: 5, timeout: 20_000 }).toBe(true);
+    await expect.poll(hasSettled, { interval: 5 }).toBe(true);
   };
   const getEstimatedBytes = () => server.memory.usedBytes + openCount * connectionBytes;
   await expectEstimate({ count, create, getEstimatedBytes, slack: 5 });

@@ -14,6 +14,9 @@ import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
 import { until } from '../../../support/until.ts';
 
+/** For tests whose nodes can keep a busy machine from responding within the default timeouts. */
+export const longTimeouts = { openTimeoutMs: 60_000, requestTimeoutMs: 60_000 };
+
 /**
  * Runs real nodes in this process on free ports. Their data directories are in a temporary
  * directory that `end` removes.
@@ -22,6 +25,11 @@ export class TestNodes {
   #directory: string | null = null;
   readonly #daemons = new Set<Daemon>();
   readonly #clients = new Set<Client>();
+  readonly #clientDefaults: Partial<ConnectOptions>;
+
+  constructor(clientDefaults: Partial<ConnectOptions> = {}) {
+    this.#clientDefaults = clientDefaults;
+  }
 
   /** Starts a node on a free port, with its data in the directory `name`. */
   async start(name: string, options: Partial<DaemonOptions> = {}): Promise<Daemon> {
@@ -77,7 +85,7 @@ export class TestNodes {
   }
 
   async clientWith(options: ConnectOptions): Promise<Client> {
-    const client = await connect(options);
+    const client = await connect({ ...this.#clientDefaults, ...options });
     this.#clients.add(client);
     return client;
   }
