@@ -114,7 +114,7 @@ export default defineConfig({
     maxWorkers: tier === 'unit' ? cores : 2 * cores + 2,
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 300_000,
-    hookTimeout: 120_000,
+    hookTimeout: 300_000,
     expect: { poll: { timeout: 90_000 } },
     allowOnly: false,
   },

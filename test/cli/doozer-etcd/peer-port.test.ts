@@ -5,6 +5,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { readCredentials } from '../../../firedrills/support/authority.ts';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
+import { longTimeouts } from '../../server/daemon/support/test-nodes.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
 import { until } from '../../support/until.ts';
 import { grpc, nodes, start, startPair, statusOf, stopAll } from './support.ts';
@@ -24,7 +25,7 @@ const [userCertificate, user] = ['chained', 'doozer test chained'];
 async function tryWrite({ address }, name: string, client = 'test') {
   const options = { addresses: [address], onlyThese: true, sessionLengthMs: null, client };
   return nodes
-    .clientWith({ ...options, requestTimeoutMs: 60_000, tls: pemFiles(name, 'ca') })
+    .clientWith({ ...options, ...longTimeouts, tls: pemFiles(name, 'ca') })
     .then((connected) => connected.set('/a', '', -1))
     .then(
       () => 'written',
@@ -54,6 +55,7 @@ test("only a member's or an operator's certificate has access without a password
   expect(await tryUser()).toEqual(denied);
   await root.call('userGrantRole', { user, role: 'root' });
   const open = await nodes.clientWith({
+    ...longTimeouts,
     addresses: [a.address],
     onlyThese: true,
     tls: pemFiles(userCertificate, 'ca'),

@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net';
 
 /** A generous timeout, which is the only way to detect a frame that never arrives. */
-const timeoutMs = 30_000;
+const timeoutMs = 90_000;
 
 export class FrameSocket {
   readonly #socket: Socket;

@@ -44,8 +44,8 @@ async function readSnapshot(client) {
   return bytes;
 }
 
-// These tests mostly wait for the nodes' periodic checks, so they share one process.
-describe.concurrent('damaged values', () => {
+// On a busy machine, several clusters in one process would miss their own timeouts.
+describe('damaged values', () => {
   test('members that lose their files in turn lose nothing, if each is ready before the next', async (context) => {
     const cluster = await DamagedCluster.start(context, 3);
     for (const i of [0, 1, 2]) {
