@@ -31,6 +31,7 @@ export const notesTestedElsewhere: readonly (readonly [
   needs: string,
   test: string,
 ])[] = [
+  ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
   ['An etcd call that may have written', 'a write that stalls', 'server/api/etcd/at-most-once'],
   ['[starts one revision later]', 'a snapshot of etcd', 'cli/doozer-etcd/restored-watches'],
   ['for a mirror that stays behind etcd', 'a running etcd', 'cli/etcd-mirror/behind'],
