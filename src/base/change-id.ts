@@ -16,10 +16,16 @@ export type WriteSource = {
 export const changeNonceLimit = 2 ** 31;
 
 /**
- * Only an import of lists takes a nonce from this one on, so that a later import can tell their items
- * from other numbered files. The ids of release 0.5.0 fall into that range once in 4,096 times.
+ * Release 0.6.0 takes a nonce from this one on for an import with any list, which may also have
+ * created other numbered files. No other change may use that range.
  */
 export const listImportNonceMin = changeNonceLimit - 2 ** 19;
+
+/**
+ * Starts the nonce of an import whose numbered files are all items of lists, so that a later import
+ * can tell them from ids. A command of release 0.6.0 has these digits once in 65,536 times.
+ */
+const listImportDigits = 'cffff';
 
 const changeIdPattern = /^(0|[1-9][0-9]{0,14}):[0-9a-f]{8}$/;
 
@@ -43,11 +49,11 @@ const purposeDigits = { command: 'c', undo: 'd', revert: 'e', webRevert: 'f' } a
 
 /** @param random  a whole number below `changeNonceLimit`. */
 export function createChangeNonce(purpose: ChangePurpose, random: number): number {
-  if (purpose === 'listImport')
-    return listImportNonceMin + (random % (changeNonceLimit - listImportNonceMin));
+  if (purpose === 'listImport') return Number.parseInt(listImportDigits + toHex(random, 3), 16);
+  // The remainder keeps a command's digits below `listImportDigits`.
   const digits =
     typeof purpose === 'string'
-      ? purposeDigits[purpose] + toHex(random, 7)
+      ? purposeDigits[purpose] + toHex(random % 0xffff000, 7)
       : purposeDigits.undo + hashChangeTag(purpose.undoes) + toHex(random, 2);
   return Number.parseInt(digits, 16);
 }
@@ -75,9 +81,13 @@ export const isUndo = (tag: ChangeTag | undefined): boolean =>
 
 /** Returns true for a run of `doozer` from release 0.6.0 on, and for the web view's undo of a change. */
 export const isCommand = (tag: ChangeTag): boolean =>
-  /[c-e]/.test(getPurposeDigit(tag) ?? '') || isListImport(tag);
+  /[c-e]/.test(getPurposeDigit(tag) ?? '') || isImportOf060(tag);
 
-export function isListImport(tag: ChangeTag): boolean {
+export const isListImport = (tag: ChangeTag): boolean =>
+  typeof tag === 'string' && tag.slice(-8).startsWith(listImportDigits);
+
+/** See `listImportNonceMin`. */
+export function isImportOf060(tag: ChangeTag): boolean {
   if (typeof tag !== 'string') return false;
   // Other clients choose their own ids, whose nonces may exceed the limit.
   const nonce = Number.parseInt(tag.slice(-8), 16);

@@ -37,6 +37,7 @@ export {
   hashChangeTag,
   isChangeId,
   isCommand,
+  isImportOf060,
   isListImport,
   isUndo,
   listImportNonceMin,

@@ -1,7 +1,7 @@
 // Decides which directories an import replaces with a list. Numeric names may also be ids, as in
 // /customers/1001, and an import without --prune must not delete those. A file does not record that an
 // import wrote it, so this looks for evidence in the names, the ages and the history.
-import { type ChangeTag, isListImport } from '../../base/index.ts';
+import { type ChangeTag, isImportOf060, isListImport } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 
@@ -116,7 +116,7 @@ export class StoredLists {
     return surplus.filter((file) => {
       const created = getItemCreated(file);
       const creator = creators.get(created);
-      if (creator !== undefined) return isListImport(creator);
+      if (creator !== undefined && !isImportOf060(creator)) return isListImport(creator);
       return (
         isTruncated ||
         (former !== undefined && former.created < created && created < former.deleted)
