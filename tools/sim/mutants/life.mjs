@@ -103,10 +103,8 @@ export const life = [
     file: 'src/server/autopilot/policy.js',
     test: 'test/server/autopilot/scenarios.test.ts',
     edits: [
-      [
-        'return allAcknowledge && remaining.length >= majority(view.voters.length);',
-        'return true;',
-      ],
+      ['if (responsiveCount >= majority(view.voters.length))', 'if (true)'],
+      ['if (!isAtFloor && isStable)', 'if (!isAtFloor)'],
     ],
     also: [
       {
