@@ -49,3 +49,15 @@ test('a dead voter is reported as unresponsive, and not as unlinked', async () =
   }
   expect([...names]).toEqual(['voter-silent']);
 });
+
+test('a dead voter is replaced by a spare that reaches the other voters', async () => {
+  const script = await ScriptedFleet.of(3, 1);
+  const { leader, net, spares, voters } = script.fleet;
+  const [dead, follower] = voters.filter((voter) => voter !== leader);
+  const [linked] = script.start(1);
+  net.block(spares[0].address, follower.address);
+  await script.pass(6000);
+  dead.kill();
+  await script.untilMembers(3, 1);
+  expect(script.fleet.voters.map(({ name }) => name)).toContain(linked.name);
+});

@@ -171,7 +171,7 @@ export class MembershipController {
   #createView(status: NodeStatus, view: TreeState, nowMs: number): MembershipView {
     const { membership, followerProgress } = status.raft;
     const otherMembers = new Map<NodeId, OtherMember>();
-    for (const { id, silentMs } of status.peers) {
+    for (const { id, silentMs, unlinkedVoters } of status.peers) {
       const p = followerProgress.find((candidate) => candidate.id === id);
       const since = this.#caughtUpSince.get(id);
       const isResponsive = p !== undefined && p.ticksQuiet < this.#electionTimeoutTicks;
@@ -183,6 +183,7 @@ export class MembershipController {
         silentMs: isExcused ? 0 : silentMs,
         isResponsive,
         caughtUpForMs: since === undefined ? 0 : nowMs - since,
+        lacksLinks: unlinkedVoters.length > 0,
       });
     }
     return {

@@ -52,12 +52,14 @@ const namedLearners = (view: MembershipView): NodeId[] =>
 
 /**
  * Returns the spare for an empty voter slot: the longest-attached learner that is caught up, not
- * named in a slot, and not parked (excluded from automatic promotion after a demotion).
+ * named in a slot, and not parked (excluded from automatic promotion after a demotion). Prefers one
+ * that reaches all voters.
  */
 function findFreeSpare(view: MembershipView, options: ControllerOptions): NodeId | null {
   const named = new Set(namedLearners(view));
   const free = view.learners.filter((id) => !view.parked.includes(id) && !named.has(id));
-  return free.find((id) => isCaughtUp(view, id, options)) ?? null;
+  const ready = free.filter((id) => isCaughtUp(view, id, options));
+  return ready.find((id) => !view.otherMembers.get(id)?.lacksLinks) ?? ready[0] ?? null;
 }
 
 /**

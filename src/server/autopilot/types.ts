@@ -18,6 +18,8 @@ export type OtherMember = {
   readonly isResponsive: boolean;
   /** How long the member has been continuously caught up, or 0 if it is lagging. */
   readonly caughtUpForMs: number;
+  /** True if the member has no link to a voter that the leader reaches. */
+  readonly lacksLinks: boolean;
 };
 
 /**
