@@ -50,8 +50,8 @@ export function createHostNetwork(listen: string): HostNetwork {
   const isOnThisMachine = (address: string): boolean => {
     const host = getAddressHost(address);
     // Beside a node on a loopback address, the other loopback addresses are meant for other nodes.
-    if (host === listenHost || (isLoopback(host) && !isLoopback(listenHost))) return true;
-    if (host.startsWith('127.') && listenHost.startsWith('127.')) return false;
+    if (host.startsWith('127.') && listenHost.startsWith('127.')) return host === listenHost;
+    if (host === listenHost || isLoopback(host)) return true;
     return Object.values(networkInterfaces()).some((entries) =>
       entries?.some((entry) => entry.address === stripHostBrackets(host)),
     );

@@ -16,7 +16,7 @@ export const lookUp = async (
 export const isIpv6Address = (address: string): boolean => address.startsWith('[');
 
 /** A dual-stack host has one address of each family, between which a connection chooses by itself. */
-export function maySpanHosts(resolved: readonly string[]): boolean {
+function maySpanHosts(resolved: readonly string[]): boolean {
   const ipv6Count = resolved.filter(isIpv6Address).length;
   return Math.max(ipv6Count, resolved.length - ipv6Count) > 1;
 }

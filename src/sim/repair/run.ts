@@ -16,7 +16,14 @@ const bootstrapMs = 2 * limits.seedMemoryMs + repairMs;
 /** A report is settled once it has stayed the same for longer than a dead link takes to close. */
 const settledMs = 5000;
 const failoverMs = 10_000;
-const nameKinds: readonly NameKind[] = ['complete', 'complete', 'partial', 'dualStack', 'balancer'];
+const nameKinds: readonly NameKind[] = [
+  'complete',
+  'complete',
+  'complete',
+  'partial',
+  'dualStack',
+  'balancer',
+];
 
 /**
  * A run without an operator. Machines that share a name bootstrap one cluster, lose voters, replace
@@ -24,7 +31,7 @@ const nameKinds: readonly NameKind[] = ['complete', 'complete', 'partial', 'dual
  */
 export class RepairRun extends Simulation {
   readonly #prng: Prng = this.world.createPrng('repair');
-  readonly #voterCount = this.#pick([3, 3, 3, 4, 5, 5, 5, 6, 7]);
+  readonly #voterCount = this.#pick([3, 3, 3, 3, 3, 4, 5, 5, 5, 5, 6, 7]);
   readonly #nameKind = this.#pick(nameKinds);
   readonly #fleet: Fleet;
   readonly #writer: Writer;
@@ -86,8 +93,8 @@ export class RepairRun extends Simulation {
     for (let i = this.#voterCount + below(3); i > 0; i--) fleet.add();
     if (below(6) === 0) {
       this.#counts.startsWithoutCount++;
-      for (const machine of fleet.machines) this.#startWithin(machine, 3000);
-      await sleep(this.world, 6000);
+      for (const machine of fleet.machines) this.#startWithin(machine, 1500);
+      await sleep(this.world, 4000);
       for (const machine of fleet.machines) machine.kill();
     }
     fleet.options = { ...fleet.options, seedCount: this.#voterCount };

@@ -50,7 +50,9 @@ export function findGap(plan: CountedPlan, responses: Responses): DiscoveryDecis
   for (const { address, nodeId } of nodes) {
     const there = responses.get(address);
     if (there?.kind !== 'responded' || there.nodeId !== nodeId)
-      return waitDecision(`for node ${nodeId} to respond at its advertised address ${address}`);
+      return waitDecision(
+        `for node ${nodeId} to respond at its advertised address ${address}, which no other node may share`,
+      );
   }
   const list = formatList(nodes.map(({ address }) => address));
   if (nodes.length < plan.seedCount) {

@@ -17,7 +17,7 @@ import { type SeedDecision, type SeedPlan, waitForNodes } from './unanimous.ts';
 type Responses = ReadonlyMap<string, DiscoveryResponse>;
 
 /** In each round, every node connects to every other. */
-const settlingPollMs = 1000;
+const settlingPollMsMax = 2000;
 
 /** Finds the nodes behind the seeds of a node with --seed-count, and applies the rule of `counted.ts`. */
 export class SeedGroup {
@@ -83,7 +83,8 @@ export class SeedGroup {
     this.#isSettled = nowMs - this.#complete.sinceMs >= settleMs;
     if (!this.#isSettled) {
       const reason = `until no further node has appeared for ${settleMs / 1000} s`;
-      return { kind: 'wait', reason, needsOperator: false, pauseMs: settlingPollMs };
+      const pauseMs = Math.min(settleMs / 2, settlingPollMsMax);
+      return { kind: 'wait', reason, needsOperator: false, pauseMs };
     }
     const decision = evaluateVotes(plan, nodes);
     if (decision.kind !== 'vote') return decision;

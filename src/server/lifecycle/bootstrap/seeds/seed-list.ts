@@ -1,7 +1,7 @@
 // Without --seed-count, each seed must stand for exactly one node. A node that reaches itself at a
 // seed has not shown that, because a name or a load balancer may lead the next caller to another node.
 import { getAdvice, isLoopback, limits, must } from '../../../../base/index.ts';
-import { lookUp, maySpanHosts, toDialTargets } from '../../host-names.ts';
+import { lookUp, toDialTargets } from '../../host-names.ts';
 import {
   type DiscoveryContext,
   type DiscoveryDecision,
@@ -17,7 +17,7 @@ type SeedProbe = {
 };
 
 export type SeedListRound = {
-  /** The most significant response for each seed, except this node's advertised address. */
+  /** The most significant response for each seed that was queried. */
   readonly responses: ReadonlyMap<string, DiscoveryResponse>;
   /** Set if a seed may stand for several nodes. This node may then only join. */
   readonly doubt: DiscoveryDecision | null;
@@ -51,8 +51,13 @@ export class SeedList {
   }
 
   async #probeSeed(seed: string, signal: AbortSignal): Promise<SeedProbe> {
-    const resolved = await lookUp(this.#context.deps.env, seed);
-    const isKnown = seed === this.#advertised && !maySpanHosts(resolved) && !this.#soleSeedEvidence;
+    const { env } = this.#context.deps;
+    const resolved = await lookUp(env, seed);
+    // Even the advertised address may be shared, unless it leads only to this node's socket.
+    const isKnown =
+      seed === this.#advertised &&
+      this.#soleSeedEvidence === null &&
+      resolved.every((at) => env.network?.isListenAddress(at) ?? true);
     const targets = isKnown ? [] : toDialTargets(seed, resolved);
     const responses = await Promise.all(targets.map((to) => probeNode(this.#context, to, signal)));
     return { seed, resolved, responses };
@@ -86,9 +91,7 @@ export class SeedList {
     if (own === undefined || network === undefined) return null;
     const { seed, resolved } = own;
     if (resolved.length === 0) return waitDecision(`for ${seed} to resolve`);
-    const evidence =
-      this.#soleSeedEvidence ?? (maySpanHosts(resolved) ? this.#findOtherMachine(resolved) : null);
-    if (evidence !== null) return this.#askForCount(seed, evidence);
+    if (this.#soleSeedEvidence !== null) return this.#askForCount(seed, this.#soleSeedEvidence);
     const isSettled =
       clock.now() - sinceMs >= limits.seedSettleMs ||
       isLoopback(seed.slice(0, seed.lastIndexOf(':')));
@@ -101,17 +104,11 @@ export class SeedList {
     const { network } = this.#context.deps.env;
     if (responses.some((it) => (it.kind === 'responded' ? !this.#isSelf(it) : isRejection(it))))
       return 'leads to several nodes';
-    if (network === undefined || resolved.length === 0) return null;
-    const isDirect =
-      [seed, ...resolved].includes(this.#advertised) || resolved.some(network.isListenAddress);
-    return isDirect
-      ? this.#findOtherMachine(resolved)
-      : `may lead to other nodes, because ${resolved[0]} is not the address of this node`;
-  }
-
-  #findOtherMachine(resolved: readonly string[]): string | null {
-    const { network } = this.#context.deps.env;
-    const other = resolved.find((at) => at !== this.#advertised && !network?.isOnThisMachine(at));
+    // With --advertise, the operator has stated that the seed is this node.
+    if (network === undefined || resolved.length === 0 || seed === this.#advertised) return null;
+    if (!resolved.includes(this.#advertised) && !resolved.some(network.isListenAddress))
+      return `may lead to other nodes, because ${resolved[0]} is not the address of this node`;
+    const other = resolved.find((at) => at !== this.#advertised && !network.isOnThisMachine(at));
     return other === undefined ? null : `also resolves to ${other}`;
   }
 
