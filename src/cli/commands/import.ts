@@ -14,7 +14,6 @@ import {
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
-import { canMarkAsListImport } from '../files/stored-lists.ts';
 import { withUndo } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
@@ -125,10 +124,15 @@ another client writes an affected file meanwhile.`,
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
     const client = await context.connect();
-    const { changes, mergedLists, replacedLists } = await planImport(client, path, contents, {
-      isDryRun,
-      prunes,
-    });
+    const { changes, isListImport, mergedLists, replacedLists } = await planImport(
+      client,
+      path,
+      contents,
+      {
+        isDryRun,
+        prunes,
+      },
+    );
     if (mergedLists.length > 0) {
       printNotice(
         `doozer: warning: the input has a list for ${formatNames(mergedLists)}, but the numbers there may be ids rather than the items of an earlier list; only --prune deletes the other files there`,
@@ -147,7 +151,7 @@ another client writes an affected file meanwhile.`,
       pathsOf('changed'),
       pathsOf('deleted'),
     ];
-    beginChange(client, canMarkAsListImport(contents, addedPaths) ? 'listImport' : 'command');
+    beginChange(client, isListImport ? 'listImport' : 'command');
     const kept = contents.files.size - addedPaths.length;
     const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
     const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);

@@ -1,11 +1,12 @@
 // Compares the input of `doozer import` with the cluster.
+import { ClusterError } from '../../base/index.ts';
 import type { ChangeSize, Client } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
 import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { readListHistory } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
-import { type ListHistory, StoredLists } from './stored-lists.ts';
+import { canMarkAsListImport, type ListHistory, StoredLists, splitPath } from './stored-lists.ts';
 
 export type ImportChange = {
   readonly path: string;
@@ -41,6 +42,8 @@ type ImportPlan = {
   readonly mergedLists: readonly string[];
   /** The directories that lose such files. */
   readonly replacedLists: readonly string[];
+  /** A later import may treat the numbers that this one adds as list items. */
+  readonly isListImport: boolean;
 };
 
 /** A list replaces the previous list, and is merged into any other directory. */
@@ -105,9 +108,39 @@ export async function planImport(
   // Other deletions come last, so that an import that stops halfway has removed as little as possible.
   const deleted = (isFirst: boolean) =>
     [...deletions.values()].filter(({ path }) => obstacles.has(path) === isFirst);
+  const addedPaths = [...files.keys()].filter((path) => writes.get(path)?.existingRevision === 0);
+  let namesByDirectory: Map<string, Set<string>> | undefined;
+  const countNames = async (parent: string): Promise<number> => {
+    if (!`${parent}/`.startsWith(directoryPrefix(directory)))
+      return (await countStoredNames(client, parent || '/')) + 1;
+    namesByDirectory ??= groupNames([...files.keys(), ...others]);
+    return namesByDirectory.get(parent)?.size ?? 0;
+  };
   return {
     changes: [...deleted(true), ...writes.values(), ...deleted(false)],
     mergedLists,
     replacedLists,
+    isListImport: await canMarkAsListImport(input, addedPaths, countNames),
   };
+}
+
+function groupNames(paths: readonly string[]): Map<string, Set<string>> {
+  const names = new Map<string, Set<string>>();
+  for (const path of paths) {
+    for (const [directory, name] of splitPath(path))
+      names.set(directory, (names.get(directory) ?? new Set<string>()).add(name));
+  }
+  return names;
+}
+
+/** Returns infinity if the client may not read the directory. */
+async function countStoredNames(client: Client, directory: string): Promise<number> {
+  try {
+    const stat = await client.stat(directory);
+    return stat?.kind === 'directory' ? stat.count : 0;
+  } catch (error) {
+    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED')
+      return Number.POSITIVE_INFINITY;
+    throw error;
+  }
 }

@@ -35,22 +35,33 @@ const emptyItemsMax = 16;
 const itemNumber = /^(?:0|[1-9][0-9]*)$/;
 
 /**
- * Returns true if the input has a list, and every number in `addedPaths` is an item of one. The mark covers the
- * whole import, so a later import would take any other number for an item, and delete it.
+ * Returns true if the input has a list, and `addedPaths` have no other number that a later import could take for
+ * an item and delete, since the mark covers the whole import. `countNames` returns an upper bound on the names
+ * that a directory has after the import.
  */
-export function canMarkAsListImport(
+export async function canMarkAsListImport(
   { lengthByListPath }: DocumentContents,
   addedPaths: readonly string[],
-): boolean {
-  const hasId = (path: string): boolean =>
-    splitPath(path).some(
-      ([directory, name]) =>
-        itemNumber.test(name) && Number(name) >= (lengthByListPath.get(directory) ?? 0),
-    );
-  return lengthByListPath.size > 0 && !addedPaths.some(hasId);
+  countNames: (directory: string) => Promise<number>,
+): Promise<boolean> {
+  if (lengthByListPath.size === 0) return false;
+  const lowestIds = new Map<string, number>();
+  for (const path of addedPaths) {
+    for (const [directory, name] of splitPath(path)) {
+      const id = Number(name);
+      if (itemNumber.test(name) && id >= (lengthByListPath.get(directory) ?? 0))
+        lowestIds.set(directory, Math.min(id, lowestIds.get(directory) ?? id));
+    }
+  }
+  for (const [directory, id] of lowestIds)
+    if (canBeItem(id, (await countNames(directory)) - 1)) return false;
+  return true;
 }
 
-const splitPath = (path: string): (readonly [directory: string, name: string])[] =>
+const canBeItem = (number: number, siblingCount: number): boolean =>
+  number - siblingCount <= emptyItemsMax;
+
+export const splitPath = (path: string): (readonly [directory: string, name: string])[] =>
   Array.from(path.matchAll(/\/([^/]+)/g), ({ 1: name = '', index }) => [
     path.slice(0, index),
     name,
@@ -104,24 +115,36 @@ export class StoredLists {
     const missingCount = countMissingNumbers(stored);
     if (missingCount > emptyItemsMax) return [];
     const getCreated = (name = ''): number => stored.get(name)?.created ?? 0;
-    const getItemCreated = ({ path }: File): number =>
-      getCreated(path.slice(list.length + 1).split('/', 1)[0]);
+    const getName = ({ path }: File): string => path.slice(list.length + 1).split('/', 1)[0] ?? '';
+    const getItemCreated = (file: File): number => getCreated(getName(file));
     // Item 0 must be the oldest. Otherwise, an import that added 0 to the ids 1 and 2 would delete those
     // when it is repeated.
     if (missingCount === 0 && surplus.every((file) => getItemCreated(file) >= getCreated('0')))
       return surplus;
     const { creators, formerFirstFiles } = await readHistory();
     const former = missingCount === 0 ? formerFirstFiles.get(list) : undefined;
-    const isTruncated = isTruncation(items, this.#input.lengthByListPath.get(list) ?? 0);
-    return surplus.filter((file) => {
+    const length = this.#input.lengthByListPath.get(list) ?? 0;
+    const isTruncated = isTruncation(items, length);
+    const oldestFirst = Array.from(stored.values(), ({ created }) => created).sort((a, b) => a - b);
+    const olderCounts = new Map(oldestFirst.map((created, index) => [created, index]));
+    const isEarlierItem = (file: File): boolean => {
       const created = getItemCreated(file);
       const creator = creators.get(created);
-      if (creator !== undefined && !isImportOf060(creator)) return isListImport(creator);
+      if (creator !== undefined && !isImportOf060(creator)) {
+        if (!isListImport(creator)) return false;
+        // The mark does not cover a number that was too high for an item when it was created.
+        if (canBeItem(Number(getName(file)), olderCounts.get(created) ?? 0)) return true;
+      }
       return (
         isTruncated ||
         (former !== undefined && former.created < created && created < former.deleted)
       );
-    });
+    };
+    // If one number beyond the list may be an id, records may have overwritten the other items too.
+    const mayHaveIds = surplus.some(
+      (file) => Number(getName(file)) >= length && !isEarlierItem(file),
+    );
+    return mayHaveIds ? [] : surplus.filter(isEarlierItem);
   }
 
   #getItem(list: string, name: string): Item {

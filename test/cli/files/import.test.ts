@@ -12,6 +12,7 @@ import {
 } from '../../../src/cli/formats/document.ts';
 import { envMarkers, yamlMarkers } from '../../../src/cli/formats/export-markers.ts';
 import { Admin } from '../../../src/client/admin.ts';
+import { Namespace } from '../../../src/client/namespace.ts';
 import { anyText } from '../../support/any-text.ts';
 import { scale } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
@@ -436,6 +437,46 @@ describe('doozer export and import', () => {
     for (const servers of [[], [c], [c], []])
       expect((await importList(servers)).errors).toMatch(/may be ids.*--prune/);
     expect(await read('/shorter')).toMatchObject(records);
+  });
+
+  const createRecords = (from, to) =>
+    Object.fromEntries(Array.from({ length: to - from + 1 }, (_, i) => [from + i, 'record']));
+
+  it.each([
+    ['1 to 50', {}, '', { servers: createRecords(1, 50) }, 0],
+    ['42 beside 1 to 41', createRecords(1, 41), '', { servers: { 42: 'record' } }, 42],
+    ['42 as the target beside 1 to 41', createRecords(1, 41), '/servers/42', {}, 42],
+    ['16', {}, '', { servers: { 16: 'record' } }, 0],
+    ['17, which a list then approaches', {}, '', { servers: { 17: 'record' } }, 10],
+  ])('keeps the ids of an import with a list: %s', async (_, stored, path, document, length) => {
+    await client().deleteTree('/shorter');
+    for (const id of Object.keys(stored)) await client().set(`/shorter/servers/${id}`, 'record');
+    await run(`import /shorter${path}`, JSON.stringify({ ...document, tags: ['a'] }));
+    const records = await read('/shorter');
+    for (const _ of [1, 2])
+      expect((await importList(Array(length).fill('record'))).errors).toContain('may be ids');
+    expect(await read('/shorter')).toMatchObject(records);
+  });
+
+  it('keeps the ids of a target whose parent the client may not read', async () => {
+    await client().deleteTree('/shorter');
+    await fill('/shorter/servers', createRecords(1, 41));
+    const { stat } = Namespace.prototype;
+    const spy = vi.spyOn(Namespace.prototype, 'stat').mockImplementation(async function (path) {
+      if (path === '/shorter/servers') throw new ClusterError('ERR_ACCESS_DENIED', path);
+      return stat.call(this, path);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await run('import /shorter/servers/42', '{"tags": ["a"]}');
+    await importList(Array(42).fill('record'));
+    expect(await read('/shorter/servers/42')).toEqual({ 'tags/0': 'a' });
+  });
+
+  it('shortens a long list whose first item is empty', async () => {
+    await client().deleteTree('/shorter');
+    await importList([{}, ...Array(150).fill(a)]);
+    await importList([{}, b]);
+    expect(await read('/shorter/servers')).toEqual({ '1/host': 'b' });
   });
 
   it('keeps the ids that an import of release 0.6.0 has marked', async () => {
