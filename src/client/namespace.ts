@@ -36,13 +36,7 @@ import {
 import { bindMethods } from './bind-methods.ts';
 import type { ClientComponents } from './components.ts';
 import { type Config, type ConfigOptions, openConfig } from './config/config.ts';
-import {
-  isSchema,
-  type JsonOptions,
-  type Schema,
-  separateSchema,
-  validateJson,
-} from './config/schema.ts';
+import { isSchema, type Schema, separateSchema, validateJson } from './config/schema.ts';
 import { type Event, FileContent, WalkedFile } from './data/bodies.ts';
 import { cancellableIterator } from './data/cancellable-iterator.ts';
 import { registerChangesSource } from './data/changes.ts';
@@ -194,12 +188,25 @@ export class Namespace {
    *
    * @throws The same errors as `get`; `SyntaxError` if the body is not valid JSON; `InvalidValueError`.
    */
-  async getJson<Value = unknown, Plain extends JsonOptions<Value> = ReadOptions>(
+  async getJson<
+    Value = unknown,
+    // Never inferred. A call gets the default, because programs of 0.5.0 pass options with their own `schema`.
+    // `Parameters` gets the constraint, because programs of 0.6.0 read `schema` from it, and those of 0.5.0
+    // forward it with any `Value`. A union or overloads would break programs that extend or wrap this type.
+    // oxlint-disable-next-line typescript/no-explicit-any -- no other type is assignable in both directions
+    Extra extends { value: any; schema: undefined } = { value: never; schema: any },
+  >(
     path: string,
-    // Programs of 0.5.0 pass any `ReadOptions`, whatever their `schema`, and those of 0.6.0 read
-    // `schema` from this parameter's type. A call gets the default of `Plain`, and `Parameters` its
-    // constraint. The index prevents inference, as `NoInfer` does from TypeScript 5.4 on.
-    schemaOrOptions: JsonOptions<Value> | [Plain][Plain extends unknown ? 0 : never] = {},
+    schemaOrOptions: ReadOptions &
+      Partial<Schema<Value | Extra['value']>> & {
+        readonly schema?: Schema<Value> | Extra['schema'] | undefined;
+      } & {
+        // Gives an inline schema the contextual type that `any` removes.
+        readonly schema?:
+          | Schema<Value>
+          | (unknown extends Extra['schema'] ? NonNullable<unknown> | null : never)
+          | undefined;
+      } = {},
   ): Promise<Value | undefined> {
     const { options, schema } = separateSchema<Value>(schemaOrOptions);
     const file = await this.get(path, options);

@@ -141,7 +141,7 @@ function onOneLine(whole, open, fields, close) {
   return line.length <= columns ? line : whole;
 }
 
-/** Returns the first paragraph of a doc comment and its `@throws` tags. */
+/** Returns the first paragraph of a doc comment and its `@throws` and `@deprecated` tags. */
 function summariseComment(comment, indent) {
   const lines = comment
     .slice(3, -2)
@@ -149,8 +149,8 @@ function summariseComment(comment, indent) {
     .map((line) => line.replace(/^\s*\*? ?/, '').trimEnd());
   const text = lines.join('\n').trim();
   const [first = ''] = text.startsWith('@') ? [] : text.split(/\n\s*\n|\n@/);
-  const throws = [...text.matchAll(/(?:^|\n)(@throws[\s\S]*?)(?=\n\s*\n|\n@|$)/g)];
-  const parts = [first, ...throws.map(([, tag]) => tag)].filter((part) => part !== '');
+  const tags = [...text.matchAll(/(?:^|\n)(@(?:throws|deprecated)[\s\S]*?)(?=\n\s*\n|\n@|$)/g)];
+  const parts = [first, ...tags.map(([, tag]) => tag)].filter((part) => part !== '');
   const margin = ' '.repeat(indent);
   const wide = columns - indent / 2;
   const wrapped = parts.flatMap((part) => wrap(part.replace(/\s+/g, ' '), wide - 3));
@@ -175,7 +175,7 @@ const pages = [
     head: `# Client API reference
 
 Generated from the build by \`npm run generate:api\`; do not edit. See [client.md](../guides/client.md) for a guide. Each entry shows
-the first paragraph of its doc comment and the errors that it may throw.
+the first paragraph of its doc comment, the errors that it may throw, and whether it is deprecated.
 
 ## Exports of \`doozer\`
 `,

@@ -36,7 +36,7 @@ export const isSchema = (value: unknown): value is Schema =>
   typeof (value as Partial<Schema> | null | undefined)?.['~standard']?.validate === 'function';
 
 /** A schema, or the options of a read with an optional `schema`. */
-export type JsonOptions<Value> = ReadOptions &
+type JsonOptions<Value> = ReadOptions &
   Partial<Schema<Value>> & { readonly schema?: Schema<Value> | undefined };
 
 export function separateSchema<Value>(first: JsonOptions<Value>): {

@@ -87,7 +87,6 @@ export type {
   Health,
   InstanceOptions,
   Joiner,
-  JsonOptions,
   KeyOf,
   Keys,
   KeysOptions,

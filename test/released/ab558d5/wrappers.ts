@@ -9,6 +9,20 @@ type Options = Parameters<Client['getJson']>[1];
 export const options: Options[] = [port, { schema: port, local: true }];
 export const findSchema = (given: Options): Schema | undefined => given?.schema;
 
+type OptionsFor<T> = Parameters<typeof client.getJson<T>>[1];
+
+export const findTyped = (given: OptionsFor<number>): Schema<number> | undefined => given?.schema;
+export type SchemaFor<T> = NonNullable<OptionsFor<T>>['schema'];
+export interface CachedOptions extends NonNullable<OptionsFor<number>> {
+  maxAgeMs: number;
+}
+export const readPort = async (given: OptionsFor<number>) =>
+  (await client.getJson('/port', given))?.toFixed();
+
+// This needs the exact type of `schema`, so `Options` cannot admit a wrapper's own, as in 0.5.0.
+export const listIssues = async (given: Options) =>
+  (await given?.schema?.['~standard'].validate(1))?.issues?.map((issue) => issue.message);
+
 export const direct: Pick<Client, 'getJson'> = {
   getJson: (path, given) => client.getJson(path, given),
 };
@@ -22,10 +36,12 @@ export async function infer(): Promise<void> {
   (await client.getJson.bind(client)('/port', port))?.toFixed();
   // @ts-expect-error: the schema has another type
   await client.getJson<string>('/port', port);
-  // @ts-expect-error: the same as an option
-  await client.getJson<string>('/port', { schema: port, local: true });
-  // @ts-expect-error: this is no schema
-  await client.getJson('/port', { schema: 'number' });
+  // @ts-expect-error: the result has the type of the schema
+  (await client.getJson('/port', { schema: port }))?.trim();
+  await client.getJson('/port', { schema: { '~standard': { validate: (value) => ({ value }) } } });
+  await client.getJson<number>('/port', {
+    schema: { '~standard': { validate: (input) => ({ value: Number(input) }) } },
+  });
   // @ts-expect-error: the option is misspelt
   await client.getJson('/port', { shema: port, local: true });
 }
