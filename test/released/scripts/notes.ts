@@ -12,6 +12,7 @@ export const readNotes = (): string[] =>
 
 /** A part of each note that concerns an operator's work or a node's resources, but no program. */
 export const operatorNotes: readonly string[] = [
+  'whose install script pnpm must allow or deny',
   'too new for them',
   'the memory limit of a parent cgroup',
   'A node deletes [redundant copies]',

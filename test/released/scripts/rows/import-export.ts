@@ -71,6 +71,43 @@ export const importRows: Row[] = [
       echo '{"servers": []}' | doozer import /app`,
   },
   {
+    name: 'import an empty list over records that have overwritten a list',
+    since: '0.3.0',
+    notes: ['keeps all surplus items'],
+    sh: sh`
+      echo '{"users": ["x", "y", "z"]}' | doozer import /app
+      echo '{"users": {"1": "ada", "2": "bob", "7": "eve"}}' | doozer import /app
+      echo '{"users": []}' | doozer import /app`,
+    warns: /warning.*users.*--prune/,
+    differs: fromEach(['0.4.0', '0.6.0'], {
+      in: ['output', 'tree'],
+      corrects: 'the records were deleted without --prune',
+    }),
+  },
+  {
+    name: 'import a shorter list below a numbered directory',
+    since: '0.6.0',
+    sh: sh`
+      echo '{"s": [{}, {"h": "a"}, {"h": "b"}]}' | doozer import /tenant/42
+      echo '{"s": [{}, {"h": "a"}]}' | doozer import /tenant/42`,
+  },
+  {
+    name: 'import a shorter list beside a map of status codes',
+    since: '0.6.0',
+    sh: sh`
+      for items in '{"a": 1}, {"b": 1}' '{"z": 1}, {"b": 1}' '{"z": 1}'; do
+        echo '{"err": {"404": "x"}, "s": ['"$items"']}' | doozer import /app
+      done`,
+  },
+  {
+    name: 'import a shorter list whose items are maps of ports',
+    since: '0.6.0',
+    sh: sh`
+      echo '{"s": [{"p": {"80": "a"}}, {"p": {"81": "b"}}]}' | doozer import /app
+      echo '{"s": [{"p": {"8080": "a"}}, {"p": {"81": "b"}}]}' | doozer import /app
+      echo '{"s": [{"p": {"8080": "a"}}]}' | doozer import /app`,
+  },
+  {
     name: 'import a shorter list',
     since: '0.3.0',
     notes: ['replaces a list whose names are 0 to n'],
