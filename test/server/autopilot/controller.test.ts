@@ -76,7 +76,7 @@ const steady: NodeStatus = {
   membership,
   membershipAt: at,
   revision: revision(2),
-  peers: [{ id: b, address: 'b:1', silentMs: 0 }],
+  peers: [{ id: b, address: 'b:1', silentMs: 0, unlinkedVoters: [] }],
   leadingForMs: 60_000,
   sinceVoterChangeMs: 60_000,
   isDiskFull: false,
@@ -209,7 +209,7 @@ test.each([
   const status = {
     ...steady,
     raft: { ...steady.raft, followerProgress: [] },
-    peers: [{ id: b, address: 'b:1', silentMs }],
+    peers: [{ id: b, address: 'b:1', silentMs, unlinkedVoters: [] }],
   };
   expect(await collectChanges(status, never, () => isLoading)).toEqual(
     Array(count).fill([{ kind: 'remove', id: b }, at]),
