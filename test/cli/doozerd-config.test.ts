@@ -33,6 +33,8 @@ describe('the sources of options', () => {
       advertise: 'a',
       'data-dir': '/d',
       seed: 'a,b',
+      'seed-count': '3',
+      'hand-over-slot': 'true',
       cluster: '007',
       web: 'false',
       etcd: ':2',

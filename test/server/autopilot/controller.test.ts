@@ -159,7 +159,7 @@ async function recordTransfers(answer: () => Promise<void>) {
     ...must(raft.followerProgress[0], 'the progress of B'),
     id,
   }));
-  const peers = [b, c].map((id) => ({ id, address: `${id}:1`, silentMs: 0 }));
+  const peers = [b, c].map((id) => ({ id, address: `${id}:1`, silentMs: 0, unlinkedVoters: [] }));
   const status: NodeStatus = {
     ...steady,
     membership: all,

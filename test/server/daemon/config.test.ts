@@ -50,6 +50,7 @@ const accepted: [string, object][] = [
   ['data=/d log-level=debug etcd=e', { data: '/d', logLevel: 'debug', etcd: 'e' }],
   ['w=b web-edit=true', { web: 'b', webEdit: true }],
   ['seed=B:2,a,b:2', { seed: ['B:2', 'a', 'b:2'] }],
+  ['seed=a seed-count=3 hand-over-slot=true', { seed: ['a'], seedCount: 3, handOverSlot: true }],
   ['a=a,b:1 replica=true', { attach: ['a', 'b:1'], replica: true }],
   ['b=doozer:?ca=h', { bootUri: 'doozer:?ca=h' }],
   [
@@ -103,6 +104,8 @@ test('the cases that compare doozerd with startNode cover every option', () => {
 
 test.each([
   ['seed=a a=b', { seed: ['a'], attach: ['b'] }, TypeError],
+  ['seed-count=3', { seedCount: 3 }, TypeError],
+  ['seed=a seed-count=0', { seed: ['a'], seedCount: 0 }, RangeError],
   ['replica=true', { replica: true }, TypeError],
   ['replica=true a=a timeout=0', { replica: true, attach: ['a'], silenceMs: 0 }, TypeError],
   ['DOOZER_ROSECRET=r', { readOnlySecret: 'r' }, TypeError],

@@ -167,7 +167,7 @@ test('checks the version, cluster name and secret of a hello and reports the rea
   });
   expect(sendHello({ clusterName: null, version: 15 })).toMatchObject({
     kind: 'welcome',
-    version: 14,
+    version: 15,
   });
   // The lower of the two versions is used.
   expect(sendHello({ version: 4 })).toMatchObject({ kind: 'welcome', version: 4 });
