@@ -43,7 +43,7 @@ export class SeedGroup {
     this.#seenMember = stored?.seenMember ?? '';
   }
 
-  /** What this node reports to the others. */
+  /** The discovery state that this node includes in its `home` reply. */
   get report(): SeedReport {
     return {
       address: this.#deps.address,
