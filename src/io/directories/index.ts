@@ -3,6 +3,8 @@
 // `createDirectories` replaces the `recursive` option of `mkdir`. That option retries forever where
 // creating a directory fails with ENOENT although its parent exists, as in /proc. `inheritOwner` and
 // `findOtherOwner` keep a service's directory usable when another user writes to it.
+// `readFully` and `writeFully` continue after a system call that transfers only some of the bytes.
 export { createDirectories } from './create.ts';
 export { describeOtherOwner, findOtherOwner, inheritOwner } from './owner.ts';
 export { listTemporaryDirectories } from './temporary.ts';
+export { readFully, writeFully } from './transfer.ts';

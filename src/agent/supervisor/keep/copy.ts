@@ -8,11 +8,10 @@ import {
   readFileSync,
   readSync,
   rmSync,
-  writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
-import { createDirectories } from '../../../io/directories/index.ts';
+import { createDirectories, writeFully } from '../../../io/directories/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { hasProcFileSystem, signalIfAlive } from '../processes.ts';
 import { joinRawPath, metadataDirectory, type ScannedFile, walkFiles } from './scan.ts';
@@ -74,7 +73,7 @@ function copyFile(from: string | Buffer, to: string, endMs: number): boolean {
         if (performance.now() >= endMs) return false;
         const bytesRead = readSync(source, buffer, 0, buffer.length, position);
         if (bytesRead === 0) return true;
-        writeSync(target, buffer, 0, bytesRead, position);
+        writeFully(target, buffer.subarray(0, bytesRead), position);
         position += bytesRead;
       }
     } finally {

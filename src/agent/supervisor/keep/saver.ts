@@ -1,7 +1,8 @@
-import { closeSync, lstatSync, openSync, readSync, rmSync } from 'node:fs';
+import { closeSync, lstatSync, openSync, rmSync } from 'node:fs';
 import { setImmediate as turn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
+import { readFully } from '../../../io/directories/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { copiesDirectory, copyWhilePaused } from './copy.ts';
@@ -245,8 +246,12 @@ async function upload(
 const matches = (found: readonly ScannedFile[], known: KnownFiles): boolean =>
   found.length === known.size && !found.some((scanned) => isChanged(scanned, known));
 
-const isChanged = ({ path, stamp }: ScannedFile, known: KnownFiles): boolean =>
-  stamp === '' || known.get(path)?.stamp !== stamp;
+function isChanged({ bytes, path, stamp }: ScannedFile, known: KnownFiles): boolean {
+  const entry = known.get(path);
+  if (stamp === '' || entry?.stamp !== stamp) return true;
+  // Earlier releases could save a truncated copy under the stamp of the whole file.
+  return entry.parts.reduce((sum, [, , length]) => sum + length, 0) !== bytes;
+}
 
 const usesAnyPack = (packs: ReadonlySet<string>, file: LocalSaveEntry | undefined): boolean =>
   packs.size > 0 && file?.parts.some(([pack]) => packs.has(pack)) === true;
@@ -278,7 +283,11 @@ function findSparsePacks(known: KnownFiles): Set<string> {
   return new Set([...used].filter(([, bytes]) => bytes < keptPackBytes / 2).map(([pack]) => pack));
 }
 
-/** Uploads the changed parts of a file. Returns `null` if the file no longer exists. */
+/**
+ * Uploads the changed parts of a file. Returns `null` if the file no longer exists.
+ *
+ * @throws if `copy` is incomplete, because the save would count as consistent.
+ */
 async function uploadFile(
   root: string,
   scanned: ScannedFile,
@@ -288,16 +297,19 @@ async function uploadFile(
 ): Promise<LocalSaveEntry | null> {
   const path = joinRawPath(root, scanned.path);
   const file = openFile(copy ?? path, scanned.path);
-  if (file === null) return null;
+  if (file === null) {
+    if (copy === undefined) return null;
+    throw incompleteCopyError(scanned, 0);
+  }
   const parts: FilePart[] = [];
   const sums: string[] = [];
+  let from = 0;
   try {
-    for (let from = 0; from < scanned.bytes; ) {
+    while (from < scanned.bytes) {
       const part = new Uint8Array(Math.min(limits.keptChunkBytes, scanned.bytes - from));
-      const bytesRead = readSync(file, part, 0, part.length, from);
-      if (bytesRead === 0) break;
-      from += bytesRead;
-      const bytes = part.subarray(0, bytesRead);
+      const bytes = readFully(file, part, from);
+      if (bytes.length === 0) break;
+      from += bytes.length;
       const sum = hashPart(bytes);
       parts.push(stored(parts.length, sum) ?? (await packs.add(bytes)));
       // Hashing a large, mostly unchanged file would otherwise block the event loop.
@@ -306,10 +318,17 @@ async function uploadFile(
   } finally {
     closeSync(file);
   }
+  const isShort = from < scanned.bytes;
+  if (isShort && copy !== undefined) throw incompleteCopyError(scanned, from);
   const { bytes: _, ...entry } = scanned;
-  const stamp = copy === undefined && stampAt(path) !== scanned.stamp ? '' : scanned.stamp;
-  return { ...entry, parts, sums, stamp };
+  const hasChanged = copy === undefined && (isShort || stampAt(path) !== scanned.stamp);
+  return { ...entry, parts, sums, stamp: hasChanged ? '' : scanned.stamp };
 }
+
+const incompleteCopyError = ({ bytes, path }: ScannedFile, copiedBytes: number): Error =>
+  new Error(
+    `the copy of "${displayPath(path)}" has ${copiedBytes} of ${bytes} bytes; check the disk, and that only the program changes the directory`,
+  );
 
 function openFile(path: string | Buffer, name: string): number | null {
   try {
