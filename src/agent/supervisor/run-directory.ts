@@ -9,12 +9,11 @@ import {
   readFileSync,
   realpathSync,
   statSync,
-  writeSync,
 } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { getErrorCode } from '../../base/index.ts';
-import { createDirectories } from '../../io/directories/index.ts';
+import { createDirectories, writeFully } from '../../io/directories/index.ts';
 
 /**
  * Returns this user's directory for persistent, machine-local state.
@@ -119,7 +118,7 @@ export class RunDirectory {
     const fd = openSync(join(this.path, file), 'a', 0o600);
     try {
       const missing = fileBytes - fstatSync(fd).size;
-      if (missing > 0) writeSync(fd, '\n'.padEnd(missing));
+      if (missing > 0) writeFully(fd, Buffer.from('\n'.padEnd(missing)), null);
     } finally {
       closeSync(fd);
     }
@@ -128,7 +127,11 @@ export class RunDirectory {
   #overwrite(file: string, line: string): void {
     const fd = openSync(join(this.path, file), 'r+');
     try {
-      writeSync(fd, `${line}\n`, 0);
+      const bytes = Buffer.from(`${line}\n`);
+      const { size } = fstatSync(fd);
+      // Extend the file first, so that a full disk leaves the previous line intact.
+      if (bytes.length > size) writeFully(fd, Buffer.alloc(bytes.length - size, '\n'), size);
+      writeFully(fd, bytes, 0);
     } finally {
       closeSync(fd);
     }
