@@ -1,7 +1,8 @@
 // Makes the reads and writes of this process transfer fewer bytes than requested, until the test ends.
 import fs from 'node:fs';
+import { open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
-import { onTestFinished } from 'vitest';
+import { onTestFinished, vi } from 'vitest';
 
 /** Returns how many of the `length` requested bytes to transfer, or throws. */
 type Limit = (length: number, fd: number) => number;
@@ -23,6 +24,17 @@ export function limitReads(limit: Limit): () => void {
   return replace('readSync', (fd, bytes, offset = 0, length = bytes.length - offset, at = null) =>
     readSync(fd, bytes, offset, Math.min(length, limit(length, fd)), at),
   );
+}
+
+export async function limitFileHandleReads(bytesMax: number): Promise<void> {
+  const handle = await open(process.execPath, 'r');
+  await handle.close();
+  const prototype = Object.getPrototypeOf(handle);
+  const { read } = prototype;
+  const spy = vi.spyOn(prototype, 'read').mockImplementation(function (bytes, offset, length, at) {
+    return read.call(this, bytes, offset, Math.min(length, bytesMax), at);
+  });
+  onTestFinished(() => spy.mockRestore());
 }
 
 export function limitWrites(limit: Limit): () => void {

@@ -7,4 +7,4 @@
 export { createDirectories } from './create.ts';
 export { describeOtherOwner, findOtherOwner, inheritOwner } from './owner.ts';
 export { listTemporaryDirectories } from './temporary.ts';
-export { readFully, writeFully } from './transfer.ts';
+export { readFully, readHandleFully, writeFully } from './transfer.ts';

@@ -1,4 +1,5 @@
 import { readSync, writeSync } from 'node:fs';
+import type { FileHandle } from 'node:fs/promises';
 
 /**
  * Writes all of `bytes` at `position`, or at the file's own position if that is `null`. A nearly
@@ -27,4 +28,19 @@ export function readFully<T extends Uint8Array>(fd: number, bytes: T, position: 
     done += count;
   }
   return bytes.subarray(0, done) as T;
+}
+
+/** Like `readFully`, but does not block. */
+export async function readHandleFully(
+  file: FileHandle,
+  bytes: Uint8Array,
+  position: number,
+): Promise<Uint8Array> {
+  let done = 0;
+  while (done < bytes.length) {
+    const { bytesRead } = await file.read(bytes, done, bytes.length - done, position + done);
+    if (bytesRead === 0) break;
+    done += bytesRead;
+  }
+  return bytes.subarray(0, done);
 }

@@ -21,7 +21,7 @@ import {
   limits,
   sameBytes,
 } from '../../base/index.ts';
-import { inheritOwner } from '../directories/index.ts';
+import { inheritOwner, readHandleFully } from '../directories/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
 import { isObjectName } from './names.ts';
 import { callTimeoutMs, storeRefusedError, storeUnreachableError } from './store-errors.ts';
@@ -342,14 +342,7 @@ async function readAll(
       const all = await file.readFile();
       return new Uint8Array(all.buffer, all.byteOffset, all.length);
     }
-    const bytes = new Uint8Array(range.bytes);
-    let have = 0;
-    while (have < bytes.length) {
-      const got = await file.read(bytes, have, bytes.length - have, range.from + have);
-      if (got.bytesRead === 0) break;
-      have += got.bytesRead;
-    }
-    return bytes.subarray(0, have);
+    return readHandleFully(file, new Uint8Array(range.bytes), range.from);
   });
 }
 

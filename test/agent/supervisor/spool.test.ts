@@ -18,6 +18,7 @@ import { Printer } from '../../../src/agent/supervisor/output/printer.ts';
 import { relayBytesMax } from '../../../src/agent/supervisor/output/relay.ts';
 import { Spool } from '../../../src/agent/supervisor/output/spool.ts';
 import { limits } from '../../../src/base/index.ts';
+import { limitReads } from '../../support/short-io.ts';
 
 function setUp(backlogBytesMax = limits.runBacklogBytesMax) {
   const folder = mkdtempSync(join(tmpdir(), 'doozer-spool-'));
@@ -125,4 +126,20 @@ it('gives up on a stalled reader at exit', async () => {
   write('stdout', 'never read\n');
   await printer.close();
   expect(printer.printedOffsets).toEqual({ stdout: 0, stderr: 0 });
+});
+
+it('leaves no gap between two files if reads are short', () => {
+  const { spool, write } = setUp();
+  write('stdout', `${fullFile}before\n`);
+  spool.rotateAndTrim(0);
+  write('stdout', 'after\n');
+  limitReads(() => 2);
+  expect(String(spool.read(fullFile.length, spool.endOffset))).toBe('before\nafter\n');
+});
+
+it('reads the log to its end if reads are short', () => {
+  const log = new OutputLog(setUp().folder);
+  log.append({ stream: 'stdout', bytes: Buffer.from('first\nlast\n') });
+  limitReads(() => 2);
+  expect(log.readTail()).toBe('first\nlast\n');
 });

@@ -1,14 +1,7 @@
-import {
-  closeSync,
-  lchownSync,
-  lutimesSync,
-  mkdirSync,
-  openSync,
-  symlinkSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, lchownSync, lutimesSync, mkdirSync, openSync, symlinkSync } from 'node:fs';
 import { setTimeout as sleep, setImmediate as turn } from 'node:timers/promises';
 import { ClusterError, limits } from '../../../base/index.ts';
+import { writeFully } from '../../../io/directories/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import { flushPaths, isFlushUnsupported } from './flush.ts';
 import { packsPrefix } from './names.ts';
@@ -133,9 +126,7 @@ const latin1 = (text = ''): Buffer => Buffer.from(text, 'latin1');
 function writeAt(path: string | Buffer, bytes: Uint8Array, offset: number): void {
   const file = openSync(path, 'r+');
   try {
-    for (let done = 0; done < bytes.length; ) {
-      done += writeSync(file, bytes, done, bytes.length - done, offset + done);
-    }
+    writeFully(file, bytes, offset);
   } finally {
     closeSync(file);
   }

@@ -3,6 +3,7 @@ import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { limits } from '../../../base/index.ts';
+import { readHandleFully } from '../../../io/directories/index.ts';
 import {
   type DirectoryMark,
   readMetadata,
@@ -53,14 +54,18 @@ async function isSaved(
   entry: LocalSaveEntry | undefined,
 ): Promise<boolean> {
   if (entry?.kind !== kind || entry.target !== target) return false;
-  if (kind !== 'file' || (stamp !== '' && stamp === entry.stamp)) return true;
+  if (kind !== 'file') return true;
   const lengths = entry.parts.map(([, , length]) => length);
+  // Check the size first: earlier releases could save a truncated copy under the file's stamp.
   if (lengths.reduce((sum, length) => sum + length, 0) !== bytes) return false;
+  if (stamp !== '' && stamp === entry.stamp) return true;
   const file = await open(joinRawPath(root, path), 'r');
   try {
+    let position = 0;
     for (const [i, length] of lengths.entries()) {
-      const { buffer } = await file.read(new Uint8Array(length), 0, length, null);
-      if (hashPart(buffer) !== entry.sums[i]) return false;
+      const part = await readHandleFully(file, new Uint8Array(length), position);
+      if (hashPart(part) !== entry.sums[i]) return false;
+      position += length;
     }
     return true;
   } finally {

@@ -4,7 +4,6 @@ import {
   fstatSync,
   openSync,
   readFileSync,
-  readSync,
   renameSync,
   statSync,
   truncateSync,
@@ -12,6 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
+import { readFully } from '../../../io/directories/index.ts';
 import type { Chunk } from './line-reader.ts';
 import type { Stream } from './spool.ts';
 
@@ -89,8 +89,7 @@ function readRange(path: string, range: (size: number) => readonly [number, numb
     const fd = openSync(path, 'r');
     try {
       const [at, end] = range(fstatSync(fd).size);
-      const bytes = Buffer.alloc(end - at);
-      return bytes.subarray(0, readSync(fd, bytes, 0, bytes.length, at));
+      return readFully(fd, Buffer.alloc(end - at), at);
     } finally {
       closeSync(fd);
     }

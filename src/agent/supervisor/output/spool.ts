@@ -3,7 +3,6 @@ import {
   fstatSync,
   openSync,
   readdirSync,
-  readSync,
   renameSync,
   rmSync,
   statSync,
@@ -12,6 +11,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
+import { readFully } from '../../../io/directories/index.ts';
 import { relayBytesMax } from './relay.ts';
 
 export const streams = ['stdout', 'stderr'] as const;
@@ -77,8 +77,7 @@ export class Spool {
       const at = Math.max(from, startOffset);
       const length = Math.min(to, startOffset + size) - at;
       if (length <= 0) return [];
-      const bytes = Buffer.allocUnsafe(length);
-      return [bytes.subarray(0, readSync(fd, bytes, 0, length, at - startOffset))];
+      return [readFully(fd, Buffer.allocUnsafe(length), at - startOffset)];
     });
     return Buffer.concat(chunks);
   }

@@ -4,12 +4,18 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { copiesDirectory } from '../../../../src/agent/supervisor/keep/copy.ts';
 import { loadSave, readSaveManifest } from '../../../../src/agent/supervisor/keep/load.ts';
+import { classifyContents } from '../../../../src/agent/supervisor/keep/replaced.ts';
 import {
   readSaveRecord,
   writeSaveRecord,
 } from '../../../../src/agent/supervisor/keep/save-record.ts';
 import { walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
-import { limitFreeSpace, limitReads, limitWrites } from '../../../support/short-io.ts';
+import {
+  limitFileHandleReads,
+  limitFreeSpace,
+  limitReads,
+  limitWrites,
+} from '../../../support/short-io.ts';
 import { until } from '../runs.ts';
 import { machines, never, sealing } from './machines.ts';
 
@@ -96,4 +102,17 @@ it('saves an unchanged file again if its last save was truncated', async () => {
   const { kept, start } = folder('here');
   await start();
   await expectIntact((await kept.save(null)).name);
+});
+
+it('does not regard a file as saved if its last save was truncated', async () => {
+  const { root } = await truncatedSave();
+  expect(await classifyContents(root, [], { state: 'loaded' })).toBe('unsaved');
+});
+
+it('recognises a rewritten file as saved even if reads are short', async () => {
+  const { root, saveFromCopies } = await changedDirectory();
+  await saveFromCopies();
+  writeFileSync(join(root, 'b'), contents);
+  await limitFileHandleReads(3000);
+  expect(await classifyContents(root, [], { state: 'loaded' })).toBe('saved');
 });
