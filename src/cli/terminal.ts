@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { closeSync, fstatSync, openSync, writeSync } from 'node:fs';
 import { isatty, ReadStream } from 'node:tty';
 import { ClusterError, errorMessage } from '../base/index.ts';
+import { writeFully } from '../io/directories/index.ts';
 import { runEditor } from './files/editor.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { type ChildProgram, startChild } from './process/child.ts';
@@ -82,6 +83,7 @@ export const ignoringClosedOutput = (terminal: Terminal): Terminal => ({
 /** Creates the terminal of this process. */
 export function processTerminal({ interrupted, interceptSignals }: Signals): Terminal {
   const isStderrTty = isatty(2);
+  const isOutputFile = isRegularFile(1);
   let isShown = false;
   let failure: Error | null = null;
   process.stdout.on('error', (error) => {
@@ -96,12 +98,15 @@ export function processTerminal({ interrupted, interceptSignals }: Signals): Ter
     },
     write: async (output) => {
       if (failure !== null) throw failure;
-      await new Promise<void>((done, failed) => {
-        process.stdout.write(output, (error) => {
-          if (error) failed(toWriteError(error));
-          else done();
-        });
-      });
+      try {
+        // For a file, `process.stdout` ignores a short write, as on a nearly full disk.
+        if (isOutputFile)
+          writeFully(1, typeof output === 'string' ? Buffer.from(output) : output, null);
+        else await writeToStream(output);
+      } catch (error) {
+        failure ??= toWriteError(error as NodeJS.ErrnoException);
+        throw failure;
+      }
     },
     printError: (line) => {
       try {
@@ -126,6 +131,20 @@ export function processTerminal({ interrupted, interceptSignals }: Signals): Ter
     runEditor: (editor, file) => runEditor(editor, file, interceptSignals),
   };
 }
+
+function isRegularFile(fd: number): boolean {
+  try {
+    return fstatSync(fd).isFile();
+  } catch {
+    // On Windows, a process may have no standard streams.
+    return false;
+  }
+}
+
+const writeToStream = (output: string | Uint8Array): Promise<void> =>
+  new Promise((done, failed) => {
+    process.stdout.write(output, (error) => (error ? failed(error) : done()));
+  });
 
 const inputPrompt = 'doozer: reading standard input; end it with Ctrl-D, or cancel with Ctrl-C\n';
 

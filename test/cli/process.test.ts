@@ -1,10 +1,14 @@
-import { closeSync, openSync, readFileSync } from 'node:fs';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { execFile } from 'node:child_process';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { limits } from '../../src/base/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { until } from '../support/until.ts';
-import { startProgram } from './program.ts';
+import { launcher, startProgram } from './program.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;
@@ -90,6 +94,20 @@ describe('the doozer process', () => {
     expect(await exit).toEqual({ code: 2, signal: null });
     expect(said.errors).toMatch(/^Error: Cannot write to standard output: ENOSPC.*\n$/);
     closeSync(full);
+  });
+
+  it('reports an output file that accepts only a part of the last write', async () => {
+    cluster.set('/a', 'x'.repeat(5000));
+    const directory = mkdtempSync(join(tmpdir(), 'doozer-output-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    // A limit on the file size shortens a write as a nearly full disk does.
+    const shell = ['-c', 'ulimit -f 1 && exec "$@" >"$0"', join(directory, 'a')];
+    const doozer = [process.execPath, launcher, 'doozer', 'get', '/a'];
+    const env = { ...process.env, DOOZER_URI: `doozer:?ca=${server.address}` };
+    await expect(promisify(execFile)('sh', [...shell, ...doozer], { env })).rejects.toMatchObject({
+      code: 2,
+      stderr: expect.stringMatching(/^Error: Cannot write to standard output: EFBIG.*\n$/),
+    });
   });
 
   it('exits with 130 on Ctrl-C, even while its input is open', async () => {
