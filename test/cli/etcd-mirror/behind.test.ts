@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { RevisionQueue } from '../../../src/cli/etcd/mirror/revision-queue.ts';
 import { SnapshotBudget } from '../../../src/cli/etcd/mirror/snapshot-budget.ts';
+import { limitReads } from '../../support/short-io.ts';
 import {
   etcdctl,
   expectSameKeys,
@@ -106,4 +107,21 @@ test('queues revisions in a file, in order, until that is full', () => {
     while (!queue.isEmpty) taken.push(...queue.take());
   }
   expect(taken).toEqual(Array.from({ length: count }, (_, i) => create(i)));
+});
+
+test('restores queued revisions after a short read, and fails if the file ends early', () => {
+  const queue = new RevisionQueue(100, 5000);
+  onTestFinished(() => queue.close());
+  const revision = {
+    number: 1,
+    bytes: 200,
+    keys: [{ key: 'a', value: new Uint8Array(200).fill(7) }],
+  };
+  queue.push(revision);
+  queue.push(revision);
+  let bytesMax = 100;
+  limitReads(() => bytesMax);
+  expect(queue.take()).toEqual([revision]);
+  bytesMax = 0;
+  expect(() => queue.take()).toThrow('temporary file');
 });

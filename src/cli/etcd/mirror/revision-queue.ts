@@ -1,6 +1,7 @@
-import { closeSync, readSync, writeSync } from 'node:fs';
+import { closeSync } from 'node:fs';
 import { deserialize, serialize } from 'node:v8';
 import { limits } from '../../../base/index.ts';
+import { readFully, writeFully } from '../../../io/directories/index.ts';
 import type { KeyValue } from '../../../protocol/etcd/index.ts';
 import { openTemporaryFile } from './temporary-file.ts';
 
@@ -46,8 +47,12 @@ export class RevisionQueue {
   take(): Revision[] {
     const segment = this.#segments.shift();
     if (segment === undefined || this.#descriptor === null) return this.#takeLatest();
-    const bytes = Buffer.allocUnsafe(segment.length);
-    readSync(this.#descriptor, bytes, 0, segment.length, segment.offset);
+    const bytes = readFully(this.#descriptor, Buffer.allocUnsafe(segment.length), segment.offset);
+    if (bytes.length < segment.length) {
+      throw new Error(
+        `the mirror's temporary file returned ${bytes.length} of ${segment.length} bytes; check the disk of TMPDIR`,
+      );
+    }
     if (this.#segments.length === 0) this.close();
     return deserialize(bytes) as Revision[];
   }
@@ -72,7 +77,7 @@ export class RevisionQueue {
     if (offset + bytes.length > this.#fileBytesMax) return;
     try {
       this.#descriptor ??= openTemporaryFile();
-      if (writeSync(this.#descriptor, bytes, 0, bytes.length, offset) < bytes.length) return;
+      writeFully(this.#descriptor, bytes, offset);
     } catch {
       // Without room on the disk, the revisions wait in etcd's history.
       return;
