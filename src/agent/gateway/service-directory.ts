@@ -29,4 +29,10 @@ export type ServiceDirectory = {
    * function that unsubscribes.
    */
   readonly onChange: (call: () => void) => () => void;
+  /**
+   * Calls the listener, before those of `onChange`, when the service loses an address: its lease
+   * expired or its id moved to another address without draining, or it was that of a singleton.
+   * Returns a function that unsubscribes.
+   */
+  readonly onAddressLost: (service: string, call: (address: string) => void) => () => void;
 };

@@ -9,12 +9,14 @@ import {
   type ListedInstance,
   matchRoute,
   parseRoutes,
+  parseServicePath,
   type Route,
   type ServiceFile,
   ServiceTable,
   wildcardLabel,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
+import { findLostAddresses } from './lost-instances.ts';
 import type { ServiceDirectory } from './service-directory.ts';
 import type { SavedTable, TableCluster } from './table-format.ts';
 
@@ -40,6 +42,7 @@ export class GatewayTable implements ServiceDirectory {
   #services: ServiceTable;
   readonly #routeFileByHost = new Map<string, HostFile>();
   readonly #listeners = new Set<() => void>();
+  readonly #lossListenersByService = new Map<string, Set<(address: string) => void>>();
   /** The sections that the current cluster has not sent yet. */
   #pendingSections: ReadonlySet<TableSection> = new Set(['services', 'routes']);
   #isLoaded = false;
@@ -117,6 +120,15 @@ export class GatewayTable implements ServiceDirectory {
   onChange(call: () => void): () => void {
     this.#listeners.add(call);
     return () => this.#listeners.delete(call);
+  }
+
+  onAddressLost(service: string, call: (address: string) => void): () => void {
+    const listeners = this.#lossListenersByService.get(service) ?? new Set();
+    this.#lossListenersByService.set(service, listeners.add(call));
+    return () => {
+      if (listeners.delete(call) && listeners.size === 0)
+        this.#lossListenersByService.delete(service);
+    };
   }
 
   serviceNames(): Iterable<string> {
@@ -212,10 +224,18 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   applyServices(change: ListingOrEvent): void {
+    const before = new Map(
+      this.#watchedServices(change).map((name) => [name, this.instances(name)]),
+    );
     // Start empty, so that the instances of a stale table do not get the grace period of recently
     // deleted ones.
     if (change.kind === 'all' && this.isStale) this.#services = new ServiceTable(this.#errors);
     applyServiceChange(this.#services, change, this.#deps.clock.now());
+    const isAuthorlessDelete = change.kind === 'delete' && (change.by ?? null) === null;
+    for (const [name, instances] of before) {
+      for (const address of findLostAddresses(instances, this.instances(name), isAuthorlessDelete))
+        this.#notifyLoss(name, address);
+    }
     this.#onApplied('services', change);
   }
 
@@ -264,6 +284,24 @@ export class GatewayTable implements ServiceDirectory {
   #notify(): void {
     for (const call of this.#listeners)
       this.#errors.runCatching('proxy', 'table changed', call, () => {});
+  }
+
+  /** Returns the services that have a listener for losses, and that the change may affect. */
+  #watchedServices(change: ListingOrEvent): readonly string[] {
+    if (change.kind === 'all') return [...this.#lossListenersByService.keys()];
+    const path = parsePath(change.path);
+    const name = path === null ? undefined : parseServicePath(path)?.service;
+    return name !== undefined && this.#lossListenersByService.has(name) ? [name] : [];
+  }
+
+  #notifyLoss(service: string, address: string): void {
+    for (const call of this.#lossListenersByService.get(service) ?? [])
+      this.#errors.runCatching(
+        'proxy',
+        'address lost',
+        () => call(address),
+        () => {},
+      );
   }
 
   #setHostRoutes(file: ServiceFile): void {

@@ -72,10 +72,13 @@ export class InstancePool {
     return created;
   }
 
+  /** Closes the idle connections, and fails those still connecting, which have sent nothing. */
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#idleTimer ?? undefined);
     for (const connection of this.#idleConnections.splice(0)) connection.destroy();
+    for (const { socket } of this.#connections)
+      if (socket.connecting) socket.destroy(new Error('the instance has left'));
   }
 
   /** Destroys all connections, which fails their requests. */

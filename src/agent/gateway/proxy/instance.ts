@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, limits } from '../../../base/index.ts';
 import type { Endpoint } from '../../../core/services/index.ts';
-import { probePort } from '../probe-port.ts';
+import type { probePort } from '../probe-port.ts';
 import { InstancePool } from './instance-pool.ts';
 import type { ProxyTimeouts } from './times.ts';
 
@@ -23,11 +23,16 @@ export class ProxiedInstance {
   open = 0;
   /** The instance has been removed from its service, and only finishes the requests in flight. */
   isDeregistered = false;
+  /** The directory has reported the address as lost, and the host has not responded since. */
+  isLost = false;
+  /** The instance is deregistered, and the service has a passing instance at another address. */
+  hasSuccessor = false;
   /** The total number of failures. */
   failureCount = 0;
   /** Moving average, from 0 to 1, of the share of its responses with status 429 or 5xx. */
   errorRate = 0;
   readonly #timeouts: ProxyTimeouts;
+  #missedProbeCount = 0;
   #consecutiveFailures = 0;
   /**
    * How often the instance was ejected since its last good response, and when the current ejection
@@ -100,25 +105,33 @@ export class ProxiedInstance {
     return ms;
   }
 
-  onDeregistered(): void {
+  /**
+   * Resolves once the remaining connections have closed, and destroys them if the host is dead. They
+   * would not report that, and their requests would hang for minutes.
+   */
+  async onDeregistered(probe: typeof probePort): Promise<void> {
+    const { connectMs } = this.#timeouts;
     this.isDeregistered = true;
     this.connections.close();
-    void this.#disconnectIfDead();
+    while (this.connections.connectionCount > 0) {
+      if ((await probe(this.endpoint.address, connectMs)) === 'silent') this.#missedProbeCount++;
+      else {
+        this.#missedProbeCount = 0;
+        // The host has outlived its registration, so the loss says nothing about a later silence.
+        this.isLost = false;
+      }
+      this.disconnectIfDead();
+      await sleep(connectMs, null, { ref: false });
+    }
   }
 
   /**
-   * Destroys the remaining connections if the host is dead. They would not report that, and their
-   * requests would hang for minutes. Several probes must fail, because a busy host or a lossy
-   * network may miss one.
+   * Several probes must fail, because a busy host or a lossy network may miss one. One is enough to
+   * confirm a loss, but only if another instance can take the requests: otherwise their retries
+   * would use up their waiting time while a successor is still starting.
    */
-  async #disconnectIfDead(): Promise<void> {
-    const { connectMs } = this.#timeouts;
-    let missedProbes = 0;
-    while (this.connections.connectionCount > 0) {
-      const isSilent = (await probePort(this.endpoint.address, connectMs)) === 'silent';
-      missedProbes = isSilent ? missedProbes + 1 : 0;
-      if (missedProbes >= missedProbesMax) return this.connections.destroyAll();
-      await sleep(connectMs, null, { ref: false });
-    }
+  disconnectIfDead(): void {
+    const probesNeeded = this.isLost && this.hasSuccessor ? 1 : missedProbesMax;
+    if (this.#missedProbeCount >= probesNeeded) this.connections.destroyAll();
   }
 }

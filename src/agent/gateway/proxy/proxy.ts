@@ -5,6 +5,7 @@ import { InternalErrors, limits, unmapIpv4Address } from '../../../base/index.ts
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { getBoundAddress, listenOn } from '../../../io/system/index.ts';
 import type { CertificateSet } from '../certificates.ts';
+import type { probePort } from '../probe-port.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
 import type { AccessEntry, AccessLog } from './access-log.ts';
 import { ProxyRequestCounts, unnamedService } from './counts.ts';
@@ -52,6 +53,7 @@ export type ProxyDeps = {
   /** Overrides for tests. */
   readonly timeouts?: Partial<ProxyTimeouts>;
   readonly random?: () => number;
+  readonly probePort?: typeof probePort;
 };
 
 export type ProxyStats = {
@@ -96,6 +98,7 @@ export class HttpProxy {
       clock,
       directory,
       logger,
+      probePort: deps.probePort,
       random,
       timeouts: this.#timeouts,
     });

@@ -1,6 +1,7 @@
 import { limits } from '../../../base/index.ts';
 import type { Endpoint, Route } from '../../../core/services/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { probePort } from '../probe-port.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
 import { ProxiedInstance } from './instance.ts';
 import type { ProxyTimeouts } from './times.ts';
@@ -13,6 +14,8 @@ export type ServicesDeps = {
   /** Returns a number in [0, 1). Tests replace `Math.random`. */
   readonly random: () => number;
   readonly timeouts: ProxyTimeouts;
+  /** Tests replace the probe, because loopback cannot drop packets. */
+  readonly probePort?: typeof probePort | undefined;
 };
 
 const retryBudgetMax = limits.proxyRetryBurstMax * limits.proxyRequestsPerRetry;
@@ -31,7 +34,11 @@ export class ProxiedService {
   readonly waitingRequests = new WaitSet();
   readonly #deps: ServicesDeps;
   #instances = new Map<string, ProxiedInstance>();
-  #endpoints = noEndpoints;
+  /** Deregistered instances that may still have requests in flight. */
+  readonly #leavingInstances = new Set<ProxiedInstance>();
+  /** `null` if the instances must be rebuilt. */
+  #endpoints: readonly Endpoint[] | null = noEndpoints;
+  readonly #unsubscribe: () => void;
   /**
    * The retry budget. Each completed request adds 1, and each retry costs `proxyRequestsPerRetry`.
    */
@@ -43,6 +50,7 @@ export class ProxiedService {
     this.nameAndTagKey = serviceKey(route);
     this.#tag = tag;
     this.#deps = deps;
+    this.#unsubscribe = deps.directory.onAddressLost(service, (address) => this.#onLost(address));
   }
 
   get instances(): Iterable<ProxiedInstance> {
@@ -79,8 +87,38 @@ export class ProxiedService {
       if (isSame) before.delete(address);
       this.#instances.set(address, instance);
     }
-    for (const instance of before.values()) instance.onDeregistered();
+    for (const instance of before.values()) this.#retire(instance);
+    for (const leaving of this.#leavingInstances) {
+      leaving.hasSuccessor = endpoints.some(
+        ({ address, state }) => state === 'passing' && address !== leaving.endpoint.address,
+      );
+      leaving.disconnectIfDead();
+    }
     return true;
+  }
+
+  close(): void {
+    this.#unsubscribe();
+    for (const instance of this.instances) this.#retire(instance);
+  }
+
+  /**
+   * Retires the instance even if its address remains a fallback, so that its host is probed now and
+   * a later registration at that address does not inherit the loss.
+   */
+  #onLost(address: string): void {
+    const current = this.#instances.get(address);
+    this.#instances.delete(address);
+    this.#endpoints = null;
+    if (current !== undefined) this.#retire(current);
+    for (const leaving of this.#leavingInstances)
+      if (leaving.endpoint.address === address) leaving.isLost = true;
+  }
+
+  #retire(instance: ProxiedInstance): void {
+    this.#leavingInstances.add(instance);
+    const closed = instance.onDeregistered(this.#deps.probePort ?? probePort);
+    void closed.then(() => this.#leavingInstances.delete(instance));
   }
 
   /**
@@ -188,20 +226,25 @@ export class ProxiedServices {
    * waiting requests.
    */
   refresh(): void {
-    for (const [key, service] of this.#services) {
+    for (const service of this.all) {
       if (service.refresh()) service.waitingRequests.wake();
-      if (service.isIdle) this.#services.delete(key);
+      this.#evictIfIdle(service);
     }
   }
 
   release(service: ProxiedService): void {
     service.inFlightCount--;
-    if (service.isIdle) this.#services.delete(service.nameAndTagKey);
+    this.#evictIfIdle(service);
+  }
+
+  #evictIfIdle(service: ProxiedService): void {
+    if (!service.isIdle) return;
+    service.close();
+    this.#services.delete(service.nameAndTagKey);
   }
 
   stop(): void {
-    for (const { instances } of this.all)
-      for (const instance of instances) instance.onDeregistered();
+    for (const service of this.all) service.close();
   }
 }
 

@@ -38,6 +38,8 @@ export class FakeServiceDirectory implements ServiceDirectory {
     return () => void this.#calls.delete(call);
   };
 
+  readonly onAddressLost = () => () => {};
+
   /** Replaces a service's instances with these local ports. */
   serve(service: string, ports: readonly number[], more: Partial<Endpoint> = {}): void {
     this.#services.set(service, endpointsAt(ports, more));
