@@ -59,13 +59,15 @@ export const modules = {
   'server/lifecycle':       { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'client', 'client/discovery', 'server/values', 'server/wal', 'server/node', 'server/autopilot', 'server/backup', 'server/api/rpc'], npm: [] },
   'server/daemon':          { kind: 'system', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'io/interfaces', 'io/async', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/wal', 'server/peer/websocket', 'server/backup', 'server/api/rpc', 'server/api/http', 'server/api/listeners', 'server/api/web/listener', 'server/api/etcd/listener', 'server/lifecycle'], npm: [] },
   'server/embed':           { kind: 'system', may: ['base', 'io/interfaces', 'io/system', 'client', 'client/discovery', 'client/connect', 'server/daemon'], npm: [] },
-  'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
-  'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories'], npm: [] },
+  'agent/run-state':        { kind: 'pure',   may: ['base'], npm: [] },
+  'agent/run-loop':         { kind: 'ported', may: ['base', 'agent/run-state'], npm: [] },
+  'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'agent/run-state', 'agent/run-loop', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
+  'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories', 'agent/run-state', 'agent/run-loop'], npm: [] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
-  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
+  cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/tls', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'yaml', 'pino', 'koffi'] },
   web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'server/api/web'], npm: ['preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
-  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/async', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values'], npm: [] },
+  sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/async', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values', 'agent/run-state', 'agent/run-loop'], npm: [] },
 };
 
 /** The top-level directories of src/, each with the other areas that it may import. */
@@ -79,7 +81,7 @@ export const areas = {
   agent: ['base', 'core', 'protocol', 'io', 'client'],
   cli: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
   web: ['base', 'core', 'server'],
-  sim: ['base', 'core', 'protocol', 'io', 'client', 'server'],
+  sim: ['base', 'core', 'protocol', 'io', 'client', 'server', 'agent'],
 };
 
 const names = Object.keys(modules);

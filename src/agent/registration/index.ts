@@ -1,6 +1,6 @@
 // Represents a program in the cluster, for `doozer register` and `doozer run`. `keepRegistered`
 // registers one instance of a service and reports its health. `SingletonLock` holds the lock that
-// lets only one machine run a program, and stops the program before the lock's lease can expire.
+// lets only one machine run a program, and publishes its state.
 // Both reconnect through `stayConnected`, so they survive outages and the replacement of the
 // cluster.
 
@@ -11,6 +11,7 @@ export type { RegisterPlan } from './keep-registered.ts';
 export { keepRegistered } from './keep-registered.ts';
 export type { CheckSchedule, ScheduledCheck } from './monitor-health.ts';
 export { monitorHealth } from './monitor-health.ts';
+export { runPaths } from './run-files.ts';
 export type { SingletonLockOptions } from './singleton-lock.ts';
 export { SingletonLock } from './singleton-lock.ts';
 export { stayConnected } from './stay-connected.ts';

@@ -4,20 +4,25 @@ import { ClusterError, parseRecord } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import {
   type Client,
+  type Compare,
   type InstanceOptions,
   type Lock,
   put,
   validateInstance,
+  when,
 } from '../../client/index.ts';
 import { formatInstance, instanceFile, singletonId } from '../../core/services/index.ts';
+import type { ClusterSnapshot } from '../run-loop/index.ts';
+import { type InstanceHealth, type Lease, mayResumeLock } from '../run-state/index.ts';
 import { resolveAddress } from './address.ts';
+import { readRunFiles, runPaths } from './run-files.ts';
 import { stayConnected } from './stay-connected.ts';
 
 /** Options for a program that runs on only one of several machines. */
 export type SingletonLockOptions = {
   readonly cluster: ConnectOptions;
-  /** The lock's directory. */
-  readonly lockPath: string;
+  /** The name of the run. */
+  readonly name: string;
   /**
    * The length of the lock's lease: another machine takes over this long after the last renewal.
    */
@@ -33,7 +38,7 @@ export type SingletonLockOptions = {
   /** Persists one line of text on this machine, so that a restarted process can resume the lock. */
   readonly localRecord: {
     readonly read: () => string | null;
-    readonly write: (line: string) => unknown;
+    readonly write: (line: string) => boolean;
   };
   /**
    * Called each time the lock is acquired or resumed. The signal aborts when the lock or the client
@@ -42,6 +47,14 @@ export type SingletonLockOptions = {
   readonly onAcquired?: (client: Client, id: string, signal: AbortSignal) => void;
   /** Logs a message for each state change. */
   readonly log: (line: string) => void;
+  /** Identifies this machine since its last boot. */
+  readonly boot: string;
+  /** True if a process of the run has survived from before this one. */
+  readonly hasSurvivor: boolean;
+  readonly onLeaseChanged: () => void;
+  /** Called after connecting, and whenever the run's files may have changed. */
+  readonly onRecordChanged: () => void;
+  readonly onFatal: (error: unknown) => void;
 };
 
 /**
@@ -53,6 +66,8 @@ type StoredLock = {
    * Earlier releases omit it.
    */
   readonly cluster?: string;
+  /** Releases up to 0.6.0 omit it. */
+  readonly boot?: string;
   readonly path: string;
   readonly token: number;
   readonly lease: number;
@@ -60,18 +75,6 @@ type StoredLock = {
   readonly endMs: number;
 };
 
-type SingletonTenure = {
-  readonly fencingToken: number;
-  readonly env: Readonly<Record<string, string>>;
-  readonly stopSignal: AbortSignal;
-  readonly killSignal: AbortSignal;
-};
-
-/**
- * The fractions of the lease that remain when the program is asked to stop, and when it is killed.
- */
-const stopFraction = 1 / 3;
-const killFraction = 1 / 10;
 const pollIntervalMs = 100;
 /** The delay after a failed request. */
 const retryDelayMs = 1000;
@@ -98,148 +101,113 @@ const nowMs = (): number => uptime() * 1000;
 /**
  * Holds the lock that lets one of several machines run a program, and registers the program as the
  * only instance of its service, using the lock's lease and guard. The lock outlives this process,
- * so that a successor on this machine can resume it.
+ * so that a successor on the same boot of this machine can resume it.
  */
 export class SingletonLock {
   readonly #options: SingletonLockOptions;
   readonly #closeController = new AbortController();
   readonly #connectionLoop: Promise<void>;
-  readonly #leaseDeadlineTimer: NodeJS.Timeout;
+  readonly #renewalTimer: NodeJS.Timeout;
   readonly #startedAtMs = nowMs();
   #storedLock: StoredLock | null;
+  #isStored = true;
   /** Set while this process is connected and certain to hold the lock. */
   #lock: Lock | null = null;
-  #tenure: {
-    stopController: AbortController;
-    killController: AbortController;
-    isHandoverOffered: boolean;
-    waitersCheckedAtMs: number;
-  } | null = null;
+  #client: Client | null = null;
   #clusterId = '';
-  #programHealth: Pick<InstanceOptions, 'state' | 'reason'> | null = null;
-  /** Release the lock to the next waiter once the program has exited. */
-  #isHandingOver = false;
+  #hasWaiters = false;
   #isDisconnected = false;
-  /** A machine that is not ready to start the program must not queue for the lock. */
-  #isLockWanted = false;
-  #fatalError: unknown = null;
+  /** The supervisor's latest state. */
+  #shown = {
+    isWanted: false,
+    problem: null as string | null,
+    health: null as InstanceHealth | null,
+  };
+  /** The path of the latest lock, which a command may still be given after the lock was lost. */
+  #lockPath = '';
 
   constructor(options: SingletonLockOptions) {
+    const { boot, cluster, hasSurvivor, localRecord, onFatal } = options;
+    const stored = parseStoredLock(localRecord.read());
     this.#options = options;
-    this.#storedLock = parseStoredLock(options.localRecord.read());
-    this.#leaseDeadlineTimer = setInterval(() => this.#enforceLeaseDeadlines(), pollIntervalMs);
-    const { signal } = this.#closeController;
+    this.#storedLock = stored && mayResumeLock(stored.boot, boot, hasSurvivor) ? stored : null;
+    this.#lockPath = this.#storedLock?.path ?? '';
+    // A later successor would take the lock of an earlier release for its own.
+    if (stored !== this.#storedLock) localRecord.write('');
+    this.#renewalTimer = setInterval(() => this.#storeRenewal(), pollIntervalMs);
     this.#connectionLoop = stayConnected(
-      options.cluster,
-      signal,
+      cluster,
+      this.#closeController.signal,
       (client, signal) => this.#acquireAndHold(client, signal),
       (reason) => this.#onError(reason),
-    ).catch((error: unknown) => {
-      this.#fatalError = error;
-    });
+    ).catch(onFatal);
   }
 
-  readonly reportHealth = (state: 'passing' | 'failing' | 'draining', reason = ''): void => {
-    this.#programHealth = { state, reason };
+  get lease(): Lease | null {
+    this.#storeRenewal();
+    if (this.#storedLock === null) return null;
+    const { endMs, lengthMs, token } = this.#storedLock;
+    const isConfirmed = this.#lock?.isLost === false;
+    return { token, lengthMs, endMs, isConfirmed, hasWaiters: isConfirmed && this.#hasWaiters };
+  }
+
+  get isStored(): boolean {
+    return this.#isStored;
+  }
+
+  readonly reportHealth = (health: InstanceHealth | null): void => {
+    this.#shown.health = health;
   };
 
-  readonly resumeTenure = async (): Promise<SingletonTenure | null> => {
-    const waitMaxMs = (this.#storedLock?.lengthMs ?? 0) * 2 * killFraction;
-    while (
-      this.#storedLock !== null &&
-      this.#lock === null &&
-      this.#remainingLeaseMs() > waitMaxMs
-    ) {
-      await sleep(pollIntervalMs / 5);
-    }
-    return this.#remainingLeaseMs() > 0 ? this.#startTenure() : null;
+  readonly update = (isWanted: boolean, problem: string | null): void => {
+    this.#shown = { ...this.#shown, isWanted, problem };
   };
 
-  readonly waitForTenure = async (signal: AbortSignal): Promise<SingletonTenure | null> => {
-    this.#isLockWanted = true;
-    if (this.#isHandingOver) this.#release();
-    // The caller has stopped the program, but may still be saving its data.
-    if (!this.#canStart) this.#tenure?.killController.abort();
-    this.#tenure = null;
-    while (!signal.aborted) {
-      if (this.#fatalError !== null) throw this.#fatalError;
-      if (this.#canStart) return this.#startTenure();
-      await sleep(pollIntervalMs, null, { signal }).catch(() => null);
-    }
-    return null;
+  readonly release = (): void => {
+    const lock = this.#lock;
+    this.#clearLock();
+    void lock?.release().catch(() => undefined);
   };
 
-  readonly setHandoverOffer = (isOffered: boolean): void => {
-    if (this.#tenure !== null) this.#tenure.isHandoverOffered = isOffered;
+  readonly createEnv = (token: number): Readonly<Record<string, string>> => ({
+    DOOZER_LOCK_PATH: this.#lockPath,
+    DOOZER_LOCK_TOKEN: String(token),
+  });
+
+  readonly readCluster = async (): Promise<ClusterSnapshot> => {
+    const { boot, lockFileBody, name } = this.#options;
+    const client = this.#client;
+    if (client === null) throw new Error('the cluster does not respond');
+    return readRunFiles(client, {
+      name,
+      guard: (token): Compare => when.created(this.#lockPath, '=', token),
+      describe: (run) => (run.boot === boot ? lockFileBody : run.host),
+    });
   };
 
   /** Releases the lock, which also deregisters the instance. */
   readonly close = async (): Promise<void> => {
-    this.#tenure = null;
-    clearInterval(this.#leaseDeadlineTimer);
+    clearInterval(this.#renewalTimer);
     // Closing the client revokes its leases.
     this.#closeController.abort();
     await this.#connectionLoop;
     this.#clearLock();
   };
 
-  get #canStart(): boolean {
-    const isHeld = this.#lock !== null && !this.#lock.isLost;
-    return isHeld && this.#remainingLeaseMs() > this.#options.lengthMs * stopFraction;
-  }
-
-  #startTenure(): SingletonTenure {
-    const { path = '', token: fencingToken = 0 } = this.#storedLock ?? {};
-    const stopController = new AbortController();
-    const killController = new AbortController();
-    const env = { DOOZER_LOCK_PATH: path, DOOZER_LOCK_TOKEN: String(fencingToken) };
-    this.#tenure = {
-      stopController,
-      killController,
-      isHandoverOffered: false,
-      waitersCheckedAtMs: Number.NEGATIVE_INFINITY,
-    };
-    return {
-      fencingToken,
-      env,
-      stopSignal: stopController.signal,
-      killSignal: killController.signal,
-    };
-  }
-
-  #remainingLeaseMs(): number {
-    return this.#storedLock === null ? 0 : Math.max(0, this.#storedLock.endMs - nowMs());
-  }
-
-  /** Enforces all deadlines by polling the clock, because timers can fire late. */
-  #enforceLeaseDeadlines(): void {
-    if (this.#lock !== null && !this.#lock.isLost) this.#storeLock(this.#lock);
-    if (this.#tenure === null) return;
-    const { stopController, killController } = this.#tenure;
-    const leftMs = this.#remainingLeaseMs();
-    const { lengthMs } = this.#storedLock ?? this.#options;
-    if (leftMs <= lengthMs * stopFraction) {
-      stopController.abort(
-        this.#storedLock === null
-          ? 'its lock was lost'
-          : 'its lock may expire because the cluster is not responding',
-      );
-    }
-    if (leftMs <= lengthMs * killFraction) killController.abort();
-  }
-
-  #storeLock({ lease, path, token }: Lock): void {
+  #storeRenewal(): void {
+    const lock = this.#lock;
+    if (lock === null || lock.isLost) return;
+    const { lease, path, token } = lock;
     const endMs = Math.floor(nowMs() + lease.leftMs());
+    const before = this.#storedLock;
     // Skip the write if the expiry time differs only by clock jitter. A renewal changes it by much
     // more.
-    if (
-      this.#storedLock?.token === token &&
-      Math.abs(endMs - this.#storedLock.endMs) < pollIntervalMs
-    )
-      return;
+    if (before?.token === token && Math.abs(endMs - before.endMs) < pollIntervalMs) return;
     const { id, lengthMs } = lease;
-    this.#storedLock = { cluster: this.#clusterId, path, token, lease: id, lengthMs, endMs };
-    this.#options.localRecord.write(JSON.stringify(this.#storedLock));
+    const { boot, localRecord } = this.#options;
+    this.#lockPath = path;
+    this.#storedLock = { cluster: this.#clusterId, boot, path, token, lease: id, lengthMs, endMs };
+    this.#isStored = localRecord.write(JSON.stringify(this.#storedLock));
   }
 
   /** Called when the lock was lost or released. */
@@ -247,20 +215,13 @@ export class SingletonLock {
     this.#lock = null;
     this.#storedLock = null;
     this.#options.localRecord.write('');
-    this.#enforceLeaseDeadlines();
-  }
-
-  #release(): void {
-    const lock = this.#lock;
-    this.#isHandingOver = false;
-    this.#clearLock();
-    void lock?.release().catch(() => undefined);
+    this.#options.onLeaseChanged();
   }
 
   #onError(reason: ClusterError | null): void {
-    const { log } = this.#options;
+    const { log, onFatal } = this.#options;
     const isNew = this.#storedLock === null && nowMs() - this.#startedAtMs < failFastMs;
-    if (reason !== null && permanentErrorCodes.has(reason.code) && isNew) this.#fatalError = reason;
+    if (reason !== null && permanentErrorCodes.has(reason.code) && isNew) onFatal(reason);
     else if (reason?.code === 'ERR_QUOTA_EXCEEDED') log(`${reason.message}; retrying`);
     else if (reason !== null) log(`cannot use the cluster: ${reason.message}; retrying`);
     else if (this.#isDisconnected) log('the cluster is available again');
@@ -270,41 +231,52 @@ export class SingletonLock {
   async #acquireAndHold(client: Client, signal: AbortSignal): Promise<void> {
     this.#clusterId = (await client.members({ signal })).lineage?.clusterId ?? '';
     if ((this.#storedLock?.cluster ?? this.#clusterId) !== this.#clusterId) this.#clearLock();
+    const { name, onAcquired, onLeaseChanged, onRecordChanged } = this.#options;
+    const paths = runPaths(name);
+    this.#client = client;
+    void follow(client, `${paths.directory}/*`, signal, onRecordChanged);
     while (!signal.aborted) {
       const stored = this.#storedLock;
       let lock = stored && (await client.resumeLock(stored, { signal }));
       if (stored !== null && lock === null) this.#clearLock();
-      while (lock === null && !this.#isLockWanted) await sleep(pollIntervalMs, null, { signal });
+      while (lock === null && !this.#shown.isWanted) await sleep(pollIntervalMs, null, { signal });
       lock ??= await this.#acquire(client, signal);
       if (lock === null) continue;
       this.#lock = lock;
-      this.#storeLock(lock);
-      this.#options.onAcquired?.(client, singletonId, AbortSignal.any([signal, lock.lost]));
+      this.#hasWaiters = false;
+      const held = new AbortController();
+      const whileHeld = AbortSignal.any([signal, lock.lost, held.signal]);
+      this.#storeRenewal();
+      onLeaseChanged();
+      onAcquired?.(client, singletonId, whileHeld);
+      void follow(client, `${paths.lock}/*`, whileHeld, (count) => {
+        this.#hasWaiters = count > 1;
+      });
       await this.#publishWhileHeld(client, lock, signal);
+      held.abort();
       // Keep the stored lock record if the lock may still exist in the cluster: after the client
       // was replaced, or after an outage longer than the lease.
-      if (signal.aborted || this.#remainingLeaseMs() <= 2 * pollIntervalMs) this.#lock = null;
+      const leftMs = (this.#storedLock?.endMs ?? 0) - nowMs();
+      if (signal.aborted || leftMs <= 2 * pollIntervalMs) this.#lock = null;
       else if (this.#lock === lock) this.#clearLock();
     }
   }
 
   /** Waits for the lock. Returns `null` if the position in the queue was lost. */
   async #acquire(client: Client, signal: AbortSignal): Promise<Lock | null> {
-    const { lockFileBody, lengthMs, lockPath } = this.#options;
+    const { lockFileBody, lengthMs, name } = this.#options;
     try {
-      return await client.lock(lockPath, { lengthMs, body: lockFileBody, signal });
+      return await client.lock(runPaths(name).lock, { lengthMs, body: lockFileBody, signal });
     } catch (error) {
       if (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST') return null;
       throw error;
     }
   }
 
-  /**
-   * While the lock is held, publishes the program's health. If the program does not become healthy,
-   * releases the lock to a waiting machine.
-   */
+  /** While the lock is held, publishes the program's problem and its instance. */
   async #publishWhileHeld(client: Client, lock: Lock, signal: AbortSignal): Promise<void> {
-    const { log, service } = this.#options;
+    const { log, name, service } = this.#options;
+    let problem: string | null = null;
     let address: string | null = null;
     let published = '';
     let loggedError = '';
@@ -312,15 +284,23 @@ export class SingletonLock {
     while (!signal.aborted && this.#lock === lock && !lock.isLost) {
       let pauseMs = pollIntervalMs;
       try {
-        await this.#handOverIfOffered(client);
+        if (problem !== (this.#shown.problem ?? '')) {
+          const next = this.#shown.problem ?? '';
+          // The instance must be published even if this file cannot be.
+          const isWritten = await writeUnderLock(client, lock, runPaths(name).status, next).then(
+            () => true,
+            (error: unknown) => error instanceof ClusterError && error.retry === 'never',
+          );
+          problem = isWritten ? next : null;
+        }
         if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
           checkedAtMs = nowMs();
           if (service !== null) address = await resolveAddress(service.advertisedAddress, address);
           if (!(await this.#isPublished(client, lock))) published = '';
         }
         const text = this.#instanceText(address);
-        if (text !== published) {
-          await this.#publish(client, lock, text);
+        if (text !== published && text !== '' && this.#instancePath !== null) {
+          await writeUnderLock(client, lock, this.#instancePath, text);
           loggedError = '';
         }
         published = text;
@@ -341,8 +321,8 @@ export class SingletonLock {
   /** Returns the content of the instance's file, or an empty string while its health is unknown. */
   #instanceText(address: string | null): string {
     const { lengthMs, service } = this.#options;
-    if (service === null || address === null || this.#programHealth === null) return '';
-    const options = { ...service.instance, ...this.#programHealth, address, lengthMs };
+    if (service === null || address === null || this.#shown.health === null) return '';
+    const options = { ...service.instance, ...this.#shown.health, address, lengthMs };
     return formatInstance({ ...validateInstance(service.name, options).instance, isSingle: true });
   }
 
@@ -352,31 +332,31 @@ export class SingletonLock {
     return service && instanceFile(service.name, singletonId);
   }
 
-  async #publish(client: Client, { guard, lease }: Lock, text: string): Promise<void> {
-    if (this.#instancePath === null || text === '') return;
-    await client.transact({
-      compares: [guard],
-      ifTrue: [put(this.#instancePath, text, { lease })],
-    });
-  }
-
   /** Checks that no other client has deleted or overwritten the instance's file. */
   async #isPublished(client: Client, { lease }: Lock): Promise<boolean> {
     return (
       this.#instancePath !== null && (await client.get(this.#instancePath))?.lease === lease.id
     );
   }
+}
 
-  async #handOverIfOffered(client: Client): Promise<void> {
-    const tenure = this.#tenure;
-    if (!tenure?.isHandoverOffered || nowMs() - tenure.waitersCheckedAtMs < fileCheckIntervalMs)
-      return;
-    const lockDirectory = await client.stat(this.#options.lockPath);
-    tenure.waitersCheckedAtMs = nowMs();
-    if (this.#tenure !== tenure || !tenure.isHandoverOffered) return;
-    if (lockDirectory?.kind !== 'directory' || lockDirectory.count < 2) return;
-    this.#isHandingOver = true;
-    tenure.stopController.abort('it is not becoming healthy and other machines are waiting');
+const writeUnderLock = (client: Client, { guard, lease }: Lock, path: string, text: string) =>
+  client.transact({ compares: [guard], ifTrue: [put(path, text, { lease })] });
+
+/** Calls `onChange` with the number of matching files, at once and after each change. */
+async function follow(
+  client: Client,
+  glob: string,
+  signal: AbortSignal,
+  onChange: (count: number) => void,
+): Promise<void> {
+  while (!signal.aborted) {
+    try {
+      for await (const files of client.follow(glob, { signal })) onChange(files.size);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+    }
+    await sleep(fileCheckIntervalMs, null, { signal }).catch(() => null);
   }
 }
 

@@ -1,59 +1,39 @@
-import { waitForAbort } from '../../io/async/index.ts';
-import type { HealthState } from './record.ts';
+import type { ClusterSnapshot } from '../run-loop/index.ts';
+import type { InstanceHealth, Lease } from '../run-state/index.ts';
 
-/**
- * The supervisor's connection to the cluster, through which other machines see the state of the
- * supervised program.
- */
+/** The supervisor's side of its connection to the cluster. */
+export type ClusterListener = {
+  /** Identifies this machine since its last boot. */
+  readonly boot: string;
+  /** True if a process of the run has survived from before this supervisor. */
+  readonly hasSurvivor: boolean;
+  readonly log: (line: string) => void;
+  readonly onLeaseChanged: () => void;
+  /** Called after connecting, and whenever the run's files may have changed. */
+  readonly onRecordChanged: () => void;
+  /** Receives a rejection that a retry cannot fix. */
+  readonly onFatal: (error: unknown) => void;
+};
+
+/** The connection through which other machines see the state of the supervised program. */
 export type RunCluster = {
-  /** Reports the program's health. `draining` means that it accepts no new requests. */
-  readonly reportHealth: (
-    state: Exclude<HealthState, 'unknown'> | 'draining',
-    reason?: string,
-  ) => void;
+  readonly reportHealth: (health: InstanceHealth | null) => void;
   /** `null` if several machines may run the program at once. */
-  readonly tenureSource: TenureSource | null;
+  readonly lock: RunLock | null;
   /** Deregisters the run after its program has exited. */
   readonly close: () => Promise<void>;
 };
 
-/** Decides which of several machines runs the program. */
-export type TenureSource = {
-  /**
-   * Returns the tenure (the period of holding the lock) in which the running program was started,
-   * or `null` if it has ended. Renews it if the cluster responds.
-   */
-  readonly resumeTenure: () => Promise<Tenure | null>;
-  /**
-   * Resolves when the program may start here, or with `null` if `signal` aborts first. @throws
-   * after a permanent rejection.
-   */
-  readonly waitForTenure: (signal: AbortSignal) => Promise<Tenure | null>;
-  /**
-   * While the offer stands, the current tenure ends if other machines are waiting for the lock. It
-   * has no effect on a standby.
-   */
-  readonly setHandoverOffer: (isOffered: boolean) => void;
+/** The lock that lets one of several machines run the program. */
+export type RunLock = {
+  /** `null` if this machine is certain not to hold the lock. */
+  readonly lease: Lease | null;
+  /** True if the file `lock` of the run directory has the current lease. */
+  readonly isStored: boolean;
+  /** Sets whether to queue for the lock, and the problem to publish while it is held. */
+  readonly update: (isWanted: boolean, problem: string | null) => void;
+  readonly release: () => void;
+  /** Returns the variables that pass the lock with this token to a program. */
+  readonly createEnv: (token: number) => Readonly<Record<string, string>>;
+  readonly readCluster: () => Promise<ClusterSnapshot>;
 };
-
-/** The period during which this machine may run the program. */
-export type Tenure = {
-  /** A fencing token that increases with each new holder. */
-  readonly fencingToken: number;
-  /** Environment variables that pass the lock's path and token to the program. */
-  readonly env: Readonly<Record<string, string>>;
-  /** Aborted, with a string as the reason, when the program should stop. */
-  readonly stopSignal: AbortSignal;
-  /** Aborted when the program must be killed immediately. */
-  readonly killSignal: AbortSignal;
-};
-
-/**
- * Resolves with the reason once this machine has to stop the program and give up the lock. Never
- * resolves if `tenure` is `null`.
- */
-export async function untilTenureEnds(tenure: Tenure | null): Promise<string> {
-  if (tenure === null) return new Promise(() => {});
-  await waitForAbort(tenure.stopSignal);
-  return String(tenure.stopSignal.reason);
-}

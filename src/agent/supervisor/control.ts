@@ -1,5 +1,6 @@
 import { rmSync, statfsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { KeptView, RunOrder, StopOptions } from '../run-state/index.ts';
 import { removeAliveFile } from './alive-file.ts';
 import {
   acquireName,
@@ -10,7 +11,9 @@ import {
 } from './claim.ts';
 import { forwardSignals } from './forward.ts';
 import { isStopPending } from './init-shell.ts';
-import { type KeptView, readKeptViews } from './keep/views.ts';
+import { readKeptViews } from './keep/views.ts';
+import { LeaseWatchdog } from './lease-watchdog.ts';
+import { defaultStopOptions, writeOrder } from './orders.ts';
 import {
   findProgramProcesses,
   findShellChild,
@@ -25,7 +28,7 @@ import {
 import { findWrapperShell } from './program.ts';
 import { type RunRecord, readRecord, writeRecord } from './record.ts';
 import type { RunDirectory } from './run-directory.ts';
-import { type RunOrder, type RunPlan, Supervisor } from './supervisor.ts';
+import { type RunPlan, Supervisor } from './supervisor.ts';
 
 /** The current status of a run (a named program supervised by `doozer run`). */
 export type RunView = {
@@ -170,10 +173,13 @@ export async function sendOrder(
   runDirectory: RunDirectory,
   requested: Exclude<RunOrder, 'run'>,
   { graceMs, stopMs }: { readonly graceMs: number; readonly stopMs: number },
+  options: StopOptions = defaultStopOptions,
 ): Promise<string | null> {
   const processMarker = runDirectory.processMarker();
   const before = findWrapperShell(processMarker);
-  runDirectory.writeFirstLine('order', requested);
+  if (!writeOrder(runDirectory, requested, options) && isSupervised(runDirectory)) {
+    return `the request cannot be written to ${runDirectory.path}`;
+  }
   // Resume the supervisor in case it is suspended, or it would never read the stop or restart
   // command.
   for (const one of findSupervisors(runDirectory)) signalIfAlive(one, 'SIGCONT');
@@ -205,6 +211,7 @@ export async function sendOrder(
         },
         graceMs,
       );
+      if (survivors.length === 0) new LeaseWatchdog(runDirectory).kill();
       name?.release();
       if (now !== null && record !== null) {
         writeRecord(runDirectory, { ...record, state: 'ended', since: new Date().toISOString() });

@@ -1,22 +1,21 @@
 // The process supervisor behind `doozer run`. A run is one named, supervised program. `supervise`
-// keeps it running, `sendOrder` and `readRunView` control and inspect it from another process, and
-// `DataSync` saves and loads its kept directories (`--keep`).
+// keeps it running, and `sendOrder` and `readRunView` control and inspect it from another process.
+// The decisions are in `agent/run-state`; this module has the processes, files and kept directories.
 //
 // A run has at most one supervisor and one program on a machine. The supervisor and a shell
-// watchdog restart each other, and the program outlives both. They share state only through the
-// files of the run directory, whose format must stay compatible with release 0.2.0.
+// watchdog restart each other, and the program outlives both, but not its lease. They share state
+// only through the files of the run directory, whose format must stay compatible with release 0.2.0.
 export { runCheckCommand } from './check-command.ts';
-export type { RunCluster, Tenure } from './cluster.ts';
+export type { ClusterListener, RunCluster } from './cluster.ts';
 export type { RunView } from './control.ts';
 export { isSupervised, readRunView, removeRun, sendOrder, supervise } from './control.ts';
 export { Descendants } from './descendants.ts';
 export { canOpenTerminal } from './forward.ts';
+export { isSuccessor } from './inheritance.ts';
 export { execInitShell, isRestartedExternally, unitName } from './init-shell.ts';
-export { choiceNames, writeAnswer } from './keep/choices.ts';
-export type { KeptDirectorySpec } from './keep/data-sync.ts';
-export { DataSync } from './keep/data-sync.ts';
+export { writeAnswer } from './keep/choices.ts';
+export type { DataOptions, KeptDirectorySpec } from './keep/create-data-sync.ts';
 export { keptDataPrefixes } from './keep/identity.ts';
-export type { LastStartRecord } from './keep/kept-data.ts';
 export { keptObjectBytesMax } from './keep/save-list.ts';
 export { choiceCommands } from './keep/views.ts';
 export { markFileFd, openMarkFile } from './mark-file.ts';
@@ -25,5 +24,4 @@ export { lastLines } from './output/last-lines.ts';
 export { hasProcFileSystem } from './processes.ts';
 export { listRunNames, RunDirectory, stateDirectory } from './run-directory.ts';
 export type { RunPlan } from './supervisor.ts';
-export { isSuccessor } from './supervisor.ts';
 export type { VariableSource } from './variables.ts';

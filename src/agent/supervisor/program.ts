@@ -2,6 +2,7 @@ import type { SpawnOptions } from 'node:child_process';
 import { closeSync, openSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { configErrorStatus, type ProgramExit } from '../run-state/index.ts';
 import type { NameClaim } from './claim.ts';
 import { prepareShellExec } from './environment.ts';
 import type { OutputFds } from './output/output.ts';
@@ -15,18 +16,12 @@ import {
 import type { RunDirectory } from './run-directory.ts';
 import { trySpawn } from './try-spawn.ts';
 
-/** How a program exited. `status` is as a shell reports it, or `null` if it is unknown. */
-export type ProgramExit = { readonly status: number | null; readonly reason: string };
-
 /** A program started by this supervisor or by a previous one. */
 export type SupervisedProgram = {
   /** The wrapper shell, which leads the program's session, or `null` if it is gone. */
   readonly wrapperShell: ProcessInfo | null;
   readonly exited: Promise<ProgramExit>;
 };
-
-/** The exit status for a configuration error (EX_CONFIG). The program is not restarted after it. */
-export const configErrorStatus = 78;
 
 /**
  * The wrapper shell records the exit status, because a replacement supervisor is not the program's

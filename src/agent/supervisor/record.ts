@@ -1,3 +1,5 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ShownState, StoredPhase } from '../run-state/index.ts';
 import type { RunDirectory } from './run-directory.ts';
 
 /** The stored status of a run, which `doozer run NAME` displays. */
@@ -16,11 +18,11 @@ export type RunRecord = {
   readonly stopSignal?: NodeJS.Signals;
   /** On how many machines the program may run. Absent for a local run. */
   readonly among?: 'one' | 'many';
-  /**
-   * `waiting` is before the next start, `standby` while another machine runs the program, and
-   * `ended` after a requested stop.
-   */
-  readonly state: 'running' | 'waiting' | 'standby' | 'stopping' | 'ended' | 'misconfigured';
+  /** The run's `--stop-time`, which `--stop` waits for. Releases up to 0.6.0 did not write it. */
+  readonly stopMs?: number;
+  readonly state: ShownState;
+  /** Releases up to 0.6.0 did not write it. */
+  readonly phase?: StoredPhase;
   /** When the state last changed. */
   readonly since: string;
   /** The result of the health check, or `null` if there is none. */
@@ -67,4 +69,33 @@ export function readRecord(runDirectory: RunDirectory): RunRecord | null {
     }
   }
   return null;
+}
+
+/** The supervisor's record, which is written whenever it changes. */
+export class RecordFile {
+  readonly #runDirectory: RunDirectory;
+  #record: RunRecord;
+  #isWritten = false;
+
+  constructor(runDirectory: RunDirectory, initial: RunRecord) {
+    this.#runDirectory = runDirectory;
+    this.#record = initial;
+  }
+
+  get current(): RunRecord {
+    return this.#record;
+  }
+
+  update(changes: Partial<RunRecord>): void {
+    const isChange = changes.state !== undefined && changes.state !== this.#record.state;
+    const next = {
+      ...this.#record,
+      ...(isChange && { since: new Date().toISOString() }),
+      ...changes,
+    };
+    if (this.#isWritten && isDeepStrictEqual(next, this.#record)) return;
+    this.#record = next;
+    // A record without a phase would hide the predecessor's from the next successor.
+    this.#isWritten = next.phase !== undefined && writeRecord(this.#runDirectory, next);
+  }
 }

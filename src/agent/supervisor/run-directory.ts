@@ -29,20 +29,25 @@ export function stateDirectory(env: Readonly<Record<string, string | undefined>>
 
 /** Each file is preallocated to this size. */
 const fileBytes = 8192;
-const files = ['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.json', 'kept', 'data'];
+const files = [
+  ...['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.json', 'kept', 'data'],
+  ...['stop', 'lease-watchdog', 'last-run', 'progress', 'choices', 'env'],
+];
 
 /**
  * The local state of a run. Only the first line of each file counts, and it is overwritten in
  * place, which works on a full disk and from a shell script.
  *
  * - `keeper`, `second`: the pid, start time and heartbeat of the supervisor and of the watchdog
- * - `order`: `run`, `stop` or `restart`
+ * - `lease-watchdog`: the pid and start time of the process that enforces the lease in `lock`
+ * - `order`: `run`, `stop` or `restart`; `stop` has the options of a stop
  * - `status`: the program's exit status, written by the wrapper shell
  * - `signal`: that shell's standard error, where it reports that a signal killed the program
  * - `alive`: touched by the program under `--watchdog`; `alive-path` can name another file for that
- * - `run.json`, `kept`: the status of the run and of its data
+ * - `run.json`, `kept`: the status and phase of the run, and the status of its data
  * - `env`: a hash of the variables that the program got from `--env-from`
- * - `data`: the cluster's last-start record from when the program last started here
+ * - `last-run`: the latest record of a start that this machine has seen
+ * - `progress`: the starts and saves of the data of `--save`; releases up to 0.6.0 used `data`
  */
 export class RunDirectory {
   readonly name: string;

@@ -1,556 +1,299 @@
-import { setTimeout as sleep } from 'node:timers/promises';
-import { backoffMs, limits } from '../../base/index.ts';
-import { waitForAbort } from '../../io/async/index.ts';
-import { aliveFile, createAliveFile, removeAliveFile } from './alive-file.ts';
-import { acquireName, type NameClaim, programClaimName } from './claim.ts';
-import { type RunCluster, type Tenure, untilTenureEnds } from './cluster.ts';
-import { originalEnvironment } from './environment.ts';
-import { detectHangs, type HangOptions } from './hang.ts';
-import { type HealthPlan, ProgramHealth } from './health.ts';
-import type { DataSync } from './keep/data-sync.ts';
-import { linesSinceStart, startMessage } from './output/last-lines.ts';
-import { type OutputFds, ProgramOutput } from './output/output.ts';
-import type { Print } from './output/printer.ts';
+import { RunLoop } from '../run-loop/index.ts';
 import {
-  findProgramProcesses,
-  type ProcessInfo,
-  processAgeMs,
-  readProcess,
-  terminateRun,
-} from './processes.ts';
-import {
-  adoptProgram,
   configErrorStatus,
-  findWrapperShell,
-  markExitRecorded,
-  type ProgramExit,
-  readUnrecordedExit,
-  type SupervisedProgram,
-  startProgram,
-} from './program.ts';
-import { type RunRecord, readRecord, writeRecord } from './record.ts';
-import type { RunDirectory } from './run-directory.ts';
+  type Inheritance,
+  type RunConfig,
+  type RunOrder,
+  type RunState,
+  toHolderProblem,
+  toShownState,
+  toStoredPhase,
+  wantsLock,
+} from '../run-state/index.ts';
+import { removeAliveFile } from './alive-file.ts';
+import { identifyBoot, sinceBootMs } from './boot.ts';
+import type { ClusterListener, RunCluster } from './cluster.ts';
+import { originalEnvironment } from './environment.ts';
+import { isSuccessor, toInheritedPhase } from './inheritance.ts';
+import { createDataSync, type DataOptions } from './keep/create-data-sync.ts';
+import { readKeptViews } from './keep/views.ts';
+import { LeaseWatchdog } from './lease-watchdog.ts';
+import { defaultStopOptions, readOrder, readStopOptions, writeOrder } from './orders.ts';
+import { ProgramOutput } from './output/output.ts';
+import type { Print } from './output/printer.ts';
+import { type ProcessInfo, readProcess } from './processes.ts';
+import { findWrapperShell, readUnrecordedExit } from './program.ts';
+import { type ProgramOptions, ProgramProcesses } from './program-control.ts';
+import { RecordFile, type RunRecord, readRecord } from './record.ts';
 import { StallDetector } from './stall-detector.ts';
-import { clearVariablesDigest, ProgramVariables, type VariableSource } from './variables.ts';
-import { crashSupervisor, supervisorVariables, Watchdog } from './watchdog.ts';
+import { ProgramVariables, type VariableSource } from './variables.ts';
+import { crashSupervisor, Watchdog } from './watchdog.ts';
 
-export type RunPlan = HealthPlan & {
-  readonly runDirectory: RunDirectory;
-  readonly program: readonly string[];
-  /**
-   * The command line and the systemd unit that started the run, so that the status can show how to
-   * start it again.
-   */
-  readonly launchedBy: Pick<RunRecord, 'line' | 'unit'>;
-  readonly cwd: string;
-  /** Added to this process's environment for the program. */
-  readonly env: Readonly<Record<string, string>>;
-  /** Further variables, whose change restarts the program. */
-  readonly variables: VariableSource | null;
-  /** Asks the main process to exit. */
-  readonly stopSignal: NodeJS.Signals;
-  /** The time between the stop signal and SIGKILL. */
-  readonly stopGraceMs: number;
-  /** The command that restarts this supervisor, or `null` to run without a watchdog. */
-  readonly restartCommand: readonly string[] | null;
-  readonly print: Print;
-  readonly hangOptions: HangOptions;
-  /** Connects to the cluster, logging changes through `note`. `null` for a local run. */
-  readonly connectToCluster: ((note: (line: string) => void) => RunCluster) | null;
-  /**
-   * A program that stays unhealthy this long is handed over to a waiting machine, if there is one.
-   */
-  readonly unhealthyHandoverMs: number;
-  /** The data that moves with the program, or `null`. */
-  readonly dataSync: DataSync | null;
-};
+export type RunPlan = ProgramOptions &
+  Pick<RunConfig, 'stopGraceMs' | 'stopMs' | 'unhealthyHandoverMs'> & {
+    /**
+     * The command line and the systemd unit that started the run, so that the status can show how to
+     * start it again.
+     */
+    readonly launchedBy: Pick<RunRecord, 'line' | 'unit'>;
+    /** Further variables, whose change restarts the program. */
+    readonly variables: VariableSource | null;
+    /** The command that restarts this supervisor, or `null` to run without a watchdog. */
+    readonly restartCommand: readonly string[] | null;
+    readonly print: Print;
+    /** `null` for a local run. */
+    readonly connectToCluster: ((listener: ClusterListener) => RunCluster) | null;
+    /** The variables that locate the cluster, for the commands that save and load. */
+    readonly clusterEnv: Readonly<Record<string, string>>;
+    /** The data that moves with the program, or `null`. */
+    readonly data: DataOptions | null;
+  };
 
 /**
- * The operator's latest request. It is stored in the run directory, so that a successor supervisor
- * sees it.
- */
-export type RunOrder = 'run' | 'stop' | 'restart';
-
-/** Why the current start of the program is over. */
-type RunOutcome =
-  | { readonly kind: 'ended'; readonly exit: ProgramExit }
-  | { readonly kind: 'hangs'; readonly exit: ProgramExit }
-  | { readonly kind: 'order' }
-  | { readonly kind: 'variables' }
-  | { readonly kind: 'tenureEnding'; readonly reason: string };
-
-/**
- * The interval for polling output and stop or restart requests, and the interval between heartbeats
- * for the watchdog.
+ * The interval for polling output, orders and deadlines, and the interval between heartbeats for the
+ * watchdog.
  */
 const pollIntervalMs = 100;
 const heartbeatIntervalMs = 500;
-/** The delay between reporting `draining` and sending the stop signal. */
-const drainMs = 1000;
-/** The run is reported as standby only after waiting this long for the lock. */
-const standbyMs = 1000;
 /** A second stop request is a duplicate unless it arrives at least this long after the first. */
 const duplicateStopMs = 500;
 
-/** Returns true if this process was started to replace a supervisor that died. */
-export const isSuccessor = (): boolean => process.env['DOOZER_RUN_SECOND'] !== undefined;
-
-/**
- * Keeps a program running until a stop is requested, or the program exits with the status for a
- * configuration error.
- */
+/** Connects the decisions of `RunLoop` to this machine's processes and files, and to the cluster. */
 export class Supervisor {
   readonly #plan: RunPlan;
-  readonly #processMarker: string;
+  readonly #boot: string;
   readonly #output: ProgramOutput;
   readonly #log = (line: string): void => this.#output.addSupervisorMessage(line);
-  readonly #health: ProgramHealth;
-  readonly #inheritedEnv = originalEnvironment();
+  readonly #record: RecordFile;
   readonly #watchdog: Watchdog | null;
+  readonly #leaseWatchdog: LeaseWatchdog;
   readonly #stallDetector = new StallDetector();
   readonly #ownProcess = readProcess(process.pid);
-  /** Aborted to skip the grace period of a stop. */
-  readonly #skipGrace = new AbortController();
-  #record: RunRecord;
-  /** Aborted when a stop or restart is requested. */
-  #stopOrRestartRequested = new AbortController();
+  readonly #cluster: RunCluster | null;
+  readonly #variables: ProgramVariables | null;
+  readonly #program: ProgramProcesses;
+  readonly #predecessor: {
+    readonly record: RunRecord | null;
+    readonly shell: ProcessInfo | null;
+    readonly heartbeatAtMs: number;
+  };
+  #loop: RunLoop | null = null;
   #stopRequestedAtMs: number | null = null;
   #pollCount = 0;
   #heartbeatAtMs = Number.NEGATIVE_INFINITY;
   #isFinished = false;
-  #loggedSurvivors = '';
-  /** Consecutive deaths without a healthy period between them. */
-  #consecutiveDeaths = 0;
-  #healthySinceMs: number | null = null;
-  /** The time of the previous supervisor's last heartbeat. */
-  readonly #predecessorHeartbeatAtMs: number;
-  readonly #cluster: RunCluster | null;
-  readonly #variables: ProgramVariables | null;
-  /** `null` if the run needs no lock, or this machine does not hold it. */
-  #tenure: Tenure | null = null;
-  /** When the program was last healthy for long enough, or this machine got the lock and the data. */
-  #lastStableAtMs = performance.now();
-  #isWaitingToStart = false;
 
   /**
    * The caller must hold the machine-wide lock `supervisorClaimName`, which excludes other
    * supervisors.
    */
   constructor(plan: RunPlan) {
-    const { launchedBy, cwd, runDirectory, program } = plan;
+    const { launchedBy, cwd, runDirectory, program, stopMs, stopSignal } = plan;
+    const before = readRecord(runDirectory);
+    const shell = findWrapperShell(runDirectory.processMarker());
     this.#plan = plan;
-    this.#predecessorHeartbeatAtMs = runDirectory.writtenAtMs('keeper');
-    this.#processMarker = runDirectory.processMarker();
+    this.#boot = identifyBoot(runDirectory);
+    this.#predecessor = {
+      record: before,
+      shell,
+      heartbeatAtMs: runDirectory.writtenAtMs('keeper'),
+    };
     this.#output = new ProgramOutput(runDirectory, plan.print, () => this.#writeHeartbeat());
     this.#writeHeartbeat();
-    this.#health = new ProgramHealth(plan);
-    const before = readRecord(runDirectory);
-    this.#record = {
+    if (!isSuccessor()) writeOrder(runDirectory, 'run');
+    this.#watchdog = plan.restartCommand && new Watchdog(runDirectory, plan.restartCommand, cwd);
+    this.#leaseWatchdog = new LeaseWatchdog(runDirectory);
+    this.#cluster =
+      plan.connectToCluster?.({
+        boot: this.#boot,
+        hasSurvivor: isSuccessor() || shell !== null,
+        log: this.#log,
+        onLeaseChanged: () => this.#readInputs(),
+        onRecordChanged: () => void this.#loop?.observeRecord(),
+        onFatal: (error) => this.#loop?.fail(error),
+      }) ?? null;
+    this.#record = new RecordFile(runDirectory, {
       format: 1,
       program,
       ...launchedBy,
       cwd,
-      stopSignal: plan.stopSignal,
+      stopSignal,
+      stopMs,
+      ...(this.#cluster && { among: this.#cluster.lock === null ? 'many' : 'one' }),
       state: 'waiting',
       since: new Date().toISOString(),
       health: null,
       nextStart: null,
       deaths: isSuccessor() ? (before?.deaths ?? 0) : 0,
       lastDeath: before?.lastDeath ?? null,
-    };
-    if (!isSuccessor()) runDirectory.writeFirstLine('order', 'run');
-    this.#watchdog = plan.restartCommand && new Watchdog(runDirectory, plan.restartCommand, cwd);
-    this.#cluster = plan.connectToCluster?.(this.#log) ?? null;
-    if (this.#cluster !== null) {
-      this.#record = {
-        ...this.#record,
-        among: this.#cluster.tenureSource === null ? 'many' : 'one',
-      };
-    }
+    });
     this.#variables =
       plan.variables &&
       new ProgramVariables(plan.variables, {
         runDirectory,
-        inheritedEnv: this.#inheritedEnv,
+        inheritedEnv: originalEnvironment(),
         log: this.#log,
-        onProblem: (envProblem) => this.#updateRecord({ envProblem }),
+        onProblem: (envProblem) => this.#record.update({ envProblem }),
       });
+    this.#program = new ProgramProcesses(plan, {
+      output: this.#output,
+      record: this.#record,
+      stallDetector: this.#stallDetector,
+      variables: this.#variables,
+      createLockEnv: (token) => this.#cluster?.lock?.createEnv(token) ?? {},
+      inheritedShell: shell,
+    });
   }
 
   /** Stops the run gracefully. A second call stops it immediately. */
   stop(): void {
     // The terminal and an intermediate shell may both deliver the same Ctrl-C.
     this.#stopRequestedAtMs ??= performance.now();
-    if (performance.now() - this.#stopRequestedAtMs > duplicateStopMs) this.#skipGrace.abort();
+    if (performance.now() - this.#stopRequestedAtMs > duplicateStopMs) {
+      this.#loop?.dispatch({ kind: 'expedite' });
+    }
     this.#plan.runDirectory.writeFirstLine('order', 'stop');
-    this.#stopOrRestartRequested.abort();
+    this.#readInputs();
   }
 
-  /** Resolves with the exit status. */
+  /** Resolves with the exit status. @throws ClusterError if the run is rejected for good. */
   async run(): Promise<number> {
-    this.#poll();
     const timer = setInterval(() => this.#poll(), pollIntervalMs);
-    let status = 0;
-    try {
-      status = await this.#keepProgramRunning().catch(crashSupervisor);
-      await this.#plan.dataSync?.saveFinal(this.#log, this.#skipGrace.signal);
-      return status;
-    } finally {
-      await Promise.all([this.#cluster?.close(), this.#variables?.close()]);
-      await this.#output.close();
-      clearInterval(timer);
-      removeAliveFile(this.#plan.runDirectory);
-      const isMisconfigured = status === configErrorStatus;
-      this.#updateRecord({ state: isMisconfigured ? 'misconfigured' : 'ended', health: null });
-      this.#isFinished = true;
-      this.#writeHeartbeat();
-      this.#watchdog?.kill();
-    }
+    const { error, status } = await new Promise<{ status: number; error: unknown }>((resolve) => {
+      this.#begin((status, error) => resolve({ status, error }));
+    }).catch(crashSupervisor);
+    await Promise.all([this.#cluster?.close(), this.#variables?.close()]);
+    this.#leaseWatchdog.kill();
+    await this.#output.close();
+    clearInterval(timer);
+    removeAliveFile(this.#plan.runDirectory);
+    const state = status === configErrorStatus ? 'misconfigured' : 'ended';
+    this.#record.update({ state, health: null });
+    this.#isFinished = true;
+    this.#writeHeartbeat();
+    this.#watchdog?.kill();
+    if (error !== null) throw error;
+    return status;
   }
 
-  async #keepProgramRunning(): Promise<number> {
-    const { runDirectory, stopGraceMs } = this.#plan;
-    let program = await this.#adoptRunningProgram();
-    for (;;) {
-      const order = this.#readOperatorRequest();
-      if (order !== 'run') {
-        await this.#stopGracefully(program);
-        program = null;
-        this.#output.addSupervisorMessage(`${runDirectory.name} was stopped on request (${order})`);
-        if (order === 'stop') return 0;
+  #begin(onEnded: (status: number, error: unknown) => void): void {
+    const { clusterEnv, data, runDirectory, stopGraceMs, stopMs, unhealthyHandoverMs } = this.#plan;
+    const lock = this.#cluster?.lock ?? null;
+    const config: RunConfig = {
+      name: runDirectory.name,
+      needsLock: lock !== null,
+      isRegistered: this.#cluster !== null,
+      data: data === null ? 'none' : data.commands === null ? 'fenced' : 'unfenced',
+      hasVariables: this.#variables !== null,
+      stopGraceMs,
+      stopMs,
+      unhealthyHandoverMs,
+    };
+    const found = this.#inherit();
+    this.#recordPredecessorsDeath();
+    const loop = new RunLoop(config, found, {
+      nowMs: sinceBootMs,
+      random: Math.random,
+      show: (state) => this.#show(state),
+      log: this.#log,
+      acknowledgeRestart: () => {
         // The operator may have made a different request meanwhile.
-        if (this.#readOperatorRequest() !== order) continue;
-        runDirectory.writeFirstLine('order', 'run');
-        this.#consecutiveDeaths = 0;
-      }
-      this.#stopOrRestartRequested = new AbortController();
-      if (
-        program === null &&
-        (await this.#untilVariablesKnown()) &&
-        (await this.#acquireTenure())
-      ) {
-        program = await this.#startProgram();
-        if (program === null) this.#logInterruptedStart();
-      }
-      if (program === null) continue;
-      const over = await this.#waitForOutcome(program);
-      if (over.kind === 'order') continue;
-      const { wrapperShell } = program;
-      if (over.kind === 'variables') {
-        this.#output.addSupervisorMessage(
-          `restarting ${runDirectory.name}, because its variables have changed`,
-        );
-        await this.#stopGracefully(program);
-        this.#consecutiveDeaths = 0;
-        program = null;
-        continue;
-      }
-      program = null;
-      this.#variables?.unlockRestart();
-      if (over.kind === 'tenureEnding') {
-        this.#output.addSupervisorMessage(
-          `${runDirectory.name} must stop on this machine: ${over.reason}`,
-        );
-        await this.#terminate(wrapperShell, stopGraceMs);
-        await this.#plan.dataSync?.saveFinal(this.#log, this.#skipGrace.signal);
-        continue;
-      }
-      await this.#recordDeath(over.exit, wrapperShell);
-      const isStillRunning = over.kind === 'hangs';
-      await this.#terminate(
-        wrapperShell,
-        isStillRunning ? stopGraceMs : Math.min(stopGraceMs, limits.runLeftoverGraceMs),
-      );
-      if (over.exit.status !== configErrorStatus) await this.#backOff();
-      else if (this.#variables === null) return configErrorStatus;
-      else await this.#untilVariablesCorrected(this.#variables);
-    }
-  }
-
-  async #stopGracefully(program: SupervisedProgram | null): Promise<void> {
-    this.#updateRecord({ state: 'stopping' });
-    if (program === null) return;
-    await this.#drainRequests();
-    await this.#terminate(program.wrapperShell, this.#plan.stopGraceMs);
-  }
-
-  /** Returns false if a stop or restart is requested first. */
-  async #untilVariablesKnown(): Promise<boolean> {
-    if (this.#variables === null) return true;
-    if (this.#record.state !== 'standby') this.#updateRecord({ state: 'waiting' });
-    return this.#variables.untilKnown(this.#stopOrRestartRequested.signal);
-  }
-
-  /** Ending the run instead would make one wrong value stop it on every machine for good. */
-  async #untilVariablesCorrected(variables: ProgramVariables): Promise<void> {
-    const envProblem = 'the program rejects its configuration';
-    this.#updateRecord({ envProblem });
-    this.#output.addSupervisorMessage(`waiting for the variables to change: ${envProblem}`);
-    await variables.untilChanged(this.#interruptSignal);
-    if (this.#record.envProblem === envProblem) this.#updateRecord({ envProblem: null });
-  }
-
-  /**
-   * Adopts a program that is already running, if it is the configured one. Otherwise cleans up and
-   * returns `null`.
-   */
-  async #adoptRunningProgram(): Promise<SupervisedProgram | null> {
-    const { cwd, runDirectory, stopGraceMs, program } = this.#plan;
-    const shell = findWrapperShell(this.#processMarker);
-    const before = readRecord(runDirectory);
-    const turns = this.#cluster?.tenureSource ?? null;
-    this.#tenure = shell && turns && (await turns.resumeTenure());
-    if (shell !== null && turns !== null && this.#tenure === null) {
-      this.#output.addSupervisorMessage(
-        `${runDirectory.name} must stop on this machine: its lock was lost while it was unsupervised`,
-      );
-      await this.#terminate(shell, 0);
-      return null;
-    }
-    const isSame =
-      JSON.stringify([before?.program, before?.cwd]) === JSON.stringify([program, cwd]);
-    if (shell !== null && (isSame || isSuccessor())) {
-      this.#output.addSupervisorMessage(
-        `process ${process.pid} now supervises ${runDirectory.name}`,
-      );
-      this.#plan.dataSync?.resume(this.#tenure, this.#log);
-      return adoptProgram(shell, runDirectory);
-    }
-    const ranBefore = shell === null && (isSuccessor() || before?.state === 'running');
-    const ending = ranBefore ? readUnrecordedExit(runDirectory) : null;
-    if (ending !== null) {
-      await this.#recordDeath(
-        ending,
-        null,
-        Math.max(this.#predecessorHeartbeatAtMs, runDirectory.writtenAtMs('status')),
-      );
-    }
-    await this.#terminate(shell, shell === null ? limits.runLeftoverGraceMs : stopGraceMs);
-    return null;
-  }
-
-  /**
-   * Waits until the program may run on this machine. Returns false if a stop or restart is
-   * requested first.
-   */
-  async #acquireTenure(): Promise<boolean> {
-    const turns = this.#cluster?.tenureSource ?? null;
-    if (turns === null) return true;
-    // The tenure may also end between two starts.
-    if (this.#tenure?.stopSignal.aborted)
-      await this.#plan.dataSync?.saveFinal(this.#log, this.#skipGrace.signal);
-    const standbyTimer = setTimeout(() => this.#reportStandby(), standbyMs);
-    const before = this.#tenure?.fencingToken;
-    this.#tenure = await this.#waitToStart(
-      turns.waitForTenure(this.#stopOrRestartRequested.signal),
-    ).finally(() => clearTimeout(standbyTimer));
-    if (this.#tenure?.fencingToken !== before) this.#lastStableAtMs = performance.now();
-    return this.#tenure !== null;
-  }
-
-  /** Time spent waiting for the lock or the data does not count as unhealthy. */
-  async #waitToStart<T>(wait: Promise<T>): Promise<T> {
-    this.#isWaitingToStart = true;
-    try {
-      return await wait;
-    } finally {
-      this.#isWaitingToStart = false;
-    }
-  }
-
-  #logInterruptedStart(): void {
-    const signal = this.#tenure?.stopSignal;
-    if (signal?.aborted)
-      this.#log(`${this.#plan.runDirectory.name} does not start on this machine: ${signal.reason}`);
-  }
-
-  #reportStandby(): void {
-    this.#updateRecord({ state: 'standby', health: null });
-    this.#output.addSupervisorMessage(
-      `${this.#plan.runDirectory.name} is on standby: another machine may be running it`,
-    );
-  }
-
-  /**
-   * Starts the program. Returns `null` if a stop or restart is requested first, or the cluster lock
-   * is about to be lost.
-   */
-  async #startProgram(): Promise<SupervisedProgram | null> {
-    const { dataSync } = this.#plan;
-    this.#updateRecord({ state: 'waiting' });
-    const interrupted = this.#interruptSignal;
-    const loading = dataSync?.prepare(this.#tenure, this.#log, interrupted);
-    if (loading !== undefined && !(await this.#waitToStart(loading))) return null;
-    await this.#health.probePortBeforeStart();
-    return this.#output.startWithRelays((fds) => this.#claimAndStart(fds, interrupted));
-  }
-
-  async #claimAndStart(
-    fds: OutputFds,
-    interrupted: AbortSignal,
-  ): Promise<SupervisedProgram | null> {
-    const { cwd, runDirectory, program } = this.#plan;
-    const name = await this.#acquireProgramLock(interrupted);
-    if (name === null) return null;
-    if (this.#variables === null) clearVariablesDigest(runDirectory);
-    const env: Record<string, string | undefined> = {
-      ...this.#inheritedEnv,
-      ...this.#variables?.takeForStart(),
-      ...this.#plan.env,
-      ...this.#tenure?.env,
-    };
-    for (const variable of supervisorVariables) delete env[variable];
-    // Append to the inherited id, so that the processes of a nested `doozer run` are also
-    // recognised by the outer supervisor.
-    env['DOOZER_RUN_ID'] = [env['DOOZER_RUN_ID'], this.#processMarker].filter(Boolean).join(' ');
-    if (this.#plan.hangOptions.watchdogMs !== null)
-      env['DOOZER_ALIVE'] = createAliveFile(runDirectory);
-    const plan = { runDirectory, processMarker: this.#processMarker, argv: program, cwd, env };
-    this.#output.addSupervisorMessage(startMessage(runDirectory.name));
-    const started = startProgram(plan, name, fds);
-    name.release();
-    return started;
-  }
-
-  /**
-   * Acquires the program's single-instance lock, terminating any process from the previous start
-   * that still holds it.
-   */
-  async #acquireProgramLock(signal: AbortSignal): Promise<NameClaim | null> {
-    while (!signal.aborted) {
-      const claimed = await acquireName(programClaimName(this.#processMarker));
-      if (claimed !== null) return claimed;
-      await this.#terminate(null, limits.runLeftoverGraceMs);
-      await sleep(100, null, { signal }).catch(() => null);
-    }
-    return null;
-  }
-
-  async #waitForOutcome(program: SupervisedProgram): Promise<RunOutcome> {
-    const over = new AbortController();
-    const ordered = waitForAbort(this.#stopOrRestartRequested.signal).then(
-      (): RunOutcome => ({ kind: 'order' }),
-    );
-    const ended = program.exited.then((exit): RunOutcome => ({ kind: 'ended', exit }));
-    const turn = untilTenureEnds(this.#tenure).then(
-      (reason): RunOutcome => ({ kind: 'tenureEnding', reason }),
-    );
-    const changed = this.#variables
-      ?.untilChangedAndRestartLocked(over.signal)
-      .then((): RunOutcome => ({ kind: 'variables' }));
-    this.#watchHealth(program, over.signal);
-    try {
-      const hangs = this.#detectHangs(program, over.signal);
-      return await Promise.race([ended, ordered, turn, ...hangs, ...(changed ? [changed] : [])]);
-    } finally {
-      over.abort();
-    }
-  }
-
-  #watchHealth({ wrapperShell }: SupervisedProgram, signal: AbortSignal): void {
-    const findOwn = () => findProgramProcesses(this.#processMarker, wrapperShell);
-    this.#health.watch(findOwn, signal, (health, result) => {
-      this.#updateRecord({ state: 'running', health });
-      if (result === null) return;
-      this.#healthySinceMs = result === 'passing' ? performance.now() : null;
-      this.#cluster?.reportHealth(result, health?.reason);
-      if (result === 'passing') this.#variables?.unlockRestart();
-    });
-  }
-
-  #detectHangs(
-    { wrapperShell }: SupervisedProgram,
-    signal: AbortSignal,
-  ): readonly Promise<RunOutcome>[] {
-    const hangContext = {
-      programAgeMs: wrapperShell === null ? 0 : processAgeMs(wrapperShell),
-      stallDetector: this.#stallDetector,
-      signal,
-    };
-    return detectHangs(this.#plan.hangOptions, aliveFile(this.#plan.runDirectory), hangContext).map(
-      async (sign): Promise<RunOutcome> => {
-        const exit = { status: null, reason: `hung: ${await sign}` };
-        return { kind: 'hangs', exit };
+        if (readOrder(runDirectory) === 'restart') runDirectory.writeFirstLine('order', 'run');
       },
-    );
+      releaseLock: () => lock?.release(),
+      program: this.#program,
+      data:
+        data &&
+        createDataSync(data, {
+          runDirectory,
+          boot: this.#boot,
+          log: this.#log,
+          createEnv: (token) => ({ ...clusterEnv, ...lock?.createEnv(token) }),
+          readCluster: lock?.readCluster ?? null,
+        }),
+      onEnded,
+      onCrash: crashSupervisor,
+    });
+    this.#loop = loop;
+    void this.#variables
+      ?.untilKnown()
+      .then((isKnown) => isKnown && loop.dispatch({ kind: 'variablesKnown' }));
+    this.#poll();
   }
 
-  /** Tells the cluster to stop sending requests, and gives those in flight time to finish. */
-  async #drainRequests(): Promise<void> {
-    if (this.#cluster === null) return;
-    this.#cluster.reportHealth('draining');
-    await sleep(drainMs, null, { signal: this.#skipGrace.signal }).catch(() => null);
-  }
-
-  /** Terminates all processes of the run. */
-  async #terminate(shell: ProcessInfo | null, graceMs: number): Promise<void> {
-    this.#healthySinceMs = null;
-    // After a stall, the shell's pid may have been reused by another session.
-    const sessionLeader = this.#stallDetector.hasNoStallSince(performance.now() - 2000)
-      ? shell
-      : null;
-    const mainProcessStop = shell && { shell, signal: this.#plan.stopSignal };
-    const run = {
-      sessionLeader,
-      mainProcessStop,
-      processMarker: this.#processMarker,
-      lockSocketName: programClaimName(this.#processMarker),
+  #inherit(): Inheritance {
+    const { cwd, program, runDirectory } = this.#plan;
+    const { record, shell } = this.#predecessor;
+    const lock = this.#cluster?.lock ?? null;
+    const token = lock === null ? 0 : (lock.lease?.token ?? null);
+    const isSame =
+      JSON.stringify([record?.program, record?.cwd]) === JSON.stringify([program, cwd]);
+    return {
+      boot: this.#boot,
+      isSuccessor: isSuccessor(),
+      stored: toInheritedPhase(record, this.#boot, token, readKeptViews(runDirectory)),
+      lease: lock?.lease ?? null,
+      program: shell === null ? 'none' : isSame || isSuccessor() ? 'same' : 'other',
+      order: this.#readOrder(),
+      stopOptions: readStopOptions(runDirectory),
     };
-    const expediteSignals = [
-      this.#skipGrace.signal,
-      ...(this.#tenure === null ? [] : [this.#tenure.killSignal]),
-    ];
-    const survivors = await terminateRun(run, graceMs, AbortSignal.any(expediteSignals));
-    markExitRecorded(this.#plan.runDirectory);
-    await this.#output.waitForLastOutput();
-    if (survivors.length > 0) this.#logSurvivors(survivors);
   }
 
-  async #backOff(): Promise<void> {
-    this.#consecutiveDeaths += 1;
-    const { respawnMsMax, respawnMsMin } = limits;
-    const longest = backoffMs(this.#consecutiveDeaths - 2, respawnMsMin, respawnMsMax);
-    const pauseMs = this.#consecutiveDeaths === 1 ? 0 : longest * (0.5 + Math.random() / 2);
-    if (pauseMs === 0) return;
-    this.#updateRecord({ nextStart: new Date(Date.now() + pauseMs).toISOString() });
-    this.#output.addSupervisorMessage(`restarting in ${(pauseMs / 1000).toFixed(1)} s`);
-    const over = new AbortController();
-    const signal = AbortSignal.any([this.#interruptSignal, over.signal]);
-    const paused = sleep(pauseMs, null, { signal }).catch(() => null);
-    // New variables may be the fix.
-    await Promise.race([paused, this.#variables?.untilChanged(signal) ?? paused]);
-    over.abort();
-    this.#updateRecord({ nextStart: null });
+  /** Records an exit that happened while no supervisor was running. */
+  #recordPredecessorsDeath(): void {
+    const { runDirectory } = this.#plan;
+    const { heartbeatAtMs, record, shell } = this.#predecessor;
+    const ranBefore = shell === null && (isSuccessor() || record?.state === 'running');
+    const exit = ranBefore ? readUnrecordedExit(runDirectory) : null;
+    if (exit === null) return;
+    this.#program.inheritDeath(exit, Math.max(heartbeatAtMs, runDirectory.writtenAtMs('status')));
   }
 
-  /**
-   * Aborted when a stop or restart is requested, or this machine has to give up the cluster lock.
-   */
-  get #interruptSignal(): AbortSignal {
-    const interrupted = [
-      this.#stopOrRestartRequested.signal,
-      ...(this.#tenure === null ? [] : [this.#tenure.stopSignal]),
-    ];
-    return AbortSignal.any(interrupted);
+  #show(state: RunState): void {
+    const { instance, phase } = state;
+    const shown = toShownState(state);
+    this.#record.update({
+      state: shown,
+      phase: toStoredPhase(state, this.#boot),
+      ...(shown === 'standby' && { health: null }),
+      ...(phase.kind !== 'backingOff' && { nextStart: null }),
+    });
+    this.#cluster?.reportHealth(instance);
+    this.#cluster?.lock?.update(wantsLock(state), toHolderProblem(state));
+    if (phase.kind === 'starting') this.#watchLease();
+  }
+
+  #watchLease(): void {
+    const lock = this.#cluster?.lock;
+    if (lock?.lease) this.#leaseWatchdog.watch(lock.lease, lock.isStored, sinceBootMs());
+  }
+
+  #readInputs(): void {
+    const loop = this.#loop;
+    if (loop === null || loop.state.phase.kind === 'ended') return;
+    const order = this.#readOrder();
+    const options =
+      order === 'stop' ? readStopOptions(this.#plan.runDirectory) : defaultStopOptions;
+    const lock = this.#cluster?.lock;
+    if (lock) loop.dispatch({ kind: 'lease', lease: lock.lease });
+    if (order !== 'run') loop.dispatch({ kind: 'order', order, options });
+    loop.tick();
+    this.#watchLease();
+  }
+
+  #readOrder(): RunOrder {
+    // A full disk may have prevented writing the request to its file.
+    return this.#stopRequestedAtMs === null ? readOrder(this.#plan.runDirectory) : 'stop';
   }
 
   #poll(): void {
     this.#stallDetector.tick();
+    this.#readInputs();
     this.#output.poll();
-    if (this.#readOperatorRequest() !== 'run') this.#stopOrRestartRequested.abort();
-    const now = performance.now();
-    if (this.#healthySinceMs !== null && now - this.#healthySinceMs >= limits.respawnResetMs) {
-      this.#consecutiveDeaths = 0;
-      this.#lastStableAtMs = now;
-    }
-    if (this.#isWaitingToStart) this.#lastStableAtMs = now;
-    const isUnhealthy =
-      this.#healthySinceMs === null && now - this.#lastStableAtMs > this.#plan.unhealthyHandoverMs;
-    const isStuck = this.#plan.dataSync?.isStuck === true;
-    this.#cluster?.tenureSource?.setHandoverOffer(isUnhealthy || isStuck);
     this.#pollCount += 1;
     // Go by time, not by count: on a busy machine, five polls can take as long as the watchdog's
     // timeout.
+    const now = performance.now();
     if (now - this.#heartbeatAtMs < heartbeatIntervalMs - pollIntervalMs / 2) return;
     this.#heartbeatAtMs = now;
     const isWritten = this.#writeHeartbeat();
@@ -561,49 +304,5 @@ export class Supervisor {
     const beat = this.#isFinished ? 'end' : this.#pollCount;
     const line = `${process.pid} ${this.#ownProcess?.start} ${beat} ${this.#output.checkpoint}`;
     return this.#plan.runDirectory.writeFirstLine('keeper', line);
-  }
-
-  #readOperatorRequest(): RunOrder {
-    // Check the in-memory flag first, because a full disk may have prevented writing the stop
-    // request to its file.
-    if (this.#stopRequestedAtMs !== null) return 'stop';
-    const order = this.#plan.runDirectory.readFirstLine('order');
-    return order === 'stop' || order === 'restart' ? order : 'run';
-  }
-
-  async #recordDeath(
-    { reason }: ProgramExit,
-    shell: ProcessInfo | null,
-    atMs = Date.now(),
-  ): Promise<void> {
-    const { runDirectory } = this.#plan;
-    const ranMs = shell && Math.round(processAgeMs(shell));
-    this.#cluster?.reportHealth('failing', `it ${reason}`);
-    await this.#output.waitForLastOutput();
-    const lines = linesSinceStart(runDirectory);
-    const lastDeath = { at: new Date(atMs).toISOString(), why: reason, ranMs, lines };
-    this.#updateRecord({ state: 'waiting', deaths: this.#record.deaths + 1, lastDeath });
-    markExitRecorded(runDirectory);
-    this.#output.addSupervisorMessage(`${runDirectory.name} ${reason}`);
-  }
-
-  /** Logs the processes that survived SIGKILL, once per distinct set. */
-  #logSurvivors(survivors: readonly ProcessInfo[]): void {
-    const pids = survivors.map(({ pid }) => pid).join(', ');
-    if (pids === this.#loggedSurvivors) return;
-    this.#loggedSurvivors = pids;
-    this.#output.addSupervisorMessage(
-      `process ${pids} survived SIGKILL; it is stuck in the kernel or belongs to another user`,
-    );
-  }
-
-  #updateRecord(changes: Partial<RunRecord>): void {
-    const isChange = changes.state !== undefined && changes.state !== this.#record.state;
-    this.#record = {
-      ...this.#record,
-      ...(isChange && { since: new Date().toISOString() }),
-      ...changes,
-    };
-    writeRecord(this.#plan.runDirectory, this.#record);
   }
 }

@@ -59,9 +59,9 @@ export class ProgramVariables {
     this.#following = source.follow((state) => this.#update(state), deps.log, signal);
   }
 
-  /** Waits for the first valid set. Resolves with false if `signal` aborts first. */
-  untilKnown(signal: AbortSignal): Promise<boolean> {
-    return this.#until(() => this.#latest !== null, signal);
+  /** Waits for the first valid set. Resolves with false after `close`. */
+  untilKnown(): Promise<boolean> {
+    return this.#until(() => this.#latest !== null, this.#closing.signal);
   }
 
   /** Waits until the set differs from that of the last start. Resolves with false if `signal` aborts first. */

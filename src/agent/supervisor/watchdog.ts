@@ -1,4 +1,4 @@
-import { ClusterError, quoteForShell } from '../../base/index.ts';
+import { quoteForShell } from '../../base/index.ts';
 import { supervisorShellEnvironment } from './environment.ts';
 import { isAlive, type ProcessInfo, readProcess, signalIfAlive } from './processes.ts';
 import type { RunDirectory } from './run-directory.ts';
@@ -87,7 +87,7 @@ export const supervisorVariables = [
   'DOOZER_RUN_UNIT',
 ] as const;
 
-type ProcessId = Pick<ProcessInfo, 'pid' | 'start'>;
+export type ProcessId = Pick<ProcessInfo, 'pid' | 'start'>;
 
 /** The supervisor's handle on the watchdog, which it starts and monitors. */
 export class Watchdog {
@@ -152,11 +152,9 @@ export class Watchdog {
 
 /**
  * Crashes this process after an unexpected error, without stopping the run. Its successor then
- * takes over the program and the lock. @throws a ClusterError unchanged, because it means that the
- * run itself must end.
+ * takes over the program and the lock.
  */
 export function crashSupervisor(error: unknown): Promise<never> {
-  if (error instanceof ClusterError) throw error;
   return new Promise(() => {
     setImmediate(() => {
       throw error;
@@ -164,7 +162,7 @@ export function crashSupervisor(error: unknown): Promise<never> {
   });
 }
 
-function parseProcessId(text: string): ProcessId | null {
+export function parseProcessId(text: string): ProcessId | null {
   const [pid, start = ''] = text.split(' ');
   return Number(pid) > 1 && start !== '' ? { pid: Number(pid), start } : null;
 }

@@ -35,6 +35,12 @@ export const supervisorLimits = {
    * A singleton program that is unhealthy for this long is handed over to the next waiting machine.
    */
   runUnhealthyMs: 60_000,
+  /** After a handover has failed for lack of a final save, the next waits this long or for a save. */
+  runHandoverRetryMs: 600_000,
+  /** A machine that has inherited the lock, but has no usable variables, hands over after this long. */
+  runVariablesWaitMs: 10_000,
+  /** How long machines have to bring their records of a run to a cluster that has replaced theirs. */
+  runRecordSettleMs: 10_000,
   /** How long the leftover processes of a dead program have to exit before SIGKILL. */
   runLeftoverGraceMs: 2000,
   /** The size of a program's output file, and how much of its tail is kept when it is truncated. */
@@ -76,8 +82,8 @@ export const supervisorLimits = {
   keptListBytesMax: 128 * mib,
   /**
    * How many milliseconds of changes the supervisor may discard in order to restore a consistent
-   * backup of a kept directory instead of the latest backup. If more would be lost, the operator
-   * must choose.
+   * backup of a kept directory instead of the latest backup, or to replace a lost machine whose
+   * backups were failing. If more would be lost, the operator must choose.
    */
   keptRollbackMsMax: 300_000,
   /** How many replaced states with unsaved changes are retained besides the latest replaced one. */
@@ -118,11 +124,15 @@ export const supervisorLimits = {
    */
   keptEveryMs: 60_000,
   keptPruneMs: 1_800_000,
+  /** The delay after the first failed backup. It doubles, up to `keptEveryMs`. */
+  keptSaveRetryMsMin: 5000,
+  /** The machine that has the latest data waits this long for the store to confirm that. */
+  keptCheckMs: 3000,
   /** The maximum backoff before retrying an unreachable store. */
   keptRetryMsMax: 30_000,
   /**
-   * The timeout for the final backup of a kept directory after its program exits. If it expires,
-   * the next instance starts from the previous backup.
+   * The minimum time for the final backup of a kept directory after its program exits, whatever
+   * `--stop-time` is.
    */
   keptFinalSaveMs: 60_000,
   /**

@@ -2,6 +2,7 @@ import { realpathSync, write } from 'node:fs';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { findClusterProblem, findRunProblem } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import {
   ClusterError,
@@ -12,7 +13,6 @@ import {
 } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
 import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
-import { durationText, getDurationFlag } from '../arguments/durations.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
 import {
   advertiseFlag,
@@ -41,19 +41,17 @@ import {
 } from '../run/cluster-state.ts';
 import { createVariableSource } from '../run/env-from.ts';
 import { parseEnvOption, warnAboutNodeOptions } from '../run/env-option.ts';
-import { createDataSync } from '../run/kept.ts';
+import { parseDataOptions } from '../run/kept.ts';
 import { forgetRun, printLogs, signalProgram } from '../run/manage.ts';
 import { parseRunAction } from '../run/options.ts';
 import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
 import { formatRunState, formatRunStatus } from '../run/screen.ts';
 import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
+import { parseStopTimes, sendRunRequest } from '../run/stop.ts';
 import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
-import { runDurationRule, runUsageError } from '../run/usage-error.ts';
+import { runUsageError } from '../run/usage-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
-
-const defaultGraceMs = 10_000;
-const defaultStopMs = 90_000;
 
 export const run: Subcommand = {
   name: 'run',
@@ -360,7 +358,7 @@ async function start(
   const cwd = getWorkingDirectory(terminal.env);
   const checks = await createChecks(flags, cluster.serviceAddress, cwd);
   const variables = await createVariableSource(context, runDirectory.name, times.stopMs);
-  const dataSync = await createDataSync(context, runDirectory, cluster.env);
+  const data = await parseDataOptions(context, runDirectory);
   const {
     hasProcFileSystem,
     isSupervised,
@@ -403,7 +401,9 @@ async function start(
       variables,
       connectToCluster: cluster.connectToCluster,
       unhealthyHandoverMs: Math.max(limits.runUnhealthyMs, givenStartMs(flags) ?? 0),
-      dataSync,
+      stopMs: times.stopMs,
+      clusterEnv: cluster.env,
+      data,
       restartCommand: hasProcFileSystem && !isRestartedExternally() ? restartCommand : null,
       print: async (bytes, stream) =>
         (await print(stream === 'stdout' ? 1 : 2, bytes)).bytesWritten,
@@ -488,16 +488,6 @@ function getWorkingDirectory(env: CommandContext['terminal']['env']): string {
   }
 }
 
-/** Returns `--grace` and `--stop-time`, or their defaults. */
-function parseStopTimes({ flags, graceMs: grace }: CommandContext) {
-  const stopMs = getDurationFlag(flags, 'stop-time', runDurationRule) ?? defaultStopMs;
-  const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
-  if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
-  throw runUsageError(
-    `--grace ${durationText(graceMs)}: must be less than --stop-time, ${durationText(stopMs)}`,
-  );
-}
-
 /** Queries the run's cluster-wide state. Returns an error message if the query fails. */
 const queryClusterState = (
   context: CommandContext,
@@ -517,20 +507,25 @@ async function show(
   others: ClusterRunState | string | null,
 ): Promise<number> {
   const { choiceCommands, lastLines } = await import('../../agent/supervisor/index.ts');
+  const problem = findRunProblem({
+    state: view.record?.state ?? null,
+    isRunning: view.program !== null,
+    isSupervised: view.keepers.length > 0,
+    isSuspended: view.stopped.length > 0,
+    isFailing: view.record?.health?.state === 'failing',
+    kept: view.kept,
+    others,
+  });
   const runStatus = {
     ...view,
     folder: folder.path,
     host: hostname(),
     lines: lastLines(folder),
     others,
+    problem,
   };
   await context.print(formatRunStatus(runStatus, choiceCommands), runStatus);
-  const isRunning = view.program !== null && view.keepers.length > 0 && view.stopped.length === 0;
-  if (view.record?.state === 'standby') {
-    return typeof others === 'string' ? status.not : status.done;
-  }
-  if (view.kept.some(({ isConsistent, question }) => !isConsistent || question)) return status.not;
-  return isRunning && view.record?.health?.state !== 'failing' ? status.done : status.not;
+  return problem === null ? status.done : status.not;
 }
 
 /** Prints the status of a run that exists only on other machines. */
@@ -541,8 +536,14 @@ async function showRemoteRun(
 ): Promise<number> {
   const next = ['next', `on the machine that runs it: \`doozer run ${name}\``] as const;
   const text = `${name} is not supervised on ${hostname()}, but on other machines\n\n`;
-  await context.print(text + formatTitledRows([...clusterRunRows(others), next]), { name, others });
-  return others.instances.some(({ state }) => state === 'failing') ? status.not : status.done;
+  const problem = findClusterProblem(others);
+  const rows = [
+    ...clusterRunRows(others),
+    ...(problem === null ? [] : [['problem', problem] as const]),
+    next,
+  ];
+  await context.print(text + formatTitledRows(rows), { name, others, problem });
+  return problem === null ? status.done : status.not;
 }
 
 /** Restarts the program on all machines, one at a time. */
@@ -571,44 +572,5 @@ async function list(context: CommandContext, state: string): Promise<number> {
     context.printNotice(`no runs on this machine (${state}); start one with: ${usageExample}`);
   else
     await context.print(formatTable(views.map((view) => [view.name, formatRunState(view)])), views);
-  return status.done;
-}
-
-async function sendRunRequest(
-  context: CommandContext,
-  folder: RunDirectory,
-  order: 'stop' | 'restart',
-): Promise<number> {
-  const { isSupervised, sendOrder, readRunView } = await import('../../agent/supervisor/index.ts');
-  const times = parseStopTimes(context);
-  const { name } = folder;
-  if (order === 'restart' && !isSupervised(folder)) {
-    const hint = `"doozer run ${name}" shows what to do`;
-    throw new CliError(`Error: cannot restart ${name}: it has no supervisor; ${hint}`, status.not);
-  }
-  if (readRunView(folder)?.program === null && !isSupervised(folder)) {
-    await context.print(`${name} is not running\n`, { name, stopped: false });
-    return status.done;
-  }
-  const isSaved = order === 'stop' && readRunView(folder)?.program !== null;
-  const reason = await sendOrder(folder, order, times);
-  if (reason !== null) {
-    const failure = order === 'stop' ? 'was not stopped' : 'is unhealthy after its restart';
-    throw new CliError(
-      `Error: ${name} ${failure}: ${reason}; see "doozer run ${name}"`,
-      status.failed,
-      { effect: 'unknown' },
-    );
-  }
-  const kept = isSaved ? (readRunView(folder)?.kept ?? []) : [];
-  const failed = kept.filter(({ problem }) => problem !== null);
-  for (const { folder: data, problem } of failed)
-    context.printNotice(`NOT SAVED: ${data}: ${problem}`);
-  const done = order === 'stop' ? 'is stopped' : 'was restarted';
-  await context.print(`${name} ${done}\n`, {
-    name,
-    [order === 'stop' ? 'stopped' : 'restarted']: true,
-    ...(failed.length > 0 && { notSaved: failed.map((one) => one.folder) }),
-  });
   return status.done;
 }

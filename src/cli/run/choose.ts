@@ -1,3 +1,4 @@
+import { choiceNames } from '../../agent/run-state/index.ts';
 import type { RunDirectory } from '../../agent/supervisor/index.ts';
 import { truncateForMessage } from '../../base/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -13,7 +14,7 @@ export async function chooseDataVersion(
   runDirectory: RunDirectory,
   given: string,
 ): Promise<number> {
-  const { choiceNames, isSupervised, readRunView, writeAnswer } = await import(
+  const { isSupervised, readRunView, writeAnswer } = await import(
     '../../agent/supervisor/index.ts'
   );
   const { name } = runDirectory;

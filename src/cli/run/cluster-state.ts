@@ -1,10 +1,8 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { decodeUtf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parseInstance, serviceDirectory } from '../../core/services/index.ts';
 import type { CommandContext } from '../subcommand.ts';
-
-/** Returns the path of the lock that a `--one` run holds. */
-export const runLockPath = (name: string): string => `/run/${name}/lock`;
 
 /** The state of a run across all machines, as stored in the cluster. */
 export type ClusterRunState = {
@@ -16,6 +14,8 @@ export type ClusterRunState = {
     readonly state: string;
     readonly reason: string;
   }[];
+  /** The problem that the holder of the lock reports, or `null`. */
+  readonly problem?: string | null;
 };
 
 /** The connection timeout. It is short, because a user is waiting for the status. */
@@ -36,8 +36,19 @@ export async function withTemporaryClient<T>(
 }
 
 export async function readClusterRunState(client: Client, name: string): Promise<ClusterRunState> {
-  const queue: string[] = [];
-  for await (const { body } of client.walk(`${runLockPath(name)}/*`)) queue.push(decodeUtf8(body));
+  const { runPaths } = await import('../../agent/registration/index.ts');
+  const paths = runPaths(name);
+  const readHolder = async () => {
+    const entries = await client.walk(`${paths.lock}/*`).toArray();
+    const status = entries.length === 0 ? null : await client.get(paths.status);
+    return { queue: entries.map(({ body }) => decodeUtf8(body)), status };
+  };
+  let { queue, status } = await readHolder();
+  // A holder reports just after it gets the lock, unless it has a release up to 0.6.0.
+  for (let i = 0; i < 5 && queue.length > 0 && status === null; i++) {
+    await sleep(100);
+    ({ queue, status } = await readHolder());
+  }
   const instances: ClusterRunState['instances'][number][] = [];
   for await (const { body, path } of client.walk(`${serviceDirectory(name)}/*`)) {
     const instance = parseInstance(body);
@@ -45,7 +56,7 @@ export async function readClusterRunState(client: Client, name: string): Promise
     const { address, reason, state } = instance;
     instances.push({ id: path.slice(path.lastIndexOf('/') + 1), address, state, reason });
   }
-  return { queue, instances };
+  return { queue, instances, ...(status && { problem: decodeUtf8(status.body) || null }) };
 }
 
 export const isEmpty = ({ instances, queue }: ClusterRunState): boolean =>

@@ -1,6 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { RegisterPlan, SingletonLockOptions } from '../../agent/registration/index.ts';
-import type { RunCluster, RunDirectory, RunPlan } from '../../agent/supervisor/index.ts';
+import type { RegisterPlan } from '../../agent/registration/index.ts';
+import type { InstanceHealth } from '../../agent/run-state/index.ts';
+import type {
+  ClusterListener,
+  RunCluster,
+  RunDirectory,
+  RunPlan,
+} from '../../agent/supervisor/index.ts';
 import { ClusterError } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
@@ -9,7 +15,6 @@ import { CliError } from '../output/cli-error.ts';
 import { describeThisProcess, validateLeaseLength } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { mainPort } from './checks.ts';
-import { runLockPath } from './cluster-state.ts';
 import { handleRestartRequests } from './restarts.ts';
 import { runUsageError } from './usage-error.ts';
 
@@ -49,14 +54,14 @@ export async function createClusterPlan(
     if (service === null) throw new Error('a run without --one must have a port');
     return {
       serviceAddress,
-      connectToCluster: (log) => startRegistration({ ...service, cluster, onRegistered, log }),
+      connectToCluster: ({ log }) => startRegistration({ ...service, cluster, onRegistered, log }),
       env,
     };
   }
   const plan = {
     cluster,
     onAcquired: onRegistered,
-    lockPath: runLockPath(name),
+    name,
     lengthMs: validateLeaseLength(leaseLengthMs ?? singletonLeaseMs),
     lockFileBody: describeThisProcess(),
     service: service && { name, ...service },
@@ -65,9 +70,9 @@ export async function createClusterPlan(
       write: (line: string) => runDirectory.writeFirstLine('lock', line),
     },
   };
-  const connectToCluster = (log: SingletonLockOptions['log']): RunCluster => {
-    const one = new registrar.SingletonLock({ ...plan, log });
-    return { reportHealth: one.reportHealth, tenureSource: one, close: one.close };
+  const connectToCluster = (listener: ClusterListener): RunCluster => {
+    const lock = new registrar.SingletonLock({ ...plan, ...listener });
+    return { reportHealth: lock.reportHealth, lock, close: lock.close };
   };
   return { serviceAddress, connectToCluster, env };
 }
@@ -109,13 +114,13 @@ async function parseService(context: CommandContext, name: string, port: string)
 function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watchHealth'>): RunCluster {
   const stop = new AbortController();
   const { signal } = stop;
-  let last: Parameters<RunCluster['reportHealth']> | null = null;
-  let report: RunCluster['reportHealth'] = () => undefined;
+  let last: InstanceHealth | null = null;
+  let report: (state: InstanceHealth['state'], reason: string) => void = () => undefined;
   const keep = async (): Promise<void> => {
     const { keepRegistered } = await import('../../agent/registration/index.ts');
     const watchHealth: RegisterPlan['watchHealth'] = (lastMessage) => {
       report = lastMessage;
-      if (last !== null) lastMessage(...last);
+      if (last !== null) lastMessage(last.state, last.reason);
     };
     let lastLoggedMessage = '';
     while (!signal.aborted) {
@@ -133,11 +138,12 @@ function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watchHealth'>): R
   };
   const kept = keep();
   return {
-    reportHealth: (...how) => {
-      last = how;
-      report(...how);
+    reportHealth: (health) => {
+      if (health === null || health === last) return;
+      last = health;
+      report(health.state, health.reason);
     },
-    tenureSource: null,
+    lock: null,
     close: () => {
       stop.abort();
       return kept;

@@ -1,30 +1,20 @@
 import { realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
-import type {
-  DataSync,
-  KeptDirectorySpec,
-  LastStartRecord,
-  RunDirectory,
-  Tenure,
-} from '../../agent/supervisor/index.ts';
-import { type Lineage, truncateForMessage } from '../../base/index.ts';
-import { put, when } from '../../client/index.ts';
+import type { DataOptions, KeptDirectorySpec, RunDirectory } from '../../agent/supervisor/index.ts';
+import { truncateForMessage } from '../../base/index.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
-import { describeThisProcess } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { withTemporaryClient } from './cluster-state.ts';
 import { runUsageError } from './usage-error.ts';
 
 /**
- * Builds the data sync from `--keep`, `--from`, `--exclude`, `--before-save`, `--backup-key`, `--save`
+ * Describes the program's data from `--keep`, `--from`, `--exclude`, `--before-save`, `--backup-key`, `--save`
  * and `--load`. @throws CliError, ERR_BAD_ARGUMENT
  */
-export async function createDataSync(
+export async function parseDataOptions(
   context: CommandContext,
   runDirectory: RunDirectory,
-  env: Readonly<Record<string, string>>,
-): Promise<DataSync | null> {
+): Promise<DataOptions | null> {
   const { flags, terminal } = context;
   const copied = allGiven(flags, 'from');
   const given = [...allGiven(flags, 'keep'), ...copied];
@@ -40,19 +30,18 @@ export async function createDataSync(
   if (excludedPaths.length > 0 && given.length === copied.length) {
     throw runUsageError(`--exclude needs --keep, as in: ${example}`);
   }
-  const { DataSync: DataSyncClass, keptObjectBytesMax } = await import(
-    '../../agent/supervisor/index.ts'
-  );
+  const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
   const cwd = terminal.env['DOOZER_RUN_CWD'] ?? process.cwd();
-  const lastStart = isFlagOn(flags, 'one') ? createLastStart(context, runDirectory.name) : null;
-  const plan = { directories: [], commands, beforeSaveCommand, cwd, env, lastStart };
   if (given.length === 0) {
     const stray =
       beforeSaveCommand !== null ? '--before-save' : keyFile !== null ? '--backup-key' : null;
-    if (stray === null) return commands && new DataSyncClass(runDirectory, plan);
+    if (stray === null)
+      return (
+        commands && { directories: () => [], commands: { ...commands, cwd }, beforeSaveCommand }
+      );
     throw runUsageError(`${stray} needs --keep, as in: ${example}`);
   }
-  const [{ parseBackupKey, seal, unseal }, { openStore }] = await Promise.all([
+  const [{ parseBackupKey, seal, unseal }, { openStore, withCheckedClaims }] = await Promise.all([
     import('../../server/backup/index.ts'),
     import('../../io/object-store/index.ts'),
   ]);
@@ -89,7 +78,15 @@ export async function createDataSync(
     }),
   );
   checkKeptDirectories(directories, runDirectory);
-  return new DataSyncClass(runDirectory, { ...plan, directories });
+  return {
+    directories: (log) =>
+      directories.map((spec) => {
+        const warning = `${spec.store.name} ignores conditional writes, so it cannot reject two machines that save at the same moment; use --one, or a store that supports them`;
+        return { ...spec, store: withCheckedClaims(spec.store, () => log(warning)) };
+      }),
+    commands: null,
+    beforeSaveCommand,
+  };
 }
 
 /**
@@ -169,37 +166,3 @@ function resolveExisting(path: string): string {
     return parent === path ? path : join(resolveExisting(parent), path.slice(parent.length));
   }
 }
-
-/**
- * Reads and writes the cluster's record of which machine started the run last, and therefore has
- * its latest data.
- */
-const createLastStart =
-  (context: CommandContext, name: string) =>
-  (turn: Tenure): LastStartRecord => {
-    const path = `/run/${name}/data`;
-    return {
-      read: () =>
-        withTemporaryClient(context, async (client) => {
-          const file = await client.get(path);
-          return file && recordId((await client.members()).lineage, file.revision);
-        }),
-      write: () =>
-        withTemporaryClient(context, async (client) => {
-          const { DOOZER_LOCK_PATH: lock = '' } = turn.env;
-          const done = await client.transact({
-            compares: [when.created(lock, '=', turn.fencingToken)],
-            ifTrue: [put(path, describeThisProcess())],
-          });
-          if (!done.succeeded) throw new Error(`the lock of ${name} was lost`);
-          return recordId((await client.members()).lineage, done.results[0].revision);
-        }),
-    };
-  };
-
-/**
- * Identifies a record uniquely. A restored backup can repeat a revision, but it also starts a new
- * epoch.
- */
-const recordId = (lineage: Lineage | null, revision: number): string =>
-  [lineage?.clusterId ?? '', lineage?.epochId ?? '', revision].join(' ');

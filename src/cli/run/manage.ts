@@ -1,5 +1,6 @@
 // Implements `--logs`, `--signal` and `--forget`, which act on a run of this machine.
 import { stripVTControlCharacters } from 'node:util';
+import { findUnsaved } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import { errorMessage } from '../../base/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
@@ -52,9 +53,11 @@ export async function forgetRun(
 ): Promise<number> {
   const { removeRun } = await import('../../agent/supervisor/index.ts');
   const isActive = program !== null || keepers.length > 0;
-  // A run that did not end with a stop has had no final save.
+  // Releases up to 0.6.0 store no phase. Their run has had a final save only if it ended with a stop.
   const hasEnded = record?.state === 'ended' || record?.state === 'misconfigured';
-  const unsaved = kept.find(({ isCopy, problem }) => !isCopy && (problem !== null || !hasEnded));
+  const unsaved = record?.phase
+    ? findUnsaved(record.phase, kept)[0]
+    : kept.find(({ isCopy, problem }) => !isCopy && (problem !== null || !hasEnded));
   if (!isActive && unsaved !== undefined && !isForced) {
     throw new CliError(
       `Error: ${name} may have unsaved data in ${unsaved.folder}; start and stop the run to save it, or add --force`,

@@ -14,6 +14,8 @@ export type RunStatus = RunView & {
   readonly lines: readonly string[];
   /** The run's cluster-wide state, the reason why it is unavailable, or `null` for a local run. */
   readonly others: ClusterRunState | string | null;
+  /** Why the command exits with 1, or `null`. */
+  readonly problem: string | null;
 };
 
 /** Formats the status of a run: its state, machine, uptime, last exit and suggested next step. */
@@ -35,9 +37,11 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
   }
   for (const one of run.kept) {
     rows.push(['data', formatKeptDirectory(one)]);
+    if (one.loss && run.program !== null) rows.push(['started from', one.loss]);
     for (const { command, effect } of keepers.length > 0 ? listChoices(folder, one) : [])
       rows.push(['choice', `to ${effect}: \`${command}\``]);
   }
+  if (run.problem) rows.push(['problem', run.problem]);
   rows.push(['next', formatNextStep(run)]);
   const program = record === null ? '' : `program      ${formatShellCommand(record.program)}\n`;
   const parts = [
@@ -82,6 +86,7 @@ function formatNextStep({
   kept,
   name,
   others,
+  problem: runProblem,
   program,
   record,
   stopped,
@@ -92,8 +97,11 @@ function formatNextStep({
   if (keepers.length > 0) {
     if (kept.some(({ question }) => question)) return 'see the choices above';
     if (record?.state === 'standby') {
-      return typeof others === 'string'
-        ? `find out why the cluster does not respond, since no machine can start ${name} without it`
+      if (typeof others === 'string') {
+        return `find out why the cluster does not respond, since no machine can start ${name} without it`;
+      }
+      return runProblem
+        ? `on the machine that has the lock: \`doozer run ${name}\``
         : 'nothing on this machine; the output is on the machine that runs it';
     }
     if (record?.envProblem)

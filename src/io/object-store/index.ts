@@ -5,7 +5,7 @@
 // An object appears atomically, and every call has a timeout. Transient failures are
 // ERR_STORE_UNREACHABLE, and failures that the operator must fix are ERR_STORE_REFUSED. Error
 // messages never contain secrets.
-export { supportsExclusiveClaims } from './claims.ts';
+export { supportsExclusiveClaims, withCheckedClaims } from './claims.ts';
 export { openStore } from './open.ts';
 export { isWritableOnlyByRoot, requireStoreOwner } from './owner.ts';
 export { verifyStore } from './verify.ts';

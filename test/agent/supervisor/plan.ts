@@ -19,7 +19,9 @@ export function createPlan() {
     port: null,
     connectToCluster: null,
     unhealthyHandoverMs: 60_000,
-    dataSync: null,
+    stopMs: 90_000,
+    clusterEnv: {},
+    data: null,
     variables: null,
   };
 }

@@ -1,58 +1,116 @@
+import { join } from 'node:path';
+import { limits } from '../../../base/index.ts';
+import type {
+  DataRequest,
+  KeptData,
+  LoadRequest,
+  LoadResult,
+  SaveRequest,
+  SaveResult,
+} from '../../run-loop/index.ts';
+import type { LocalCopy } from '../../run-state/index.ts';
+import { readLineFile, toStrings, writeLineFile } from '../line-file.ts';
 import type { RunDirectory } from '../run-directory.ts';
-import type { KeptData } from './kept-data.ts';
+import type { CommandRunner } from './command.ts';
 
-/**
- * The local file with a copy of the cluster's record of which machine last started the program. It
- * is written each time the program starts here.
- */
-const lastStartFile = 'data';
+export type SaveCommands = {
+  readonly save: string;
+  readonly load: string | null;
+  readonly cwd: string;
+};
 
-type Transfer = (signal: AbortSignal) => Promise<void>;
+/** The ids of the latest starts on this machine, and the number of the last save of its data. */
+type Progress = { readonly starts: readonly string[]; readonly count: number };
+
+/** The file in which releases up to 0.6.0 stored the cluster's note of their last start. */
+const noteFile = 'data';
+/** The commands' store has no id of its own. */
+const store = 'command';
+
+const toSave = (count: number): SaveResult['save'] => ({
+  store,
+  name: String(count).padStart(12, '0'),
+});
 
 /**
  * Data that the user's `--load` and `--save` commands transfer. doozer only decides when and on which
  * machine they run.
  */
 export class CommandSyncedData implements KeptData {
+  readonly view: KeptData['view'];
   readonly #runDirectory: RunDirectory;
-  readonly #load: Transfer | null;
-  readonly #save: Transfer;
+  readonly #commands: SaveCommands;
+  readonly #runCommand: CommandRunner;
+  #progress: Progress;
 
-  constructor(runDirectory: RunDirectory, load: Transfer | null, save: Transfer) {
+  constructor(runDirectory: RunDirectory, commands: SaveCommands, runCommand: CommandRunner) {
+    this.view = { folder: commands.cwd, store: commands.save, isCopy: false, isCommand: true };
     this.#runDirectory = runDirectory;
-    this.#load = load;
-    this.#save = save;
+    this.#commands = commands;
+    this.#runCommand = runCommand;
+    const { count, starts } = readLineFile(this.#path) ?? {};
+    this.#progress = {
+      starts: toStrings(starts),
+      count: Number.isSafeInteger(count) ? Number(count) : 0,
+    };
   }
 
-  matchesStartRecord(note: string): boolean {
-    return this.#runDirectory.readFirstLine(lastStartFile) === note;
+  readCopy(): LocalCopy {
+    const { count, starts } = this.#progress;
+    return {
+      starts,
+      note: this.#runDirectory.readFirstLine(noteFile) || null,
+      save: toSave(count),
+    };
   }
 
-  async prepare(signal: AbortSignal): Promise<string | null> {
-    if (this.#load === null) return null;
+  writeStarts(starts: readonly string[]): Promise<void> {
+    return this.#write({ starts });
+  }
+
+  async load(request: LoadRequest): Promise<LoadResult> {
+    const { load } = this.#commands;
+    if (load === null) return { line: null };
+    const { last } = request;
     // Clear the record first, so that a partial load is never mistaken for current data.
-    this.#writeLastStart('');
-    await this.#load(signal);
-    return 'its data was loaded by --load';
-  }
-
-  async recordStart(note: string | null): Promise<void> {
-    if (note !== null) this.#writeLastStart(note);
-  }
-
-  tryResume(): boolean {
-    return true;
-  }
-
-  save(signal: AbortSignal): Promise<void> {
-    return this.#save(signal);
-  }
-
-  #writeLastStart(text: string): void {
-    if (!this.#runDirectory.writeFirstLine(lastStartFile, text)) {
-      throw new Error(
-        `cannot write ${this.#runDirectory.path}/${lastStartFile}: is the disk full?`,
-      );
+    await this.#write({ starts: [], count: Number(last?.saves[store] ?? 0) });
+    if (!this.#runDirectory.writeFirstLine(noteFile, '')) {
+      throw new Error(`cannot write ${this.#runDirectory.path}/${noteFile}: is the disk full?`);
     }
+    await this.#run('--load', load, request);
+    const loaded = { save: null, savedAtMs: last?.savedAtMs ?? null, isFinal: null };
+    return { line: 'its data was loaded by --load', loaded };
+  }
+
+  async save(request: SaveRequest): Promise<SaveResult> {
+    // Unlike doozer's own store, a command cannot reject a machine that has lost the lock.
+    if (!request.hasLock()) throw new Error('not saved: the lock was lost');
+    await this.#run('--save', this.#commands.save, request);
+    // The cluster must never learn a number that this machine could forget.
+    await this.#write({ count: this.#progress.count + 1 }).catch(() => undefined);
+    return { save: toSave(this.#progress.count), isConsistent: true };
+  }
+
+  // doozer knows neither where the data is, nor what the commands have stored.
+  readonly isIntact = (): boolean => true;
+  readonly resume = (): boolean => true;
+  readonly isBehindStore = async (): Promise<boolean> => false;
+  readonly markUnchecked = async (): Promise<void> => undefined;
+  readonly findNewerSave = async (): Promise<null> => null;
+  readonly recordStart = async (): Promise<void> => undefined;
+  readonly verify = async (): Promise<null> => null;
+
+  get #path(): string {
+    return join(this.#runDirectory.path, 'progress');
+  }
+
+  async #write(changes: Partial<Progress>): Promise<void> {
+    await writeLineFile(this.#path, { ...this.#progress, ...changes });
+    this.#progress = { ...this.#progress, ...changes };
+  }
+
+  #run(optionName: string, line: string, request: DataRequest): Promise<void> {
+    const { cwd } = this.#commands;
+    return this.#runCommand({ optionName, line, cwd, timeoutMs: limits.keptTransferMs }, request);
   }
 }

@@ -16,6 +16,12 @@ export type ShellCommand = {
   readonly timeoutMs: number;
 };
 
+/** Runs a command with the variables of the lock that `token` identifies. */
+export type CommandRunner = (
+  command: Omit<ShellCommand, 'env'>,
+  request: { readonly token: number; readonly signal: AbortSignal },
+) => Promise<void>;
+
 /** The number of trailing characters of standard error to retain. */
 const stderrCharactersMax = 2000;
 /** The last output may arrive after the exit event. */
@@ -46,6 +52,7 @@ export async function runCommand(
       0,
     );
   await kill(undefined);
+  over.throwIfAborted();
   const given: Record<string, string | undefined> = { ...originalEnvironment(), ...env };
   for (const name of supervisorVariables) delete given[name];
   const shell = prepareShellLine(given, line);

@@ -1,9 +1,8 @@
 import { ClusterError } from '../../../base/index.ts';
 import { createDirectories } from '../../../io/directories/index.ts';
-import type { OperatorAnswers } from './choices.ts';
+import type { KeptData, LoadRequest, LoadResult } from '../../run-loop/index.ts';
 import { readLatestState } from './holders.ts';
 import { readIdentity } from './identity.ts';
-import type { KeptData } from './kept-data.ts';
 import { loadSave } from './load.ts';
 import {
   createMetadataDirectory,
@@ -29,21 +28,15 @@ const isCopy = (root: string): boolean => ['copy', 'copying'].includes(readMark(
  * loaded from the latest save in the backup store and is never saved back.
  */
 export class CopiedDirectory implements KeptData {
+  readonly view: KeptData['view'];
   readonly #location: KeptLocation;
 
   constructor(location: KeptLocation) {
+    this.view = { folder: location.root, store: location.store.name, isCopy: true };
     this.#location = location;
   }
 
-  /**
-   * Loads the latest save and resolves with a line for the log. Safe to retry. @throws
-   * ERR_BAD_ARGUMENT if the operator must fix something.
-   */
-  async prepare(
-    signal: AbortSignal,
-    _lastRanElsewhere: boolean,
-    answers: OperatorAnswers,
-  ): Promise<string> {
+  async load({ answers, signal }: Pick<LoadRequest, 'answers' | 'signal'>): Promise<LoadResult> {
     const { root, store } = this.#location;
     createDirectories(root);
     if (listContents(root).length > 0 && !isCopy(root)) {
@@ -64,19 +57,23 @@ export class CopiedDirectory implements KeptData {
     moveAll(stagingDirectory(root), root);
     applyPermissions(root, permissions);
     writeMark(root, { ...mark, state: 'copy' });
-    return `"${root}" is a copy of the save in ${store.name} from ${manifest.savedAt}${warning}${permissionsWarning(root, manifest)}`;
-  }
-
-  matchesStartRecord(): boolean {
-    return false;
-  }
-
-  async recordStart(): Promise<void> {
-    // Nothing to do: the backup store does not track copies.
+    const line = `"${root}" is a copy of the save in ${store.name} from ${manifest.savedAt}${warning}${permissionsWarning(root, manifest)}`;
+    return { line };
   }
 
   /** Reuses the local copy. Returns false if there is no complete one. */
-  tryResume(): boolean {
+  resume(): boolean {
     return readMark(this.#location.root)?.state === 'copy';
   }
+
+  // Neither the store nor the cluster tracks copies.
+  readonly readCopy = (): null => null;
+  readonly isIntact = (): boolean => true;
+  readonly writeStarts = async (): Promise<void> => undefined;
+  readonly isBehindStore = async (): Promise<boolean> => false;
+  readonly markUnchecked = async (): Promise<void> => undefined;
+  readonly findNewerSave = async (): Promise<null> => null;
+  readonly recordStart = async (): Promise<void> => undefined;
+  readonly save = async (): Promise<null> => null;
+  readonly verify = async (): Promise<null> => null;
 }

@@ -4,13 +4,14 @@ import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import { decodeUtf8, parseRecord, utf8 } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
+import type { SaveNumber } from '../../run-state/index.ts';
 import { isTextOrNull, malformedObjectError } from './identity.ts';
 import {
   holderName,
   holderSavesPrefix,
   holdersPrefix,
   parseHolder,
-  parseSaveCount,
+  parseSaveNumber,
   savesPrefix,
   startedName,
   startedPrefix,
@@ -116,7 +117,13 @@ async function hasMore(store: ObjectStore, prefix: string, after: string): Promi
 /** Returns the number of a holder's latest save, or 0. */
 export async function readSaveCount(store: ObjectStore, holder: number): Promise<number> {
   const last = await lastName(store, holderSavesPrefix(holder));
-  return last === null ? 0 : parseSaveCount(last);
+  return last === null ? 0 : parseSaveNumber(last).count;
+}
+
+/** Returns the latest holder, and the number of its latest save. */
+export async function readLatestNumber(store: ObjectStore): Promise<SaveNumber> {
+  const holder = await lastStarted(store);
+  return { holder, count: await readSaveCount(store, holder) };
 }
 
 async function lastName(store: ObjectStore, prefix: string): Promise<string | null> {

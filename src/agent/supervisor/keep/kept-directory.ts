@@ -1,17 +1,24 @@
-import { assert, ClusterError, limits } from '../../../base/index.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { assert, ClusterError, getErrorCode, limits } from '../../../base/index.ts';
+import type { LoadResult } from '../../run-loop/index.ts';
+import {
+  ChoiceNeeded,
+  isBehind,
+  type LastRun,
+  type OperatorAnswers,
+} from '../../run-state/index.ts';
 import type { ProcessInfo } from '../processes.ts';
-import type { OperatorAnswers } from './choices.ts';
+import { type Attempts, latestAttempt, readAttempts, writeAttempts } from './attempts.ts';
+import { DirectoryGuard } from './directory-guard.ts';
 import {
   claimHolder,
   hasLaterClaim,
-  readBaseSave,
   readLastClaim,
   readLatestState,
   readSaveCount,
   recordStarted,
 } from './holders.ts';
-import type { KeptData } from './kept-data.ts';
-import { loadSave, readSaveManifest, type SaveSource } from './load.ts';
+import { loadSave, readSaveManifest } from './load.ts';
 import {
   createMetadataDirectory,
   type DirectoryMark,
@@ -26,34 +33,38 @@ import {
   swapContents,
   writeMark,
 } from './metadata.ts';
-import {
-  holderName,
-  holdersPrefix,
-  packsPrefix,
-  parseHolder,
-  saveName,
-  savesPrefix,
-  startedPrefix,
-} from './names.ts';
+import { countMax, holderName, parseHolder, saveName, startedName } from './names.ts';
 import { finalPermissions, permissionsWarning } from './permissions.ts';
+import { pruneSaves } from './prune.ts';
 import { classifyContents, prepareReplacedDirectory } from './replaced.ts';
-import {
-  readSaveRecord,
-  referencedObjects,
-  referencedPacks,
-  type SaveRecord,
-  writeSaveRecord,
-} from './save-record.ts';
+import { readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
 import { type KeptLocation, type SaveRequest, saveDirectory } from './saver.ts';
 import { type SelectedSave, selectSave } from './select-save.ts';
-import { assertIdentity, assertNotReplaced, confirmStore, inspectStore } from './store-check.ts';
-import { SaveVerifier, unlessCorrupt } from './verify.ts';
+import {
+  assertIdentity,
+  assertNotReplaced,
+  confirmStore,
+  divergedText,
+  inspectStore,
+  useLocal,
+} from './store-check.ts';
+import { objectExists, SaveVerifier } from './verify.ts';
 
 type Holder = Omit<DirectoryMark, 'state'>;
-type SaveOptions = { readonly answers?: OperatorAnswers; readonly log?: (line: string) => void };
+type PrepareOptions = {
+  /** Called if the directory has to be saved before the program starts. */
+  readonly beforeSave?: () => Promise<void>;
+  readonly last?: LastRun | null;
+};
+type SaveOptions = {
+  readonly answers?: OperatorAnswers;
+  readonly log?: (line: string) => void;
+  readonly isFinal?: boolean;
+  readonly hasLock?: () => boolean;
+};
 
 /** A directory that follows its program from machine to machine through a store. */
-export class KeptDirectory implements KeptData {
+export class KeptDirectory {
   readonly #location: KeptLocation;
   readonly #runName: string;
   readonly #verifier: SaveVerifier;
@@ -63,11 +74,11 @@ export class KeptDirectory implements KeptData {
    */
   #ownHolderMark: Holder | null = null;
   #latestSave: SaveRecord | null = null;
-  /**
-   * The number of saves since this machine took over the directory, or `null` if it must be read
-   * from the store.
-   */
-  #saveCountSinceTakeover: number | null = null;
+  /** Set together with `#ownHolderMark`. */
+  #guard: DirectoryGuard | null = null;
+  /** `unknown` until the store has been asked whether it has saves that the directory lacks. */
+  #position: 'unknown' | 'latest' | 'behind' = 'unknown';
+  #loaded: NonNullable<LoadResult['loaded']> | null = null;
   /**
    * A holder number that this machine has claimed in the backup store, but not yet marked as
    * started.
@@ -92,9 +103,13 @@ export class KeptDirectory implements KeptData {
     this.#abandonedHolder = before && (before.#pendingClaim?.holder ?? before.#abandonedHolder);
   }
 
-  matchesStartRecord(note: string): boolean {
-    const mark = readMark(this.#location.root);
-    return mark?.state === 'held' && mark.note === note;
+  /** The save that the last `prepare` has loaded, or `null` if it kept the contents. */
+  get loaded(): NonNullable<LoadResult['loaded']> | null {
+    return this.#loaded;
+  }
+
+  get storeId(): string {
+    return this.#ownHolderMark?.store ?? '';
   }
 
   /** Brings the directory up to date. Safe to retry after a failure or a crash at any point. */
@@ -102,20 +117,23 @@ export class KeptDirectory implements KeptData {
     signal: AbortSignal,
     lastRanElsewhere: boolean,
     answers: OperatorAnswers = {},
-    beforeSave?: () => Promise<void>,
+    { beforeSave, last = null }: PrepareOptions = {},
   ): Promise<string | null> {
+    this.#loaded = null;
     this.#newestSaveAtLoad = null;
-    const { root, store } = this.#location;
+    const { boot, root, store } = this.#location;
     createMetadataDirectory(root);
-    const mark = this.#readMarkAndFinishSwap();
+    const stored = this.#readMarkAndFinishSwap();
+    const mark =
+      stored?.state === 'held' ? await this.#catchUp(stored, readAttempts(root, stored)) : stored;
     const state = await inspectStore(this.#location, this.#runName, {
       mark,
       lastRanElsewhere,
+      last,
       answers,
     });
     const { baseSave, id, matchesLocalMetadata, latestHolder } = state;
-    const isNewest =
-      mark !== null && matchesLocalMetadata && latestHolder > 0 && mark.holder === latestHolder;
+    const isNewest = mark !== null && state.isNewest;
     this.#isStoreConfirmed = true;
     if (isNewest && !(await hasLaterClaim(store, latestHolder))) {
       this.#preparedHolder = { mark, isStarted: true };
@@ -125,11 +143,13 @@ export class KeptDirectory implements KeptData {
       if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
       // Claim a new holder number. Another machine may have claimed one since the old number and
       // may still start, which would invalidate saves made under the old number.
-      const next = { store: id, holder: await this.#claimHolder(baseSave, latestHolder) };
+      const next = { store: id, holder: await this.#claimHolder(baseSave, latestHolder), boot };
       if (isNewest) this.#latestSave ??= readSaveRecord(root);
       await beforeSave?.();
       // Save now, or the next machine would start with no data or with older data.
-      await this.#save(next, { findProcesses: null, isForced: true });
+      const attempts = isNewest ? readAttempts(root, mark) : noAttempts(id);
+      const guard = new DirectoryGuard(root, attempts);
+      await this.#save(next, guard, { findProcesses: null, isForced: true });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
       this.#preparedHolder = { mark: next, isStarted: false };
       if (isNewest) return null;
@@ -140,13 +160,20 @@ export class KeptDirectory implements KeptData {
     const selected = await selectSave(this.#location, baseSave, answers);
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
     const holder = await this.#claimHolder(selected.name, latestHolder);
-    const next = { store: id, holder, address: store.name };
+    const next = { store: id, holder, address: store.name, boot };
     // An interrupted load may have left contents that are newer than everything in the store.
     const isAhead = mark?.state === 'left' && mark.holder > latestHolder;
     const previous = matchesLocalMetadata && !isAhead ? mark : null;
     const line = await this.#load(selected, next, previous, signal);
     this.#preparedHolder = { mark: next, isStarted: false };
     this.#newestSaveAtLoad = baseSave;
+    const { isFinal = null, savedAt } = selected.manifest;
+    this.#loaded = {
+      save: { store: id, name: selected.name },
+      savedAtMs: Date.parse(savedAt) || null,
+      // A later holder has started from that save, and never saved.
+      isFinal: isFinal && parseHolder(selected.name) === latestHolder,
+    };
     return line;
   }
 
@@ -158,20 +185,43 @@ export class KeptDirectory implements KeptData {
     return readSaveManifest(this.#location, save);
   }
 
-  async recordStart(note: string | null): Promise<void> {
+  async recordStart(): Promise<void> {
     assert(this.#preparedHolder !== null, 'a directory must be prepared before its program starts');
+    const { root, store } = this.#location;
     const { isStarted, mark } = this.#preparedHolder;
     // Clear the claim first: the write may take effect even if no response arrives.
     this.#pendingClaim = null;
-    if (!isStarted) await recordStarted(this.#location.store, mark.holder);
-    this.#becomeHolder({ ...mark, address: this.#location.store.name, note });
+    if (!isStarted) await recordStarted(store, mark.holder);
+    const attempts = readAttempts(root, mark);
+    const counts = { [mark.holder]: attempts.counts[mark.holder] ?? 0 };
+    await writeAttempts(root, { ...attempts, counts });
+    const held = { ...mark, address: store.name, state: 'held' } as const;
+    // A restart must also work on a full disk.
+    if (!isDeepStrictEqual(readMark(root), held)) writeMark(root, held);
+    this.#preparedHolder = { mark, isStarted: true };
+    this.tryResume();
   }
 
+  /** Continues with the local contents. Returns false if they do not belong to a holder. */
   tryResume(): boolean {
+    const { root } = this.#location;
     const mark = this.#readMarkAndFinishSwap();
     if (mark?.state !== 'held') return false;
-    this.#becomeHolder(mark);
+    this.#ownHolderMark = mark;
+    this.#guard = new DirectoryGuard(root, readAttempts(root, mark));
+    this.#latestSave ??= readSaveRecord(root);
     return true;
+  }
+
+  async markUnchecked(): Promise<void> {
+    await this.#guard?.record({ isUnchecked: true });
+  }
+
+  /** Returns false if the contents are known not to be the latest. */
+  isIntact(): boolean {
+    return (
+      this.#guard !== null && this.#guard.check() !== 'replaced' && this.#position !== 'behind'
+    );
   }
 
   /**
@@ -180,30 +230,36 @@ export class KeptDirectory implements KeptData {
    */
   async save(
     findProcesses: (() => readonly ProcessInfo[]) | null,
-    { answers = {}, log }: SaveOptions = {},
+    options: SaveOptions = {},
   ): Promise<SaveRecord> {
-    const { root, store } = this.#location;
-    const held = this.#ownHolderMark;
-    if (held === null) throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
+    const { answers = {}, isFinal = false, log } = options;
+    const { boot, root, store } = this.#location;
+    const guard = this.#guard;
+    if (this.#ownHolderMark === null || guard === null) {
+      throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
+    }
+    const isReplaced = await this.#checkDirectory(this.#ownHolderMark, guard, answers);
+    const held = await this.#catchUp(this.#ownHolderMark, guard.attempts);
     const fresh = await confirmStore(this.#location, this.#runName, {
       mark: { ...held, state: 'held' },
       latestSave: this.#latestSave,
       wasConfirmed: this.#isStoreConfirmed,
       answers,
     });
-    if (fresh !== null) {
-      const next = { store: fresh.id, holder: await this.#claimHolder(null, 0) };
-      const saved = await this.#save(next, { findProcesses, isForced: true });
-      this.#preparedHolder = { mark: next, isStarted: false };
-      await this.recordStart(held.note ?? null);
-      log?.(`"${root}" is now the newest save in ${store.name}`);
+    const isChosen =
+      fresh !== null || isReplaced || (await this.#checkPosition(held, guard, options));
+    // A disk image has the same holder number as its original, which may still be saving.
+    if (isChosen || held.boot !== boot) {
+      const attempts = fresh === null ? guard.attempts : noAttempts(fresh.id);
+      const saved = await this.#saveAsNewHolder(held, attempts, findProcesses, options);
+      if (isChosen) log?.(`"${root}" is now the newest save in ${store.name}`);
       return saved;
     }
     if (!this.#isStoreConfirmed) this.#lastStaleClaim = await readLastClaim(store);
     this.#isStoreConfirmed = true;
-    if (held.address !== store.name) this.#becomeHolder({ ...held, address: store.name });
+    if (held.address !== store.name) this.#updateMark({ ...held, address: store.name });
     const wasContested = this.#latestSave?.isContested;
-    const saved = await this.#save(held, { findProcesses, log });
+    const saved = await this.#save(held, guard, { findProcesses, isFinal, log });
     if (saved.isContested) {
       await assertNotReplaced(this.#location, { ...held, state: 'held' });
       if (!wasContested)
@@ -230,7 +286,6 @@ export class KeptDirectory implements KeptData {
 
   async #claimHolder(baseSave: string | null, started: number): Promise<number> {
     const { store } = this.#location;
-    this.#saveCountSinceTakeover = null;
     this.#lastStaleClaim = 0;
     if (
       this.#pendingClaim === null ||
@@ -248,22 +303,123 @@ export class KeptDirectory implements KeptData {
     return this.#pendingClaim.holder;
   }
 
+  /** Returns true if the operator has chosen to save a directory that was replaced. */
+  async #checkDirectory(
+    held: Holder,
+    guard: DirectoryGuard,
+    answers: OperatorAnswers,
+  ): Promise<boolean> {
+    const { root } = this.#location;
+    const state = guard.check();
+    if (state === 'unmarked') {
+      this.#updateMark(held);
+      await guard.record({});
+    }
+    if (state !== 'replaced') return false;
+    const message = `"${root}" was emptied, unmounted or replaced with an older copy; mount it again, or restart the program to load the latest save`;
+    const question = { id: `replaced ${root} ${held.holder}`, options: [useLocal(this.#location)] };
+    new ChoiceNeeded(message, question).getChoiceOrThrow(answers);
+    return true;
+  }
+
+  /** Returns true if the operator has chosen to save a directory that lacks the store's latest save. */
+  async #checkPosition(
+    { holder }: Holder,
+    guard: DirectoryGuard,
+    { answers = {}, isFinal = false }: SaveOptions,
+  ): Promise<boolean> {
+    if (this.#position === 'latest') return false;
+    const { root, store } = this.#location;
+    const { counts, isUnchecked } = guard.attempts;
+    const stored = { holder, count: await readSaveCount(store, holder) };
+    const own = latestAttempt(guard.attempts, holder);
+    this.#position = isBehind(own, stored) ? 'behind' : 'latest';
+    if (this.#position === 'latest') {
+      const count = own.count === countMax ? stored.count : own.count;
+      await guard.record({ counts: { ...counts, [holder]: count }, isUnchecked: false });
+      return false;
+    }
+    if (isFinal && !isUnchecked) {
+      throw new ClusterError('ERR_SUPERSEDED', `${store.name} has a later save than "${root}"`);
+    }
+    const question = { id: `behind ${root} ${holder}`, options: [useLocal(this.#location)] };
+    new ChoiceNeeded(divergedText(this.#location), question).getChoiceOrThrow(answers);
+    return true;
+  }
+
+  /** Adopts a holder number that the store shows as started, although the mark was not updated. */
+  async #catchUp<Mark extends Holder>(mark: Mark, attempts: Attempts): Promise<Mark> {
+    const { holder } = latestAttempt(attempts);
+    if (holder <= mark.holder) return mark;
+    const isStarted = await objectExists(this.#location.store, startedName(holder));
+    return isStarted ? { ...mark, holder } : mark;
+  }
+
+  async #saveAsNewHolder(
+    held: Holder,
+    attempts: Attempts,
+    findProcesses: SaveRequest['findProcesses'],
+    { hasLock = () => true, isFinal = false }: SaveOptions,
+  ): Promise<SaveRecord> {
+    const { boot, root, store } = this.#location;
+    const holder = await this.#claimHolder(null, held.holder);
+    // While the lock is held, every later holder of the lock will claim a higher number.
+    if (!hasLock()) {
+      throw new ClusterError(
+        'ERR_SUPERSEDED',
+        `"${root}" was not saved, because the lock was lost`,
+      );
+    }
+    const next = { ...held, store: attempts.store, holder, address: store.name, boot };
+    createMetadataDirectory(root);
+    const isSame = attempts.store === held.store && this.#guard?.check() === 'intact';
+    const guard = (isSame && this.#guard) || new DirectoryGuard(root, attempts);
+    const own = attempts.counts[held.holder];
+    await guard.record({ counts: own === undefined ? {} : { [held.holder]: own } });
+    const saved = await this.#save(next, guard, { findProcesses, isFinal, isForced: true });
+    this.#pendingClaim = null;
+    await recordStarted(store, holder);
+    this.#updateMark(next);
+    await guard.record({ isUnchecked: false });
+    this.#guard = guard;
+    this.#position = 'latest';
+    this.#isStoreConfirmed = true;
+    return saved;
+  }
+
+  /** A full disk must not prevent a save. `#catchUp` finds a holder number that was not written. */
+  #updateMark(mark: Holder): void {
+    this.#ownHolderMark = mark;
+    try {
+      writeMark(this.#location.root, { ...mark, state: 'held' });
+    } catch (error) {
+      if (getErrorCode(error) !== 'ENOSPC') throw error;
+    }
+  }
+
   async #save(
     { holder, store: id }: Holder,
-    request: Pick<SaveRequest, 'findProcesses' | 'isForced' | 'log'>,
+    guard: DirectoryGuard,
+    request: Pick<SaveRequest, 'findProcesses' | 'isFinal' | 'isForced' | 'log'>,
   ): Promise<SaveRecord> {
     const previousSave = this.#latestSave;
+    const wasIntact = guard.check() === 'intact';
     let saved = await saveDirectory(this.#location, {
       ...request,
+      // A save under a number that never started is invisible.
+      ...(previousSave !== null && parseHolder(previousSave.name) > holder && { isForced: true }),
       previousSave,
       damagedObjects: this.#verifier.damagedObjects,
-      assertStoreIdentity: () => assertIdentity(this.#location, this.#runName, id),
+      assertIdentities: async () => {
+        await assertIdentity(this.#location, this.#runName, id);
+        if (!wasIntact || guard.check() !== 'replaced') return;
+        throw new Error(`"${this.#location.root}" was emptied or unmounted during the save`);
+      },
       nextSaveName: async () => {
-        // Read the count from the store, because a killed process may have made more saves than it
-        // recorded locally.
-        this.#saveCountSinceTakeover ??= await readSaveCount(this.#location.store, holder);
-        this.#saveCountSinceTakeover += 1;
-        return saveName(holder, this.#saveCountSinceTakeover);
+        const { counts } = guard.attempts;
+        const count = (counts[holder] ?? 0) + 1;
+        await guard.record({ counts: { ...counts, [holder]: count } });
+        return saveName(holder, count);
       },
     });
     const lastClaim = Math.max(holder, this.#lastStaleClaim);
@@ -277,14 +433,6 @@ export class KeptDirectory implements KeptData {
   #readMarkAndFinishSwap(): DirectoryMark | null {
     const mark = readMark(this.#location.root);
     return mark && swapContents(this.#location.root, mark);
-  }
-
-  #becomeHolder(mark: Holder): void {
-    const { root } = this.#location;
-    writeMark(root, { ...mark, state: 'held' });
-    this.#preparedHolder = { mark, isStarted: true };
-    this.#ownHolderMark = mark;
-    this.#latestSave ??= readSaveRecord(root);
   }
 
   /**
@@ -319,6 +467,7 @@ export class KeptDirectory implements KeptData {
     this.#latestSave = {
       name,
       isConsistent: manifest.isConsistent,
+      isFinal: manifest.isFinal,
       asOf,
       root: manifest.root,
       known,
@@ -340,37 +489,4 @@ export class KeptDirectory implements KeptData {
   }
 }
 
-/**
- * Removes objects that are unused now and were already unused at the previous call (`before`),
- * since another machine may be loading an older save. Returns the objects that are unused now.
- */
-async function pruneSaves(
-  source: SaveSource,
-  holder: number,
-  saved: SaveRecord,
-  before: ReadonlySet<string>,
-): Promise<ReadonlySet<string>> {
-  const { store } = source;
-  const needed = referencedObjects(saved);
-  // Another machine that has claimed a later holder number may still load the save that its claim
-  // refers to, so keep that save.
-  for await (const { name } of store.list(holdersPrefix, holderName(holder))) {
-    const from = await readBaseSave(store, name);
-    // That machine starts from its local data, and may be uploading objects that no save references
-    // yet, so delete nothing.
-    if (from === null) return new Set();
-    if (needed.has(from)) continue;
-    needed.add(from);
-    const list = await unlessCorrupt(readSaveManifest(source, from));
-    for (const pack of referencedPacks(list?.entries ?? [])) needed.add(packsPrefix + pack);
-  }
-  const unreferenced = new Set<string>();
-  for (const prefix of [savesPrefix, packsPrefix, holdersPrefix, startedPrefix]) {
-    const isNumbered = prefix === holdersPrefix || prefix === startedPrefix;
-    for await (const { name } of store.list(prefix)) {
-      if (isNumbered ? parseHolder(name) < holder : !needed.has(name)) unreferenced.add(name);
-    }
-  }
-  await store.remove([...unreferenced].filter((name) => before.has(name)));
-  return unreferenced;
-}
+const noAttempts = (store: string): Attempts => ({ store, counts: {}, isUnchecked: false });

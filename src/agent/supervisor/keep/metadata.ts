@@ -52,9 +52,9 @@ export type DirectoryMark = {
     | 'renewing'
     | 'copying'
     | 'copy';
-  /**
-   * The cluster's record of the program's most recent start with this directory, if there was one.
-   */
+  /** The boot on which `holder` was claimed. Releases up to 0.6.0 did not record it. */
+  readonly boot?: string | undefined;
+  /** The cluster's note of the latest start with this directory by a release up to 0.6.0. */
   readonly note?: string | null;
   /**
    * The modes and owners to apply once the loaded contents are in place, at the end of the
@@ -63,7 +63,8 @@ export type DirectoryMark = {
   readonly permissions?: readonly PathPermissions[];
 };
 
-const metadataPath = (root: string, name: string): string => join(root, metadataDirectory, name);
+export const metadataPath = (root: string, name: string): string =>
+  join(root, metadataDirectory, name);
 /** The staging directory for a load, and the directory that retains the replaced contents. */
 export const stagingDirectory = (root: string): string => metadataPath(root, 'new');
 export const replacedDirectory = (root: string): string => metadataPath(root, 'replaced');

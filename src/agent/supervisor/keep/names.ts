@@ -1,3 +1,5 @@
+import type { SaveNumber } from '../../run-state/index.ts';
+
 /*
  * The layout of a kept directory's store. It must not change, because stores outlive releases.
  *
@@ -9,6 +11,7 @@
  * - `packs/ID`: file contents
  */
 const digits = 8;
+export const countMax = 10 ** digits - 1;
 const padded = (n: number): string => String(n).padStart(digits, '0');
 
 export const identityName = 'doozer-run';
@@ -25,4 +28,7 @@ export const saveName = (holder: number, count: number): string =>
 
 /** Returns the holder number in the name of any object except a pack. */
 export const parseHolder = (name: string): number => Number(name.split(/[/-]/)[1]);
-export const parseSaveCount = (save: string): number => Number(save.split('-')[1]);
+export const parseSaveNumber = (save: string): SaveNumber => ({
+  holder: parseHolder(save),
+  count: Number(save.split('-')[1]),
+});

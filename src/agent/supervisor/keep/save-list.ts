@@ -30,6 +30,8 @@ export type SaveManifest = {
   readonly savedAt: string;
   /** True if all files are from one point in time, or were prepared by a command. */
   readonly isConsistent: boolean;
+  /** True if the program had exited. Releases up to 0.6.0 did not record it. */
+  readonly isFinal?: boolean | undefined;
   /**
    * If this save's files are not from one point in time, the latest earlier save whose files are.
    */
@@ -85,7 +87,7 @@ export function decodeManifest(name: string, bytes: Uint8Array): SaveManifest {
       `Cannot read "${name}": it was written by a later release`,
     );
   }
-  const { entries, isConsistent, lastConsistent, root, savedAt } = list;
+  const { entries, isConsistent, isFinal, lastConsistent, root, savedAt } = list;
   if (typeof savedAt !== 'string' || !Array.isArray(entries) || !entries.every(isEntry)) {
     throw corrupt('is not a valid list of files');
   }
@@ -99,7 +101,15 @@ export function decodeManifest(name: string, bytes: Uint8Array): SaveManifest {
   if (entries.some((entry) => escapes(entry, directories))) {
     throw corrupt('names files outside its directory');
   }
-  return { format: 1, savedAt, isConsistent: isConsistent === true, lastConsistent, root, entries };
+  return {
+    format: 1,
+    savedAt,
+    isConsistent: isConsistent === true,
+    isFinal: typeof isFinal === 'boolean' ? isFinal : undefined,
+    lastConsistent,
+    root,
+    entries,
+  };
 }
 
 function isPermissions(value: unknown): value is FilePermissions {

@@ -14,6 +14,7 @@ export type FallbackSave = ConsistentSave & { readonly packs: readonly string[] 
 export type SaveRecord = {
   readonly name: string;
   readonly isConsistent: boolean;
+  readonly isFinal?: boolean | undefined;
   /** The last time at which the directory was known to match this save. */
   readonly asOf: string;
   readonly root?: FilePermissions | undefined;

@@ -38,6 +38,8 @@ export type KeptLocation = {
    */
   readonly isBucket?: boolean;
   readonly sealing: ObjectSealer;
+  /** Identifies this machine since its last boot. */
+  readonly boot?: string;
 };
 
 export type SaveRequest = {
@@ -48,10 +50,12 @@ export type SaveRequest = {
   readonly findProcesses: (() => readonly ProcessInfo[]) | null;
   /** Writes a new save even if no file has changed. */
   readonly isForced?: boolean;
+  /** True if the program has exited. */
+  readonly isFinal?: boolean;
   /** Objects in the store that failed verification, and that the new save must not reference. */
   readonly damagedObjects: ReadonlySet<string>;
-  /** Throws if the store is no longer the expected one. */
-  readonly assertStoreIdentity: () => Promise<void>;
+  /** Throws if the store or the directory is no longer the expected one. */
+  readonly assertIdentities: () => Promise<void>;
   readonly nextSaveName: () => Promise<string>;
   readonly log?: ((line: string) => void) | undefined;
 };
@@ -79,7 +83,7 @@ export async function saveDirectory(
   request: SaveRequest,
 ): Promise<SaveRecord> {
   const { excludedPaths, root, store } = location;
-  const { isForced = false, previousSave, findProcesses } = request;
+  const { isFinal = false, isForced = false, previousSave, findProcesses } = request;
   const asOf = new Date().toISOString();
   const { fallback, lost: lostPacks, lostObjects } = await findLosses(store, request);
   const knownFiles: KnownFiles = new Map(
@@ -90,6 +94,7 @@ export async function saveDirectory(
   const isReusable =
     previousSave !== null &&
     !isForced &&
+    (previousSave.isFinal ?? false) === isFinal &&
     lostObjects === 0 &&
     isDeepStrictEqual(previousSave.root, permissions);
   if (isReusable && previousSave.isConsistent && matches(scannedFiles, knownFiles))
@@ -103,7 +108,7 @@ export async function saveDirectory(
     lostPacks,
   });
   await turn();
-  const state = { isConsistent, asOf, root: permissions, known: files };
+  const state = { isConsistent, isFinal, asOf, root: permissions, known: files };
   if (
     isReusable &&
     previousSave.isConsistent === isConsistent &&
@@ -148,12 +153,12 @@ async function findLosses(store: ObjectStore, { damagedObjects, previousSave }: 
  */
 async function publish(
   { root, sealing, store }: KeptLocation,
-  { assertStoreIdentity: checkStore, nextSaveName }: SaveRequest,
+  { assertIdentities, nextSaveName }: SaveRequest,
   state: Omit<SaveRecord, 'name'>,
 ): Promise<SaveRecord> {
-  const { fallback, isConsistent, known } = state;
+  const { fallback, isConsistent, isFinal, known } = state;
   const vanished = () => new Error(`objects disappeared from ${store.name} during the save`);
-  await checkStore();
+  await assertIdentities();
   const stored = await listPacks(store);
   if (![...referencedPacks(known)].every((pack) => stored.has(pack))) throw vanished();
   const name = await nextSaveName();
@@ -161,6 +166,7 @@ async function publish(
     format: 1,
     savedAt: new Date().toISOString(),
     isConsistent,
+    isFinal,
     lastConsistent: fallback && { name: fallback.name, asOf: fallback.asOf },
     root: state.root,
     entries: known.map(toSaveEntry),
@@ -170,7 +176,7 @@ async function publish(
     const message = `another machine is also saving "${root}" in ${store.name}`;
     throw new ClusterError('ERR_SUPERSEDED', message);
   }
-  await checkStore();
+  await assertIdentities();
   if (!(await objectExists(store, name))) throw vanished();
   return { name, ...state };
 }

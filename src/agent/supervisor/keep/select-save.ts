@@ -1,6 +1,6 @@
 // Decides which save to load when the newest one may be inconsistent.
 import { limits } from '../../../base/index.ts';
-import { ChoiceNeeded, type OperatorAnswers } from './choices.ts';
+import { ChoiceNeeded, formatSpan, type OperatorAnswers } from '../../run-state/index.ts';
 import { readBaseSave } from './holders.ts';
 import { readSaveManifest, type SaveSource } from './load.ts';
 import { holderName, holderSavesPrefix, parseHolder } from './names.ts';
@@ -41,11 +41,11 @@ export async function selectSave(
   }
   const { asOf, name } = consistent.fallback;
   const lostMs = Math.abs(Date.parse(manifest.savedAt) - Date.parse(asOf));
-  const lost = `at least ${spanText(lostMs)} of changes`;
+  const lost = `at least ${formatSpan(lostMs)} of changes`;
   if (!(lostMs <= limits.keptRollbackMsMax)) {
     const effect = `load the consistent save of ${asOf} and lose ${lost}`;
     const options = [{ choice: 'consistent', effect } as const, takeNewest];
-    const message = `${problem}, and the last consistent one is ${spanText(lostMs)} older`;
+    const message = `${problem}, and the last consistent one is ${formatSpan(lostMs)} older`;
     if (new ChoiceNeeded(message, { id, options }).getChoiceOrThrow(answers) === 'newest') {
       return { ...useNewest, fallback: consistent.fallback };
     }
@@ -80,11 +80,4 @@ async function earlierSaves({ store }: SaveSource, newest: string): Promise<read
   for await (const { name } of store.list(holderSavesPrefix(holder)))
     if (name < newest) names.push(name);
   return names.reverse();
-}
-
-function spanText(ms: number): string {
-  const seconds = Math.ceil(ms / 1000);
-  if (seconds < 600) return `${seconds} s`;
-  const minutes = Math.ceil(seconds / 60);
-  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
 }

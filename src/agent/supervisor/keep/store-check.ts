@@ -2,17 +2,22 @@
 // emptied bucket both accept writes, so a successful upload alone does not mean that the data is
 // saved.
 import { ClusterError } from '../../../base/index.ts';
-import { ChoiceNeeded, type OperatorAnswers } from './choices.ts';
+import {
+  ChoiceNeeded,
+  isBehind,
+  type LastRun,
+  type OperatorAnswers,
+  StoreEmpty,
+} from '../../run-state/index.ts';
+import { latestAttempt, readAttempts } from './attempts.ts';
 import { hasLaterClaim, isReplaced, readLatestState, restoreHolder } from './holders.ts';
 import { createIdentity, type KeptStoreIdentity, readIdentity } from './identity.ts';
 import { readSaveManifest } from './load.ts';
-import { type DirectoryMark, listContents, writeMark } from './metadata.ts';
+import { type DirectoryMark, listContents, readMark, writeMark } from './metadata.ts';
+import { parseSaveNumber, saveName, savesPrefix } from './names.ts';
 import { readSaveRecord, referencedPacks, type SaveRecord } from './save-record.ts';
 import type { KeptLocation } from './saver.ts';
 import { listPacks } from './verify.ts';
-
-/** The store is empty although the directory was saved to it. It may only be unmounted. */
-export class StoreEmpty extends ChoiceNeeded {}
 
 export type StoreState = {
   readonly id: string;
@@ -25,12 +30,15 @@ export type StoreState = {
    * override the store's contents.
    */
   readonly matchesLocalMetadata: boolean;
+  /** True if the directory is that of the latest holder, and has all of its saves. */
+  readonly isNewest: boolean;
 };
 
 type InspectOptions = {
   readonly mark: DirectoryMark | null;
   /** The cluster says that another machine ran the program last. */
   readonly lastRanElsewhere: boolean;
+  readonly last: LastRun | null;
   readonly answers: OperatorAnswers;
 };
 
@@ -45,7 +53,7 @@ export async function inspectStore(
   start: InspectOptions,
 ): Promise<StoreState> {
   const { root, store } = location;
-  const { answers, lastRanElsewhere } = start;
+  const { answers, last, lastRanElsewhere } = start;
   const mark = start.mark?.state === 'copy' || start.mark?.state === 'copying' ? null : start.mark;
   // A different address means that the operator switched stores on purpose.
   const expected = mark !== null && (mark.address ?? store.name) === store.name ? mark : null;
@@ -58,7 +66,7 @@ export async function inspectStore(
   if (identity === null && baseSave === null && expected !== null) {
     emptyStore(location, expected).getChoiceOrThrow(answers);
     const { id } = await createIdentity(location, run, { replaces: expected.store });
-    return { id, latestHolder, baseSave, matchesLocalMetadata: false };
+    return { id, latestHolder, baseSave, matchesLocalMetadata: false, isNewest: false };
   }
   if (identity === null) {
     // A bucket's expiry rule deletes the store's identity object first, so verify the encryption
@@ -69,6 +77,13 @@ export async function inspectStore(
   }
   const { id, replaces } = identity;
   const matchesLocalMetadata = mark?.store === id;
+  const attempts =
+    matchesLocalMetadata && mark.holder === latestHolder ? readAttempts(root, mark) : null;
+  const own = attempts && latestAttempt(attempts, latestHolder);
+  const isOutdated = own !== null && baseSave !== null && isBehind(own, parseSaveNumber(baseSave));
+  const isNewest = own !== null && latestHolder > 0 && !isOutdated;
+  const available = isNewest ? saveName(own.holder, own.count) : (baseSave ?? '');
+  const saves = last?.saves ?? {};
   let problem: string | null = null;
   if (matchesLocalMetadata && mark.state === 'held' && mark.holder > latestHolder) {
     problem = `${store.name} has lost the latest saves of "${root}"`;
@@ -85,8 +100,14 @@ export async function inspectStore(
     listContents(root).length > 0
   ) {
     problem = replacedText(location);
+  } else if (isOutdated && attempts?.isUnchecked === true) {
+    problem = divergedText(location);
+  } else if (available < (saves[id] ?? '')) {
+    problem = `${store.name} has lost the latest saves, which ${last?.host} made`;
+  } else if (lastRanElsewhere && baseSave !== null && isOtherStore(saves, identity)) {
+    problem = `${store.name} is not the store that ${last?.host} saved to`;
   }
-  if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata };
+  if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata, isNewest };
   const effect = `load the store's data and move the contents of "${root}" aside`;
   const options = [useLocal(location), ...(baseSave ? [{ choice: 'store', effect } as const] : [])];
   const choice = new ChoiceNeeded(problem, {
@@ -98,7 +119,14 @@ export async function inspectStore(
     latestHolder,
     baseSave: choice === 'local' ? null : baseSave,
     matchesLocalMetadata: false,
+    isNewest: false,
   };
+}
+
+function isOtherStore(saves: LastRun['saves'], { id, replaces = id }: KeptStoreIdentity): boolean {
+  // The commands of `--save` have no store id to compare.
+  const ids = Object.keys(saves).filter((key) => saves[key]?.startsWith(savesPrefix));
+  return ids.length > 0 && !ids.includes(id) && !ids.includes(replaces);
 }
 
 type ConfirmOptions = {
@@ -150,7 +178,7 @@ export async function assertNotReplaced(
   mark: DirectoryMark,
 ): Promise<void> {
   if (!(await isReplaced(store, mark.holder))) return;
-  writeMark(root, { ...mark, state: 'left' });
+  if (readMark(root) !== null) writeMark(root, { ...mark, state: 'left' });
   const message = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
   throw new ClusterError('ERR_SUPERSEDED', message);
 }
@@ -174,11 +202,14 @@ async function hasPackOf({ store }: KeptLocation, saved: SaveRecord | null): Pro
   return [...referencedPacks(saved?.known ?? [])].some((pack) => stored.has(pack));
 }
 
-const useLocal = ({ root }: KeptLocation) =>
+export const useLocal = ({ root }: KeptLocation) =>
   ({ choice: 'local', effect: `make the contents of "${root}" the store's newest save` }) as const;
 
 const replacedText = ({ root, store }: KeptLocation): string =>
   `${store.name} is not the store that "${root}" was saved to: it was emptied or replaced, and then used again`;
+
+export const divergedText = ({ root, store }: KeptLocation): string =>
+  `${store.name} has a later save than the one that "${root}" continues from, and both have changed`;
 
 function emptyStore(location: KeptLocation, mark: DirectoryMark): StoreEmpty {
   const { root, store } = location;

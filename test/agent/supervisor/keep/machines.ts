@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readFileSync, readlinkSync, rmSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { ChoiceNeeded } from '../../../../src/agent/supervisor/keep/choices.ts';
+import { ChoiceNeeded } from '../../../../src/agent/run-state/index.ts';
 import { KeptDirectory } from '../../../../src/agent/supervisor/keep/kept-directory.ts';
 import { keptObjectBytesMax } from '../../../../src/agent/supervisor/keep/save-list.ts';
 import { joinRawPath, walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
@@ -35,7 +35,7 @@ export function machines(store = memoryStore(), options = {}, parent = defaultPa
       const kept = new KeptDirectory({ root, store, sealing, ...options }, run, before);
       const start = async (answers = {}) => {
         const line = await kept.prepare(never, false, answers);
-        await kept.recordStart(null);
+        await kept.recordStart();
         return line;
       };
       return { root, kept, start };

@@ -1,0 +1,187 @@
+// Maintains the record of the last run, on this machine and in the cluster.
+import { type ClusterRecord, findLastRun, isLatestCopy, type LastRun } from '../run-state/index.ts';
+import type { KeptData, SaveName } from './kept-data.ts';
+import { SerialQueue } from './serial-queue.ts';
+
+/** The run's files in the cluster at one moment. */
+export type ClusterSnapshot = ClusterRecord & {
+  readonly hasWaiters: boolean;
+  /**
+   * Replaces the record. Fails if it has changed since the snapshot, or if the lock with `token`
+   * was lost. A new `id` also changes the note, for machines with earlier releases.
+   */
+  readonly write: (run: LastRun, token: number | null) => Promise<void>;
+};
+
+export type RunRecordsDeps = {
+  readonly readCluster: () => Promise<ClusterSnapshot>;
+  /** This machine's copy of the latest record that it has seen. Writing it may fail silently. */
+  readonly known: {
+    readonly read: () => LastRun | null;
+    readonly write: (run: LastRun | null) => void;
+  };
+  readonly host: string;
+  readonly boot: string;
+  readonly createId: () => string;
+};
+
+/** A write whose response was lost may take effect after later attempts have begun. */
+const startIdsMax = 16;
+
+export class RunRecords {
+  readonly #deps: RunRecordsDeps;
+  readonly #data: readonly KeptData[];
+  readonly #queue = new SerialQueue();
+  #known: LastRun | null;
+  /** The results of this process since the program started, which the record must include. */
+  #progress: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>> = {};
+
+  constructor(deps: RunRecordsDeps, data: readonly KeptData[]) {
+    this.#deps = deps;
+    this.#data = data;
+    this.#known = deps.known.read();
+  }
+
+  get known(): LastRun | null {
+    return this.#known;
+  }
+
+  read(): Promise<ClusterSnapshot> {
+    return this.#queue.run(() => this.#read());
+  }
+
+  /** Returns true if the cluster shows a start that did not use this machine's data. */
+  async isSuperseded(): Promise<boolean> {
+    const { note } = await this.read();
+    const last = this.#known;
+    const copies = this.#data.map((data) => data.readCopy());
+    if (last !== null) return !copies.some((copy) => copy?.starts.includes(last.id));
+    return note !== null && !copies.some((copy) => copy?.note === note);
+  }
+
+  /** Copies a record to a cluster that lacks it. */
+  restore(run: LastRun, token: number): Promise<void> {
+    return this.#queue.run(async () => (await this.#read()).write(run, token));
+  }
+
+  /**
+   * Records a start, first beside the data and then in the cluster, so that the machine that the
+   * cluster names always recognises its data. `planned` is the record that the start was planned with.
+   */
+  recordStart(planned: LastRun | null, isCurrent: boolean, token: number): Promise<void> {
+    return this.#queue.run(async () => {
+      const cluster = await this.#read();
+      const last = this.#known;
+      if (!isCurrent && last?.end === 'unsaved' && planned?.end !== 'unsaved') {
+        throw new Error(`${last.host} has reported changes that it could not save`);
+      }
+      this.#progress = {};
+      await this.#begin(cluster, isCurrent, token);
+    });
+  }
+
+  recordSaves(saves: readonly SaveName[], savedAtMs: number, isFinal: boolean): void {
+    const names = Object.fromEntries(saves.map(({ name, store }) => [store, name]));
+    const before = this.#known;
+    // An idle directory causes no writes in the cluster.
+    const isSame =
+      before !== null && saves.every(({ name, store }) => before.saves[store] === name);
+    this.#update({
+      saves: names,
+      savedAtMs: isSame ? (before.savedAtMs ?? savedAtMs) : savedAtMs,
+      end: isFinal ? 'final' : 'open',
+    });
+  }
+
+  markEnd(end: LastRun['end']): void {
+    if (this.#known?.end !== 'final') this.#update({ end });
+  }
+
+  /** Brings the cluster's record up to date, unless another machine has started since. */
+  publish(token: number, hasLock: () => boolean): Promise<void> {
+    return this.#queue.run(async () => {
+      const cluster = await this.#read();
+      const run = this.#known;
+      if (run === null) {
+        // An earlier release started the program, or the operator has deleted the record.
+        const hasCopies = this.#data.every((data) => data.readCopy() !== null);
+        if (hasLock() && hasCopies) await this.#begin(cluster, true, token);
+        return;
+      }
+      if (!this.#isOwn(run)) return;
+      const { last, lineage } = cluster;
+      if (!hasLock()) {
+        if (last?.id === run.id && last.version < run.version) await cluster.write(run, null);
+      } else if (last?.id !== run.id || last.version < run.version || last.lineage !== lineage) {
+        const current = {
+          ...run,
+          lineage,
+          version: run.version + (run.lineage === lineage ? 0 : 1),
+        };
+        await cluster.write(current, token);
+      }
+    });
+  }
+
+  async #read(): Promise<ClusterSnapshot> {
+    const cluster = await this.#deps.readCluster();
+    this.#setKnown(findLastRun(cluster, this.#known));
+    return cluster;
+  }
+
+  async #begin(cluster: ClusterSnapshot, isCurrent: boolean, token: number): Promise<void> {
+    const { boot, createId, host } = this.#deps;
+    const last = this.#known;
+    let id = createId();
+    try {
+      for (const data of this.#data) {
+        const earlier = data.readCopy()?.starts ?? [];
+        const starts = new Set([...earlier, ...(isCurrent && last !== null ? [last.id] : []), id]);
+        await data.writeStarts([...starts].slice(-startIdsMax));
+      }
+    } catch (error) {
+      // A full disk must not keep the only copy of the data from being used, so the record that
+      // names it stays valid.
+      if (!isCurrent) throw error;
+      if (last === null) return;
+      id = last.id;
+    }
+    const run: LastRun = {
+      format: 1,
+      id,
+      number: (last?.number ?? 0) + 1,
+      version: id === last?.id ? last.version + 1 : 0,
+      lineage: cluster.lineage,
+      host,
+      boot,
+      saves: last?.saves ?? {},
+      savedAtMs: last?.savedAtMs ?? null,
+      end: isCurrent && last?.end === 'unsaved' ? 'unsaved' : 'open',
+      ...this.#progress,
+    };
+    await cluster.write(run, token);
+    this.#setKnown(run);
+    this.#update({});
+  }
+
+  #update(changes: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>>): void {
+    this.#progress = { ...this.#progress, ...changes };
+    const run = this.#known;
+    if (run === null || !this.#isOwn(run)) return;
+    const next = { ...run, ...this.#progress };
+    if (!isSameRun(next, run)) this.#setKnown({ ...next, version: run.version + 1 });
+  }
+
+  #isOwn(run: LastRun): boolean {
+    return this.#data.some((data) => isLatestCopy(data.readCopy(), run));
+  }
+
+  #setKnown(run: LastRun | null): void {
+    if (isSameRun(run, this.#known)) return;
+    this.#known = run;
+    this.#deps.known.write(run);
+  }
+}
+
+const isSameRun = (one: LastRun | null, other: LastRun | null): boolean =>
+  JSON.stringify(one) === JSON.stringify(other);

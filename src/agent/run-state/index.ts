@@ -1,0 +1,40 @@
+// The decisions of `doozer run`, as a pure state machine. `recover` gives a supervisor its first
+// state, and `step` applies one event and returns the actions to perform. `agent/run-loop` drives it.
+//
+// Nothing starts without the lock (P1). A lock is given up voluntarily only after the final save
+// (P2). The record of the last run is checked before every start (P4).
+export type { Choice, OperatorAnswers, Question } from './choices.ts';
+export { ChoiceNeeded, choiceNames, StoreEmpty } from './choices.ts';
+export type { SaveNumber } from './holder-saves.ts';
+export { isBehind } from './holder-saves.ts';
+export type { ClusterRecord, LastRun } from './last-run.ts';
+export { describeAge, findLastRun, formatSpan, parseLastRun } from './last-run.ts';
+export type { Lease } from './lease.ts';
+export { isLeaseAbove, leaseFractions, mayResumeLock } from './lease.ts';
+export type { DataPlan, LocalCopy, StartFacts } from './plan-start.ts';
+export { isLatestCopy } from './plan-start.ts';
+export type { Inheritance } from './recover.ts';
+export { recover, toStoredPhase } from './recover.ts';
+export type { ClusterStatus, KeptView, ShownState } from './status.ts';
+export {
+  findClusterProblem,
+  findRunProblem,
+  findUnsaved,
+  toHolderProblem,
+  toShownState,
+  wantsLock,
+} from './status.ts';
+export type { StepResult } from './step.ts';
+export { configErrorStatus, step } from './step.ts';
+export type {
+  InstanceHealth,
+  Lane,
+  ProgramExit,
+  RunAction,
+  RunConfig,
+  RunEvent,
+  RunOrder,
+  RunState,
+  StopOptions,
+  StoredPhase,
+} from './types.ts';

@@ -1,0 +1,76 @@
+import { isRecord, parseRecord } from '../../base/index.ts';
+
+/** The record of the latest start of a program that has data. The cluster and each machine store it. */
+export type LastRun = {
+  readonly format: 1;
+  /** A random id. The machine writes it beside its data before the cluster learns it. */
+  readonly id: string;
+  /** Counts the starts, across clusters. */
+  readonly number: number;
+  /** Counts the updates of this start's record. */
+  readonly version: number;
+  /** The cluster and epoch in which the machine held the lock. */
+  readonly lineage: string;
+  readonly host: string;
+  readonly boot: string;
+  /** The name of the latest save in each store, by the store's id. Later names sort later. */
+  readonly saves: Readonly<Record<string, string>>;
+  /** The time of the latest save in Unix milliseconds, or `null` if there was none. */
+  readonly savedAtMs: number | null;
+  /**
+   * - `open`: the program may have changed the data since the latest save.
+   * - `final`: the stores have all data.
+   * - `unsaved`: the machine has changes that no other machine may discard unless it is told to.
+   */
+  readonly end: 'open' | 'final' | 'unsaved';
+  /** True if the machine of this start has itself copied the record to a cluster that had lost it. */
+  readonly isSelfReported?: boolean;
+};
+
+/** The files of a run in the cluster. */
+export type ClusterRecord = {
+  readonly lineage: string;
+  /** Identifies the revision of `/run/NAME/data`, which every release writes at a start. */
+  readonly note: string | null;
+  /** `null` if there is none, or if a release up to 0.6.0 has started the program since. */
+  readonly last: LastRun | null;
+};
+
+export const isLater = (one: LastRun, other: LastRun): boolean =>
+  one.number === other.number ? one.version > other.version : one.number > other.number;
+
+/**
+ * Returns the latest start, given the one that this machine knew. A cluster that was founded again
+ * or restored from a backup may know less than the machine.
+ */
+export function findLastRun(cluster: ClusterRecord, known: LastRun | null): LastRun | null {
+  const { last, lineage, note } = cluster;
+  // An earlier release has started the program, or the operator has deleted the record.
+  if (last === null) return note !== null || known?.lineage === lineage ? null : known;
+  if (known === null || (last.lineage === lineage && last.id !== known.id)) return last;
+  return isLater(known, last) ? known : last;
+}
+
+/** Returns `null` if the text is not a record that this release understands. */
+export function parseLastRun(text: string): LastRun | null {
+  const run = parseRecord(text);
+  if (run?.['format'] !== 1) return null;
+  const { boot, end, host, id, lineage, number, savedAtMs, saves, version } = run;
+  const isValid =
+    isRecord(saves) &&
+    [id, lineage, host, boot, ...Object.values(saves)].every((one) => typeof one === 'string') &&
+    [number, version, savedAtMs ?? 0].every(Number.isSafeInteger) &&
+    (end === 'open' || end === 'final' || end === 'unsaved');
+  return isValid ? (run as LastRun) : null;
+}
+
+/** Describes the age of a save, as in "40 s old". */
+export const describeAge = (savedAtMs: number | null, wallMs: number): string =>
+  savedAtMs === null ? 'of unknown age' : `${formatSpan(Math.max(0, wallMs - savedAtMs))} old`;
+
+export function formatSpan(ms: number): string {
+  const seconds = Math.ceil(ms / 1000);
+  if (seconds < 600) return `${seconds} s`;
+  const minutes = Math.ceil(seconds / 60);
+  return minutes < 120 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}

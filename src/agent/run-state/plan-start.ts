@@ -1,0 +1,128 @@
+// Decides which data a program starts with.
+import { findChoice, type OperatorAnswers, type Question } from './choices.ts';
+import { type ClusterRecord, describeAge, findLastRun, isLater, type LastRun } from './last-run.ts';
+
+/** The facts that a machine has stored beside one copy of the data. */
+export type LocalCopy = {
+  /** The ids of the latest starts with this copy. */
+  readonly starts: readonly string[];
+  /** The cluster's note of a start by a release up to 0.6.0. */
+  readonly note: string | null;
+  /** The copy contains everything in the save with this name, and in all earlier ones. */
+  readonly save: { readonly store: string; readonly name: string } | null;
+};
+
+export type StartFacts = {
+  /** `null` if the run has no lock. */
+  readonly cluster: (ClusterRecord & { readonly hasWaiters: boolean }) | null;
+  /** The latest start that this machine has seen. */
+  readonly known: LastRun | null;
+  /** One entry for each kept directory or for the commands; `null` if there is no usable copy. */
+  readonly copies: readonly (LocalCopy | null)[];
+  readonly answers: OperatorAnswers;
+  /** The time in Unix milliseconds, for messages. */
+  readonly wallMs: number;
+};
+
+export type DataPlan =
+  | {
+      readonly kind: 'start';
+      readonly last: LastRun | null;
+      /** For each copy, whether the record shows it to be the latest. The others need their store. */
+      readonly isCurrent: readonly boolean[];
+      /** True if another machine ran the program last, so an empty store cannot be right. */
+      readonly ranElsewhere: boolean;
+    }
+  /** Other machines may know a later start than the cluster. `restore` is one that this machine knows. */
+  | { readonly kind: 'wait'; readonly problem: string; readonly restore: LastRun | null }
+  | { readonly kind: 'ask'; readonly problem: string; readonly question: Question };
+
+export type StartContext = {
+  readonly name: string;
+  readonly isFenced: boolean;
+  /** True once the other machines have had time to connect to this cluster. */
+  readonly isSettled: boolean;
+  readonly wasInterrupted: boolean;
+  readonly gaveWayTo: string | null;
+};
+
+/** Returns a plan, or the id of a start whose machine must be offered the lock first. */
+export function planStart(
+  facts: StartFacts,
+  context: StartContext,
+): DataPlan | { readonly kind: 'giveWay'; readonly to: string } {
+  const { answers, cluster, copies, known, wallMs } = facts;
+  const none = copies.map(() => false);
+  if (cluster === null) return { kind: 'start', last: null, isCurrent: none, ranElsewhere: false };
+  const last = findLastRun(cluster, known);
+  if (last === null) return planWithoutRecord(facts, cluster, context);
+  const isCurrent = copies.map((copy) => isLatestCopy(copy, last));
+  const isOwn = isCurrent.includes(true);
+  const start = { kind: 'start', last, isCurrent, ranElsewhere: !isOwn } as const;
+  if (last.lineage !== cluster.lineage) {
+    const stored = cluster.last;
+    const isMissing = stored === null || isLater(last, stored);
+    const isConfirmed = stored?.id === last.id && stored.isSelfReported !== true;
+    const mustRestore = isMissing || (!isOwn && !isConfirmed);
+    if (mustRestore || !context.isSettled) {
+      const problem = `the cluster was replaced, so the machines are comparing their records of ${context.name}`;
+      const restore = mustRestore ? { ...last, isSelfReported: isOwn && !isConfirmed } : null;
+      return { kind: 'wait', problem, restore };
+    }
+    if (isOwn && last.end === 'final') return { ...start, isCurrent: none };
+    // This machine may have been down while another one ran the program.
+    if (isOwn && !isConfirmed && !context.wasInterrupted) {
+      if (context.isFenced) return { ...start, isCurrent: none };
+      return askWhichIsLater(facts, context, last.id, start);
+    }
+  }
+  if (isOwn || last.end === 'final') return start;
+  if (last.end === 'unsaved') {
+    const effect = `load the latest save, which is ${describeAge(last.savedAtMs, wallMs)}, and lose the later changes`;
+    const question = { id: `unsaved ${last.id}`, options: [{ choice: 'newest', effect }] } as const;
+    const problem = `${last.host} has changes that it could not save; start ${context.name} there, or give them up`;
+    return findChoice(question, answers) === null ? { kind: 'ask', problem, question } : start;
+  }
+  // One of the waiting machines may be the last one, back from a reboot or a partition.
+  if (cluster.hasWaiters && context.gaveWayTo !== last.id) return { kind: 'giveWay', to: last.id };
+  return start;
+}
+
+/** A disk image has the id of the start, but lacks the saves since it was taken. */
+export function isLatestCopy(copy: LocalCopy | null, last: LastRun): boolean {
+  if (copy === null || !copy.starts.includes(last.id)) return false;
+  return copy.save === null || copy.save.name >= (last.saves[copy.save.store] ?? '');
+}
+
+/** Plans the first start, or one after a release up to 0.6.0. */
+function planWithoutRecord(
+  facts: StartFacts,
+  { lineage, note }: ClusterRecord,
+  context: StartContext,
+): DataPlan {
+  const isCurrent = facts.copies.map((copy) => note !== null && copy?.note === note);
+  const ranElsewhere = note !== null && !isCurrent.includes(true);
+  const start = { kind: 'start', last: null, isCurrent, ranElsewhere } as const;
+  const ownNote = facts.copies[0]?.note ?? null;
+  const isNoteLost = note === null && ownNote !== null && !ownNote.startsWith(`${lineage} `);
+  return isNoteLost && !context.isFenced ? askWhichIsLater(facts, context, ownNote, start) : start;
+}
+
+function askWhichIsLater(
+  { answers, copies }: StartFacts,
+  { name }: StartContext,
+  id: string,
+  start: DataPlan & { readonly kind: 'start' },
+): DataPlan {
+  const question = {
+    id: `replaced ${id}`,
+    options: [
+      { choice: 'local', effect: 'continue with the data on this machine' },
+      { choice: 'store', effect: 'replace it by running --load' },
+    ],
+  } as const;
+  const choice = findChoice(question, answers);
+  if (choice !== null) return { ...start, isCurrent: copies.map(() => choice === 'local') };
+  const problem = `the cluster was replaced, and no machine knows whether ${name} ran elsewhere after it ran here`;
+  return { kind: 'ask', problem, question };
+}

@@ -1,0 +1,92 @@
+// Converts between the state and the phase that a supervisor stores for its successor.
+import { limits } from '../../base/index.ts';
+import type { Lease } from './lease.ts';
+import { configErrorStatus, type StepResult, settle } from './step.ts';
+import { stop } from './transitions.ts';
+import type { Draft, RunConfig, RunOrder, RunState, StopOptions, StoredPhase } from './types.ts';
+
+/** The remains of earlier supervisors. */
+export type Inheritance = {
+  readonly boot: string;
+  /** True if this process replaces a supervisor that died, and false if a user started it. */
+  readonly isSuccessor: boolean;
+  readonly stored: StoredPhase | null;
+  /** The lease of a stored lock that may be resumed. */
+  readonly lease: Lease | null;
+  /** `other` is a program with a different command line. */
+  readonly program: 'none' | 'same' | 'other';
+  readonly order: RunOrder;
+  readonly stopOptions: StopOptions;
+};
+
+/** An owed save waits this long for the lock, with which the program would start instead. */
+const owedSaveDelayMs = 2000;
+
+export function toStoredPhase(state: RunState, boot: string): StoredPhase {
+  const { phase, saves, stop: request, tenure } = state;
+  return {
+    boot,
+    kind: phase.kind,
+    goal: 'goal' in phase ? phase.goal : null,
+    tenure,
+    owesSave: saves.isOwed,
+    saveToken: saves.token,
+    stopRequestedAtMs: request?.requestedAtMs ?? null,
+  };
+}
+
+/** Returns the first state of a supervisor. */
+export function recover(config: RunConfig, found: Inheritance, nowMs: number): StepResult {
+  const { lease, order, program } = found;
+  // After a reboot, or in a disk image, only the debt remains, and paying it needs the lock.
+  const stored = found.stored?.boot === found.boot ? found.stored : null;
+  const goal = found.isSuccessor ? (stored?.goal ?? null) : null;
+  const token = config.needsLock ? (lease?.token ?? null) : 0;
+  const isSameTenure = found.isSuccessor && stored?.tenure?.token === token;
+  const hasData = config.data !== 'none';
+  const isAdopted = program === 'same';
+  const requestedAtMs = (found.isSuccessor ? stored?.stopRequestedAtMs : null) ?? nowMs;
+  const run: Draft = {
+    config,
+    nowMs,
+    actions: [],
+    phase: { kind: 'recovering', goal },
+    order,
+    stop: order === 'stop' ? { ...found.stopOptions, requestedAtMs } : null,
+    isExpedited: false,
+    lease,
+    tenure: isSameTenure
+      ? stored.tenure
+      : token === null
+        ? null
+        : { token, unhealthySinceMs: nowMs },
+    areVariablesKnown: !config.hasVariables,
+    saves: {
+      isOwed: hasData && (isAdopted || found.stored?.owesSave === true),
+      token: program === 'other' ? null : ((isAdopted ? token : null) ?? stored?.saveToken ?? null),
+      attempt: null,
+      dueAtMs: isAdopted ? nowMs : nowMs + owedSaveDelayMs,
+      failureCount: 0,
+      isHopeless: false,
+      savedAtMs: null,
+      isConsistent: true,
+      publication: { dueAtMs: null, isBusy: false },
+    },
+    instance: null,
+    deathCount: 0,
+    jitter: 1,
+    loadFailureCount: 0,
+    handoverAtMs: 0,
+    gaveWayTo: null,
+    lineage: null,
+    wasInterrupted: false,
+    exitStatus: goal === 'end' && order !== 'stop' ? configErrorStatus : 0,
+  };
+  if (isAdopted) return settle(run);
+  // The predecessor may have registered the program as passing, under the same lease.
+  if (lease !== null) run.instance = { state: 'failing', reason: 'it is not running' };
+  const isDeparting = goal === 'end' || (goal === 'handOver' && lease !== null);
+  const graceMs = program === 'none' ? limits.runLeftoverGraceMs : config.stopGraceMs;
+  stop(run, isDeparting ? goal : 'start', graceMs);
+  return settle(run);
+}

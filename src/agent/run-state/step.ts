@@ -1,0 +1,206 @@
+import { backoffMs, limits } from '../../base/index.ts';
+import { advance } from './advance.ts';
+import type { Lease } from './lease.ts';
+import { planStart, type StartFacts } from './plan-start.ts';
+import {
+  cancelSave,
+  onPublished,
+  onSaved,
+  onSaveFailed,
+  scheduleSaves,
+  updateSaves,
+} from './saves.ts';
+import {
+  drain,
+  log,
+  markUnhealthy,
+  pursue,
+  releaseLock,
+  standBy,
+  start,
+  stop,
+  watch,
+} from './transitions.ts';
+import type {
+  Draft,
+  Phase,
+  RunAction,
+  RunEvent,
+  RunOrder,
+  RunState,
+  StopOptions,
+} from './types.ts';
+
+export type StepResult = { readonly state: RunState; readonly actions: readonly RunAction[] };
+
+/** The exit status for a configuration error (EX_CONFIG). The program is not restarted after it. */
+export const configErrorStatus = 78;
+
+const loadRetryMsMin = 1000;
+
+/** Applies an event. The caller stores the phase, and then performs the actions in order. */
+export function step(previous: RunState, event: RunEvent, nowMs: number): StepResult {
+  const run: Draft = { ...previous, nowMs, actions: [] };
+  apply(run, event);
+  return settle(run);
+}
+
+/** Advances until no phase ends any more. */
+export function settle(run: Draft): StepResult {
+  for (let before: Phase | null = null; before !== run.phase; ) {
+    before = run.phase;
+    advance(run);
+  }
+  scheduleSaves(run);
+  return { state: run, actions: run.actions };
+}
+
+function apply(run: Draft, event: RunEvent): void {
+  const { config, nowMs, phase } = run;
+  switch (event.kind) {
+    case 'tick':
+      return;
+    case 'order':
+      return onOrder(run, event.order, event.options);
+    case 'expedite':
+      run.isExpedited = true;
+      return;
+    case 'fatal':
+      if (phase.kind === 'standby' || phase.kind === 'loading') pursue(run, 'end');
+      return;
+    case 'lease':
+      return onLease(run, event.lease);
+    case 'variablesKnown':
+      run.areVariablesKnown = true;
+      return;
+    case 'variablesChanged':
+      if (phase.kind === 'backingOff') return standBy(run);
+      if (phase.kind !== 'running') return;
+      log(run, `restarting ${config.name}, because its variables have changed`);
+      run.deathCount = 0;
+      return drain(run, 'start');
+    case 'answered':
+      updateSaves(run, { dueAtMs: nowMs });
+      if (phase.kind === 'loading' && phase.retryAtMs !== null) {
+        run.phase = { ...phase, retryAtMs: nowMs, failureCount: 0 };
+      }
+      return;
+    case 'superseded':
+      return onSuperseded(run);
+    case 'inspected':
+      return onInspected(run, event.facts);
+    case 'prepared':
+      return onPrepared(run, event.isLoaded);
+    case 'prepareFailed':
+      return onPrepareFailed(run);
+    case 'started':
+      return watch(run);
+    case 'health':
+      if (phase.kind !== 'running') return;
+      run.instance = { state: event.state, reason: event.reason };
+      if (event.state === 'failing') markUnhealthy(run);
+      run.phase = {
+        ...phase,
+        healthySinceMs: event.state === 'passing' ? (phase.healthySinceMs ?? nowMs) : null,
+      };
+      return;
+    case 'died':
+      return onDied(run, event);
+    case 'terminated':
+      if (phase.kind === 'stopping') pursue(run, phase.goal);
+      return;
+    case 'saved':
+      return onSaved(run, event.isConsistent);
+    case 'saveFailed':
+      return onSaveFailed(run, event.isHopeless);
+    case 'published':
+      return onPublished(run, event.isDone);
+  }
+}
+
+function onOrder(run: Draft, order: RunOrder, options: StopOptions): void {
+  if (run.order !== 'stop') run.order = order;
+  if (order !== 'stop') return;
+  // A further --stop can extend the time.
+  if (run.stop?.stopMs !== options.stopMs || run.stop.isForced !== options.isForced) {
+    run.stop = { ...options, requestedAtMs: run.nowMs };
+  }
+}
+
+function onLease(run: Draft, lease: Lease | null): void {
+  if (run.config.needsLock && lease?.token !== run.lease?.token) run.instance = null;
+  run.lease = lease;
+}
+
+function onSuperseded(run: Draft): void {
+  const { phase, saves } = run;
+  run.wasInterrupted = false;
+  if (!saves.isOwed || (phase.kind !== 'standby' && phase.kind !== 'loading')) return;
+  cancelSave(run);
+  const reason = 'another machine has continued from the latest save';
+  run.actions.push({ kind: 'reportUnsaved', reason });
+  updateSaves(run, { isOwed: false, token: null, failureCount: 0 });
+}
+
+function onInspected(run: Draft, facts: StartFacts): void {
+  const { config, gaveWayTo, nowMs, phase, tenure, wasInterrupted } = run;
+  if (phase.kind !== 'loading' || tenure === null) return;
+  const id = facts.cluster?.lineage ?? '';
+  if (run.lineage?.id !== id) run.lineage = { id, sinceMs: nowMs };
+  const plan = planStart(facts, {
+    name: config.name,
+    isFenced: config.data === 'fenced',
+    isSettled: nowMs - run.lineage.sinceMs >= limits.runRecordSettleMs,
+    wasInterrupted,
+    gaveWayTo,
+  });
+  if (plan.kind === 'giveWay') {
+    run.gaveWayTo = plan.to;
+    return releaseLock(run);
+  }
+  cancelSave(run);
+  const isCurrent = plan.kind === 'start' && !plan.isCurrent.includes(false);
+  // A load by command cannot be told from the program's own changes, so nothing may be saved
+  // until it has finished.
+  if (plan.kind === 'start' && !isCurrent && config.data === 'unfenced') {
+    updateSaves(run, { isOwed: false, token: null });
+  }
+  run.phase = { ...phase, isCurrent };
+  run.actions.push({ kind: 'prepare', token: tenure.token, plan });
+  // Take turns quickly, since the machine that has the data may be waiting.
+  if (plan.kind !== 'start') run.loadFailureCount = 0;
+}
+
+function onPrepared(run: Draft, isLoaded: boolean): void {
+  const { nowMs, phase, saves, tenure } = run;
+  if (phase.kind !== 'loading' || tenure === null) return;
+  // The time of a load does not count as unhealthy.
+  const unhealthySinceMs = (tenure.unhealthySinceMs ?? phase.sinceMs) + nowMs - phase.sinceMs;
+  run.tenure = { ...tenure, unhealthySinceMs };
+  run.loadFailureCount = 0;
+  if (isLoaded || !saves.isOwed) updateSaves(run, { savedAtMs: nowMs, failureCount: 0 });
+  // After a crash the saves keep their schedule.
+  const isRestart = !isLoaded && saves.isOwed && saves.token === tenure.token;
+  if (!isRestart) updateSaves(run, { dueAtMs: nowMs });
+  start(run, tenure.token);
+}
+
+function onPrepareFailed(run: Draft): void {
+  const { nowMs, phase } = run;
+  if (phase.kind !== 'loading') return;
+  const delayMs = backoffMs(run.loadFailureCount++, loadRetryMsMin, limits.keptRetryMsMax);
+  run.phase = { ...phase, failureCount: phase.failureCount + 1, retryAtMs: nowMs + delayMs };
+  // The machine that has the data may return before the store does.
+  run.gaveWayTo = null;
+}
+
+function onDied(run: Draft, { exit, isHung, random }: RunEvent & { kind: 'died' }): void {
+  const { hasVariables, stopGraceMs } = run.config;
+  const graceMs = isHung ? stopGraceMs : Math.min(stopGraceMs, limits.runLeftoverGraceMs);
+  run.jitter = 0.5 + random / 2;
+  if (exit.status !== configErrorStatus) return stop(run, 'backOff', graceMs, exit);
+  // Ending the run would make one wrong value stop it on every machine for good.
+  if (hasVariables) return stop(run, 'awaitVariables', graceMs, exit);
+  run.exitStatus = configErrorStatus;
+  stop(run, 'end', graceMs, exit);
+}

@@ -1,0 +1,76 @@
+// Implements `--stop`, and `--restart` on this machine.
+import { findUnsaved, type KeptView } from '../../agent/run-state/index.ts';
+import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
+import { durationText, getDurationFlag } from '../arguments/durations.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { runDurationRule, runUsageError } from './usage-error.ts';
+
+const defaultGraceMs = 10_000;
+const defaultStopMs = 90_000;
+
+/** Returns `--grace` and `--stop-time`, or their defaults. */
+export function parseStopTimes(
+  { flags, graceMs: grace }: CommandContext,
+  fallbackMs = defaultStopMs,
+) {
+  const stopMs = getDurationFlag(flags, 'stop-time', runDurationRule) ?? fallbackMs;
+  const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
+  if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
+  throw runUsageError(
+    `--grace ${durationText(graceMs)}: must be less than --stop-time, ${durationText(stopMs)}`,
+  );
+}
+
+export async function sendRunRequest(
+  context: CommandContext,
+  folder: RunDirectory,
+  order: 'stop' | 'restart',
+): Promise<number> {
+  const { isSupervised, sendOrder, readRunView } = await import('../../agent/supervisor/index.ts');
+  const { name } = folder;
+  const before = readRunView(folder);
+  const times = parseStopTimes(context, Math.max(defaultStopMs, before?.record?.stopMs ?? 0));
+  if (order === 'restart' && !isSupervised(folder)) {
+    const hint = `"doozer run ${name}" shows what to do`;
+    throw new CliError(`Error: cannot restart ${name}: it has no supervisor; ${hint}`, status.not);
+  }
+  const isActive = before?.program !== null || isSupervised(folder);
+  const options = {
+    stopMs: getDurationFlag(context.flags, 'stop-time', runDurationRule),
+    isForced: context.isForced,
+  };
+  const reason = isActive ? await sendOrder(folder, order, times, options) : null;
+  if (reason !== null) {
+    const failure = order === 'stop' ? 'was not stopped' : 'is unhealthy after its restart';
+    throw new CliError(
+      `Error: ${name} ${failure}: ${reason}; see "doozer run ${name}"`,
+      status.failed,
+      { effect: 'unknown' },
+    );
+  }
+  if (order === 'restart') {
+    await context.print(`${name} was restarted\n`, { name, restarted: true });
+    return status.done;
+  }
+  const unsaved = listUnsaved(before, readRunView(folder));
+  for (const { folder: data, problem } of unsaved)
+    context.printNotice(`NOT SAVED: ${data}: ${problem}`);
+  await context.print(`${name} is ${isActive ? 'stopped' : 'not running'}\n`, {
+    name,
+    stopped: isActive,
+    ...(unsaved.length > 0 && { notSaved: unsaved.map((one) => one.folder) }),
+  });
+  return status.done;
+}
+
+function listUnsaved(before: RunView | null, after: RunView | null): readonly KeptView[] {
+  const kept = after?.kept ?? [];
+  const phase = after?.record?.phase;
+  if (phase !== undefined) return findUnsaved(phase, kept);
+  // Releases up to 0.6.0 record only a save that has begun or failed.
+  if (before === null || !['running', 'waiting', 'stopping'].includes(before.record?.state ?? ''))
+    return [];
+  if (before.keepers.length === 0) return findUnsaved({ owesSave: true }, kept);
+  return before.program === null ? [] : kept.filter(({ problem }) => problem !== null);
+}
