@@ -2,7 +2,6 @@ import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { expect, it, onTestFinished } from 'vitest';
 import { SingletonLock, type SingletonLockOptions } from '../../../src/agent/registration/index.ts';
-import type { ClusterError } from '../../../src/base/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, serve } from '../../client/fake-server.ts';
 import { until } from '../../support/until.ts';
@@ -14,20 +13,28 @@ async function machine(service: SingletonLockOptions['service'] = null) {
   const cluster = new FakeCluster();
   const server = await serve(cluster);
   const lines: string[] = [];
-  const start = () => {
+  const fatalErrors: unknown[] = [];
+  const start = (options: Partial<SingletonLockOptions> = {}) => {
     const one = new SingletonLock({
       cluster: { addresses: [server.address] },
-      lockPath: lock,
+      name: 'shop',
       lengthMs: 15_000,
       lockFileBody: '',
       service,
-      localRecord: { read: () => null, write: () => undefined },
+      localRecord: { read: () => null, write: () => true },
       log: (line) => lines.push(line),
+      boot: 'first',
+      hasSurvivor: false,
+      onLeaseChanged: () => undefined,
+      onRecordChanged: () => undefined,
+      onFatal: (error) => fatalErrors.push(error),
+      ...options,
     });
     onTestFinished(one.close);
+    one.update(true, null);
     return one;
   };
-  return { cluster, node: server.node, address: server.address, said: lines, start };
+  return { cluster, node: server.node, address: server.address, said: lines, fatalErrors, start };
 }
 
 /** Advances the machine's uptime by a minute. */
@@ -41,18 +48,23 @@ function aMinuteLater(): void {
   });
 }
 
+async function waitForToken(one: SingletonLock): Promise<number> {
+  await until(() => one.lease?.isConfirmed === true);
+  return one.lease.token;
+}
+
 it('fails immediately with a wrong secret', async () => {
-  const { cluster, start } = await machine();
+  const { cluster, fatalErrors, start } = await machine();
   cluster.secret = 'another';
-  const { signal } = new AbortController();
-  await expect(start().waitForTenure(signal)).rejects.toMatchObject({ code: 'ERR_ACCESS_DENIED' });
+  start();
+  await until(() => fatalErrors.length > 0);
+  expect(fatalErrors[0]).toMatchObject({ code: 'ERR_ACCESS_DENIED' });
 });
 
 it('stays on standby while the cluster temporarily rejects it', async () => {
-  const { address, cluster, node, said: lines, start } = await machine();
+  const { address, cluster, fatalErrors, node, said: lines, start } = await machine();
   const held = await (await connected({ addresses: [address] })).lock(lock);
-  const turn = start().waitForTenure(new AbortController().signal);
-  turn.catch((error: ClusterError) => lines.push(`gone: ${error.message}`));
+  const one = start();
   await until(() => node.count('create') === 2);
   aMinuteLater();
   cluster.secret = 'another';
@@ -61,7 +73,8 @@ it('stays on standby while the cluster temporarily rejects it', async () => {
   cluster.secret = '';
   // All leases have expired meanwhile.
   for (const { path } of [...cluster.events]) cluster.delete(path);
-  expect((await turn)?.fencingToken).toBeGreaterThan(held.token);
+  expect(await waitForToken(one)).toBeGreaterThan(held.token);
+  expect(fatalErrors).toEqual([]);
 });
 
 it('logs why the service could not be registered, and still releases the lock to a waiting machine', async () => {
@@ -70,89 +83,41 @@ it('logs why the service could not be registered, and still releases the lock to
   node.refuse = (request) =>
     JSON.stringify(request).includes('/service/') ? 'ERR_ACCESS_DENIED' : null;
   const one = start();
-  const turn = await one.waitForTenure(new AbortController().signal);
-  one.reportHealth('failing');
+  await waitForToken(one);
+  one.reportHealth({ state: 'failing', reason: '' });
   await until(() => lines.length > 0);
+  expect(one.lease.hasWaiters).toBe(false);
   const other = (await connected({ addresses: [address] })).lock(lock);
-  await until(() => node.count('create') === 2);
-  one.setHandoverOffer(true);
-  await until(() => turn?.stopSignal.aborted);
-  void one.waitForTenure(new AbortController().signal);
+  await until(() => one.lease.hasWaiters);
+  one.release();
+  expect(one.lease).toBeNull();
   await other;
   expect(lines).toEqual([expect.stringContaining('shop is not registered')]);
-});
-
-it('keeps the lock if a handover was offered only while it was on standby', async () => {
-  const service = { name: 'shop', advertisedAddress: '127.0.0.1:8080', instance: {} };
-  const { address, cluster, node, start } = await machine(service);
-  const { signal } = new AbortController();
-  const held = await (await connected({ addresses: [address] })).lock(lock);
-  const one = start();
-  const waiting = one.waitForTenure(signal);
-  await until(() => node.count('create') === 2);
-  const next = (await connected({ addresses: [address] })).lock(lock).catch(() => null);
-  await until(() => node.count('create') === 3);
-  one.setHandoverOffer(true);
-  one.reportHealth('passing');
-  await held.release();
-
-  const { fencingToken, stopSignal } = await waiting;
-  // The instance is published after the first look at the offer.
-  await until(() => cluster.events.some(({ path }) => path.startsWith('/service/')));
-  expect(stopSignal.aborted).toBe(false);
-  const afterRestart = await Promise.race([one.waitForTenure(signal), next]);
-  expect(afterRestart?.fencingToken).toBe(fencingToken);
-});
-
-it('keeps the lock if the offer is withdrawn while it looks for waiting machines', async () => {
-  const service = { name: 'shop', advertisedAddress: '127.0.0.1:8080', instance: {} };
-  const { address, cluster, node, start } = await machine(service);
-  const one = start();
-  const { stopSignal } = await one.waitForTenure(new AbortController().signal);
-  (await connected({ addresses: [address] })).lock(lock).catch(() => null);
-  await until(() => node.count('create') === 2);
-  node.refuse = (request) => {
-    if (request.kind !== 'stat' || request.path !== lock) return null;
-    one.setHandoverOffer(false);
-    one.reportHealth('passing');
-    return null;
-  };
-  one.setHandoverOffer(true);
-  await until(() => cluster.events.some(({ path }) => path.startsWith('/service/')));
-  expect(stopSignal.aborted).toBe(false);
 });
 
 it('queues for the lock only once the program could start', async () => {
   const { address, node, start } = await machine();
   const one = start();
+  one.update(false, null);
   await until(() => node.count('members') > 0);
   const other = await (await connected({ addresses: [address] })).lock(lock, { timeoutMs: 30_000 });
   await other.release();
-  const { fencingToken } = await one.waitForTenure(new AbortController().signal);
-  expect(fencingToken).toBeGreaterThan(other.token);
+  one.update(true, null);
+  expect(await waitForToken(one)).toBeGreaterThan(other.token);
 });
 
-it('ends the work of the previous tenure when it releases the lock, but not for a restart', async () => {
-  const { address, start } = await machine();
-  const { signal } = new AbortController();
-  const one = start();
-  const first = await one.waitForTenure(signal);
-  const second = await one.waitForTenure(signal);
-  expect(first.killSignal.aborted).toBe(false);
-  const other = (await connected({ addresses: [address] })).lock(lock);
-  one.setHandoverOffer(true);
-  await until(() => second.stopSignal.aborted);
-  expect(second.killSignal.aborted).toBe(false);
-  void one.waitForTenure(AbortSignal.abort());
-  await other;
-  expect(second.killSignal.aborted).toBe(true);
-});
-
-it('ends the work of the previous tenure if the lease runs out just before a restart', async () => {
-  const { start } = await machine();
-  const one = start();
-  const { killSignal } = await one.waitForTenure(new AbortController().signal);
-  aMinuteLater();
-  void one.waitForTenure(AbortSignal.abort());
-  expect(killSignal.aborted).toBe(true);
+it('does not resume the lock in a disk image, but queues behind the original', async () => {
+  const { node, start } = await machine();
+  let line = '';
+  const write = (text: string) => {
+    line = text;
+    return true;
+  };
+  const original = start({ localRecord: { read: () => null, write } });
+  const token = await waitForToken(original);
+  const copy = start({ boot: 'second', localRecord: { read: () => line, write: () => true } });
+  await until(() => node.count('create') === 2);
+  expect(copy.lease).toBeNull();
+  original.release();
+  expect(await waitForToken(copy)).toBeGreaterThan(token);
 });

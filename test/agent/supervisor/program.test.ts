@@ -2,8 +2,6 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { startProgram } from '../../../src/agent/supervisor/program.ts';
-import { crashSupervisor } from '../../../src/agent/supervisor/watchdog.ts';
-import { ClusterError } from '../../../src/base/index.ts';
 import { createTestRun, until } from './runs.ts';
 
 it('reports why a program cannot start, whether Node throws or emits the error', async () => {
@@ -23,11 +21,6 @@ it('reports why a program cannot start, whether Node throws or emits the error',
   const argv = ['x'.repeat(1_000_000)];
   const plan = { runDirectory, processMarker: 'none', argv, cwd: state, env: {} };
   expect((await startProgram(plan, claim, output).exited).reason).toBe('cannot start: spawn E2BIG');
-});
-
-it('ends the run after a ClusterError instead of crashing the supervisor', () => {
-  const known = new ClusterError('ERR_BAD_ARGUMENT', 'the store is another run’s');
-  expect(() => crashSupervisor(known)).toThrow(known);
 });
 
 it('runs without a watchdog under systemd, and stops gracefully', async () => {

@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import { acquireName, programClaimName } from '../../../src/agent/supervisor/claim.ts';
 import { RunDirectory, supervise } from '../../../src/agent/supervisor/index.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
+import { createPlan } from './plan.ts';
 import { createTestRun, until } from './runs.ts';
 
 it('preallocates all state files', () => {
@@ -16,9 +17,10 @@ it('preallocates all state files', () => {
   ]);
   expect(new Map(sizes as [string, number][])).toEqual(
     new Map([
-      ...['data', 'keeper', 'kept', 'lock', 'order', 'run.json', 'second', 'signal', 'status'].map(
-        (name) => [name, 8192] as const,
-      ),
+      ...[
+        ...['choices', 'data', 'env', 'keeper', 'kept', 'last-run', 'lease-watchdog', 'lock'],
+        ...['order', 'progress', 'run.json', 'second', 'signal', 'status', 'stop'],
+      ].map((name) => [name, 8192] as const),
       ['output', 0],
     ]),
   );
@@ -45,23 +47,7 @@ it('stops on a signal even if the stop request cannot be written to its state fi
   const runDirectory = new Full(run.state, 'web');
   runDirectory.create();
   let stop = (): void => undefined;
-  const plan = {
-    runDirectory,
-    program: ['sleep', '600'],
-    launchedBy: { line: [], unit: null },
-    cwd: run.state,
-    env: {},
-    stopGraceMs: 1000,
-    restartCommand: null,
-    print: async (bytes: Uint8Array) => bytes.length,
-    watchHealth: null,
-    port: null,
-    hangOptions: { livenessProbe: null, watchdogMs: null, startupTimeoutMs: 0 },
-    connectToCluster: null,
-    unhealthyHandoverMs: 60_000,
-    dataSync: null,
-    variables: null,
-  };
+  const plan = { ...createPlan(), runDirectory };
   const ended = supervise(plan, (it) => {
     stop = it;
   });

@@ -1,13 +1,12 @@
 // `doozer run -save -load`: the user's commands move the data.
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
-import { readKeptViews } from '../../../../src/agent/supervisor/keep/views.ts';
 import { FakeCluster } from '../../../client/fake-cluster.ts';
 import { serve } from '../../../client/fake-server.ts';
 import { createTestRun, until } from '../runs.ts';
-import { machines, never, sealing } from './machines.ts';
+import { machines } from './machines.ts';
+import { Cluster, stateOf, supervisor } from './supervisors.ts';
 
 /** Returns commands that copy `data` to and from `store`, and log each call there. */
 function copyCommands(data: string, store: string) {
@@ -41,102 +40,50 @@ it('loads the data that another machine saved', async () => {
 });
 
 it('skips -load on the machine that ran last, and reports why -save fails', async () => {
-  const { folder, state } = createTestRun('shop');
-  folder.create();
-  const data = join(state, 'data');
-  let note: string | null = null;
-  const lastStart = () => ({ read: async () => note, write: async () => (note = 'this machine') });
-  const commands = { ...copyCommands(data, state), save: 'echo no room >&2; exit 3' };
-  const plan = {
-    directories: [],
-    commands,
-    beforeSaveCommand: null,
-    cwd: state,
-    env: {},
-    lastStart,
-  };
+  const { state } = createTestRun('shop');
+  const cluster = new Cluster();
+  const { load } = copyCommands(join(state, 'data'), state);
+  const commands = { load, save: 'echo no room >&2; exit 3', cwd: state };
   writeFileSync(join(state, 'saved'), 'saved');
-  const lines: string[] = [];
-  for (const fencingToken of [1, 2, 3]) {
-    const turn = { fencingToken, env: {}, stopSignal: never, killSignal: never };
-    if (fencingToken === 3) note = 'another machine';
-    const dataSync = new DataSync(folder, plan);
-    writeFileSync(join(state, 'data'), String(fencingToken));
-    expect(await dataSync.prepare(turn, (line) => lines.push(line), never)).toBe(true);
-    await dataSync.saveFinal((line) => lines.push(line), never);
+  for (const [machine, log] of [
+    ['here', 'load\n'],
+    ['here', 'load\n'],
+    ['there', 'load\nload\n'],
+    ['here', 'load\nload\nload\n'],
+  ]) {
+    const one = supervisor(join(state, machine), { cluster, commands });
+    expect(await one.start()).toBe(true);
+    expect(readFileSync(join(state, 'log'), 'utf8')).toBe(log);
+    expect(await one.saveFinal()).toBe(false);
+    expect(one.view().problem).toBe('--save failed: no room (status 3)');
+    one.data.reportUnsaved('');
+    expect(one.lines.at(-1)).toContain('NOT SAVED: --save failed: no room');
   }
-  expect(readFileSync(join(state, 'log'), 'utf8')).toBe('load\nload\n');
-  expect(readKeptViews(folder)[0]?.problem).toBe('--save failed: no room (status 3)');
-  expect(lines.at(-1)).toContain('NOT SAVED: --save failed: no room');
-});
-
-it('counts a load as stuck only between repeated failures', async () => {
-  const { folder, state } = createTestRun('shop');
-  folder.create();
-  const load =
-    'for n in 1 2; do mkdir failed$n && exit 1; done; touch loading; until [ -e loaded ]; do sleep 0.05; done';
-  const lastStart = () => ({ read: async () => null, write: async () => 'this machine' });
-  const commands = { load, save: 'true' };
-  const plan = { directories: [], commands, beforeSaveCommand: null, cwd: state, env: {} };
-  const dataSync = new DataSync(folder, { ...plan, lastStart });
-  const tenure = { fencingToken: 1, env: {}, stopSignal: never, killSignal: never };
-  const prepared = dataSync.prepare(tenure, () => {}, never);
-  const has = (name: string) => existsSync(join(state, name));
-
-  await until(() => dataSync.isStuck, 'a stuck load');
-  expect([has('failed2'), has('loading')]).toEqual([true, false]);
-  await until(() => has('loading'), 'the third attempt');
-  expect(dataSync.isStuck).toBe(false);
-  writeFileSync(join(state, 'loaded'), '');
-  expect(await prepared).toBe(true);
-  await dataSync.saveFinal(() => {}, never);
 });
 
 it('-before-save copies excluded data into the first save, and its failure after a stop is reported', async () => {
-  const { folder: run } = createTestRun('shop');
-  run.create();
   const { folder, store } = machines();
   const { root } = folder('here');
   mkdirSync(root);
   writeFileSync(join(root, 'live'), 'data');
-  const directories = [{ root, excludedPaths: ['live'], store, sealing, isCopy: false }];
+  const directories = [{ root, excludedPaths: ['live'], store }];
   // The command succeeds only once, because it moves its input away.
-  const beforeSaveCommand = 'mv live copy';
-  const plan = {
-    directories,
-    commands: null,
-    beforeSaveCommand,
-    cwd: root,
-    env: {},
-    lastStart: null,
-  };
-  const dataSync = new DataSync(run, plan);
-  const lines: string[] = [];
-  const log = (line: string) => lines.push(line);
-  await dataSync.prepare(null, log, never);
-  await dataSync.saveFinal(log, never);
-  expect(lines.at(-1)).toContain('NOT SAVED: --before-save failed');
+  const here = supervisor(stateOf(root), { directories, beforeSaveCommand: 'mv live copy' });
+  await here.start();
+  await here.saveFinal();
+  expect(here.lines.at(-1)).toContain('NOT SAVED: --before-save failed');
   const there = folder('there');
   await there.start();
   expect(readFileSync(join(there.root, 'copy'), 'utf8')).toBe('data');
 });
 
 it('reports the data as not saved until the final save has finished', async () => {
-  const { folder, state } = createTestRun('shop');
-  folder.create();
-  const commands = { save: 'true', load: null };
-  const plan = {
-    directories: [],
-    commands,
-    beforeSaveCommand: null,
-    cwd: state,
-    env: {},
-    lastStart: null,
-  };
-  const dataSync = new DataSync(folder, plan);
-  await dataSync.prepare(null, () => undefined, never);
-  const leaving = dataSync.saveFinal(() => undefined, never);
-  expect(readKeptViews(folder)[0]?.problem).toBe('the final save has not finished');
+  const { state } = createTestRun('shop');
+  const commands = { save: 'true', load: null, cwd: state };
+  const { saveFinal, start, view } = supervisor(join(state, 'here'), { commands });
+  await start();
+  const leaving = saveFinal();
+  expect(view().problem).toBe('the final save has not finished');
   await leaving;
-  expect(readKeptViews(folder)[0]?.problem).toBeNull();
+  expect(view().problem).toBeNull();
 });

@@ -26,7 +26,10 @@ it('restores the mode and owner of the directory itself', async () => {
   if (process.getuid?.() === 0) chownSync(here.root, 1234, 5678);
   await here.kept.save(null);
   await there.start();
-  await new CopiedDirectory({ root: copy.root, store, sealing }).prepare(never, false, {});
+  await new CopiedDirectory({ root: copy.root, store, sealing }).load({
+    signal: never,
+    answers: {},
+  });
   for (const { root } of [there, copy])
     expect(readPermissions(root)).toEqual(readPermissions(here.root));
 });
@@ -49,7 +52,7 @@ it('moves read-only directories and ignores lost+found without root', async () =
     for (const name of ['a', 'b', 'a', 'b', 'a']) {
       const kept = new KeptDirectory({ root: process.cwd() + '/' + name, store, sealing }, 'shop');
       await kept.prepare(new AbortController().signal, false);
-      await kept.recordStart(null);
+      await kept.recordStart();
       await kept.save(null);
     }
   `;

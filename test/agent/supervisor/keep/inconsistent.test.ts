@@ -50,9 +50,8 @@ it('loads a recent consistent save if the newest save is inconsistent, and logs 
 it('a -from copy also loads the last consistent save if the newest save is inconsistent', async () => {
   const { folder, store } = await withInconsistentSaves(60_000);
   const { root } = folder('copy');
-  expect(await new CopiedDirectory({ root, store, sealing }).prepare(never, false, {})).toContain(
-    'LOST',
-  );
+  const copy = new CopiedDirectory({ root, store, sealing });
+  expect((await copy.load({ signal: never, answers: {} })).line).toContain('LOST');
   expect(contents(root)).toBe('consistent');
 });
 

@@ -1,11 +1,10 @@
 // The previous machine saves again while the next one loads.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, onTestFinished, vi } from 'vitest';
-import { RunDirectory } from '../../../../src/agent/supervisor/index.ts';
-import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
+import { expect, it, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
-import { machines, never, sealing } from './machines.ts';
+import { machines, never } from './machines.ts';
+import { stateOf, supervisor } from './supervisors.ts';
 
 const contents = (root) => readFileSync(join(root, 'db'), 'utf8');
 
@@ -36,15 +35,9 @@ function duringLoad({ store }, action, times = 1) {
 
 /** Prepares the directories on the machine `there` as a supervisor does, and returns its log. */
 async function startThere(...setups) {
-  const { root: cwd } = setups[0].folder('state');
-  const run = new RunDirectory(cwd, 'shop');
-  run.create();
-  const directories = setups.map(({ store, thereRoot: root }) => ({ root, store, sealing }));
-  const options = { directories, commands: null, beforeSaveCommand: null, cwd, env: {} };
-  const dataSync = new DataSync(run, options);
-  const lines = [];
-  await dataSync.prepare(null, (line) => lines.push(line), never);
-  onTestFinished(() => dataSync.saveFinal(() => undefined, never));
+  const directories = setups.map(({ store, thereRoot: root }) => ({ root, store }));
+  const { lines, start } = supervisor(stateOf(setups[0].thereRoot), { directories });
+  expect(await start()).toBe(true);
   return lines.join('\n');
 }
 
@@ -54,7 +47,7 @@ it('loads again if the previous machine saves during the load', async () => {
   writeFileSync(join(data.thereRoot, 'own'), '');
   duringLoad(data, data.saveAgain);
   expect(await startThere(data)).toMatch(
-    /previous contents.*\n.*loading again\n.*was loaded[^\n]*$/,
+    /previous contents.*\n.*NOT FINAL.*\n.*loading again\n.*was loaded.*\n.*NOT FINAL.*$/,
   );
   expect(contents(data.thereRoot)).toBe('version 2');
   expect(readdirSync(join(data.thereRoot, '.doozer/replaced'))).toEqual(['own']);

@@ -4,13 +4,10 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import type { Tenure } from '../../../../src/agent/supervisor/cluster.ts';
-import { RunDirectory } from '../../../../src/agent/supervisor/index.ts';
-import { DataSync } from '../../../../src/agent/supervisor/keep/data-sync.ts';
-import { readKeptViews } from '../../../../src/agent/supervisor/keep/views.ts';
 import { ClusterError, createPrng, type Prng } from '../../../../src/base/index.ts';
 import type { ObjectStore } from '../../../../src/io/interfaces/index.ts';
-import { machines, never, sealing } from './machines.ts';
+import { machines } from './machines.ts';
+import { Cluster, stateOf, supervisor } from './supervisors.ts';
 
 /** Runs before each external call, and can stall the process temporarily or forever. */
 type Gate = (object: string | null) => Promise<void>;
@@ -27,27 +24,6 @@ const gated = (store: ObjectStore, gate: Gate): ObjectStore => ({
   remove: (...args) => gate('').then(() => store.remove(...args)),
   nowMs: () => store.nowMs(),
 });
-
-/**
- * A minimal cluster: the current lock token, and the record of which machine last started the
- * program.
- */
-class Cluster {
-  token = 0;
-  note: string | null = null;
-
-  lastStart(gate: Gate) {
-    return ({ fencingToken }: Tenure) => ({
-      read: () => gate(null).then(() => this.note),
-      write: async () => {
-        await gate(null);
-        if (fencingToken !== this.token) throw new Error('the lock is lost');
-        this.note = `note of ${fencingToken}`;
-        return this.note;
-      },
-    });
-  }
-}
 
 /** Draws the point at which a process stalls, and whether it can reach the store. */
 function drawFaults(random: Prng) {
@@ -71,7 +47,7 @@ function drawFaults(random: Prng) {
     if (object !== null && isStoreUnreachable)
       throw new ClusterError('ERR_STORE_UNREACHABLE', 'The store is away');
   };
-  return { gate, still: untilStalled, stand: markStalled, wake, isAway: isStoreUnreachable };
+  return { gate, untilStalled, wake, isStoreUnreachable };
 }
 
 describe('a directory that machines take turns with', () => {
@@ -96,41 +72,15 @@ describe('a directory that machines take turns with', () => {
       // A process that was still stalled on this machine counts as killed.
       const machine = `machine${random.below(3)}`;
       const { root } = folder(machine);
-      const run = new RunDirectory(join(root, '..', `state of ${machine}`), 'shop');
-      run.create();
       mkdirSync(root, { recursive: true });
-      const {
-        gate,
-        isAway: isStoreUnreachable,
-        stand: markStalled,
-        still: untilStalled,
-        wake,
-      } = drawFaults(random);
+      const { gate, isStoreUnreachable, untilStalled, wake } = drawFaults(random);
       const over = new AbortController();
-      const { signal } = over;
-      const turn = {
-        fencingToken: ++cluster.token,
-        env: {},
-        stopSignal: signal,
-        killSignal: signal,
-      };
-      const location = { root, store: gated(store, gate), sealing, isCopy: false };
-      const lastStart = cluster.lastStart(gate);
-      const plan = {
-        directories: [location],
-        commands: null,
-        beforeSaveCommand: null,
-        cwd: root,
-        env: {},
-      };
-      const dataSync = new DataSync(run, { ...plan, lastStart });
+      const directories = [{ root, store: gated(store, gate) }];
+      const one = supervisor(stateOf(root), { cluster, directories, gate: () => gate(null) });
       const noteBefore = cluster.note;
-      const onLogLine = (line: string) => line.includes('waiting for') && markStalled();
-      const isReady = await Promise.race([dataSync.prepare(turn, onLogLine, signal), untilStalled]);
-      sleepers.set(machine, () => {
-        wake();
-        over.abort();
-      });
+      const isReady = await Promise.race([one.start(over.signal), untilStalled]);
+      over.abort();
+      sleepers.set(machine, wake);
       if (isReady !== true) {
         // The process may have been about to start the program, and may have recorded that in the
         // cluster or the store.
@@ -148,11 +98,8 @@ describe('a directory that machines take turns with', () => {
       writeFileSync(file, String(++version));
       last = { machine, had: version, saved: isSame ? last.saved : has, isOnly: true };
       if (random.below(3) === 0) continue;
-      await Promise.race([dataSync.saveFinal(() => undefined, never), untilStalled]);
-      if (readKeptViews(run)[0]?.problem === null && !isStoreUnreachable) {
-        const isSaved = (await Promise.race([untilStalled, Promise.resolve('moves')])) === 'moves';
-        if (isSaved) last = { ...last, saved: version };
-      }
+      const isSaved = await Promise.race([one.saveFinal(), untilStalled]);
+      if (isSaved === true) last = { ...last, saved: version };
     }
     expect(starts).toBeGreaterThan(5);
     for (const wake of sleepers.values()) wake();
