@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { sameBytes, utf8 } from '../../base/index.ts';
+import { getErrorCode, sameBytes, utf8 } from '../../base/index.ts';
 import type { ObjectStore } from '../interfaces/index.ts';
 
 /**
@@ -22,18 +22,27 @@ export async function supportsExclusiveClaims(store: ObjectStore): Promise<boole
 /**
  * Returns a store that tests its conditional writes before the first one. If they are ignored, it
  * calls `onIgnored` and reads before and after each, which detects all but simultaneous claims.
+ * It also reads if the test fails, as it does with credentials that may not write to `probe/`.
  */
 export function withCheckedClaims(store: ObjectStore, onIgnored: () => void): ObjectStore {
   let isExclusive: boolean | null = null;
-  const createIfAbsent = async (name: string, bytes: Uint8Array): Promise<boolean> => {
-    if (isExclusive === null) {
-      isExclusive = await supportsExclusiveClaims(store);
-      if (!isExclusive) onIgnored();
+  const probe = async (): Promise<boolean | null> => {
+    try {
+      if (await supportsExclusiveClaims(store)) return true;
+    } catch (error) {
+      return getErrorCode(error) === 'ERR_STORE_REFUSED' ? false : null;
     }
+    onIgnored();
+    return false;
+  };
+  const createIfAbsent = async (name: string, bytes: Uint8Array): Promise<boolean> => {
+    isExclusive ??= await probe();
     if (isExclusive) return store.createIfAbsent(name, bytes);
-    if ((await store.read(name)) === null) await store.createIfAbsent(name, bytes);
-    const stored = await store.read(name);
-    return stored !== null && sameBytes(stored, bytes);
+    const before = await store.read(name);
+    if (before !== null) return sameBytes(before, bytes);
+    if (!(await store.createIfAbsent(name, bytes))) return false;
+    // A cache may still report the object as missing, which is no sign of another claim.
+    return sameBytes((await store.read(name)) ?? bytes, bytes);
   };
   return {
     name: store.name,
