@@ -3,14 +3,14 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterSnapshot, DataSync, type KeptData } from '../../run-loop/index.ts';
 import { parseLastRun } from '../../run-state/index.ts';
-import { findProgramProcesses } from '../processes.ts';
+import { findProgramProcesses, type ProcessInfo } from '../processes.ts';
 import { findWrapperShell } from '../program.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { clearAnswers, readAnswers } from './choices.ts';
 import { type CommandRunner, runCommand } from './command.ts';
 import { CommandSyncedData, type SaveCommands } from './command-synced-data.ts';
 import { CopiedDirectory } from './copied-directory.ts';
-import { DirectoryData } from './directory-data.ts';
+import { DirectoryData, type DirectoryDataDeps } from './directory-data.ts';
 import type { KeptLocation } from './saver.ts';
 import { choiceCommands, readKeptViews, writeKeptViews } from './views.ts';
 
@@ -34,7 +34,15 @@ export type DataSyncContext = {
   readonly createEnv: (token: number) => Readonly<Record<string, string>>;
   /** `null` if the run has no lock. */
   readonly readCluster: (() => Promise<ClusterSnapshot>) | null;
+  /** Replaces the search of this machine's process table. */
+  readonly findProgram?: DirectoryDataDeps['findProgram'];
 };
+
+function findProgram(run: RunDirectory): () => readonly ProcessInfo[] {
+  const marker = run.processMarker();
+  const shell = findWrapperShell(marker);
+  return () => findProgramProcesses(marker, shell);
+}
 
 export function createDataSync(options: DataOptions, context: DataSyncContext): DataSync {
   const { boot, createEnv, log, readCluster, runDirectory: run } = context;
@@ -44,11 +52,7 @@ export function createDataSync(options: DataOptions, context: DataSyncContext): 
     runName: run.name,
     beforeSaveCommand: options.beforeSaveCommand,
     runCommand: runUserCommand,
-    findProgram: () => {
-      const marker = run.processMarker();
-      const shell = findWrapperShell(marker);
-      return () => findProgramProcesses(marker, shell);
-    },
+    findProgram: context.findProgram ?? (() => findProgram(run)),
   };
   const data: KeptData[] = options
     .directories(log)

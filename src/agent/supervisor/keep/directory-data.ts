@@ -110,10 +110,9 @@ export class DirectoryData implements KeptData {
     await this.#beforeSave(request, !isFinal);
     const findProcesses = isFinal || beforeSaveCommand !== null ? null : findProgram();
     const directory = this.#directory;
-    const saved = await directory.save(findProcesses, { answers, hasLock, isFinal, log });
-    if (this.#starts.length > 0 && this.#readStarts().length === 0) {
-      await this.writeStarts(this.#starts).catch(() => undefined);
-    }
+    const saved = await directory
+      .save(findProcesses, { answers, hasLock, isFinal, log })
+      .finally(() => this.#restoreStarts().catch(() => undefined));
     return {
       save: { store: directory.storeId, name: saved.name },
       isConsistent: saved.isConsistent,
@@ -132,6 +131,13 @@ export class DirectoryData implements KeptData {
 
   #readStarts(): readonly string[] {
     return toStrings(readLineFile(metadataPath(this.#location.root, 'starts'))?.['starts']);
+  }
+
+  /** Without its latest start, the directory would not be recognised as the one that ran last. */
+  async #restoreStarts(): Promise<void> {
+    const latest = this.#starts.at(-1);
+    if (latest === undefined || this.#readStarts().includes(latest) || !this.isIntact()) return;
+    await this.writeStarts(this.#starts);
   }
 
   /** Drops what is in memory, because the directory and the store may have changed since. */

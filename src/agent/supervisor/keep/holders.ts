@@ -48,9 +48,13 @@ const encodeClaim = (from: string | null): Uint8Array =>
 
 /**
  * Claims the next holder number in the backup store for this machine, and records that it continues
- * from the save `from`.
+ * from the save `from`. The number is above `used`, which a store that was rolled back may not know.
  */
-export async function claimHolder(store: ObjectStore, from: string | null): Promise<number> {
+export async function claimHolder(
+  store: ObjectStore,
+  from: string | null,
+  used = 0,
+): Promise<number> {
   const claim = encodeClaim(from);
   const started = await lastStarted(store);
   // If the bucket's expiry rule deleted the previous holder's `started` object, restore it now.
@@ -58,7 +62,7 @@ export async function claimHolder(store: ObjectStore, from: string | null): Prom
   if (started > 0 && !(await objectExists(store, startedName(started))))
     await recordStarted(store, started);
   const claimed = await readLastClaim(store);
-  for (let holder = Math.max(claimed, started) + 1; ; holder++) {
+  for (let holder = Math.max(claimed, started, used) + 1; ; holder++) {
     if (await store.createIfAbsent(holderName(holder), claim)) return holder;
   }
 }

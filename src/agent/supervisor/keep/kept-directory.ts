@@ -8,38 +8,30 @@ import {
   type OperatorAnswers,
 } from '../../run-state/index.ts';
 import type { ProcessInfo } from '../processes.ts';
-import { type Attempts, latestAttempt, readAttempts, writeAttempts } from './attempts.ts';
+import { catchUp, latestAttempt, noAttempts, readAttempts, writeAttempts } from './attempts.ts';
 import { DirectoryGuard } from './directory-guard.ts';
+import { HolderClaims } from './holder-claims.ts';
 import {
-  claimHolder,
   hasLaterClaim,
   readLastClaim,
   readLatestState,
   readSaveCount,
   recordStarted,
 } from './holders.ts';
-import { loadSave, readSaveManifest } from './load.ts';
+import { readSaveManifest } from './load.ts';
 import {
   createMetadataDirectory,
   type DirectoryMark,
-  findMountPoint,
-  listContents,
   readMark,
-  recreateEmpty,
-  removeContents,
-  removeTree,
-  replacedDirectory,
-  stagingDirectory,
   swapContents,
   writeMark,
 } from './metadata.ts';
-import { countMax, holderName, parseHolder, saveName, startedName } from './names.ts';
-import { finalPermissions, permissionsWarning } from './permissions.ts';
+import { countMax, parseHolder, parseSaveNumber, saveName } from './names.ts';
 import { pruneSaves } from './prune.ts';
-import { classifyContents, prepareReplacedDirectory } from './replaced.ts';
+import { replaceContents } from './replace-contents.ts';
 import { readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
 import { type KeptLocation, type SaveRequest, saveDirectory } from './saver.ts';
-import { type SelectedSave, selectSave } from './select-save.ts';
+import { selectSave } from './select-save.ts';
 import {
   assertIdentity,
   assertNotReplaced,
@@ -48,7 +40,7 @@ import {
   inspectStore,
   useLocal,
 } from './store-check.ts';
-import { objectExists, SaveVerifier } from './verify.ts';
+import { SaveVerifier } from './verify.ts';
 
 type Holder = Omit<DirectoryMark, 'state'>;
 type PrepareOptions = {
@@ -56,6 +48,7 @@ type PrepareOptions = {
   readonly beforeSave?: () => Promise<void>;
   readonly last?: LastRun | null;
 };
+type SaveKind = Pick<SaveRequest, 'findProcesses' | 'isFinal' | 'log'>;
 type SaveOptions = {
   readonly answers?: OperatorAnswers;
   readonly log?: (line: string) => void;
@@ -68,6 +61,7 @@ export class KeptDirectory {
   readonly #location: KeptLocation;
   readonly #runName: string;
   readonly #verifier: SaveVerifier;
+  readonly #claims: HolderClaims;
   /**
    * Identifies this machine as the directory's holder (current owner) in the backup store. `null`
    * until the directory is ready.
@@ -76,16 +70,9 @@ export class KeptDirectory {
   #latestSave: SaveRecord | null = null;
   /** Set together with `#ownHolderMark`. */
   #guard: DirectoryGuard | null = null;
-  /** `unknown` until the store has been asked whether it has saves that the directory lacks. */
-  #position: 'unknown' | 'latest' | 'behind' = 'unknown';
+  /** True if the store has shown a save that the directory lacks. */
+  #isBehind = false;
   #loaded: NonNullable<LoadResult['loaded']> | null = null;
-  /**
-   * A holder number that this machine has claimed in the backup store, but not yet marked as
-   * started.
-   */
-  #pendingClaim: { readonly holder: number; readonly baseSave: string | null } | null = null;
-  /** A holder number that this machine claimed and then abandoned. Its claim is deleted later. */
-  #abandonedHolder: number | null;
   /** The holder number and store that `recordStart` will record as owning the directory. */
   #preparedHolder: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
   #newestSaveAtLoad: string | null = null;
@@ -100,7 +87,7 @@ export class KeptDirectory {
     this.#location = location;
     this.#runName = runName;
     this.#verifier = new SaveVerifier(location, location.root);
-    this.#abandonedHolder = before && (before.#pendingClaim?.holder ?? before.#abandonedHolder);
+    this.#claims = new HolderClaims(location.store, before === null ? null : before.#claims);
   }
 
   /** The save that the last `prepare` has loaded, or `null` if it kept the contents. */
@@ -125,7 +112,7 @@ export class KeptDirectory {
     createMetadataDirectory(root);
     const stored = this.#readMarkAndFinishSwap();
     const mark =
-      stored?.state === 'held' ? await this.#catchUp(stored, readAttempts(root, stored)) : stored;
+      stored?.state === 'held' ? await catchUp(store, stored, readAttempts(root, stored)) : stored;
     const state = await inspectStore(this.#location, this.#runName, {
       mark,
       lastRanElsewhere,
@@ -139,17 +126,20 @@ export class KeptDirectory {
       this.#preparedHolder = { mark, isStarted: true };
       return null;
     }
+    const own = mark?.store === id ? mark : null;
+    // A store that was rolled back would otherwise repeat numbers that machines still have.
+    const lastSave = last?.saves[id];
+    const used = Math.max(latestHolder, own?.holder ?? 0, lastSave ? parseHolder(lastSave) : 0);
     if (isNewest || baseSave === null) {
-      if (!isNewest && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+      if (own === null && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
       // Claim a new holder number. Another machine may have claimed one since the old number and
       // may still start, which would invalidate saves made under the old number.
-      const next = { store: id, holder: await this.#claimHolder(baseSave, latestHolder), boot };
+      const next = { store: id, holder: await this.#claimHolder(baseSave, used), boot };
       if (isNewest) this.#latestSave ??= readSaveRecord(root);
       await beforeSave?.();
       // Save now, or the next machine would start with no data or with older data.
-      const attempts = isNewest ? readAttempts(root, mark) : noAttempts(id);
-      const guard = new DirectoryGuard(root, attempts);
-      await this.#save(next, guard, { findProcesses: null, isForced: true });
+      const guard = new DirectoryGuard(root, own ? readAttempts(root, own) : noAttempts(id));
+      await this.#save(next, guard, { findProcesses: null });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
       this.#preparedHolder = { mark: next, isStarted: false };
       if (isNewest) return null;
@@ -159,20 +149,24 @@ export class KeptDirectory {
     }
     const selected = await selectSave(this.#location, baseSave, answers);
     if (mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
-    const holder = await this.#claimHolder(selected.name, latestHolder);
+    const holder = await this.#claimHolder(selected.name, used);
     const next = { store: id, holder, address: store.name, boot };
     // An interrupted load may have left contents that are newer than everything in the store.
     const isAhead = mark?.state === 'left' && mark.holder > latestHolder;
     const previous = matchesLocalMetadata && !isAhead ? mark : null;
-    const line = await this.#load(selected, next, previous, signal);
+    const marks = { mark: next, previous };
+    this.#latestSave = null;
+    const { line, record } = await replaceContents(this.#location, selected, marks, signal);
+    this.#latestSave = record;
+    this.#verifier.markVerified();
     this.#preparedHolder = { mark: next, isStarted: false };
     this.#newestSaveAtLoad = baseSave;
     const { isFinal = null, savedAt } = selected.manifest;
     this.#loaded = {
       save: { store: id, name: selected.name },
       savedAtMs: Date.parse(savedAt) || null,
-      // A later holder has started from that save, and never saved.
-      isFinal: isFinal && parseHolder(selected.name) === latestHolder,
+      // The program may have run since: it has made an inconsistent save, or a later holder none.
+      isFinal: isFinal && selected.name === baseSave && parseHolder(baseSave) === latestHolder,
     };
     return line;
   }
@@ -189,15 +183,16 @@ export class KeptDirectory {
     assert(this.#preparedHolder !== null, 'a directory must be prepared before its program starts');
     const { root, store } = this.#location;
     const { isStarted, mark } = this.#preparedHolder;
-    // Clear the claim first: the write may take effect even if no response arrives.
-    this.#pendingClaim = null;
+    this.#claims.settle();
     if (!isStarted) await recordStarted(store, mark.holder);
     const attempts = readAttempts(root, mark);
     const counts = { [mark.holder]: attempts.counts[mark.holder] ?? 0 };
     await writeAttempts(root, { ...attempts, counts });
     const held = { ...mark, address: store.name, state: 'held' } as const;
+    const stored = readMark(root);
     // A restart must also work on a full disk.
-    if (!isDeepStrictEqual(readMark(root), held)) writeMark(root, held);
+    if (!isStarted || stored?.state !== 'held') writeMark(root, held);
+    else if (!isDeepStrictEqual(stored, held)) this.#updateMark(held);
     this.#preparedHolder = { mark, isStarted: true };
     this.tryResume();
   }
@@ -219,9 +214,7 @@ export class KeptDirectory {
 
   /** Returns false if the contents are known not to be the latest. */
   isIntact(): boolean {
-    return (
-      this.#guard !== null && this.#guard.check() !== 'replaced' && this.#position !== 'behind'
-    );
+    return this.#guard !== null && this.#guard.check() !== 'replaced' && !this.#isBehind;
   }
 
   /**
@@ -234,46 +227,49 @@ export class KeptDirectory {
   ): Promise<SaveRecord> {
     const { answers = {}, isFinal = false, log } = options;
     const { boot, root, store } = this.#location;
-    const guard = this.#guard;
-    if (this.#ownHolderMark === null || guard === null) {
+    const own = this.#ownHolderMark;
+    if (own === null || this.#guard === null) {
       throw new ClusterError('ERR_STOPPED', `"${root}" is not ready yet`);
     }
-    const isReplaced = await this.#checkDirectory(this.#ownHolderMark, guard, answers);
-    const held = await this.#catchUp(this.#ownHolderMark, guard.attempts);
+    const isReplaced = await this.#checkDirectory(own, this.#guard, answers);
+    const guard = this.#guard;
+    let held = await catchUp(store, own, guard.attempts);
     const fresh = await confirmStore(this.#location, this.#runName, {
       mark: { ...held, state: 'held' },
       latestSave: this.#latestSave,
       wasConfirmed: this.#isStoreConfirmed,
       answers,
     });
-    const isChosen =
-      fresh !== null || isReplaced || (await this.#checkPosition(held, guard, options));
+    const isChosen = fresh !== null || (await this.#checkPosition(held, guard, options));
     // A disk image has the same holder number as its original, which may still be saving.
-    if (isChosen || held.boot !== boot) {
-      const attempts = fresh === null ? guard.attempts : noAttempts(fresh.id);
-      const saved = await this.#saveAsNewHolder(held, attempts, findProcesses, options);
-      if (isChosen) log?.(`"${root}" is now the newest save in ${store.name}`);
-      return saved;
-    }
-    if (!this.#isStoreConfirmed) this.#lastStaleClaim = await readLastClaim(store);
-    this.#isStoreConfirmed = true;
-    if (held.address !== store.name) this.#updateMark({ ...held, address: store.name });
+    const mayBeImage = held.boot !== boot;
+    if (isChosen || mayBeImage) this.#assertLock(options);
+    const request = { findProcesses, isFinal, log };
     const wasContested = this.#latestSave?.isContested;
-    const saved = await this.#save(held, guard, { findProcesses, isFinal, log });
+    let saved: SaveRecord;
+    // A directory that cannot record a new number would later take it for another machine's.
+    if (isChosen || (mayBeImage && (await guard.record({})))) {
+      const holder = await this.#claimHolder(null, held.holder);
+      // While the lock is held, every later holder of the lock will claim a higher number.
+      this.#assertLock(options);
+      held = { ...held, store: fresh?.id ?? held.store, holder, address: store.name, boot };
+      saved = await this.#saveAsNewHolder(held, guard, request);
+    } else {
+      if (!this.#isStoreConfirmed) this.#lastStaleClaim = await readLastClaim(store);
+      this.#isStoreConfirmed = true;
+      if (held !== own || held.address !== store.name) {
+        guard.assertNotReplaced();
+        this.#updateMark({ ...held, address: store.name });
+      }
+      saved = await this.#save(held, guard, request);
+    }
     if (saved.isContested) {
       await assertNotReplaced(this.#location, { ...held, state: 'held' });
       if (!wasContested)
         log?.(`another machine has started to load "${root}", and may miss further changes`);
     }
-    if (performance.now() - this.#prunedAtMs > limits.keptPruneMs) {
-      this.#prunedAtMs = performance.now();
-      this.#unreferencedObjects = await pruneSaves(
-        this.#location,
-        held.holder,
-        saved,
-        this.#unreferencedObjects,
-      );
-    }
+    if (isChosen || isReplaced) log?.(`"${root}" is now the newest save in ${store.name}`);
+    await this.#prune(held.holder, saved);
     return saved;
   }
 
@@ -284,26 +280,18 @@ export class KeptDirectory {
       : this.#verifier.verifyNextObjects(this.#latestSave, signal);
   }
 
-  async #claimHolder(baseSave: string | null, started: number): Promise<number> {
-    const { store } = this.#location;
+  #claimHolder(baseSave: string | null, used: number): Promise<number> {
     this.#lastStaleClaim = 0;
-    if (
-      this.#pendingClaim === null ||
-      this.#pendingClaim.baseSave !== baseSave ||
-      this.#pendingClaim.holder <= started
-    ) {
-      const unused = this.#pendingClaim?.holder ?? this.#abandonedHolder;
-      this.#pendingClaim = { holder: await claimHolder(store, baseSave), baseSave };
-      // Delete the abandoned claim from the store, or pruning would keep the save that it refers
-      // to.
-      if (unused !== null && unused !== this.#pendingClaim.holder) {
-        await store.remove([holderName(unused)]).catch(() => undefined);
-      }
-    }
-    return this.#pendingClaim.holder;
+    return this.#claims.claim(baseSave, used);
   }
 
-  /** Returns true if the operator has chosen to save a directory that was replaced. */
+  #assertLock({ hasLock }: SaveOptions): void {
+    if (hasLock?.() !== false) return;
+    const message = `"${this.#location.root}" was not saved, because the lock was lost`;
+    throw new ClusterError('ERR_SUPERSEDED', message);
+  }
+
+  /** Returns true if the operator has chosen to continue with a directory that was replaced. */
   async #checkDirectory(
     held: Holder,
     guard: DirectoryGuard,
@@ -311,32 +299,37 @@ export class KeptDirectory {
   ): Promise<boolean> {
     const { root } = this.#location;
     const state = guard.check();
-    if (state === 'unmarked') {
-      this.#updateMark(held);
-      await guard.record({});
+    if (state === 'intact') return false;
+    if (state === 'replaced') {
+      const message = `"${root}" was emptied, unmounted or replaced with an older copy; mount it again, or restart the program to load the latest save`;
+      const id = `replaced ${root} ${held.holder}`;
+      const options = [useLocal(this.#location)];
+      new ChoiceNeeded(message, { id, options }).getChoiceOrThrow(answers);
     }
-    if (state !== 'replaced') return false;
-    const message = `"${root}" was emptied, unmounted or replaced with an older copy; mount it again, or restart the program to load the latest save`;
-    const question = { id: `replaced ${root} ${held.holder}`, options: [useLocal(this.#location)] };
-    new ChoiceNeeded(message, question).getChoiceOrThrow(answers);
-    return true;
+    this.#updateMark(held);
+    this.#guard = new DirectoryGuard(root, guard.attempts);
+    await this.#guard.record({});
+    return state === 'replaced';
   }
 
-  /** Returns true if the operator has chosen to save a directory that lacks the store's latest save. */
+  /**
+   * Returns true if the operator has chosen to save a directory that lacks the store's latest save.
+   * Every save checks, because a machine can also return from a snapshot of its memory.
+   */
   async #checkPosition(
     { holder }: Holder,
     guard: DirectoryGuard,
     { answers = {}, isFinal = false }: SaveOptions,
   ): Promise<boolean> {
-    if (this.#position === 'latest') return false;
     const { root, store } = this.#location;
     const { counts, isUnchecked } = guard.attempts;
     const stored = { holder, count: await readSaveCount(store, holder) };
     const own = latestAttempt(guard.attempts, holder);
-    this.#position = isBehind(own, stored) ? 'behind' : 'latest';
-    if (this.#position === 'latest') {
+    this.#isBehind = isBehind(own, stored);
+    if (!this.#isBehind) {
       const count = own.count === countMax ? stored.count : own.count;
-      await guard.record({ counts: { ...counts, [holder]: count }, isUnchecked: false });
+      if (isUnchecked || count !== own.count)
+        await guard.record({ counts: { ...counts, [holder]: count }, isUnchecked: false });
       return false;
     }
     if (isFinal && !isUnchecked) {
@@ -347,47 +340,28 @@ export class KeptDirectory {
     return true;
   }
 
-  /** Adopts a holder number that the store shows as started, although the mark was not updated. */
-  async #catchUp<Mark extends Holder>(mark: Mark, attempts: Attempts): Promise<Mark> {
-    const { holder } = latestAttempt(attempts);
-    if (holder <= mark.holder) return mark;
-    const isStarted = await objectExists(this.#location.store, startedName(holder));
-    return isStarted ? { ...mark, holder } : mark;
-  }
-
   async #saveAsNewHolder(
-    held: Holder,
-    attempts: Attempts,
-    findProcesses: SaveRequest['findProcesses'],
-    { hasLock = () => true, isFinal = false }: SaveOptions,
+    next: Holder,
+    guard: DirectoryGuard,
+    request: SaveKind,
   ): Promise<SaveRecord> {
-    const { boot, root, store } = this.#location;
-    const holder = await this.#claimHolder(null, held.holder);
-    // While the lock is held, every later holder of the lock will claim a higher number.
-    if (!hasLock()) {
-      throw new ClusterError(
-        'ERR_SUPERSEDED',
-        `"${root}" was not saved, because the lock was lost`,
-      );
-    }
-    const next = { ...held, store: attempts.store, holder, address: store.name, boot };
-    createMetadataDirectory(root);
-    const isSame = attempts.store === held.store && this.#guard?.check() === 'intact';
-    const guard = (isSame && this.#guard) || new DirectoryGuard(root, attempts);
-    const own = attempts.counts[held.holder];
-    await guard.record({ counts: own === undefined ? {} : { [held.holder]: own } });
-    const saved = await this.#save(next, guard, { findProcesses, isFinal, isForced: true });
-    this.#pendingClaim = null;
+    const { store } = this.#location;
+    const { holder } = next;
+    const saved = await this.#save(next, guard, request);
+    this.#claims.settle();
     await recordStarted(store, holder);
+    // Another machine may have chosen its save before this one became visible.
+    const isContested = await hasLaterClaim(store, holder);
+    guard.assertNotReplaced();
     this.#updateMark(next);
-    await guard.record({ isUnchecked: false });
-    this.#guard = guard;
-    this.#position = 'latest';
+    const counts = { [holder]: parseSaveNumber(saved.name).count };
+    await guard.record({ store: next.store, counts, isUnchecked: false });
+    this.#isBehind = false;
     this.#isStoreConfirmed = true;
-    return saved;
+    return isContested ? this.#recordSave({ ...saved, isContested }, guard) : saved;
   }
 
-  /** A full disk must not prevent a save. `#catchUp` finds a holder number that was not written. */
+  /** A full disk must not prevent a save. `catchUp` finds a holder number that was not written. */
   #updateMark(mark: Holder): void {
     this.#ownHolderMark = mark;
     try {
@@ -400,93 +374,59 @@ export class KeptDirectory {
   async #save(
     { holder, store: id }: Holder,
     guard: DirectoryGuard,
-    request: Pick<SaveRequest, 'findProcesses' | 'isFinal' | 'isForced' | 'log'>,
+    request: SaveKind,
   ): Promise<SaveRecord> {
+    const { store } = this.#location;
     const previousSave = this.#latestSave;
-    const wasIntact = guard.check() === 'intact';
-    let saved = await saveDirectory(this.#location, {
+    // The directory stays with its earlier store until a save in the new one is visible.
+    const isRecorded = guard.attempts.store === id;
+    const count = isRecorded
+      ? (guard.attempts.counts[holder] ?? 0)
+      : await readSaveCount(store, holder);
+    const saved = await saveDirectory(this.#location, {
       ...request,
-      // A save under a number that never started is invisible.
-      ...(previousSave !== null && parseHolder(previousSave.name) > holder && { isForced: true }),
+      // The store may show another save than the last known one: an attempt that seemed to fail.
+      isForced: previousSave?.name !== saveName(holder, count),
       previousSave,
       damagedObjects: this.#verifier.damagedObjects,
       assertIdentities: async () => {
         await assertIdentity(this.#location, this.#runName, id);
-        if (!wasIntact || guard.check() !== 'replaced') return;
-        throw new Error(`"${this.#location.root}" was emptied or unmounted during the save`);
+        guard.assertNotReplaced();
       },
       nextSaveName: async () => {
-        const { counts } = guard.attempts;
-        const count = (counts[holder] ?? 0) + 1;
-        await guard.record({ counts: { ...counts, [holder]: count } });
-        return saveName(holder, count);
+        if (isRecorded) await guard.recordCount(holder, count + 1);
+        return saveName(holder, count + 1);
       },
+    }).catch(async (error: unknown) => {
+      // The save with that name is another machine's, so the directory lacks it.
+      if (isRecorded && getErrorCode(error) === 'ERR_SUPERSEDED')
+        await guard.record({ counts: { ...guard.attempts.counts, [holder]: count } });
+      throw error;
     });
     const lastClaim = Math.max(holder, this.#lastStaleClaim);
-    if (saved.name !== previousSave?.name && (await hasLaterClaim(this.#location.store, lastClaim)))
-      saved = { ...saved, isContested: true };
+    const isContested =
+      saved.name !== previousSave?.name && (await hasLaterClaim(store, lastClaim));
+    if (saved.known !== previousSave?.known)
+      return this.#recordSave(isContested ? { ...saved, isContested } : saved, guard);
     this.#latestSave = saved;
-    if (saved.known !== previousSave?.known) await writeSaveRecord(this.#location.root, saved);
     return saved;
+  }
+
+  async #recordSave(saved: SaveRecord, guard: DirectoryGuard): Promise<SaveRecord> {
+    this.#latestSave = saved;
+    if (guard.check() !== 'replaced') await writeSaveRecord(this.#location.root, saved);
+    return saved;
+  }
+
+  async #prune(holder: number, saved: SaveRecord): Promise<void> {
+    if (performance.now() - this.#prunedAtMs <= limits.keptPruneMs) return;
+    this.#prunedAtMs = performance.now();
+    const before = this.#unreferencedObjects;
+    this.#unreferencedObjects = await pruneSaves(this.#location, holder, saved, before);
   }
 
   #readMarkAndFinishSwap(): DirectoryMark | null {
     const mark = readMark(this.#location.root);
     return mark && swapContents(this.#location.root, mark);
   }
-
-  /**
-   * Replaces the directory's contents, and returns a line for the log. `previous` is their mark, or
-   * `null` if they do not belong to this store.
-   */
-  async #load(
-    { fallback, manifest, name, warning }: SelectedSave,
-    mark: Holder,
-    previous: DirectoryMark | null,
-    signal: AbortSignal,
-  ): Promise<string> {
-    const { excludedPaths, root, store } = this.#location;
-    const mount = findMountPoint(root);
-    if (mount !== null) {
-      const advice = 'mount it elsewhere and link to it';
-      const message = `cannot replace "${root}" because "${mount}" is a mount point: ${advice}`;
-      throw new ClusterError('ERR_BAD_ARGUMENT', message);
-    }
-    const directory = recreateEmpty(stagingDirectory(root));
-    const known = await loadSave(this.#location, manifest, directory, signal).catch(
-      (error: unknown) => {
-        // Free the space again, in case the disk is too small.
-        removeTree(directory);
-        throw error;
-      },
-    );
-    const kind =
-      previous === null ? 'foreign' : await classifyContents(root, excludedPaths, previous);
-    signal.throwIfAborted();
-    const asOf = new Date().toISOString();
-    this.#latestSave = {
-      name,
-      isConsistent: manifest.isConsistent,
-      isFinal: manifest.isFinal,
-      asOf,
-      root: manifest.root,
-      known,
-      fallback,
-    };
-    await writeSaveRecord(root, this.#latestSave);
-    this.#verifier.markVerified();
-    signal.throwIfAborted();
-    const permissions = finalPermissions(root, manifest);
-    if (previous?.state === 'loaded' && kind === 'saved') removeContents(root);
-    const isReplacing = listContents(root).length > 0;
-    const olderNote = isReplacing ? prepareReplacedDirectory(root, kind) : '';
-    swapContents(root, { ...mark, state: 'leaving', permissions });
-    const unsavedNote = kind === 'unsaved' ? ', which have unsaved changes,' : '';
-    const replacedNote = isReplacing
-      ? `; its previous contents${unsavedNote} are in "${replacedDirectory(root)}"${olderNote}`
-      : '';
-    return `"${root}" was loaded from ${store.name}${replacedNote}${warning}${permissionsWarning(root, manifest)}`;
-  }
 }
-
-const noAttempts = (store: string): Attempts => ({ store, counts: {}, isUnchecked: false });

@@ -1,6 +1,14 @@
 // This machine's record of its latest save, stored in `.doozer/saved`.
 
-import { modifiedAt, readMetadata, removeMetadata, writeMetadataAsync } from './metadata.ts';
+import { closeSync, existsSync, openSync } from 'node:fs';
+import { readFully } from '../../../io/directories/index.ts';
+import {
+  metadataPath,
+  modifiedAt,
+  readMetadata,
+  removeMetadata,
+  writeMetadataAsync,
+} from './metadata.ts';
 import { packsPrefix } from './names.ts';
 import type { ConsistentSave, LocalSaveEntry, SaveEntry } from './save-list.ts';
 import type { FilePermissions } from './scan.ts';
@@ -42,6 +50,19 @@ export function readSaveRecord(root: string): SaveRecord | null {
   const saved = readMetadata<Omit<SaveRecord, 'asOf'> & { asOf?: string }>(root, 'saved');
   // 0.2.0 did not record `asOf`.
   return saved && { ...saved, asOf: saved.asOf ?? modifiedAt(root, 'saved') };
+}
+
+/** Returns the name in the record without parsing its file list, which can be large. */
+export function readSaveName(root: string): string | null {
+  const path = metadataPath(root, 'saved');
+  if (!existsSync(path)) return null;
+  const file = openSync(path, 'r');
+  try {
+    const head = Buffer.from(readFully(file, new Uint8Array(64), 0)).toString('latin1');
+    return /^\{"name":"([^"]+)"/.exec(head)?.[1] ?? readSaveRecord(root)?.name ?? null;
+  } finally {
+    closeSync(file);
+  }
 }
 
 export async function writeSaveRecord(root: string, { known, ...head }: SaveRecord): Promise<void> {

@@ -161,7 +161,10 @@ export async function confirmStore(
     }
   } else if (identity.id !== mark.store) {
     const question = { id: `differs ${root} ${identity.id}`, options: [useLocal(location)] };
-    new ChoiceNeeded(replacedText(location), question).getChoiceOrThrow(answers);
+    // An earlier attempt to act on the operator's choice may have failed after creating the identity.
+    const isChosen =
+      identity.replaces === mark.store && emptyStore(location, mark).question.id in answers;
+    if (!isChosen) new ChoiceNeeded(replacedText(location), question).getChoiceOrThrow(answers);
     return identity;
   }
   await assertNotReplaced(location, mark);

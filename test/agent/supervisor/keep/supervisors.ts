@@ -1,11 +1,15 @@
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect } from 'vitest';
 import type { ClusterSnapshot } from '../../../../src/agent/run-loop/index.ts';
 import type { LastRun } from '../../../../src/agent/run-state/index.ts';
 import { planStart } from '../../../../src/agent/run-state/plan-start.ts';
 import { writeAnswer } from '../../../../src/agent/supervisor/keep/choices.ts';
+import { CopiedDirectory } from '../../../../src/agent/supervisor/keep/copied-directory.ts';
 import { createDataSync } from '../../../../src/agent/supervisor/keep/create-data-sync.ts';
 import { readKeptViews } from '../../../../src/agent/supervisor/keep/views.ts';
 import { RunDirectory } from '../../../../src/agent/supervisor/run-directory.ts';
-import { never, sealing } from './machines.ts';
+import { machines, never, sealing } from './machines.ts';
 
 /** A minimal cluster: the token of the current lock, and the record of the last run. */
 export class Cluster {
@@ -45,6 +49,7 @@ export function supervisor(state: string, options) {
       boot,
       log: (line) => lines.push(line),
       createEnv: () => ({}),
+      findProgram: () => () => [],
       readCluster: cluster && (() => cluster.read(gate)),
     },
   );
@@ -77,4 +82,59 @@ export function supervisor(state: string, options) {
     saveFinal: () => save(true),
     choose: (choice) => writeAnswer(run, view().question, choice),
   };
+}
+
+export const readVersion = (root: string) =>
+  existsSync(join(root, 'db')) ? Number(readFileSync(join(root, 'db'), 'utf8')) : 0;
+
+/** Copies the disk of the machine with `root`, and returns a function that restores it to any machine. */
+export function takeImage(root: string, paths = (one: string) => [one, stateOf(one)]) {
+  const image = mkdtempSync(`${root}.image`);
+  const copy = (from: string, to: string) => {
+    for (const [i, path] of paths(to).entries()) {
+      rmSync(path, { recursive: true, force: true });
+      if (existsSync(paths(from)[i])) cpSync(paths(from)[i], path, { recursive: true });
+    }
+  };
+  copy(root, join(image, 'disk'));
+  return (to = root) => copy(join(image, 'disk'), to);
+}
+
+/** Creates a store and, unless it is `null`, a cluster, for machines whose data is one number. */
+export function site(cluster: Cluster | null = new Cluster()) {
+  const { folder, store } = machines();
+  /** Returns a new supervisor on the machine `name`. */
+  const machine = (name: string, boot = name) => {
+    const { root } = folder(name);
+    const one = supervisor(stateOf(root), { boot, cluster, directories: [{ root, store }] });
+    const write = (version: number) => writeFileSync(join(root, 'db'), String(version));
+    const saveVersion = (version: number) => {
+      write(version);
+      return one.save();
+    };
+    return { ...one, root, write, saveVersion, read: () => readVersion(root) };
+  };
+  /** Starts the program, and saves each of `versions`. */
+  const started = async (name: string, ...versions: number[]) => {
+    const one = machine(name);
+    expect(await one.start(), one.lines.join('\n')).toBe(true);
+    for (const version of versions) expect(await one.saveVersion(version)).toBe(true);
+    return one;
+  };
+  /** Returns the version that the store shows, without changing it. */
+  const readStored = async () => {
+    const { root } = folder('reader');
+    await new CopiedDirectory({ root, store, sealing }).load({ signal: never, answers: {} });
+    return readVersion(root);
+  };
+  /** Lets `choose` decide the fault of each call, until the returned function is called. */
+  const inject = (choose: typeof store.chooseFault = () => 'unreachable') => {
+    store.chooseFault = choose;
+    return () => {
+      store.chooseFault = () => null;
+    };
+  };
+  const countClaims = () =>
+    [...store.objects.keys()].filter((n) => n.startsWith('holders/')).length;
+  return { cluster, countClaims, inject, machine, readStored, started, store };
 }

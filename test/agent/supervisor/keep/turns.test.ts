@@ -1,13 +1,14 @@
 // Machines take turns owning a directory under a lock. Some die, some stall and resume long after
-// they have lost the lock, and some cannot reach the backup store. No machine may ever start with
-// older data than was saved.
+// they have lost the lock, some cannot reach the backup store, and some reboot, also from an image
+// of any machine's disk. No machine may ever start without data that was saved.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ClusterError, createPrng, type Prng } from '../../../../src/base/index.ts';
 import type { ObjectStore } from '../../../../src/io/interfaces/index.ts';
+import { scale } from '../../../support/scale.ts';
 import { machines } from './machines.ts';
-import { Cluster, stateOf, supervisor } from './supervisors.ts';
+import { Cluster, stateOf, supervisor, takeImage } from './supervisors.ts';
 
 /** Runs before each external call, and can stall the process temporarily or forever. */
 type Gate = (object: string | null) => Promise<void>;
@@ -51,57 +52,81 @@ function drawFaults(random: Prng) {
 }
 
 describe('a directory that machines take turns with', () => {
-  it.each([3, 8])('never loses saved data (seed %i)', async (seed) => {
+  const seeds = Array.from({ length: scale(20, 2) }, (_, i) => i + 3);
+  it.each(seeds)('never loses saved data (seed %i)', async (seed) => {
     const random = createPrng(seed);
     const { folder, store } = machines();
     const cluster = new Cluster();
-    const sleepers = new Map<string, () => void>();
+    const sleepers = new Map<string, () => Promise<unknown>>();
+    const boots = new Map<string, string>();
+    const images: ((root: string) => void)[] = [];
     let version = 0;
     /** The machine that ran last, the version that it had, and the version known to be saved. */
     let last = { machine: '', had: 0, saved: 0, isOnly: true };
     let starts = 0;
-    for (let step = 0; step < 25; step++) {
+    for (let step = 0; step < 30; step++) {
       // A stalled process completes its pending call, and only then learns that it has lost the
       // lock.
       const sleeper = `machine${random.below(9)}`;
-      if (sleepers.has(sleeper)) {
-        sleepers.get(sleeper)?.();
-        sleepers.delete(sleeper);
-        await new Promise((turn) => setTimeout(turn, 5));
-      }
+      await sleepers.get(sleeper)?.();
+      sleepers.delete(sleeper);
       // A process that was still stalled on this machine counts as killed.
       const machine = `machine${random.below(3)}`;
       const { root } = folder(machine);
       mkdirSync(root, { recursive: true });
+      const isRestored = images.length > 0 && random.below(4) === 0;
+      if (isRestored) {
+        images[Math.max(0, images.length - 1 - random.below(3))](root);
+        last = { ...last, isOnly: false };
+      }
+      if (isRestored || random.below(3) === 0) boots.set(machine, `boot ${step}`);
       const { gate, isStoreUnreachable, untilStalled, wake } = drawFaults(random);
       const over = new AbortController();
-      const directories = [{ root, store: gated(store, gate) }];
-      const one = supervisor(stateOf(root), { cluster, directories, gate: () => gate(null) });
+      const one = supervisor(stateOf(root), {
+        cluster,
+        boot: boots.get(machine),
+        directories: [{ root, store: gated(store, gate) }],
+        gate: () => gate(null),
+      });
+      const succeeds = async (work: Promise<boolean>) => {
+        sleepers.set(machine, () => {
+          wake();
+          return work;
+        });
+        return (await Promise.race([work, untilStalled])) === true;
+      };
       const noteBefore = cluster.note;
-      const isReady = await Promise.race([one.start(over.signal), untilStalled]);
+      const isReady = await succeeds(one.start(over.signal));
       over.abort();
-      sleepers.set(machine, wake);
-      if (isReady !== true) {
+      const where = `step ${step} on ${machine}, after ${JSON.stringify(last)}: ${one.lines}`;
+      // Only an image can make the data diverge.
+      if (images.length === 0) expect(one.view()?.question ?? null, where).toBeNull();
+      if (!isReady) {
         // The process may have been about to start the program, and may have recorded that in the
         // cluster or the store.
         if (cluster.note !== noteBefore) last = { ...last, isOnly: false };
         continue;
       }
       starts += 1;
-      const file = join(root, 'version');
-      const has = existsSync(file) ? Number(readFileSync(file, 'utf8')) : 0;
-      const where = `start ${starts} on ${machine}, after ${JSON.stringify(last)}`;
-      expect(has, where).toBeGreaterThanOrEqual(last.saved);
+      const file = join(root, 'versions');
+      const history = existsSync(file) ? readFileSync(file, 'utf8').split(' ').map(Number) : [0];
+      const has = history.at(-1);
+      expect(history, where).toContain(last.saved);
       const isSame = machine === last.machine;
       if (isSame && last.isOnly) expect(has, where).toBe(last.had);
       if (!isSame && last.isOnly) expect(isStoreUnreachable, where).toBe(false);
-      writeFileSync(file, String(++version));
-      last = { machine, had: version, saved: isSame ? last.saved : has, isOnly: true };
-      if (random.below(3) === 0) continue;
-      const isSaved = await Promise.race([one.saveFinal(), untilStalled]);
-      if (isSaved === true) last = { ...last, saved: version };
+      const isLoaded = one.lines.some((line) => line.includes('was loaded'));
+      last = { machine, had: has, saved: isLoaded ? has : last.saved, isOnly: true };
+      for (const save of [one.save, one.saveFinal]) {
+        writeFileSync(file, [...history, ++version].join(' '));
+        history.push(version);
+        last = { ...last, had: version };
+        if (random.below(5) === 0) images.push(takeImage(root));
+        if (random.below(4) === 0 || !(await succeeds(save()))) break;
+        last = { ...last, saved: version };
+      }
     }
     expect(starts).toBeGreaterThan(5);
-    for (const wake of sleepers.values()) wake();
+    for (const finish of sleepers.values()) await finish();
   });
 });
