@@ -22,6 +22,7 @@ const usage = `usage: npm run sim -- [options]
   --etcd         replace most clients with etcd clients, which use gRPC
   --members      like --etcd, with etcd's member calls in every run (default: about every third)
   --repair       form a cluster from one name, and lose voters and links without an operator
+  --supervised   supervise a program with "doozer run --one" on three machines
   --resume       continue the last --resume batch and add to its counts
   --workers N    number of processes (default: one per core)
   --no-floors    do not require minimum counts of rare events, for small batches
@@ -45,6 +46,7 @@ const { values: options } = parseArgs({
     etcd: { type: 'boolean', default: false },
     members: { type: 'boolean', default: false },
     repair: { type: 'boolean', default: false },
+    supervised: { type: 'boolean', default: false },
     resume: { type: 'boolean', default: false },
     workers: { type: 'string' },
     'no-floors': { type: 'boolean', default: false },
@@ -67,9 +69,11 @@ const wanted = {
   etcd: options.etcd || options.members,
   members: options.members,
   repair: options.repair,
+  supervised: options.supervised,
 };
-if (options.repair && (options.shrink || Object.values(wanted).filter(Boolean).length > 1)) {
-  console.error('--repair cannot be combined with --shrink or another kind of run');
+const alone = ['repair', 'supervised'].find((name) => options[name]);
+if (alone && (options.shrink || Object.values(wanted).filter(Boolean).length > 1)) {
+  console.error(`--${alone} cannot be combined with --shrink or another kind of run`);
   process.exit(2);
 }
 process.exitCode =
@@ -205,7 +209,7 @@ function report(sim, state) {
   }
   for (const spot of blind) console.error(`coverage too low: ${spot}`);
   for (const { seed, message } of state.failures.slice(0, 20)) {
-    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${wanted.repair ? ' --repair' : ''}`;
+    const also = `${wanted.oldCopies ? ' --old-copies' : ''}${wanted.backup ? ' --backup' : ''}${wanted.replicas ? ' --replicas' : ''}${wanted.etcd ? ' --etcd' : ''}${wanted.members ? ' --members' : ''}${alone ? ` --${alone}` : ''}`;
     console.error(`npm run sim -- --seed ${seed}${also}   # ${message.split('\n')[0]}`);
   }
   return state.failures.length > 0 || blind.length > 0 ? 1 : 0;

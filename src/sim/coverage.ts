@@ -122,14 +122,29 @@ const floorsWithRepair: CoverageCounts = {
   reportsWithMissingLinks: 600,
 };
 
+const floorsWithSupervisor: CoverageCounts = {
+  moves: 400,
+  plannedMoves: 100,
+  losses: 200,
+  stopsUnsaved: 10,
+  choices: 20,
+};
+
 /** Lists the thresholds that a batch of runs missed. */
 export function findCoverageGaps(
   counts: CoverageCounts,
   runs: number,
-  { oldCopies, backup, etcd, repair }: PlanFeatures & { readonly repair?: boolean } = {},
+  {
+    oldCopies,
+    backup,
+    etcd,
+    repair,
+    supervised,
+  }: PlanFeatures & { readonly repair?: boolean; readonly supervised?: boolean } = {},
 ): string[] {
   const missed: string[] = [];
-  const floors = repair ? floorsWithRepair : etcd ? floorsWithEtcd : coverageMinimums;
+  const usual = etcd ? floorsWithEtcd : coverageMinimums;
+  const floors = supervised ? floorsWithSupervisor : repair ? floorsWithRepair : usual;
   for (const [name, floor] of Object.entries(floors)) {
     if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))
       continue;

@@ -3,7 +3,7 @@
 //
 // Start at `drawPlan`, which derives a plan from a seed, and `Run`, which executes it. `shrink`
 // minimises a failing plan. `RepairRun` checks that a cluster forms and repairs itself without an
-// operator. The fire drills use the exported history checkers on real clusters.
+// operator, and `SupervisedRun` checks `doozer run --one`. The fire drills use the exported history checkers on real clusters.
 //
 // The same plan always produces the same run, so all time and randomness must come from `World`. No
 // other module imports this one, and it is not packaged.
@@ -32,6 +32,7 @@ export type { RunOptions } from './run.ts';
 export { Run } from './run.ts';
 export { shrink, toFullSubset } from './shrink.ts';
 export type { RunOutcome } from './simulation.ts';
+export { SupervisedRun } from './supervised/run.ts';
 export { Violation } from './witness.ts';
 export {
   isSingleLegacyRequest,

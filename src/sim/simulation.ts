@@ -17,14 +17,14 @@ export type SimulationOptions = {
   readonly listener?: (line: string) => void;
 };
 
-/** A run that exceeds this simulated time is considered stuck. */
-const runMsMax = 300_000;
 /** A run that exceeds this number of actions is considered stuck. */
 const actionsMax = 3_000_000;
 
 /** Steps a world until its scenario ends or fails. */
 export abstract class Simulation {
   protected readonly world: World;
+  /** A run that exceeds this simulated time is considered stuck. */
+  protected readonly runMsMax: number = 300_000;
   protected isOver = false;
   #failure: unknown = null;
 
@@ -47,7 +47,7 @@ export abstract class Simulation {
     try {
       this.reportStateChanges();
       const { nowMs, actionCount } = this.world;
-      if (nowMs > runMsMax || actionCount > actionsMax) {
+      if (nowMs > this.runMsMax || actionCount > actionsMax) {
         throw new Violation(
           'progress',
           `still running after ${nowMs} simulated ms and ${actionCount} actions`,

@@ -28,11 +28,15 @@ export function drive(run) {
   });
 }
 
+function createRun(sim, seed, wanted, options) {
+  if (wanted?.repair) return new sim.RepairRun(seed, options);
+  if (wanted?.supervised) return new sim.SupervisedRun(seed, options);
+  return new sim.Run(sim.drawPlan(seed, wanted), options);
+}
+
 /** Runs one seed. An unhandled promise rejection fails the run. */
 export async function runSeed({ sim }, seed, { wanted, ...options } = {}) {
-  const run = wanted?.repair
-    ? new sim.RepairRun(seed, options)
-    : new sim.Run(sim.drawPlan(seed, wanted), options);
+  const run = createRun(sim, seed, wanted, options);
   const onUnhandledRejection = (error) => run.fail(error);
   process.on('unhandledRejection', onUnhandledRejection);
   try {

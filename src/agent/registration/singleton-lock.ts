@@ -151,6 +151,14 @@ export class SingletonLock {
     return { token, lengthMs, endMs, isConfirmed, hasWaiters: isConfirmed && this.#hasWaiters };
   }
 
+  get lengthMs(): number {
+    return this.#options.lengthMs;
+  }
+
+  get cluster(): string | null {
+    return this.#clusterId || null;
+  }
+
   get isStored(): boolean {
     return this.#isStored;
   }

@@ -287,6 +287,8 @@ export class DataSync {
     }
     if (errors.length > 0 || signal.aborted) {
       const isHopeless = errors.every((error) => getErrorCode(error) === 'ERR_SUPERSEDED');
+      // Under the lock, a restart can take the data back.
+      if (isHopeless && !signal.aborted && this.#records !== null) this.#isInUse = false;
       return { kind: 'saveFailed', isHopeless };
     }
     // A retry needs the answers, so they stay until every save has succeeded.

@@ -90,7 +90,8 @@ export class DataViews {
   /** Logs each item that lacks its final save. `reason` applies if no attempt has failed. */
   reportUnsaved(reason: string): void {
     for (const [data, view] of this.#unsaved()) {
-      const problem = view.problem === null || view.problem === unfinished ? reason : view.problem;
+      const isSaveProblem = ![null, unfinished, this.#loggedLoadProblem].includes(view.problem);
+      const problem = isSaveProblem ? view.problem : reason;
       this.update([data], { problem, question: null });
       this.#deps.log(`the latest changes in "${view.folder}" were NOT SAVED: ${problem}`);
     }

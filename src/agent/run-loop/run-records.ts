@@ -55,7 +55,7 @@ export class RunRecords {
     const { note } = await this.read();
     const last = this.#known;
     const copies = this.#data.map((data) => data.readCopy());
-    if (last !== null) return !copies.some((copy) => copy?.starts.includes(last.id));
+    if (last !== null) return !copies.some((copy) => isLatestCopy(copy, last));
     return note !== null && !copies.some((copy) => copy?.note === note);
   }
 

@@ -122,6 +122,7 @@ function advanceStandby(run: Draft, phase: PhaseOf<'standby'>): void {
     return save(run, 'handOver');
   }
   if (isHeld && token !== undefined) {
+    if (run.newCluster !== null) return;
     // A command that is killed may leave the store with half a save.
     const { attempt } = saves;
     if (attempt?.isFinal !== true || nowMs - attempt.sinceMs > limits.keptFinalSaveMs)

@@ -32,6 +32,8 @@ export function toStoredPhase(state: RunState, boot: string): StoredPhase {
     owesSave: saves.isOwed,
     saveToken: saves.token,
     stopRequestedAtMs: request?.requestedAtMs ?? null,
+    isSaveFailing: saves.isOwed && saves.failureCount > 0,
+    cluster: phase.kind === 'ended' ? null : state.cluster,
   };
 }
 
@@ -66,7 +68,7 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
       token: program === 'other' ? null : ((isAdopted ? token : null) ?? stored?.saveToken ?? null),
       attempt: null,
       dueAtMs: isAdopted ? nowMs : nowMs + owedSaveDelayMs,
-      failureCount: 0,
+      failureCount: found.stored?.isSaveFailing === true ? 1 : 0,
       isHopeless: false,
       savedAtMs: null,
       isConsistent: true,
@@ -78,6 +80,8 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
     loadFailureCount: 0,
     handoverAtMs: 0,
     gaveWayTo: null,
+    cluster: found.stored?.cluster ?? null,
+    newCluster: null,
     lineage: null,
     wasInterrupted: false,
     exitStatus: goal === 'end' && order !== 'stop' ? configErrorStatus : 0,

@@ -99,6 +99,8 @@ export type LocalStatus = {
   readonly isSupervised: boolean;
   readonly isSuspended: boolean;
   readonly isFailing: boolean;
+  /** True from a failed save until one succeeds, across restarts. */
+  readonly isSaveFailing?: boolean | undefined;
   readonly kept: readonly KeptView[];
   /** The reason if the cluster cannot be queried, and `null` for a local run. */
   readonly others: ClusterStatus | string | null;
@@ -120,6 +122,7 @@ export function findRunProblem(status: LocalStatus): string | null {
   if (status.isFailing) return 'it is not healthy';
   const failed = kept.find(({ problem }) => problem !== null);
   if (failed !== undefined) return `its data is not saved: ${failed.problem}`;
+  if (status.isSaveFailing === true) return 'its data is not saved: the last attempt failed';
   return kept.some(({ isConsistent }) => !isConsistent) ? 'its saves are not consistent' : null;
 }
 

@@ -69,6 +69,7 @@ function apply(run: Draft, event: RunEvent): void {
       if (phase.kind === 'standby' || phase.kind === 'loading') pursue(run, 'end');
       return;
     case 'lease':
+      onCluster(run, event.cluster);
       return onLease(run, event.lease);
     case 'variablesKnown':
       run.areVariablesKnown = true;
@@ -127,6 +128,22 @@ function onOrder(run: Draft, order: RunOrder, options: StopOptions): void {
   }
 }
 
+/** A cluster that was founded again knows nothing of the lease that a program may still run under. */
+function onCluster(run: Draft, id: string | null): void {
+  const { config, nowMs } = run;
+  if (id === null) return;
+  if (id !== (run.newCluster?.id ?? run.cluster ?? id)) {
+    log(
+      run,
+      `the cluster was replaced, so ${config.name} waits for the leases of the old one to expire`,
+    );
+    run.newCluster = { id, sinceMs: nowMs };
+  }
+  if (run.newCluster !== null && nowMs - run.newCluster.sinceMs < config.leaseMs) return;
+  run.cluster = id;
+  run.newCluster = null;
+}
+
 function onLease(run: Draft, lease: Lease | null): void {
   if (run.config.needsLock && lease?.token !== run.lease?.token) run.instance = null;
   run.lease = lease;
@@ -137,7 +154,7 @@ function onSuperseded(run: Draft): void {
   run.wasInterrupted = false;
   if (!saves.isOwed || (phase.kind !== 'standby' && phase.kind !== 'loading')) return;
   cancelSave(run);
-  const reason = 'another machine has continued from the latest save';
+  const reason = 'the data on this machine is no longer the latest';
   run.actions.push({ kind: 'reportUnsaved', reason });
   updateSaves(run, { isOwed: false, token: null, failureCount: 0 });
 }

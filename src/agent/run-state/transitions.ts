@@ -72,7 +72,10 @@ export function stop(
 ): void {
   markUnhealthy(run);
   if (death !== null) run.instance = { state: 'failing', reason: `it ${death.reason}` };
-  else if (run.instance?.state === 'passing') run.instance = { state: 'draining', reason: '' };
+  // An adopted program may still be registered by its previous supervisor.
+  else if (run.instance === null ? run.lease !== null : run.instance.state === 'passing') {
+    run.instance = { state: 'draining', reason: '' };
+  }
   run.phase = { kind: 'stopping', goal, isKilling: false };
   run.actions.push({ kind: 'stopProgram', graceMs, death });
 }

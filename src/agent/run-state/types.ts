@@ -6,6 +6,8 @@ export type RunConfig = {
   readonly name: string;
   /** True with `--one`. */
   readonly needsLock: boolean;
+  /** The length of the lock's lease. */
+  readonly leaseMs: number;
   /** True if clients must be notified before the program stops. */
   readonly isRegistered: boolean;
   /**
@@ -133,7 +135,10 @@ export type RunState = {
   readonly handoverAtMs: number;
   /** The id of the start to whose machine this one has offered the lock. */
   readonly gaveWayTo: string | null;
-  /** The cluster in which this machine last held the lock, and when it first did. */
+  /** The cluster whose leases this machine can account for, and one that has since replaced it. */
+  readonly cluster: string | null;
+  readonly newCluster: { readonly id: string; readonly sinceMs: number } | null;
+  /** The cluster and epoch in which this machine last held the lock, and when it first did. */
   readonly lineage: { readonly id: string; readonly sinceMs: number } | null;
   /** True if the program ran here until the lock was lost, and has not started since. */
   readonly wasInterrupted: boolean;
@@ -150,6 +155,9 @@ export type StoredPhase = {
   readonly owesSave: boolean;
   readonly saveToken: number | null;
   readonly stopRequestedAtMs: number | null;
+  /** The remaining fields are also valid on other boots. */
+  readonly isSaveFailing?: boolean;
+  readonly cluster?: string | null;
 };
 
 export type RunEvent =
@@ -158,7 +166,8 @@ export type RunEvent =
   | { readonly kind: 'expedite' }
   /** The cluster or a store rejects the run for good. */
   | { readonly kind: 'fatal' }
-  | { readonly kind: 'lease'; readonly lease: Lease | null }
+  /** `cluster` is the id of the cluster that this process last reached. */
+  | { readonly kind: 'lease'; readonly lease: Lease | null; readonly cluster: string | null }
   | { readonly kind: 'variablesKnown' }
   | { readonly kind: 'variablesChanged' }
   /** The operator has answered a question. */

@@ -28,6 +28,9 @@ export type RunCluster = {
 export type RunLock = {
   /** `null` if this machine is certain not to hold the lock. */
   readonly lease: Lease | null;
+  readonly lengthMs: number;
+  /** The id of the cluster that this process last reached. */
+  readonly cluster: string | null;
   /** True if the file `lock` of the run directory has the current lease. */
   readonly isStored: boolean;
   /** Sets whether to queue for the lock, and the problem to publish while it is held. */

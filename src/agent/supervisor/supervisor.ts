@@ -182,6 +182,7 @@ export class Supervisor {
     const config: RunConfig = {
       name: runDirectory.name,
       needsLock: lock !== null,
+      leaseMs: lock?.lengthMs ?? 0,
       isRegistered: this.#cluster !== null,
       data: data === null ? 'none' : data.commands === null ? 'fenced' : 'unfenced',
       hasVariables: this.#variables !== null,
@@ -275,7 +276,7 @@ export class Supervisor {
     const options =
       order === 'stop' ? readStopOptions(this.#plan.runDirectory) : defaultStopOptions;
     const lock = this.#cluster?.lock;
-    if (lock) loop.dispatch({ kind: 'lease', lease: lock.lease });
+    if (lock) loop.dispatch({ kind: 'lease', lease: lock.lease, cluster: lock.cluster });
     if (order !== 'run') loop.dispatch({ kind: 'order', order, options });
     loop.tick();
     this.#watchLease();

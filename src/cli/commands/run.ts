@@ -513,6 +513,7 @@ async function show(
     isSupervised: view.keepers.length > 0,
     isSuspended: view.stopped.length > 0,
     isFailing: view.record?.health?.state === 'failing',
+    isSaveFailing: view.record?.phase?.isSaveFailing,
     kept: view.kept,
     others,
   });

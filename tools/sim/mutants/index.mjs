@@ -6,6 +6,7 @@ import { raft } from './raft.mjs';
 import { recipes } from './recipes.mjs';
 import { sessions } from './sessions.mjs';
 import { slowLinks } from './slow-links.mjs';
+import { supervisor } from './supervisor.mjs';
 import { tree } from './tree.mjs';
 import { values } from './values.mjs';
 import { wal } from './wal.mjs';
@@ -27,4 +28,5 @@ export const mutants = [
   ...recipes,
   ...slowLinks,
   ...etcd,
+  ...supervisor,
 ];

@@ -1,0 +1,287 @@
+// Checks a supervised run against what really happened to its data, which no supervisor can see.
+import type { LastRun } from '../../agent/run-state/index.ts';
+import { limits } from '../../base/index.ts';
+import { createTally } from '../tally.ts';
+import { Violation } from '../witness.ts';
+import { type Contents, commonPrefix, contains, noContents } from './contents.ts';
+import type { Host } from './host.ts';
+import type { Site } from './site.ts';
+import { formatSaveName, type Save } from './store-model.ts';
+
+/** The latest start of the program, and what has happened since. */
+type Turn = {
+  readonly host: Host;
+  readonly boot: string | undefined;
+  readonly token: number;
+  contents: Contents;
+  /** The machine gave up the lock by itself, while it could reach the cluster. */
+  isPlannedEnd: boolean;
+  /** The directory was replaced under the program. */
+  isDamaged: boolean;
+};
+
+/** A fault that removes the evidence by which a machine could tell older data from newer. */
+export type Damage = 'store' | 'cluster' | 'image' | 'directory';
+
+/** Faults and restarts that keep a save from being attempted, or its failure from being recorded. */
+const slackMs = 60_000;
+
+export class RunCheckers {
+  readonly counts = createTally([
+    'starts',
+    'moves',
+    'plannedMoves',
+    'losses',
+    'saves',
+    'stopsReported',
+    'stopsUnsaved',
+    'choices',
+    'excused',
+  ]);
+  readonly #site: () => Site;
+  readonly #hosts: readonly Host[];
+  #turn: Turn | null = null;
+  /** The latest data that was saved under the lock, and the latest of which the cluster knows that. */
+  #saved: Contents = noContents;
+  #recorded: Contents = noContents;
+  readonly #savesByName = new Map<string, Contents>();
+  readonly #damage = new Set<Damage>();
+  /** The machines on which the operator has agreed to a loss. */
+  readonly #permitted = new Set<Host>();
+  #isForced = false;
+  #hasSaveFailed = false;
+  /** The machines that began to load while the last one had the data and was waiting for the lock. */
+  readonly #wasWaiting = new Set<Host>();
+  readonly #warned = new Set<Host>();
+
+  constructor(site: () => Site, hosts: readonly Host[]) {
+    this.#site = site;
+    this.#hosts = hosts;
+  }
+
+  /** True if a machine still has all data, and nothing hides that. */
+  get isDataSafe(): boolean {
+    const turn = this.#turn;
+    return (
+      this.#damage.size === 0 &&
+      (turn === null || turn.host.disk.directory.contents === turn.contents)
+    );
+  }
+
+  /** True from a failed save of the running program until one succeeds. */
+  get hasSaveFailed(): boolean {
+    return this.#hasSaveFailed;
+  }
+
+  onDamage(damage: Damage): void {
+    this.#damage.add(damage);
+  }
+
+  onChoice(host: Host): void {
+    this.counts.choices++;
+    this.#permitted.add(host);
+  }
+
+  onForcedStop(): void {
+    this.#isForced = true;
+  }
+
+  onLogged(host: Host, line: string): void {
+    if (line.includes('NOT FINAL')) this.#warned.add(host);
+    if (line.startsWith('NOT SAVED') && host === this.#turn?.host) this.#hasSaveFailed = true;
+  }
+
+  onLoadBegun(host: Host): void {
+    const { cluster, leaseMs, world } = this.#site();
+    const last = this.#turn?.host;
+    const entry = cluster.find(last?.supervisor?.token ?? null);
+    const hasData =
+      last?.disk.directory.contents === this.#turn?.contents &&
+      last?.supervisor?.isConnected === true;
+    // An entry of a dead process can delay the round in which the lock is offered.
+    const isWaiting = entry !== undefined && world.nowMs - entry.sinceMs > 2 * leaseMs;
+    if (hasData && (last === host || isWaiting)) this.#wasWaiting.add(host);
+  }
+
+  onOrderTaken(host: Host): void {
+    const turn = this.#turn;
+    if (turn?.host !== host) return;
+    const { contents } = host.disk.directory;
+    turn.isDamaged ||= contents.previous !== turn.contents;
+    turn.contents = contents;
+  }
+
+  onLockReleased(host: Host, isConnected: boolean): void {
+    const turn = this.#turn;
+    if (host.program !== null)
+      throw this.#violate('single', `${host.name} releases the lock while its program runs`);
+    if (turn?.host !== host || host.disk.run.lock?.token !== turn.token) return;
+    turn.isPlannedEnd = isConnected;
+  }
+
+  onProgramStarted(host: Host, token: number): void {
+    const { cluster, config } = this.#site();
+    const other = this.#hosts.find(({ program }) => program !== null);
+    if (other !== undefined) {
+      // A machine that never knew the old cluster cannot wait for its leases.
+      const isForeign = other.disk.run.lock?.cluster !== cluster.id && !host.hasKnownOldCluster;
+      if (!isForeign)
+        throw this.#violate(
+          'single',
+          `${host.name} starts the program while ${other.name} runs it`,
+        );
+      this.counts.excused++;
+      other.killProgram();
+    }
+    const turn = this.#turn;
+    const isSameTenure = turn?.token === token && turn.boot === host.boot?.id;
+    if (turn !== null && token <= turn.token && !isSameTenure) {
+      throw this.#violate(
+        'single',
+        `${host.name} starts with token ${token} after ${turn.host.name} had ${turn.token}`,
+      );
+    }
+    if (
+      cluster.queue.length > 0 &&
+      cluster.queue[0]?.token !== token &&
+      !this.#damage.has('cluster')
+    ) {
+      throw this.#violate('single', `${host.name} starts without the lock`);
+    }
+    const { contents } = host.disk.directory;
+    this.counts.starts++;
+    if (turn !== null && turn.host !== host)
+      this.counts[turn.isPlannedEnd ? 'plannedMoves' : 'moves']++;
+    if (config.data !== 'none' && turn !== null) this.#checkStart(host, contents, turn);
+    if (turn?.host !== host || turn.contents !== contents) this.#hasSaveFailed = false;
+    this.#turn = {
+      host,
+      boot: host.boot?.id,
+      token,
+      contents,
+      isPlannedEnd: false,
+      isDamaged: false,
+    };
+    this.#saved = commonPrefix(this.#saved, contents);
+    this.#recorded = commonPrefix(this.#recorded, contents);
+    this.#warned.clear();
+    this.#wasWaiting.clear();
+    if (!isSameTenure) this.#isForced = false;
+  }
+
+  onStored(host: Host, save: Save): void {
+    const { cluster, store } = this.#site();
+    const { contents } = save;
+    this.#savesByName.set(formatSaveName(save), contents);
+    if (store.latest !== save) return;
+    this.counts.saves++;
+    if (!contents.isWhole) throw this.#violate('whole', `${host.name} saves the remains of a load`);
+    if (save.isFinal && host.program !== null && host.supervisor?.state?.saves.attempt?.isFinal) {
+      throw this.#violate('whole', `${host.name} makes a final save while its program runs`);
+    }
+    const isPermitted = this.#permitted.delete(host);
+    if (!contains(contents, this.#saved) && !isPermitted && !this.#damage.has('store')) {
+      throw this.#violate(
+        'newer',
+        `${host.name} saves ${contents.count} orders over ${this.#saved.count}`,
+      );
+    }
+    if (host === this.#turn?.host) this.#hasSaveFailed = false;
+    // Another machine that has the lock may already have loaded.
+    if (host !== this.#turn?.host || cluster.queue[0]?.token !== this.#turn.token) return;
+    this.#saved = contents;
+    if (isPermitted) this.#recorded = commonPrefix(this.#recorded, contents);
+  }
+
+  onRecorded(run: LastRun): void {
+    const contents = this.#savesByName.get(run.saves['store'] ?? '');
+    if (
+      contents === undefined ||
+      !contains(this.#saved, contents) ||
+      run.host !== this.#turn?.host.name
+    )
+      return;
+    if (run.version === 0 || run.lineage !== this.#site().cluster.record.lineage) return;
+    this.#recorded = contents;
+    // The store and the cluster agree on the data again.
+    if (
+      contents === this.#site().store.latest?.contents &&
+      contains(this.#turn.contents, contents)
+    ) {
+      this.#damage.delete('store');
+    }
+  }
+
+  /** `usedFraction` is the part of `--stop-time` that the stop took. */
+  onStopReported(host: Host, isSaved: boolean, usedFraction: number): void {
+    const { config, store } = this.#site();
+    const turn = this.#turn;
+    this.counts[isSaved ? 'stopsReported' : 'stopsUnsaved']++;
+    host.trace(isSaved ? 'is stopped' : 'is stopped, NOT SAVED');
+    if (config.data === 'none' || turn?.host !== host || turn.boot !== host.boot?.id) return;
+    if (this.#damage.size > 0) return;
+    if (!isSaved && turn.isPlannedEnd && !this.#isForced && usedFraction < 0.6) {
+      throw this.#violate(
+        'handover',
+        `--stop on ${host.name} gives up saving although it has time`,
+      );
+    }
+    if (!isSaved || contains(store.latest?.contents ?? noContents, turn.contents)) return;
+    throw this.#violate(
+      'status',
+      `--stop on ${host.name} reports nothing, but its data is not saved`,
+    );
+  }
+
+  /** Ends the run at once, because the supervisor would treat the error as a failed effect. */
+  #violate(checker: string, message: string): Violation {
+    const violation = new Violation(checker, message);
+    this.#site().fail(violation);
+    return violation;
+  }
+
+  #checkStart(host: Host, contents: Contents, turn: Turn): void {
+    if (!contents.isWhole)
+      throw this.#violate('whole', `${host.name} starts with the remains of a load`);
+    const lostMs = turn.contents.workMs - commonPrefix(contents, turn.contents).workMs;
+    const isPermitted = this.#permitted.has(host);
+    if (lostMs === 0) return;
+    this.counts.losses++;
+    if (isPermitted) return;
+    const loss = `${host.name} starts without the last ${lostMs} ms of the orders on ${turn.host.name}`;
+    if (this.#isUndetectable(contents)) return void this.counts.excused++;
+    if (!contains(contents, this.#saved))
+      throw this.#violate('newer', `${loss}, some of which were saved`);
+    const isIntact =
+      !turn.isDamaged &&
+      (turn.host.disk.directory.contents === turn.contents || this.#damage.size === 0);
+    if (this.#isForced) return;
+    if (turn.isPlannedEnd && isIntact && !this.#damage.has('cluster'))
+      throw this.#violate('handover', `${loss}, after a planned handover`);
+    this.#checkLoss(host, turn, lostMs, loss);
+  }
+
+  #checkLoss(host: Host, turn: Turn, lostMs: number, loss: string): void {
+    const { leaseMs, transferMsMax } = this.#site();
+    const damage = this.#damage;
+    const intervalMs = this.#hasSaveFailed ? limits.keptRollbackMsMax : limits.keptEveryMs;
+    const boundMs = intervalMs + 2 * transferMsMax + leaseMs + slackMs;
+    if (lostMs > boundMs && !turn.isDamaged && !damage.has('cluster'))
+      throw this.#violate('interval', loss);
+    if (turn.isDamaged || damage.has('image') || damage.has('directory')) return;
+    if (this.#wasWaiting.has(host))
+      throw this.#violate('live', `${loss}, which was there to continue`);
+    if (!this.#warned.has(host) && !damage.has('cluster'))
+      throw this.#violate('status', `${loss}, and does not say so`);
+  }
+
+  /** Returns true if no record that has survived shows that this data lacks a save. */
+  #isUndetectable(contents: Contents): boolean {
+    const damage = this.#damage;
+    const isFenced = this.#site().config.data === 'fenced';
+    if (damage.has('store') && (!isFenced || damage.has('cluster'))) return true;
+    if (damage.has('cluster') && damage.has('image')) return true;
+    if (contains(contents, this.#saved)) return damage.has('store');
+    return (damage.has('store') || damage.has('image')) && contains(contents, this.#recorded);
+  }
+}
