@@ -84,7 +84,7 @@ export function supervisor(state: string, options) {
   };
 }
 
-export const readVersion = (root: string) =>
+const readVersion = (root: string) =>
   existsSync(join(root, 'db')) ? Number(readFileSync(join(root, 'db'), 'utf8')) : 0;
 
 /** Copies the disk of the machine with `root`, and returns a function that restores it to any machine. */
