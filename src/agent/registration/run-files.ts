@@ -34,7 +34,7 @@ export async function readRunFiles(
   const paths = runPaths(options.name);
   const [{ lineage: ids }, queue, data] = await Promise.all([
     client.members(bounds),
-    client.stat(paths.lock, bounds),
+    client.walk(`${paths.lock}/*`, bounds).toArray(),
     client.get(paths.data, bounds),
   ]);
   // Read second, so that a start in between does not make the record look outdated.
@@ -49,7 +49,7 @@ export async function readRunFiles(
     // A restored backup can repeat a revision, but it also starts a new epoch.
     note: data && `${lineage} ${data.revision}`,
     last,
-    hasWaiters: queue?.kind === 'directory' && queue.count > 1,
+    waiters: queue.slice(1).map(({ body }) => decodeUtf8(body)),
     write: async (run, token) => {
       const compares = [
         unchanged(paths.data, data?.revision),

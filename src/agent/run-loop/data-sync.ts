@@ -204,7 +204,7 @@ export class DataSync {
     try {
       const { line, loaded } = await data.load(request);
       if (line !== null) log(line);
-      const loss = loaded === undefined ? null : this.#describeLoss(loaded, request.last);
+      const loss = this.#describeLoss(loaded, request);
       this.#views.update([data], { loss });
       if (loss !== null) log(`the program starts from ${loss}`);
       return true;
@@ -219,7 +219,13 @@ export class DataSync {
     }
   }
 
-  #describeLoss(loaded: NonNullable<LoadResult['loaded']>, last: LastRun | null): string | null {
+  #describeLoss(loaded: LoadResult['loaded'], { last, ranElsewhere }: LoadRequest): string | null {
+    if (loaded === undefined) {
+      const isLoss = ranElsewhere && last !== null && last.end !== 'final';
+      return isLoss
+        ? `its local data, because the run on ${last.host} was NOT FINAL; any changes there are lost`
+        : null;
+    }
     const { isFinal, save, savedAtMs } = loaded;
     // A machine that has lost the cluster may have made its final save without recording it.
     const isUnrecorded = save !== null && save.name > (last?.saves[save.store] ?? '');

@@ -5,7 +5,7 @@ import { SerialQueue } from './serial-queue.ts';
 
 /** The run's files in the cluster at one moment. */
 export type ClusterSnapshot = ClusterRecord & {
-  readonly hasWaiters: boolean;
+  readonly waiters: readonly string[];
   /**
    * Replaces the record. Fails if it has changed since the snapshot, or if the lock with `token`
    * was lost. A new `id` also changes the note, for machines with earlier releases.
@@ -35,6 +35,8 @@ export class RunRecords {
   #known: LastRun | null;
   /** The results of this process since the program started, which the record must include. */
   #progress: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>> = {};
+  /** A disk image has the id of the start, but not the changes that could not be saved. */
+  #needsNewId = false;
 
   constructor(deps: RunRecordsDeps, data: readonly KeptData[]) {
     this.#deps = deps;
@@ -94,7 +96,9 @@ export class RunRecords {
   }
 
   markEnd(end: LastRun['end']): void {
-    if (this.#known?.end !== 'final') this.#update({ end });
+    if (this.#known?.end === 'final') return;
+    this.#needsNewId = end === 'unsaved';
+    this.#update({ end });
   }
 
   /** Brings the cluster's record up to date, unless another machine has started since. */
@@ -112,6 +116,8 @@ export class RunRecords {
       const { last, lineage } = cluster;
       if (!hasLock()) {
         if (last?.id === run.id && last.version < run.version) await cluster.write(run, null);
+      } else if (this.#needsNewId) {
+        await this.#begin(cluster, true, token);
       } else if (last?.id !== run.id || last.version < run.version || last.lineage !== lineage) {
         const current = {
           ...run,
@@ -160,6 +166,7 @@ export class RunRecords {
       ...this.#progress,
     };
     await cluster.write(run, token);
+    this.#needsNewId = false;
     this.#setKnown(run);
     this.#update({});
   }

@@ -9,7 +9,6 @@ export type { SaveNumber } from './holder-saves.ts';
 export { isBehind } from './holder-saves.ts';
 export type { ClusterRecord, LastRun } from './last-run.ts';
 export { describeAge, findLastRun, formatSpan, parseLastRun } from './last-run.ts';
-export type { Lease } from './lease.ts';
 export { isLeaseAbove, leaseFractions, mayResumeLock } from './lease.ts';
 export type { DataPlan, LocalCopy, StartFacts } from './plan-start.ts';
 export { isLatestCopy } from './plan-start.ts';
@@ -29,6 +28,7 @@ export { configErrorStatus, step } from './step.ts';
 export type {
   InstanceHealth,
   Lane,
+  Lease,
   ProgramExit,
   RunAction,
   RunConfig,

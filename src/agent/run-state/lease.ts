@@ -1,15 +1,5 @@
 import type { RunState } from './types.ts';
 
-/** The lease of the lock. It is guaranteed to last until `endMs`, in milliseconds since boot. */
-export type Lease = {
-  readonly token: number;
-  readonly lengthMs: number;
-  readonly endMs: number;
-  /** False until this process has renewed the lease, and after it has expired by the local clock. */
-  readonly isConfirmed: boolean;
-  readonly hasWaiters: boolean;
-};
-
 /**
  * The fractions of the lease that remain when the program is asked to stop, when a successor no
  * longer waits for the cluster, and when the program is killed.

@@ -13,8 +13,8 @@ export type LocalCopy = {
 };
 
 export type StartFacts = {
-  /** `null` if the run has no lock. */
-  readonly cluster: (ClusterRecord & { readonly hasWaiters: boolean }) | null;
+  /** `null` if the run has no lock. `waiters` identifies the processes that wait for it. */
+  readonly cluster: (ClusterRecord & { readonly waiters: readonly string[] }) | null;
   /** The latest start that this machine has seen. */
   readonly known: LastRun | null;
   /** One entry for each kept directory or for the commands; `null` if there is no usable copy. */
@@ -37,20 +37,26 @@ export type DataPlan =
   | { readonly kind: 'wait'; readonly problem: string; readonly restore: LastRun | null }
   | { readonly kind: 'ask'; readonly problem: string; readonly question: Question };
 
+/** The waiters that this machine has let go first since the start with this id. */
+export type Offer = { readonly id: string; readonly waiters: readonly string[] };
+
 export type StartContext = {
   readonly name: string;
   readonly isFenced: boolean;
   /** True once the other machines have had time to connect to this cluster. */
   readonly isSettled: boolean;
   readonly wasInterrupted: boolean;
-  readonly gaveWayTo: string | null;
+  readonly offer: Offer | null;
 };
 
-/** Returns a plan, or the id of a start whose machine must be offered the lock first. */
+/** More than any run has standbys. */
+const offeredMax = 1000;
+
+/** Returns a plan, or the waiters to which the lock must be offered first. */
 export function planStart(
   facts: StartFacts,
   context: StartContext,
-): DataPlan | { readonly kind: 'giveWay'; readonly to: string } {
+): DataPlan | { readonly kind: 'giveWay'; readonly offer: Offer } {
   const { answers, cluster, copies, known, wallMs } = facts;
   const none = copies.map(() => false);
   if (cluster === null) return { kind: 'start', last: null, isCurrent: none, ranElsewhere: false };
@@ -84,8 +90,13 @@ export function planStart(
     return findChoice(question, answers) === null ? { kind: 'ask', problem, question } : start;
   }
   // One of the waiting machines may be the last one, back from a reboot or a partition.
-  if (cluster.hasWaiters && context.gaveWayTo !== last.id) return { kind: 'giveWay', to: last.id };
-  return start;
+  const offered = context.offer?.id === last.id ? context.offer.waiters : [];
+  const fresh = cluster.waiters.filter((waiter) => !offered.includes(waiter));
+  if (fresh.length === 0) return start;
+  return {
+    kind: 'giveWay',
+    offer: { id: last.id, waiters: [...offered, ...fresh].slice(-offeredMax) },
+  };
 }
 
 /** A disk image has the id of the start, but lacks the saves since it was taken. */

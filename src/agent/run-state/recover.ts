@@ -1,9 +1,16 @@
 // Converts between the state and the phase that a supervisor stores for its successor.
 import { limits } from '../../base/index.ts';
-import type { Lease } from './lease.ts';
 import { configErrorStatus, type StepResult, settle } from './step.ts';
 import { stop } from './transitions.ts';
-import type { Draft, RunConfig, RunOrder, RunState, StopOptions, StoredPhase } from './types.ts';
+import type {
+  Draft,
+  Lease,
+  RunConfig,
+  RunOrder,
+  RunState,
+  StopOptions,
+  StoredPhase,
+} from './types.ts';
 
 /** The remains of earlier supervisors. */
 export type Inheritance = {
@@ -79,7 +86,7 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
     jitter: 1,
     loadFailureCount: 0,
     handoverAtMs: 0,
-    gaveWayTo: null,
+    offer: null,
     cluster: found.stored?.cluster ?? null,
     newCluster: null,
     lineage: null,

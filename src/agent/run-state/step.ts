@@ -1,6 +1,5 @@
 import { backoffMs, limits } from '../../base/index.ts';
 import { advance } from './advance.ts';
-import type { Lease } from './lease.ts';
 import { planStart, type StartFacts } from './plan-start.ts';
 import {
   cancelSave,
@@ -23,6 +22,7 @@ import {
 } from './transitions.ts';
 import type {
   Draft,
+  Lease,
   Phase,
   RunAction,
   RunEvent,
@@ -160,7 +160,7 @@ function onSuperseded(run: Draft): void {
 }
 
 function onInspected(run: Draft, facts: StartFacts): void {
-  const { config, gaveWayTo, nowMs, phase, tenure, wasInterrupted } = run;
+  const { config, offer, nowMs, phase, tenure, wasInterrupted } = run;
   if (phase.kind !== 'loading' || tenure === null) return;
   const id = facts.cluster?.lineage ?? '';
   if (run.lineage?.id !== id) run.lineage = { id, sinceMs: nowMs };
@@ -169,10 +169,10 @@ function onInspected(run: Draft, facts: StartFacts): void {
     isFenced: config.data === 'fenced',
     isSettled: nowMs - run.lineage.sinceMs >= limits.runRecordSettleMs,
     wasInterrupted,
-    gaveWayTo,
+    offer,
   });
   if (plan.kind === 'giveWay') {
-    run.gaveWayTo = plan.to;
+    run.offer = plan.offer;
     return releaseLock(run);
   }
   cancelSave(run);
@@ -207,8 +207,6 @@ function onPrepareFailed(run: Draft): void {
   if (phase.kind !== 'loading') return;
   const delayMs = backoffMs(run.loadFailureCount++, loadRetryMsMin, limits.keptRetryMsMax);
   run.phase = { ...phase, failureCount: phase.failureCount + 1, retryAtMs: nowMs + delayMs };
-  // The machine that has the data may return before the store does.
-  run.gaveWayTo = null;
 }
 
 function onDied(run: Draft, { exit, isHung, random }: RunEvent & { kind: 'died' }): void {

@@ -1,6 +1,5 @@
 import type { LastRun } from './last-run.ts';
-import type { Lease } from './lease.ts';
-import type { DataPlan, StartFacts } from './plan-start.ts';
+import type { DataPlan, Offer, StartFacts } from './plan-start.ts';
 
 export type RunConfig = {
   readonly name: string;
@@ -22,6 +21,16 @@ export type RunConfig = {
   readonly stopMs: number;
   /** A program that stays unhealthy this long is handed over to a waiting machine. */
   readonly unhealthyHandoverMs: number;
+};
+
+/** The lease of the lock. It is guaranteed to last until `endMs`, in milliseconds since boot. */
+export type Lease = {
+  readonly token: number;
+  readonly lengthMs: number;
+  readonly endMs: number;
+  /** False until this process has renewed the lease, and after it has expired by the local clock. */
+  readonly isConfirmed: boolean;
+  readonly hasWaiters: boolean;
 };
 
 /** The operator's latest request. */
@@ -133,8 +142,7 @@ export type RunState = {
   readonly loadFailureCount: number;
   /** The earliest time for a handover, after one has failed. */
   readonly handoverAtMs: number;
-  /** The id of the start to whose machine this one has offered the lock. */
-  readonly gaveWayTo: string | null;
+  readonly offer: Offer | null;
   /** The cluster whose leases this machine can account for, and one that has since replaced it. */
   readonly cluster: string | null;
   readonly newCluster: { readonly id: string; readonly sinceMs: number } | null;

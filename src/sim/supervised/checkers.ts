@@ -52,7 +52,11 @@ export class RunCheckers {
   #hasSaveFailed = false;
   /** The machines that began to load while the last one had the data and was waiting for the lock. */
   readonly #wasWaiting = new Set<Host>();
-  readonly #warned = new Set<Host>();
+  /** The token with which each machine first had the lock since the last start. */
+  readonly #firstTokens = new Map<Host, { readonly token: number; readonly cluster: number }>();
+  #isWarned = false;
+  /** The directory that each machine had when it began to check its data. */
+  readonly #checkedInodes = new Map<Host, number>();
 
   constructor(site: () => Site, hosts: readonly Host[]) {
     this.#site = site;
@@ -87,8 +91,17 @@ export class RunCheckers {
   }
 
   onLogged(host: Host, line: string): void {
-    if (line.includes('NOT FINAL')) this.#warned.add(host);
+    if (line.includes('NOT FINAL')) this.#isWarned = true;
     if (line.startsWith('NOT SAVED') && host === this.#turn?.host) this.#hasSaveFailed = true;
+  }
+
+  /** A machine that has the lock decides how to get the data. */
+  onLoading(host: Host, token: number): void {
+    this.#checkedInodes.set(host, host.disk.directory.inode);
+    const first = this.#firstTokens.get(host);
+    if (first === undefined || this.#site().cluster.id !== first.cluster) {
+      this.#firstTokens.set(host, { token, cluster: this.#site().cluster.id });
+    }
   }
 
   onLoadBegun(host: Host): void {
@@ -98,8 +111,10 @@ export class RunCheckers {
     const hasData =
       last?.disk.directory.contents === this.#turn?.contents &&
       last?.supervisor?.isConnected === true;
-    // An entry of a dead process can delay the round in which the lock is offered.
-    const isWaiting = entry !== undefined && world.nowMs - entry.sinceMs > 2 * leaseMs;
+    // The last machine may have joined the queue just after it was offered the lock.
+    const hasOffered = this.#firstTokens.get(host)?.token !== host.supervisor?.token;
+    const isWaiting =
+      entry !== undefined && world.nowMs - entry.sinceMs > (hasOffered ? 2 * leaseMs : 1000);
     if (hasData && (last === host || isWaiting)) this.#wasWaiting.add(host);
   }
 
@@ -120,11 +135,13 @@ export class RunCheckers {
   }
 
   onProgramStarted(host: Host, token: number): void {
-    const { cluster, config } = this.#site();
+    const { cluster, config, store } = this.#site();
     const other = this.#hosts.find(({ program }) => program !== null);
     if (other !== undefined) {
       // A machine that never knew the old cluster cannot wait for its leases.
-      const isForeign = other.disk.run.lock?.cluster !== cluster.id && !host.hasKnownOldCluster;
+      const [old, current] =
+        host.disk.run.lock?.cluster === cluster.id ? [other, host] : [host, other];
+      const isForeign = old.disk.run.lock?.cluster !== cluster.id && !current.hasKnownOldCluster;
       if (!isForeign)
         throw this.#violate(
           'single',
@@ -135,7 +152,7 @@ export class RunCheckers {
     }
     const turn = this.#turn;
     const isSameTenure = turn?.token === token && turn.boot === host.boot?.id;
-    if (turn !== null && token <= turn.token && !isSameTenure) {
+    if (turn !== null && token <= turn.token && !isSameTenure && !this.#damage.has('cluster')) {
       throw this.#violate(
         'single',
         `${host.name} starts with token ${token} after ${turn.host.name} had ${turn.token}`,
@@ -153,7 +170,8 @@ export class RunCheckers {
     if (turn !== null && turn.host !== host)
       this.counts[turn.isPlannedEnd ? 'plannedMoves' : 'moves']++;
     if (config.data !== 'none' && turn !== null) this.#checkStart(host, contents, turn);
-    if (turn?.host !== host || turn.contents !== contents) this.#hasSaveFailed = false;
+    const isContinued = turn?.boot === host.boot?.id && turn?.contents === contents;
+    if (!isContinued || store.latest?.contents === contents) this.#hasSaveFailed = false;
     this.#turn = {
       host,
       boot: host.boot?.id,
@@ -164,7 +182,8 @@ export class RunCheckers {
     };
     this.#saved = commonPrefix(this.#saved, contents);
     this.#recorded = commonPrefix(this.#recorded, contents);
-    this.#warned.clear();
+    this.#isWarned = false;
+    this.#firstTokens.clear();
     this.#wasWaiting.clear();
     if (!isSameTenure) this.#isForced = false;
   }
@@ -201,7 +220,7 @@ export class RunCheckers {
       run.host !== this.#turn?.host.name
     )
       return;
-    if (run.version === 0 || run.lineage !== this.#site().cluster.record.lineage) return;
+    if (run.lineage !== this.#site().cluster.record.lineage) return;
     this.#recorded = contents;
     // The store and the cluster agree on the data again.
     if (
@@ -249,7 +268,8 @@ export class RunCheckers {
     this.counts.losses++;
     if (isPermitted) return;
     const loss = `${host.name} starts without the last ${lostMs} ms of the orders on ${turn.host.name}`;
-    if (this.#isUndetectable(contents)) return void this.counts.excused++;
+    const isJustReplaced = this.#checkedInodes.get(host) !== host.disk.directory.inode;
+    if (isJustReplaced || this.#isUndetectable(contents)) return void this.counts.excused++;
     if (!contains(contents, this.#saved))
       throw this.#violate('newer', `${loss}, some of which were saved`);
     const isIntact =
@@ -271,7 +291,7 @@ export class RunCheckers {
     if (turn.isDamaged || damage.has('image') || damage.has('directory')) return;
     if (this.#wasWaiting.has(host))
       throw this.#violate('live', `${loss}, which was there to continue`);
-    if (!this.#warned.has(host) && !damage.has('cluster'))
+    if (!this.#isWarned && !damage.has('cluster'))
       throw this.#violate('status', `${loss}, and does not say so`);
   }
 

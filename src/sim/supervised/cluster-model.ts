@@ -8,6 +8,7 @@ import type {
 type QueueEntry = {
   readonly token: number;
   readonly host: string;
+  readonly process: string;
   readonly sinceMs: number;
   endMs: number;
   /** The files that end with the entry's lease. */
@@ -44,8 +45,8 @@ export class ClusterModel {
     return this.queue.find((entry) => entry.token === token);
   }
 
-  join(host: string, nowMs: number, endMs: number): number {
-    this.queue.push({ token: this.#nextToken, host, sinceMs: nowMs, endMs });
+  join(host: string, process: string, nowMs: number, endMs: number): number {
+    this.queue.push({ token: this.#nextToken, host, process, sinceMs: nowMs, endMs });
     return this.#nextToken++;
   }
 

@@ -57,7 +57,7 @@ export class DirectoryModel implements KeptData {
   #held: Mark | null = null;
   #prepared: Mark | null = null;
   #loaded: Save | null = null;
-  #position: 'unknown' | 'latest' | 'behind' = 'unknown';
+  #isBehind = false;
   /** The attempts that this process has seen on the disk. */
   #counts: Directory['counts'] = {};
 
@@ -80,7 +80,7 @@ export class DirectoryModel implements KeptData {
   }
 
   isIntact(): boolean {
-    return !this.#isReplaced() && this.#position !== 'behind';
+    return !this.#isReplaced() && !this.#isBehind;
   }
 
   isBehindStore(): Promise<boolean> {
@@ -98,7 +98,7 @@ export class DirectoryModel implements KeptData {
     const { counts, mark } = this.#effects.directory();
     this.#held = mark?.state === 'held' ? mark : null;
     this.#counts = counts;
-    this.#position = 'unknown';
+    this.#isBehind = false;
     return this.#held !== null;
   }
 
@@ -132,13 +132,14 @@ export class DirectoryModel implements KeptData {
       return { line: null };
     }
     allocate();
-    if (mark?.state === 'held' && !isNewest) await write({ mark: { ...mark, state: 'left' } });
+    const used = Math.max(mark?.holder ?? 0, Number(last?.saves['store']?.split(/[/-]/)[1] ?? 0));
     if (isNewest || choice === 'local' || latest === null) {
-      this.#prepared = { holder: await call(() => store.claim(null)), state: 'held', boot };
+      this.#prepared = { holder: await call(() => store.claim(null, used)), state: 'held', boot };
       await this.#upload(this.#prepared.holder, false);
       return { line: null };
     }
-    const holder = await call(() => store.claim(latest));
+    if (mark?.state === 'held') await write({ mark: { ...mark, state: 'left' } });
+    const holder = await call(() => store.claim(latest, used));
     await transfer();
     await call(() => signal.throwIfAborted());
     allocate();
@@ -189,7 +190,8 @@ export class DirectoryModel implements KeptData {
     if (!isFinal) allocate();
     const isRenewed = isChosen || held.boot !== boot;
     if (isRenewed) {
-      held = { holder: await call(() => store.claim(null)), state: 'held', boot };
+      if (!hasLock()) throw superseded('the lock was lost');
+      held = { holder: await call(() => store.claim(null, held.holder)), state: 'held', boot };
       if (!hasLock()) throw superseded('the lock was lost');
     }
     const save = await this.#upload(held.holder, isFinal);
@@ -198,7 +200,7 @@ export class DirectoryModel implements KeptData {
       this.#effects.onStored(save);
       await write({ mark: held, isUnchecked: false });
       this.#held = held;
-      this.#position = 'latest';
+      this.#isBehind = false;
     }
     if (await call(() => store.latestHolder > held.holder))
       throw superseded('another machine has taken over');
@@ -212,12 +214,11 @@ export class DirectoryModel implements KeptData {
     isFinal: boolean,
     answers: OperatorAnswers,
   ): Promise<boolean> {
-    if (this.#position === 'latest') return false;
     const { call, directory, store, write } = this.#effects;
     const stored = { holder, count: await call(() => store.objects.saves[holder]?.count ?? 0) };
-    this.#position = isBehind(this.#attempted(holder), stored) ? 'behind' : 'latest';
-    if (this.#position === 'latest') {
-      await write({ isUnchecked: false });
+    this.#isBehind = isBehind(this.#attempted(holder), stored);
+    if (!this.#isBehind) {
+      if (directory().isUnchecked) await write({ isUnchecked: false });
       return false;
     }
     if (isFinal && !directory().isUnchecked) throw superseded('the store has a later save');

@@ -8,6 +8,7 @@ export class LockModel {
   readonly #site: Site;
   readonly #host: Host;
   readonly #boot: string;
+  readonly #process: string;
   readonly #store: (lock: StoredLock | null) => void;
   #stored: StoredLock | null;
   #isConfirmed = false;
@@ -22,6 +23,7 @@ export class LockModel {
     this.#site = site;
     this.#host = host;
     this.#boot = boot;
+    this.#process = `${host.name} ${site.world.actionCount}`;
     this.#store = store;
     this.#stored = lock !== null && mayResumeLock(lock.boot, boot, false) ? lock : null;
     this.#cluster = site.cluster.id;
@@ -61,7 +63,7 @@ export class LockModel {
     if (entry === undefined || (this.#stored?.cluster ?? cluster.id) !== cluster.id) {
       if (this.#stored !== null) return this.#set(null);
       this.#queued = isWanted
-        ? cluster.join(this.#host.name, world.nowMs, world.nowMs + leaseMs)
+        ? cluster.join(this.#host.name, this.#process, world.nowMs, world.nowMs + leaseMs)
         : null;
       return;
     }

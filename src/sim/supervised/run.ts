@@ -15,6 +15,19 @@ import { StoreModel } from './store-model.ts';
 /** Once faults end, a healthy program runs within this time, or the operator is asked. */
 const recoveryMs = 180_000;
 
+/** Combinations that uniform draws would rarely make overlap. Each fault begins during the previous one. */
+const combinations: readonly (readonly string[])[] = [
+  ['storeAway', 'stop'],
+  ['storeAway', 'unhealthy'],
+  ['storeAway', 'clusterReplaced'],
+  ['storeAway', 'powerLoss'],
+  ['storeAway', 'diskLost', 'stop'],
+  ['stop', 'killAtEffect'],
+  ['copyOfMachine', 'partition'],
+  ['powerLoss', 'clusterReplaced'],
+  ['stop', 'diskFull'],
+];
+
 /**
  * A run of `doozer run --one` on three machines. Each of its rounds has two or three faults at once,
  * after which the program must recover.
@@ -89,10 +102,25 @@ export class SupervisedRun extends Simulation {
     for (let round = 2 + below(2); round > 0; round--) {
       this.#faults.takeSnapshot();
       await sleep(this.world, below(90_000));
-      await Promise.all(
-        Array.from({ length: 2 + below(2) }, () => this.#inject(this.#pick(names))),
-      );
+      await (below(2) === 0
+        ? this.#injectCombination(
+            [...this.#pick(combinations), this.#pick(names)].slice(0, 2 + below(2)),
+          )
+        : Promise.all(Array.from({ length: 2 + below(2) }, () => this.#inject(this.#pick(names)))));
       await this.#recover();
+    }
+  }
+
+  async #injectCombination(names: readonly string[]): Promise<void> {
+    const { below } = this.#prng;
+    const ends: (() => void)[] = [];
+    for (const name of names) {
+      ends.push(this.#faults.inject(name));
+      await sleep(this.world, below(this.#pick([500, 5000, 30_000])));
+    }
+    while (ends.length > 0) {
+      await sleep(this.world, below(this.#pick([4000, 30_000, 200_000])));
+      ends.splice(below(ends.length), 1)[0]?.();
     }
   }
 

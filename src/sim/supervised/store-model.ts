@@ -42,8 +42,9 @@ export class StoreModel {
     return this.objects.saves[holder] ?? this.objects.claims[holder] ?? null;
   }
 
-  claim(from: Save | null): number {
-    const holder = this.lastClaim + 1;
+  /** Claims a number above `used`, which a store that was rolled back may not know. */
+  claim(from: Save | null, used: number): number {
+    const holder = Math.max(this.lastClaim, used) + 1;
     this.objects = { ...this.objects, claims: { ...this.objects.claims, [holder]: from } };
     return holder;
   }

@@ -180,6 +180,8 @@ export class SupervisorModel {
         (key) => phase[key] === before.phase?.[key],
       );
     if (isSame || !this.#write({ phase, state: shown })) return;
+    if (phase.kind === 'loading')
+      this.#site.checkers.onLoading(this.#host, state.tenure?.token ?? 0);
     if (phase.kind !== before.phase?.kind) this.#host.trace(`phase ${phase.kind}`);
   }
 
@@ -270,7 +272,7 @@ export class SupervisorModel {
     const { checkers, cluster } = this.#site;
     const { revision, ...record } = await this.#request(() => ({
       ...cluster.record,
-      hasWaiters: cluster.queue.length > 1,
+      waiters: cluster.queue.slice(1).map(({ process }) => process),
       revision: cluster.revision,
     }));
     const write: ClusterSnapshot['write'] = (run, token) =>

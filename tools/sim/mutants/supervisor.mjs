@@ -6,7 +6,7 @@ const withoutDeference = {
   file: state('plan-start'),
   edits: [
     ["if (last.end === 'unsaved') {", 'if (false) {'],
-    ['if (cluster.hasWaiters && context.gaveWayTo !== last.id)', 'if (false)'],
+    ['if (fresh.length === 0)', 'if (true)'],
   ],
 };
 
@@ -77,6 +77,7 @@ const bugs = [
     bug: 'a machine that cannot load, as on a full disk, keeps the lock',
     file: state('advance'),
     edits: [['phase.failureCount >= 2', 'false']],
+    also: [withoutDeference],
   },
   {
     id: 'standby-never-gives-way',

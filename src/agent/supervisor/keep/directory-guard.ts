@@ -65,8 +65,28 @@ export class DirectoryGuard {
   }
 
   assertNotReplaced(): void {
-    if (this.check() !== 'replaced') return;
-    throw new Error(`"${this.#root}" was emptied, unmounted or replaced during the save`);
+    if (this.check() === 'replaced') throw this.#replacedError();
+  }
+
+  /**
+   * Returns a function that throws if the directory has since been replaced, even by a copy with the
+   * same record. A save of the earlier contents must not be recorded in that copy.
+   */
+  pin(): () => void {
+    // Without a birth time, Node reports the change time, which a running program alters.
+    const read = (): string => {
+      const stats = statSync(this.#root, { throwIfNoEntry: false });
+      return `${stats?.dev} ${stats?.ino}`;
+    };
+    const pinned = read();
+    return () => {
+      if (read() !== pinned) throw this.#replacedError();
+      this.assertNotReplaced();
+    };
+  }
+
+  #replacedError(): Error {
+    return new Error(`"${this.#root}" was emptied, unmounted or replaced during the save`);
   }
 
   /** A running program may create its files again in a directory that was emptied. */

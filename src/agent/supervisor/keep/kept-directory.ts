@@ -378,6 +378,7 @@ export class KeptDirectory {
   ): Promise<SaveRecord> {
     const { store } = this.#location;
     const previousSave = this.#latestSave;
+    const assertSameDirectory = guard.pin();
     // The directory stays with its earlier store until a save in the new one is visible.
     const isRecorded = guard.attempts.store === id;
     const count = isRecorded
@@ -391,7 +392,7 @@ export class KeptDirectory {
       damagedObjects: this.#verifier.damagedObjects,
       assertIdentities: async () => {
         await assertIdentity(this.#location, this.#runName, id);
-        guard.assertNotReplaced();
+        assertSameDirectory();
       },
       nextSaveName: async () => {
         if (isRecorded) await guard.recordCount(holder, count + 1);

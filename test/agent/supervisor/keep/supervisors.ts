@@ -28,7 +28,7 @@ export class Cluster {
       if (last?.id !== run.id) this.note = `cluster ${run.id}`;
       this.last = run;
     };
-    return { lineage: 'cluster', note, last, hasWaiters: false, write };
+    return { lineage: 'cluster', note, last, waiters: [], write };
   }
 }
 
