@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { type Lease, leaseFractions } from '../run-state/index.ts';
 import { programClaimName } from './claim.ts';
-import { hasProcFileSystem, isAlive, readProcess, signalIfAlive } from './processes.ts';
+import { hasProcFileSystem, isAlive, readProcess, sendSignal } from './processes.ts';
 import type { RunDirectory } from './run-directory.ts';
 import { trySpawn } from './try-spawn.ts';
 import { type ProcessId, parseProcessId } from './watchdog.ts';
@@ -64,6 +64,8 @@ export class LeaseWatchdog {
   /** Starts as the predecessor's process, which keeps watching until it is replaced. */
   #process: ProcessId | null;
   #lease: Lease | null = null;
+  /** False if the process knows only the end of `#lease`, and does not read the renewals. */
+  #isFollowing = false;
 
   constructor(runDirectory: RunDirectory) {
     this.#runDirectory = runDirectory;
@@ -74,7 +76,8 @@ export class LeaseWatchdog {
   watch(lease: Lease, isStored: boolean, nowMs: number): void {
     if (!hasProcFileSystem || lease.endMs - nowMs <= lease.lengthMs * leaseFractions.kill) return;
     const isInformed =
-      this.#lease?.token === lease.token && (isStored || this.#lease.endMs === lease.endMs);
+      this.#lease?.token === lease.token &&
+      ((isStored && this.#isFollowing) || this.#lease.endMs === lease.endMs);
     if (isInformed && this.#process !== null && isAlive(this.#process)) return;
     const run = this.#runDirectory;
     const marker = run.processMarker();
@@ -107,12 +110,14 @@ export class LeaseWatchdog {
     this.kill();
     this.#process = readProcess(child.pid);
     this.#lease = lease;
+    this.#isFollowing = isStored;
     run.writeFirstLine(file, `${child.pid} ${this.#process?.start}`);
   }
 
   /** Call only when no process of the program or of its commands is left. */
   kill(): void {
-    if (this.#process !== null) signalIfAlive(this.#process, 'SIGKILL');
+    // Its process group includes the `sleep`.
+    if (this.#process !== null && isAlive(this.#process)) sendSignal(-this.#process.pid, 'SIGKILL');
     this.#process = null;
     this.#lease = null;
   }

@@ -190,6 +190,8 @@ export class Supervisor {
       stopMs,
       unhealthyHandoverMs,
     };
+    // A predecessor with --one may have left its watchdog, whose lease no process renews any more.
+    if (lock === null) this.#leaseWatchdog.kill();
     const found = this.#inherit();
     this.#recordPredecessorsDeath();
     const loop = new RunLoop(config, found, {
