@@ -19,9 +19,11 @@ import {
   findShellChild,
   findSocketHolders,
   hasProcFileSystem,
+  isAlive,
   type ProcessInfo,
   processAgeMs,
   readProcess,
+  sendSignal,
   signalIfAlive,
   terminateRun,
 } from './processes.ts';
@@ -80,15 +82,26 @@ function findMainProcess(mark: string, supervisors: readonly ProcessInfo[]): Pro
 }
 
 /**
- * Returns the live supervisor and watchdog. Omits a supervisor that has finished and may only be
- * blocked on a paused terminal.
+ * Returns the live supervisor (`keeper`) or watchdog (`second`). A supervisor that has finished does
+ * not count, because it may only be blocked on a paused terminal.
  */
+function findKeeper(runDirectory: RunDirectory, file: 'keeper' | 'second'): ProcessInfo | null {
+  const [pid, start, heartbeat] = runDirectory.readFirstLine(file)?.split(' ') ?? [];
+  const found = heartbeat === 'end' ? null : readProcess(Number(pid));
+  return found?.start === start ? found : null;
+}
+
 const findSupervisors = (runDirectory: RunDirectory): readonly ProcessInfo[] =>
-  ['keeper', 'second'].flatMap((file) => {
-    const [pid, start, heartbeat] = runDirectory.readFirstLine(file)?.split(' ') ?? [];
-    const found = heartbeat === 'end' ? null : readProcess(Number(pid));
-    return found !== null && found.start === start ? [found] : [];
-  });
+  (['keeper', 'second'] as const).flatMap((file) => findKeeper(runDirectory, file) ?? []);
+
+/** A supervisor that has died is normally replaced well within this time. */
+const successorWaitMs = 5000;
+
+/** Returns true if the watchdog is running, but the supervisors that it starts fail. */
+export const isSuccessorOverdue = (runDirectory: RunDirectory): boolean =>
+  findKeeper(runDirectory, 'keeper') === null &&
+  findKeeper(runDirectory, 'second') !== null &&
+  Date.now() - runDirectory.writtenAtMs('keeper') > successorWaitMs;
 
 /**
  * Supervises a run whose directory exists, and resolves with the exit status. Returns `null` if the
@@ -166,8 +179,8 @@ function unhealthyReason(record: RunRecord | null, shell: ProcessInfo): string |
 
 /**
  * Stops a run or restarts its program. Resolves with `null` when it has stopped or is healthy
- * again, or with a reason if the program died or `stopMs` elapsed. If both supervisor and watchdog
- * are gone, this process stops the program itself, and a restart fails.
+ * again, or with a reason if the program died or `stopMs` elapsed. If the supervisor is gone and no
+ * successor appears, this process stops the program itself, and a restart fails.
  */
 export async function sendOrder(
   runDirectory: RunDirectory,
@@ -177,7 +190,8 @@ export async function sendOrder(
 ): Promise<string | null> {
   const processMarker = runDirectory.processMarker();
   const before = findWrapperShell(processMarker);
-  if (!writeOrder(runDirectory, requested, options) && isSupervised(runDirectory)) {
+  const wasSupervised = isSupervised(runDirectory);
+  if (!writeOrder(runDirectory, requested, options) && wasSupervised) {
     return `the request cannot be written to ${runDirectory.path}`;
   }
   // Resume the supervisor in case it is suspended, or it would never read the stop or restart
@@ -185,9 +199,10 @@ export async function sendOrder(
   for (const one of findSupervisors(runDirectory)) signalIfAlive(one, 'SIGCONT');
   const endMs = performance.now() + stopMs;
   let reason = 'it has not exited yet';
+  let supervisedAtMs = wasSupervised ? performance.now() : Number.NEGATIVE_INFINITY;
   while (performance.now() < endMs) {
-    const now = findWrapperShell(processMarker);
     if (requested === 'restart') {
+      const now = findWrapperShell(processMarker);
       const death = deathSinceOrder(runDirectory);
       if (death !== null) return `it ${death}`;
       if (!isSupervised(runDirectory)) return 'it is no longer supervised';
@@ -197,30 +212,60 @@ export async function sendOrder(
           : reason;
       if (unhealthy === null) return null;
       reason = unhealthy;
-    } else if (!isSupervised(runDirectory)) {
-      const name = now && (await claimSupervisor(runDirectory));
-      if (now !== null && name === null) continue;
-      const record = readRecord(runDirectory);
-      const mainProcessStop = now && { shell: now, signal: record?.stopSignal ?? 'SIGTERM' };
-      const survivors = await terminateRun(
-        {
-          sessionLeader: now,
-          mainProcessStop,
-          processMarker,
-          lockSocketName: programClaimName(processMarker),
-        },
-        graceMs,
-      );
-      if (survivors.length === 0) new LeaseWatchdog(runDirectory).kill();
-      name?.release();
-      if (now !== null && record !== null) {
-        writeRecord(runDirectory, { ...record, state: 'ended', since: new Date().toISOString() });
-      }
-      return survivors.length === 0 ? null : `process ${survivors[0]?.pid} does not exit`;
+    } else if (findKeeper(runDirectory, 'keeper') !== null) {
+      supervisedAtMs = performance.now();
+    } else if (performance.now() - supervisedAtMs >= successorPatienceMs(runDirectory, stopMs)) {
+      const survivors = await stopUnsupervised(runDirectory, graceMs);
+      if (survivors !== null)
+        return survivors.length === 0 ? null : `process ${survivors[0]?.pid} does not exit`;
     }
     await sleep(100);
   }
   return reason;
+}
+
+/** Returns how long a stop waits for the next supervisor, which could make the final save. */
+function successorPatienceMs(runDirectory: RunDirectory, stopMs: number): number {
+  if (findKeeper(runDirectory, 'second') !== null) return stopMs / 2;
+  const hasFinished = runDirectory.readFirstLine('keeper')?.split(' ')[2] === 'end';
+  // In a unit or a container, the init shell starts the successor.
+  return hasFinished ? 0 : Math.min(successorWaitMs, stopMs / 2);
+}
+
+/** Resolves with the processes that survive, or with `null` if a supervisor has started meanwhile. */
+async function stopUnsupervised(
+  runDirectory: RunDirectory,
+  graceMs: number,
+): Promise<readonly ProcessInfo[] | null> {
+  const processMarker = runDirectory.processMarker();
+  const shell = findWrapperShell(processMarker);
+  const watchdog = findKeeper(runDirectory, 'second');
+  const isActive = shell !== null || watchdog !== null;
+  const name = isActive ? await claimSupervisor(runDirectory) : null;
+  if (isActive && name === null) return null;
+  try {
+    // Its process group includes a supervisor that is stuck while starting.
+    if (watchdog !== null && isAlive(watchdog)) sendSignal(-watchdog.pid, 'SIGKILL');
+    const record = readRecord(runDirectory);
+    const survivors = await terminateRun(
+      {
+        sessionLeader: shell,
+        mainProcessStop: shell && { shell, signal: record?.stopSignal ?? 'SIGTERM' },
+        processMarker,
+        lockSocketName: programClaimName(processMarker),
+      },
+      graceMs,
+    );
+    // A --save command may finish, but not after the lease.
+    const commands = findProgramProcesses(processMarker.replace('run', 'command'), null);
+    if (survivors.length + commands.length === 0) new LeaseWatchdog(runDirectory).kill();
+    if (isActive && record !== null && record.state !== 'misconfigured') {
+      writeRecord(runDirectory, { ...record, state: 'ended', since: new Date().toISOString() });
+    }
+    return survivors;
+  } finally {
+    name?.release();
+  }
 }
 
 /**

@@ -8,7 +8,14 @@
 export { runCheckCommand } from './check-command.ts';
 export type { ClusterListener, RunCluster } from './cluster.ts';
 export type { RunView } from './control.ts';
-export { isSupervised, readRunView, removeRun, sendOrder, supervise } from './control.ts';
+export {
+  isSuccessorOverdue,
+  isSupervised,
+  readRunView,
+  removeRun,
+  sendOrder,
+  supervise,
+} from './control.ts';
 export { Descendants } from './descendants.ts';
 export { canOpenTerminal } from './forward.ts';
 export { isSuccessor } from './inheritance.ts';
