@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, parseRecord } from '../../base/index.ts';
+import { ClusterError, decodeUtf8, parseRecord } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import {
   type Client,
@@ -78,6 +78,8 @@ type StoredLock = {
 const pollIntervalMs = 100;
 /** The delay after a failed request. */
 const retryDelayMs = 1000;
+/** How long a release may wait for this machine to join the queue again. */
+const requeueMs = 2000;
 /** How often to check that the instance's file still exists. */
 const fileCheckIntervalMs = 5000;
 
@@ -174,7 +176,7 @@ export class SingletonLock {
   readonly release = (): void => {
     const lock = this.#lock;
     this.#clearLock();
-    void lock?.release().catch(() => undefined);
+    if (lock !== null) void this.#releaseOnceQueued(lock).catch(() => undefined);
   };
 
   readonly createEnv = (token: number): Readonly<Record<string, string>> => ({
@@ -218,6 +220,25 @@ export class SingletonLock {
     this.#isStored = localRecord.write(JSON.stringify(this.#storedLock));
   }
 
+  /**
+   * Releases the lock after `#acquireAndHold` has joined the queue again. The next holder reads the
+   * queue at once, and would start from an older save if it took this machine for lost.
+   */
+  async #releaseOnceQueued(lock: Lock): Promise<void> {
+    const { lockFileBody, name } = this.#options;
+    const signal = AbortSignal.timeout(requeueMs);
+    try {
+      while (this.#shown.isWanted && this.#client !== null) {
+        await sleep(pollIntervalMs, null, { signal });
+        const queue = await this.#client.walk(`${runPaths(name).lock}/*`, { signal }).toArray();
+        if (queue.some(({ body, path }) => path !== lock.path && decodeUtf8(body) === lockFileBody))
+          return;
+      }
+    } finally {
+      await lock.release();
+    }
+  }
+
   /** Called when the lock was lost or released. */
   #clearLock(): void {
     this.#lock = null;
@@ -227,9 +248,13 @@ export class SingletonLock {
   }
 
   #onError(reason: ClusterError | null): void {
-    const { log, onFatal } = this.#options;
-    const isNew = this.#storedLock === null && nowMs() - this.#startedAtMs < failFastMs;
-    if (reason !== null && permanentErrorCodes.has(reason.code) && isNew) onFatal(reason);
+    const { hasSurvivor, log, onFatal } = this.#options;
+    const isNew =
+      !hasSurvivor && this.#storedLock === null && nowMs() - this.#startedAtMs < failFastMs;
+    // A new client will accept a cluster that was founded again.
+    const isReplaced = reason?.code === 'ERR_WRONG_CLUSTER' && this.#client !== null;
+    if (reason !== null && permanentErrorCodes.has(reason.code) && isNew && !isReplaced)
+      onFatal(reason);
     else if (reason?.code === 'ERR_QUOTA_EXCEEDED') log(`${reason.message}; retrying`);
     else if (reason !== null) log(`cannot use the cluster: ${reason.message}; retrying`);
     else if (this.#isDisconnected) log('the cluster is available again');
