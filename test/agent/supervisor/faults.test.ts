@@ -1,0 +1,125 @@
+// `doozer run --one` under faults, with real processes. `faults.nightly.test.ts` has the slow cases.
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { describe, expect, it } from 'vitest';
+import { allProcesses } from '../../../src/agent/supervisor/processes.ts';
+import { connect } from '../../../src/client/connect/index.ts';
+import { isRunning } from './runs.ts';
+import { createPair, createSite, dataOptions } from './site.ts';
+
+const { commands, keep } = dataOptions;
+
+describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machines', () => {
+  it('stands by on a machine that boots from an image of the active one', async (context) => {
+    const site = await createSite(context, ...keep);
+    const a = await site.machine('a').start().serving();
+    await a.order('first');
+    const copy = await a.copyTo('copy').start().standingBy();
+    await a.order('second');
+    const { token } = a.lock;
+    expect(site.startCount).toBe(1);
+    await a.stop();
+    await copy.running();
+    expect(copy.orders).toEqual(['first', 'second']);
+    expect(copy.lock.token).toBeGreaterThan(token);
+  });
+
+  it('kills every process of the program when no supervisor renews the lease', async (context) => {
+    const site = await createSite(
+      context,
+      '--length',
+      '5s',
+      '--save',
+      'echo $$ >saving; exec sleep 1000',
+      '--load',
+      'true',
+    );
+    const a = site.machine('a');
+    const hook = [
+      'setsid sleep 1000 & echo $! >children',
+      'env -i /bin/sleep 1000 3>&- & echo $! >>children',
+      '(setsid env -i /bin/sleep 1000 & echo $! >>children)',
+    ];
+    writeFileSync(a.path('hook'), hook.join('\n'));
+    await a.start().running();
+    await a.until(() => existsSync(a.path('saving')) && a.pidOf('second') > 0);
+    const others = ['children', 'saving'].flatMap((file) =>
+      readFileSync(a.path(file), 'utf8').trim().split('\n'),
+    );
+    const pids = [a.pid, ...others.map(Number)];
+    await a.kill('keeper', 'second');
+    await site.machine('b').start('--save', 'true').logs('NOT FINAL');
+    await site.machine('b').running();
+    expect(pids.filter(isRunning)).toEqual([]);
+    await a.started.closed;
+    expect(a.log).toContain('killed shop, because its lock was not renewed in time');
+    expect((await a.stop()).json).toMatchObject({ notSaved: [a.path()] });
+  });
+
+  it('retries the final save while the store is away, and leaves no process', async (context) => {
+    const { site, a, b } = await createPair(context, keep);
+    const watchdog = a.pidOf('lease-watchdog');
+    site.removeStore();
+    const stopping = a.stop();
+    await a.logs('NOT SAVED');
+    site.restoreStore();
+    expect((await stopping).json).toEqual({ name: 'shop', stopped: true });
+    expect(allProcesses().filter(({ session }) => session === watchdog)).toEqual([]);
+    await b.running();
+    expect(b.orders).toEqual(['first']);
+    expect(b.log).not.toContain('NOT FINAL');
+  });
+
+  it('waits for the machine whose final save has failed', async (context) => {
+    const { site, a, b } = await createPair(context, commands);
+    site.removeStore();
+    expect(await a.stop('--stop-time', '3s')).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('NOT SAVED'),
+      json: { stopped: true, notSaved: [a.path()] },
+    });
+    site.restoreStore();
+    await b.logs('has changes that it could not save');
+    expect(await b.status()).toMatchObject({ code: 1, json: { problem: 'it needs a choice' } });
+    await a.start().running();
+    expect([a.orders, site.startCount]).toEqual([['first'], 2]);
+  });
+
+  it('joins the queue again before it passes the lock on', async (context) => {
+    const site = await createSite(context, '--save', 'true', '--load', 'false');
+    await site.machine('a').start().logs('--load failed');
+    const client = await connect({ addresses: [site.address] });
+    context.onTestFinished(() => client.close());
+    await client.lock('/run/shop/lock');
+    expect(await client.walk('/run/shop/lock/*').toArray()).toHaveLength(2);
+  });
+
+  it('stays on standby if the cluster is founded again just after its start', async (context) => {
+    const site = await createSite(context);
+    const client = await connect({ addresses: [site.address] });
+    context.onTestFinished(() => client.close());
+    await client.lock('/run/shop/lock');
+    const a = site.machine('a').start();
+    await a.until(async () => (await client.walk('/run/shop/lock/*').toArray()).length === 2);
+    await site.foundCluster();
+    await a.logs('the cluster was replaced');
+  });
+
+  it('reports failing saves on every machine, and a dead standby', async (context) => {
+    const site = await createSite(context, '--save', 'false', '--load', 'true');
+    const a = await site.machine('a').start().logs('NOT SAVED');
+    const b = await site.machine('b').start().standingBy();
+    expect(await a.status()).toMatchObject({
+      code: 1,
+      json: { problem: expect.stringContaining('its data is not saved: --save failed') },
+    });
+    expect(await b.run()).toMatchObject({
+      code: 1,
+      out: expect.stringMatching(/^problem +on .*, its saves fail$/m),
+    });
+    await b.crash();
+    expect(await b.status()).toMatchObject({
+      code: 1,
+      json: { problem: 'this standby has no supervisor' },
+    });
+  });
+});
