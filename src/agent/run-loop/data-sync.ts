@@ -89,6 +89,7 @@ export class DataSync {
       return this.#queue.run(async (): Promise<RunEvent> => {
         const facts: StartFacts = {
           cluster: (await this.#records?.read()) ?? null,
+          connectedMs: this.#records?.connectedMs ?? 0,
           known: this.#records?.known ?? null,
           copies: data.map((one) => one.readCopy()),
           answers: this.#takeAnswers(),
@@ -106,7 +107,6 @@ export class DataSync {
         signal.throwIfAborted();
         if (plan.kind === 'ask') throw new ChoiceNeeded(plan.problem, plan.question);
         if (plan.kind === 'start') return this.#loadAndRecordStart(plan, token, signal);
-        if (plan.restore !== null) await this.#records?.restore(plan.restore, token);
         throw new Error(plan.problem);
       }),
     );

@@ -1,5 +1,11 @@
 // Maintains the record of the last run, on this machine and in the cluster.
-import { type ClusterRecord, findLastRun, isLatestCopy, type LastRun } from '../run-state/index.ts';
+import {
+  type ClusterRecord,
+  findLastRun,
+  findRestore,
+  isLatestCopy,
+  type LastRun,
+} from '../run-state/index.ts';
 import type { KeptData, SaveName } from './kept-data.ts';
 import { SerialQueue } from './serial-queue.ts';
 
@@ -22,6 +28,7 @@ export type RunRecordsDeps = {
   };
   readonly host: string;
   readonly boot: string;
+  readonly nowMs: () => number;
   readonly createId: () => string;
 };
 
@@ -33,6 +40,7 @@ export class RunRecords {
   readonly #data: readonly KeptData[];
   readonly #queue = new SerialQueue();
   #known: LastRun | null;
+  #lineage: { readonly id: string | null; readonly sinceMs: number } = { id: null, sinceMs: 0 };
   /** The results of this process since the program started, which the record must include. */
   #progress: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>> = {};
   /** A disk image has the id of the start, but not the changes that could not be saved. */
@@ -48,8 +56,22 @@ export class RunRecords {
     return this.#known;
   }
 
+  /** How long this process has known the cluster's current lineage. */
+  get connectedMs(): number {
+    return this.#deps.nowMs() - this.#lineage.sinceMs;
+  }
+
+  /** Reads the cluster's record, after restoring it if this machine knows more. */
   read(): Promise<ClusterSnapshot> {
-    return this.#queue.run(() => this.#read());
+    return this.#queue.run(async () => {
+      const cluster = await this.#read();
+      const run = this.#known;
+      const restore = run && findRestore(cluster, run, this.#isOwn(run));
+      if (restore === null) return cluster;
+      // This needs no lock, because it replaces only a record from before this cluster.
+      await cluster.write(restore, null);
+      return this.#read();
+    });
   }
 
   /** Returns true if the cluster shows a start that did not use this machine's data. */
@@ -59,11 +81,6 @@ export class RunRecords {
     const copies = this.#data.map((data) => data.readCopy());
     if (last !== null) return !copies.some((copy) => isLatestCopy(copy, last));
     return note !== null && !copies.some((copy) => copy?.note === note);
-  }
-
-  /** Copies a record to a cluster that lacks it. */
-  restore(run: LastRun, token: number): Promise<void> {
-    return this.#queue.run(async () => (await this.#read()).write(run, token));
   }
 
   /**
@@ -131,6 +148,8 @@ export class RunRecords {
 
   async #read(): Promise<ClusterSnapshot> {
     const cluster = await this.#deps.readCluster();
+    const { lineage } = cluster;
+    if (lineage !== this.#lineage.id) this.#lineage = { id: lineage, sinceMs: this.#deps.nowMs() };
     this.#setKnown(findLastRun(cluster, this.#known));
     return cluster;
   }

@@ -141,7 +141,7 @@ function advanceLoading(run: Draft, phase: PhaseOf<'loading'>): void {
   // A load that is still running is never handed over.
   if (phase.retryAtMs === null) return;
   const isStuck = phase.failureCount >= 2 && nowMs - phase.sinceMs >= turnMsMin;
-  if (isStuck && !phase.isCurrent && lease?.hasWaiters === true) {
+  if (isStuck && !phase.keepsLock && lease?.hasWaiters === true) {
     const reason = 'its data is not ready and other machines are waiting';
     log(run, `${config.name} does not start on this machine: ${reason}`);
     return releaseLock(run);
@@ -173,16 +173,19 @@ function advanceSaving(run: Draft, phase: PhaseOf<'saving'>): void {
   if (!saves.isOwed) return leave(run, goal);
   if (run.isExpedited)
     return abandonSave(run, goal, 'the stop was repeated before the save had finished');
-  if (!canSave(run)) {
-    const reason =
-      saves.token === null ? 'the run ended earlier without a final save' : 'the lock was lost';
-    return abandonSave(run, goal, reason);
-  }
   // The command that waits for the stop gives up after `stopMs`, and must get the result first.
   const stopMs = request?.stopMs ?? config.stopMs;
   const retryEndMs =
     (request?.requestedAtMs ?? sinceMs) + stopMs - Math.min(stopMs / 3, leaveMs + 2000);
   const isRetried = goal === 'end' && request?.isForced !== true;
+  if (!canSave(run)) {
+    // A lease that has run out by this machine's clock may still be renewed.
+    const mayRenew = !saves.isHopeless && run.lease?.token === saves.token;
+    if (isRetried && mayRenew && nowMs < retryEndMs) return;
+    const reason =
+      saves.token === null ? 'the run ended earlier without a final save' : 'the lock was lost';
+    return abandonSave(run, goal, reason);
+  }
   const isOver =
     failureCount === 0
       ? nowMs >= Math.max(retryEndMs, sinceMs + limits.keptFinalSaveMs)

@@ -1,14 +1,14 @@
 // The decisions of `doozer run`, as a pure state machine. `recover` gives a supervisor its first
 // state, and `step` applies one event and returns the actions to perform. `agent/run-loop` drives it.
 //
-// Nothing starts without the lock (P1). A lock is given up voluntarily only after the final save
-// (P2). The record of the last run is checked before every start (P4).
+// Nothing starts without the lock, or before the data has been checked against the record of the
+// last run. After a start, the lock is given up voluntarily only through the final save (ADR 45).
 export type { Choice, OperatorAnswers, Question } from './choices.ts';
 export { ChoiceNeeded, choiceNames, StoreEmpty } from './choices.ts';
 export type { SaveNumber } from './holder-saves.ts';
 export { isBehind } from './holder-saves.ts';
 export type { ClusterRecord, LastRun } from './last-run.ts';
-export { describeAge, findLastRun, formatSpan, parseLastRun } from './last-run.ts';
+export { describeAge, findLastRun, findRestore, formatSpan, parseLastRun } from './last-run.ts';
 export { isLeaseAbove, leaseFractions, mayResumeLock } from './lease.ts';
 export type { DataPlan, LocalCopy, StartFacts } from './plan-start.ts';
 export { isLatestCopy } from './plan-start.ts';

@@ -36,7 +36,7 @@ export type ClusterRecord = {
   readonly last: LastRun | null;
 };
 
-export const isLater = (one: LastRun, other: LastRun): boolean =>
+const isLater = (one: LastRun, other: LastRun): boolean =>
   one.number === other.number ? one.version > other.version : one.number > other.number;
 
 /**
@@ -48,7 +48,26 @@ export function findLastRun(cluster: ClusterRecord, known: LastRun | null): Last
   // An earlier release has started the program, or the operator has deleted the record.
   if (last === null) return note !== null || known?.lineage === lineage ? null : known;
   if (known === null || (last.lineage === lineage && last.id !== known.id)) return last;
-  return isLater(known, last) ? known : last;
+  const later = isLater(known, last) ? known : last;
+  const isWitnessed = known.id === later.id && known.isSelfReported !== true;
+  return isWitnessed && later.isSelfReported === true ? { ...later, isSelfReported: false } : later;
+}
+
+/** Returns true if a machine other than that of the start, or a backup, has brought it to the cluster. */
+export const isConfirmed = ({ last }: ClusterRecord, run: LastRun): boolean =>
+  last?.id === run.id && last.isSelfReported !== true;
+
+/**
+ * Returns the record to copy to a cluster that has replaced the one of the last start, or `null` if
+ * this machine knows nothing more. `isOwn` is true if it has the data of that start.
+ */
+export function findRestore(cluster: ClusterRecord, run: LastRun, isOwn: boolean): LastRun | null {
+  if (run.lineage === cluster.lineage) return null;
+  const isSelfReported = !isConfirmed(cluster, run) && (isOwn || run.isSelfReported === true);
+  const isMissing = cluster.last === null || isLater(run, cluster.last);
+  const isNews =
+    cluster.last?.id === run.id && cluster.last.isSelfReported === true && !isSelfReported;
+  return isMissing || isNews ? { ...run, isSelfReported } : null;
 }
 
 /** Returns `null` if the text is not a record that this release understands. */

@@ -1,6 +1,13 @@
 // Decides which data a program starts with.
+import { limits } from '../../base/index.ts';
 import { findChoice, type OperatorAnswers, type Question } from './choices.ts';
-import { type ClusterRecord, describeAge, findLastRun, isLater, type LastRun } from './last-run.ts';
+import {
+  type ClusterRecord,
+  describeAge,
+  findLastRun,
+  isConfirmed,
+  type LastRun,
+} from './last-run.ts';
 
 /** The facts that a machine has stored beside one copy of the data. */
 export type LocalCopy = {
@@ -15,6 +22,8 @@ export type LocalCopy = {
 export type StartFacts = {
   /** `null` if the run has no lock. `waiters` identifies the processes that wait for it. */
   readonly cluster: (ClusterRecord & { readonly waiters: readonly string[] }) | null;
+  /** How long this process has been connected to the cluster in its current epoch. */
+  readonly connectedMs: number;
   /** The latest start that this machine has seen. */
   readonly known: LastRun | null;
   /** One entry for each kept directory or for the commands; `null` if there is no usable copy. */
@@ -33,8 +42,8 @@ export type DataPlan =
       /** True if another machine ran the program last, so an empty store cannot be right. */
       readonly ranElsewhere: boolean;
     }
-  /** Other machines may know a later start than the cluster. `restore` is one that this machine knows. */
-  | { readonly kind: 'wait'; readonly problem: string; readonly restore: LastRun | null }
+  /** Other machines may know a later start than the cluster does. */
+  | { readonly kind: 'wait'; readonly problem: string }
   | { readonly kind: 'ask'; readonly problem: string; readonly question: Question };
 
 /** The waiters that this machine has let go first since the start with this id. */
@@ -43,8 +52,6 @@ export type Offer = { readonly id: string; readonly waiters: readonly string[] }
 export type StartContext = {
   readonly name: string;
   readonly isFenced: boolean;
-  /** True once the other machines have had time to connect to this cluster. */
-  readonly isSettled: boolean;
   readonly wasInterrupted: boolean;
   readonly offer: Offer | null;
 };
@@ -66,18 +73,13 @@ export function planStart(
   const isOwn = isCurrent.includes(true);
   const start = { kind: 'start', last, isCurrent, ranElsewhere: !isOwn } as const;
   if (last.lineage !== cluster.lineage) {
-    const stored = cluster.last;
-    const isMissing = stored === null || isLater(last, stored);
-    const isConfirmed = stored?.id === last.id && stored.isSelfReported !== true;
-    const mustRestore = isMissing || (!isOwn && !isConfirmed);
-    if (mustRestore || !context.isSettled) {
+    if (facts.connectedMs < limits.runRecordSettleMs) {
       const problem = `the cluster was replaced, so the machines are comparing their records of ${context.name}`;
-      const restore = mustRestore ? { ...last, isSelfReported: isOwn && !isConfirmed } : null;
-      return { kind: 'wait', problem, restore };
+      return { kind: 'wait', problem };
     }
     if (isOwn && last.end === 'final') return { ...start, isCurrent: none };
     // This machine may have been down while another one ran the program.
-    if (isOwn && !isConfirmed && !context.wasInterrupted) {
+    if (isOwn && !isConfirmed(cluster, last) && !context.wasInterrupted) {
       if (context.isFenced) return { ...start, isCurrent: none };
       return askWhichIsLater(facts, context, last.id, start);
     }

@@ -89,7 +89,6 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
     offer: null,
     cluster: found.stored?.cluster ?? null,
     newCluster: null,
-    lineage: null,
     wasInterrupted: false,
     exitStatus: goal === 'end' && order !== 'stop' ? configErrorStatus : 0,
   };

@@ -160,14 +160,11 @@ function onSuperseded(run: Draft): void {
 }
 
 function onInspected(run: Draft, facts: StartFacts): void {
-  const { config, offer, nowMs, phase, tenure, wasInterrupted } = run;
+  const { config, offer, phase, tenure, wasInterrupted } = run;
   if (phase.kind !== 'loading' || tenure === null) return;
-  const id = facts.cluster?.lineage ?? '';
-  if (run.lineage?.id !== id) run.lineage = { id, sinceMs: nowMs };
   const plan = planStart(facts, {
     name: config.name,
     isFenced: config.data === 'fenced',
-    isSettled: nowMs - run.lineage.sinceMs >= limits.runRecordSettleMs,
     wasInterrupted,
     offer,
   });
@@ -182,7 +179,7 @@ function onInspected(run: Draft, facts: StartFacts): void {
   if (plan.kind === 'start' && !isCurrent && config.data === 'unfenced') {
     updateSaves(run, { isOwed: false, token: null });
   }
-  run.phase = { ...phase, isCurrent };
+  run.phase = { ...phase, keepsLock: isCurrent || plan.kind === 'wait' };
   run.actions.push({ kind: 'prepare', token: tenure.token, plan });
   // Take turns quickly, since the machine that has the data may be waiting.
   if (plan.kind !== 'start') run.loadFailureCount = 0;

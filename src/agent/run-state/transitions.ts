@@ -38,7 +38,7 @@ export function load(run: Draft, token: number): void {
     sinceMs: nowMs,
     failureCount: 0,
     retryAtMs: null,
-    isCurrent: false,
+    keepsLock: false,
   };
   run.actions.push({ kind: 'inspect', token, isRestart });
 }

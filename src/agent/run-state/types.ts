@@ -70,8 +70,8 @@ export type Phase =
       readonly failureCount: number;
       /** `null` during an attempt. */
       readonly retryAtMs: number | null;
-      /** True if this machine has the latest data, so no other machine could do better. */
-      readonly isCurrent: boolean;
+      /** True if no other machine could do better, for example because the data is here. */
+      readonly keepsLock: boolean;
     }
   | { readonly kind: 'starting' }
   | { readonly kind: 'running'; readonly healthySinceMs: number | null }
@@ -146,8 +146,6 @@ export type RunState = {
   /** The cluster whose leases this machine can account for, and one that has since replaced it. */
   readonly cluster: string | null;
   readonly newCluster: { readonly id: string; readonly sinceMs: number } | null;
-  /** The cluster and epoch in which this machine last held the lock, and when it first did. */
-  readonly lineage: { readonly id: string; readonly sinceMs: number } | null;
   /** True if the program ran here until the lock was lost, and has not started since. */
   readonly wasInterrupted: boolean;
   readonly exitStatus: number;

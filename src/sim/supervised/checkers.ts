@@ -18,6 +18,8 @@ type Turn = {
   isPlannedEnd: boolean;
   /** The directory was replaced under the program. */
   isDamaged: boolean;
+  /** The machines that have since recorded a start. As far as others know, each has run the program. */
+  readonly successors: Set<string>;
 };
 
 /** A fault that removes the evidence by which a machine could tell older data from newer. */
@@ -115,7 +117,13 @@ export class RunCheckers {
     const hasOffered = this.#firstTokens.get(host)?.token !== host.supervisor?.token;
     const isWaiting =
       entry !== undefined && world.nowMs - entry.sinceMs > (hasOffered ? 2 * leaseMs : 1000);
-    if (hasData && (last === host || isWaiting)) this.#wasWaiting.add(host);
+    const hasHadTurn =
+      entry !== undefined &&
+      last !== undefined &&
+      this.#firstTokens.has(last) &&
+      !last.disk.run.views[0]?.question;
+    if ((this.#turn?.successors.size ?? 0) > 0) return;
+    if (hasData && (last === host || isWaiting || hasHadTurn)) this.#wasWaiting.add(host);
   }
 
   onOrderTaken(host: Host): void {
@@ -179,6 +187,7 @@ export class RunCheckers {
       contents,
       isPlannedEnd: false,
       isDamaged: false,
+      successors: new Set(),
     };
     this.#saved = commonPrefix(this.#saved, contents);
     this.#recorded = commonPrefix(this.#recorded, contents);
@@ -213,6 +222,9 @@ export class RunCheckers {
   }
 
   onRecorded(run: LastRun): void {
+    const turn = this.#turn;
+    if (turn !== null && run.host !== turn.host.name && run.isSelfReported === undefined)
+      turn.successors.add(run.host);
     const contents = this.#savesByName.get(run.saves['store'] ?? '');
     if (
       contents === undefined ||

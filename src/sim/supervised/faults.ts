@@ -103,16 +103,13 @@ export class Faults {
     },
     clusterDown: () => this.#stopCluster(),
     clusterReplaced: () => {
-      const { checkers, cluster } = this.#site;
       const restart = this.#stopCluster();
       return () => {
-        checkers.onDamage('cluster');
-        for (const host of this.#hosts)
-          host.hasKnownOldCluster = Boolean(host.disk.run.phase?.cluster);
-        cluster.replace(this.#pick([null, null, cluster.last, this.#pick(this.#snapshots).last]));
+        this.#replaceCluster();
         restart();
       };
     },
+    clusterReplacedAtOnce: () => void this.#replaceCluster(),
   } satisfies Record<string, Fault>;
 
   constructor(site: Site, hosts: readonly Host[]) {
@@ -178,6 +175,13 @@ export class Faults {
   #bootImage(host: Host, image: Disk | undefined): () => void {
     this.#site.checkers.onDamage('image');
     return this.#reboot(host, image ?? emptyDisk);
+  }
+
+  #replaceCluster(): void {
+    const { checkers, cluster } = this.#site;
+    checkers.onDamage('cluster');
+    for (const host of this.#hosts) host.hasKnownOldCluster = Boolean(host.disk.run.phase?.cluster);
+    cluster.replace(this.#pick([null, null, cluster.last, this.#pick(this.#snapshots).last]));
   }
 
   #stopCluster(): () => void {

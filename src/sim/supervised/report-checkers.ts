@@ -65,6 +65,8 @@ export class ReportCheckers {
       (host.isSupervised && host.disk.run.order === 'stop');
     const isReady = (host: Host): boolean =>
       host.supervisor?.isConnected === true && !machineFaults.some((fault) => host.has(fault));
+    const { config, store } = this.#site;
+    if (config.data !== 'none' && store.latest === null) return false;
     return !this.#hosts.some(isBlocked) && this.#hosts.some(isReady);
   }
 

@@ -22,10 +22,13 @@ const combinations: readonly (readonly string[])[] = [
   ['storeAway', 'clusterReplaced'],
   ['storeAway', 'powerLoss'],
   ['storeAway', 'diskLost', 'stop'],
+  ['diskLost', 'diskFull', 'stop'],
   ['stop', 'killAtEffect'],
   ['copyOfMachine', 'partition'],
   ['powerLoss', 'clusterReplaced'],
   ['stop', 'diskFull'],
+  ['partition', 'clusterReplacedAtOnce'],
+  ['directoryReplaced', 'killSupervisor'],
 ];
 
 /**

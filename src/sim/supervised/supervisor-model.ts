@@ -254,6 +254,7 @@ export class SupervisorModel {
         known: { read: () => host.disk.run.known, write: (known) => this.#write({ known }) },
         host: host.name,
         boot: this.#boot,
+        nowMs: () => host.uptimeMs,
         createId: () => `${host.name}-${prng.below(2 ** 31)}`,
       },
       readViews: () => host.disk.run.views,

@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClusterSnapshot, DataSync, type KeptData } from '../../run-loop/index.ts';
 import { parseLastRun } from '../../run-state/index.ts';
+import { sinceBootMs } from '../boot.ts';
 import { findProgramProcesses, type ProcessInfo } from '../processes.ts';
 import { findWrapperShell } from '../program.ts';
 import type { RunDirectory } from '../run-directory.ts';
@@ -71,6 +72,7 @@ export function createDataSync(options: DataOptions, context: DataSyncContext): 
       },
       host: hostname(),
       boot,
+      nowMs: sinceBootMs,
       createId: randomUUID,
     },
     readViews: () => readKeptViews(run),

@@ -1,0 +1,169 @@
+import { expect, it } from 'vitest';
+import { recover, step, toStoredPhase } from '../../../src/agent/run-state/index.ts';
+import { limits } from '../../../src/base/index.ts';
+
+const config = {
+  name: 'shop',
+  needsLock: true,
+  leaseMs: 15_000,
+  isRegistered: false,
+  data: 'fenced',
+  hasVariables: false,
+  stopGraceMs: 10_000,
+  stopMs: 90_000,
+  unhealthyHandoverMs: 60_000,
+};
+const options = { stopMs: null, isForced: false };
+const nothing = {
+  boot: 'b',
+  isSuccessor: false,
+  stored: null,
+  lease: null,
+  program: 'none',
+  order: 'run',
+  stopOptions: options,
+};
+
+/** A supervisor whose lease is renewed while time passes, with another machine waiting. */
+function supervise(found = {}, changes = {}) {
+  let nowMs = 0;
+  let { actions, state } = recover({ ...config, ...changes }, { ...nothing, ...found }, nowMs);
+  const send = (kind, fields = {}) => {
+    const next = step(state, { kind, ...fields }, nowMs);
+    [state, actions] = [next.state, [...actions, ...next.actions]];
+    return state.phase.kind;
+  };
+  const pass = (ms, token = 1) => {
+    nowMs += ms;
+    const lease = {
+      token,
+      lengthMs: 15_000,
+      endMs: nowMs + 15_000,
+      isConfirmed: true,
+      hasWaiters: true,
+    };
+    return send('lease', { lease: token === null ? null : lease, cluster: 'c' });
+  };
+  const start = () => {
+    send('prepared', { isLoaded: true });
+    send('started');
+    send('saved', { isConsistent: true });
+  };
+  const take = (kind) => actions.splice(0).filter((action) => action.kind === kind);
+  send('terminated');
+  return { send, pass, start, take, stored: () => toStoredPhase(state, 'b') };
+}
+
+function running() {
+  const run = supervise();
+  run.pass(0);
+  run.start();
+  return run;
+}
+
+it('counts neither standby nor a load as unhealthy', () => {
+  const { pass, start } = supervise();
+  expect(pass(120_000, null)).toBe('standby');
+  expect([pass(0), pass(120_000)]).toEqual(['loading', 'loading']);
+  start();
+  expect([pass(59_000), pass(2000)]).toEqual(['running', 'stopping']);
+});
+
+it('keeps a program that has become healthy', () => {
+  const { pass, send } = running();
+  pass(59_000);
+  send('health', { state: 'passing', reason: '' });
+  expect(pass(120_000)).toBe('running');
+});
+
+it('hands over only after the final save and its record', () => {
+  const { pass, send, take } = running();
+  pass(61_000);
+  send('published', { isDone: true });
+  take();
+  expect(send('terminated')).toBe('saving');
+  expect(take('save')).toMatchObject([{ isFinal: true }]);
+  expect(send('saved', { isConsistent: true })).toBe('leaving');
+  expect(take('releaseLock')).toEqual([]);
+  send('published', { isDone: true });
+  expect(take('releaseLock')).toHaveLength(1);
+});
+
+it('restarts an unhealthy program whose final save fails, and tries again only after a save', () => {
+  const { pass, send, take } = running();
+  pass(61_000);
+  send('terminated');
+  expect(send('saveFailed', { isHopeless: false })).toBe('loading');
+  send('prepared', { isLoaded: false });
+  send('started');
+  expect(pass(120_000)).toBe('running');
+  expect(take('releaseLock')).toEqual([]);
+  expect(send('saved', { isConsistent: true })).toBe('stopping');
+});
+
+it.each([
+  [null, 84_000],
+  [300_000, 294_000],
+])('retries the final save of a stop (--stop-time %s) for %i ms', (stopMs, retryMs) => {
+  const { pass, send, take } = running();
+  send('order', { order: 'stop', options: { ...options, stopMs } });
+  send('terminated');
+  send('saveFailed', { isHopeless: false });
+  take();
+  expect(pass(retryMs)).toBe('saving');
+  expect(take('save')).toMatchObject([{ isFinal: true }]);
+  expect(pass(2000)).toBe('leaving');
+  expect(take('markEnd')).toEqual([{ kind: 'markEnd', end: 'unsaved' }]);
+});
+
+it('lets standbys start after one failed attempt of a forced stop', () => {
+  const { send, take } = running();
+  send('order', { order: 'stop', options: { ...options, isForced: true } });
+  send('terminated');
+  expect(send('saveFailed', { isHopeless: false })).toBe('leaving');
+  expect(take('markEnd')).toEqual([{ kind: 'markEnd', end: 'open' }]);
+});
+
+it('marks the data as unsaved only once saves have failed for too long', () => {
+  const { pass, send, take } = running();
+  send('health', { state: 'passing', reason: '' });
+  const fail = (ms) => {
+    pass(ms);
+    send('saveFailed', { isHopeless: false });
+    return take('markEnd').length;
+  };
+  expect([fail(limits.keptEveryMs), fail(limits.keptRollbackMsMax)]).toEqual([0, 1]);
+});
+
+it.each([
+  ['b', 1],
+  ['another', 0],
+])('a successor on boot %s makes %i final saves for its predecessor', (boot, count) => {
+  const first = running();
+  first.send('order', { order: 'stop', options });
+  const successor = supervise({ boot, isSuccessor: true, stored: first.stored(), order: 'stop' });
+  expect(successor.take('save')).toHaveLength(count);
+  expect(successor.stored().owesSave).toBe(true);
+});
+
+it('hands over a load only between repeated failures', () => {
+  const { pass, send } = supervise();
+  pass(0);
+  send('prepareFailed');
+  expect(pass(120_000)).toBe('loading');
+  expect(send('prepareFailed')).toBe('standby');
+});
+
+it('cancels a save command when the lock is lost, and makes no final one', () => {
+  const { pass, send, start, take } = supervise({}, { data: 'unfenced' });
+  pass(0);
+  start();
+  send('health', { state: 'passing', reason: '' });
+  pass(limits.keptEveryMs);
+  take();
+  pass(0, null);
+  expect(take('cancel')).toContainEqual({ kind: 'cancel', lane: 'save' });
+  send('terminated');
+  pass(60_000, null);
+  expect(take('save')).toEqual([]);
+});
