@@ -3,4 +3,4 @@
  * `data`, so even a write of the same value makes it load older data over its own.
  */
 export const isSupervisorRecord = (path: string): boolean =>
-  /^\/run\/[^/]+\/(data$|(lock|restart|env-restart)\/)/.test(path);
+  /^\/run\/[^/]+\/((data|last|status)$|(lock|restart|env-restart)\/)/.test(path);

@@ -403,13 +403,18 @@ describe('mistakes', () => {
 
   it("leaves the supervisor's records alone, and warns about a counter", async () => {
     await client().set('/run/db/data', 'first machine');
+    await client().set('/run/db/last', 'first start');
     await client().set('/run/hits', '7');
     const revision = await client().revision();
-    await fill('/run', { 'db/data': 'second machine', hits: '12' });
+    await fill('/run', { 'db/data': 'second machine', 'db/last': 'second start', hits: '12' });
     const { errors, output } = await run(`undo / --to ${revision} --yes`);
     expect(output).toContain('skip /run/db/data');
     expect(errors).toContain('lowers the number in /run/hits');
-    expect(await read('/run')).toEqual({ 'db/data': 'second machine', hits: '7' });
+    expect(await read('/run')).toEqual({
+      'db/data': 'second machine',
+      'db/last': 'second start',
+      hits: '7',
+    });
   });
 
   it.each([
