@@ -109,7 +109,8 @@ export const run: Subcommand = {
     {
       name: 'force',
       valuePlaceholder: null,
-      description: 'with --forget, proceed even if data may be unsaved',
+      description:
+        'with --forget, proceed even if data may be unsaved; with --stop, let a standby start even if the final save fails',
     },
     {
       name: 'env',
@@ -142,7 +143,7 @@ export const run: Subcommand = {
     {
       name: 'stop-time',
       valuePlaceholder: 'duration',
-      description: 'how long a stop may take (default 90s)',
+      description: 'how long a stop may take, including retries of the final save (default 90s)',
     },
     {
       name: 'keep',
@@ -233,9 +234,8 @@ additional ports. It starts even if the cluster is unreachable. Clients are noti
 With --one, the program runs under the lock /run/NAME/lock, and its environment contains DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
 and DOOZER_URI, as with "doozer lock". If its machine dies, another one starts it after --length (15s). If the cluster does
 not respond, the program gets SIGTERM when a third of the lease is left, and SIGKILL when a tenth is left. If it is
-unhealthy for a minute, or for --start, another machine takes over. Loading its data does not count. If both supervisor and
-watchdog are killed or suspended, two instances may run for a while, so guard their writes with the token (see
-"doozer help lock").
+unhealthy for a minute, or for --start, another machine takes over. Loading its data does not count. If a machine is
+suspended, two instances may run for a while, so guard their writes with the token (see "doozer help lock").
 
 The program inherits the environment. NODE_OPTIONS would also apply to the supervisor, so pass it with --env:
 
@@ -255,15 +255,17 @@ A kept directory moves between machines with the program, through a store (a dir
   doozer run --local --keep /srv/shop=s3://bucket/shop shop -- node shop.js
 
 The directory is loaded before the program starts, unless this machine has the latest data. It is saved every minute and
-after a stop. With --one, you can use your own commands instead: --save CMD and --load CMD. If every way to continue would
-discard data, the run prints the choices, and "doozer run --choose CHOICE NAME" selects one.
+after a stop. With --one, you can use your own commands instead: --save CMD and --load CMD. If the final save keeps failing,
+--stop prints NOT SAVED, and the standbys wait. If every way to continue would discard data, the run prints the choices,
+and "doozer run --choose CHOICE NAME" selects one.
 
 The program has no terminal, and its standard input is empty. Its standard output and standard error are printed
 separately, and the most recent output is kept in a file.
 
-"doozer run NAME" exits with status 0 if the program is running. The status is 1 if it is not, if its saves are
-inconsistent, or if a choice is needed. With --json it prints {"name", "record", "program", "keepers", "stopped",
-"isDiskFull", "kept", "folder", "host", "lines", "others"}, or {"name", "others"} for a run that exists only on other machines.
+"doozer run NAME" exits with status 0 if the program is running, here or with --one on another machine. The status is 1 if it
+is not, if its saves fail or are inconsistent, if a choice is needed, or if this machine's supervisor is gone. With --json it
+prints {"name", "record", "program", "keepers", "stopped", "isDiskFull", "kept", "folder", "host", "lines", "others",
+"problem"}, or {"name", "others", "problem"} for a run that exists only on other machines.
 --logs prints {"name", "text"} for each part of the output, --signal {"name", "signal", "pid"}, and --forget
 {"name", "forgotten"}.`,
   run: async (context, [name, ...words]) => {

@@ -60,6 +60,13 @@ export const notesTestedElsewhere: readonly (readonly [
     'a slow save',
     'agent/supervisor/keep/inconsistent',
   ],
+  ['no longer [reports success]', 'a failing store and a standby', 'agent/supervisor/faults'],
+  [
+    'A stop retries a failing final save',
+    'a failing store and a standby',
+    'agent/supervisor/faults',
+  ],
+  ['restored from an older copy, including', 'a disk image', 'agent/supervisor/keep/older-copies'],
   ['A gateway serves [implicit names]', 'a public address', 'agent/gateway/proxy/implicit'],
   ['A value annotated as `Lease`', 'a compiler', 'released/programs'],
   ['are optional in a result that a program builds', 'a compiler', 'released/programs'],
