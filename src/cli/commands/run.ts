@@ -508,11 +508,14 @@ async function show(
   view: RunView,
   others: ClusterRunState | string | null,
 ): Promise<number> {
-  const { choiceCommands, lastLines } = await import('../../agent/supervisor/index.ts');
+  const { choiceCommands, isSuccessorOverdue, lastLines } = await import(
+    '../../agent/supervisor/index.ts'
+  );
+  const isOverdue = isSuccessorOverdue(folder);
   const problem = findRunProblem({
     state: view.record?.state ?? null,
     isRunning: view.program !== null,
-    isSupervised: view.keepers.length > 0,
+    isSupervised: view.keepers.length > 0 && !isOverdue,
     isSuspended: view.stopped.length > 0,
     isFailing: view.record?.health?.state === 'failing',
     isSaveFailing: view.record?.phase?.isSaveFailing,
@@ -527,7 +530,7 @@ async function show(
     others,
     problem,
   };
-  await context.print(formatRunStatus(runStatus, choiceCommands), runStatus);
+  await context.print(formatRunStatus(runStatus, choiceCommands, isOverdue), runStatus);
   return problem === null ? status.done : status.not;
 }
 

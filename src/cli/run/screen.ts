@@ -19,7 +19,11 @@ export type RunStatus = RunView & {
 };
 
 /** Formats the status of a run: its state, machine, uptime, last exit and suggested next step. */
-export function formatRunStatus(run: RunStatus, listChoices: typeof choiceCommands): string {
+export function formatRunStatus(
+  run: RunStatus,
+  listChoices: typeof choiceCommands,
+  isSuccessorOverdue = false,
+): string {
   const { folder, host, keepers, lines, name, others, record } = run;
   const last = record?.lastDeath ?? null;
   const rows: (readonly [string, string])[] = [];
@@ -42,7 +46,7 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
       rows.push(['choice', `to ${effect}: \`${command}\``]);
   }
   if (run.problem) rows.push(['problem', run.problem]);
-  rows.push(['next', formatNextStep(run)]);
+  rows.push(['next', isSuccessorOverdue ? overdueStep : formatNextStep(run)]);
   const program = record === null ? '' : `program      ${formatShellCommand(record.program)}\n`;
   const parts = [
     `${wrapText(`${name} on ${host} ${formatRunState(run)}`, 0)}\n`,
@@ -53,6 +57,9 @@ export function formatRunStatus(run: RunStatus, listChoices: typeof choiceComman
   if (lines.length > 0) parts.push(block(`the end of ${join(folder, 'output')}`, lines));
   return parts.join('\n');
 }
+
+const overdueStep =
+  'its watchdog cannot start a new supervisor; the reason is in the standard error of the command that started the run';
 
 const block = (title: string, lines: readonly string[]): string =>
   `${title}:\n${lines.map((line) => `  ${line}\n`).join('')}`;
