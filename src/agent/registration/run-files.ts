@@ -9,7 +9,7 @@ export const runPaths = (name: string) =>
   ({
     directory: `/run/${name}`,
     lock: `/run/${name}/lock`,
-    /** The holder's problem, or an empty file. It ends with the lock. */
+    /** The holder's problem, or only spaces. It ends with the lock. */
     status: `/run/${name}/status`,
     /** Rewritten at each start. Releases up to 0.6.0 compare its revision with the one they wrote. */
     data: `/run/${name}/data`,
@@ -25,22 +25,39 @@ type SnapshotOptions = {
   readonly describe: (run: LastRun) => string;
 };
 
+/** `last` and `status` are padded, because a cluster at its quota rejects writes that grow. */
+const recordLength = 1024;
+export const statusLength = 64;
+
 const bounds = { timeoutMs: 5000 };
+
+const isCurrent = (data: { revision: number } | null, record: { revision: number }): boolean =>
+  data !== null && record.revision >= data.revision;
+
+/** Returns true if the latest start was recorded in `last`. */
+export async function hasCurrentRecord(client: Client, name: string): Promise<boolean> {
+  const paths = runPaths(name);
+  const data = await client.get(paths.data);
+  const record = await client.get(paths.last);
+  return record !== null && isCurrent(data, record);
+}
 
 export async function readRunFiles(
   client: Client,
   options: SnapshotOptions,
 ): Promise<ClusterSnapshot> {
   const paths = runPaths(options.name);
-  const [{ lineage: ids }, queue, data] = await Promise.all([
+  const [{ lineage: ids }, queue, first] = await Promise.all([
     client.members(bounds),
     client.walk(`${paths.lock}/*`, bounds).toArray(),
     client.get(paths.data, bounds),
   ]);
   // Read second, so that a start in between does not make the record look outdated.
   const record = await client.get(paths.last, bounds);
+  // The first record may have been written between the two reads.
+  const data = first ?? (record && (await client.get(paths.data, bounds)));
   const lineage = `${ids?.clusterId ?? ''} ${ids?.epochId ?? ''}`;
-  const isValid = data !== null && record !== null && record.revision >= data.revision;
+  const isValid = record !== null && isCurrent(data, record);
   const last = isValid ? parseLastRun(decodeUtf8(record.body)) : null;
   const unchanged = (path: string, revision: number | undefined): Compare =>
     revision === undefined ? when.absent(path) : when.changed(path, '=', revision);
@@ -49,6 +66,8 @@ export async function readRunFiles(
     // A restored backup can repeat a revision, but it also starts a new epoch.
     note: data && `${lineage} ${data.revision}`,
     last,
+    ...(record !== null && data === null && { damage: 'discarded' }),
+    ...(isValid && last === null && { damage: 'unreadable' }),
     waiters: queue.slice(1).map(({ body }) => decodeUtf8(body)),
     write: async (run, token) => {
       const compares = [
@@ -59,7 +78,7 @@ export async function readRunFiles(
       const { succeeded } = await client.transact(
         {
           compares: token === null ? compares : [options.guard(token), ...compares],
-          ifTrue: [...start, put(paths.last, JSON.stringify(run))],
+          ifTrue: [...start, put(paths.last, JSON.stringify(run).padEnd(recordLength))],
         },
         bounds,
       );

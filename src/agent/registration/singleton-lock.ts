@@ -15,7 +15,7 @@ import { formatInstance, instanceFile, singletonId } from '../../core/services/i
 import type { ClusterSnapshot } from '../run-loop/index.ts';
 import { type InstanceHealth, type Lease, mayResumeLock } from '../run-state/index.ts';
 import { resolveAddress } from './address.ts';
-import { readRunFiles, runPaths } from './run-files.ts';
+import { readRunFiles, runPaths, statusLength } from './run-files.ts';
 import { stayConnected } from './stay-connected.ts';
 
 /** Options for a program that runs on only one of several machines. */
@@ -320,7 +320,12 @@ export class SingletonLock {
         if (problem !== (this.#shown.problem ?? '')) {
           const next = this.#shown.problem ?? '';
           // The instance must be published even if this file cannot be.
-          const isWritten = await writeUnderLock(client, lock, runPaths(name).status, next).then(
+          const isWritten = await writeUnderLock(
+            client,
+            lock,
+            runPaths(name).status,
+            next.padEnd(statusLength),
+          ).then(
             () => true,
             (error: unknown) => error instanceof ClusterError && error.retry === 'never',
           );

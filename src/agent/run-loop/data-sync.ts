@@ -53,6 +53,8 @@ export class DataSync {
   /** True from a start until the first attempt of the final save. */
   #isInUse = false;
   #usedAnswers = '';
+  /** Identifies the last start at the time of the latest `inspect`. */
+  #inspectedNote: string | null | undefined;
 
   constructor(deps: DataSyncDeps) {
     this.#deps = deps;
@@ -74,9 +76,9 @@ export class DataSync {
     return (await this.#records?.isSuperseded()) === true;
   }
 
-  /** Withdraws the questions and problems of a machine that no longer has to load. */
-  clearProblems(): void {
-    this.#views.clearProblems(this.#deps.data);
+  /** Withdraws the questions and problems of this machine if another one has since started. */
+  clearOutdatedProblems(): void {
+    if (this.#records?.note !== this.#inspectedNote) this.#views.clearProblems(this.#deps.data);
   }
 
   /** Gathers the facts for a start. A restart with intact data needs none. */
@@ -95,6 +97,7 @@ export class DataSync {
           answers: this.#takeAnswers(),
           wallMs: wallMs(),
         };
+        this.#inspectedNote = facts.cluster?.note;
         return { kind: 'inspected', facts };
       });
     });
@@ -171,6 +174,7 @@ export class DataSync {
     }
     await this.#loadNewerSaves(loaded, request);
     signal.throwIfAborted();
+    this.#views.logLosses(loaded);
     await this.#records?.recordStart(last, loaded.length === 0, token);
     for (const data of loaded) await forData(data, () => data.recordStart());
     for (const data of all) this.#ready.add(data);
@@ -206,7 +210,6 @@ export class DataSync {
       if (line !== null) log(line);
       const loss = this.#describeLoss(loaded, request);
       this.#views.update([data], { loss });
-      if (loss !== null) log(`the program starts from ${loss}`);
       return true;
     } catch (error) {
       // Without a lock, no record says that another machine has later data.

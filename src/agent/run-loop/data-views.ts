@@ -64,6 +64,11 @@ export class DataViews {
     this.#logProblem(`${problem}; waiting for ${paths}`, all[0]);
   }
 
+  logLosses(all: readonly KeptData[]): void {
+    const losses = new Set(all.flatMap((data) => this.#views.get(data)?.loss ?? []));
+    for (const loss of losses) this.#deps.log(`the program starts from ${loss}`);
+  }
+
   /** Shows that the data is ready, or that another machine is responsible for it. */
   clearProblems(all: readonly KeptData[]): void {
     this.#loggedLoadProblem = null;

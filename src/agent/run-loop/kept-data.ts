@@ -47,8 +47,8 @@ export type KeptData = {
   readonly view: Pick<KeptView, 'folder' | 'store' | 'isCopy' | 'isCommand'>;
   /** Returns `null` if there is no copy that a program has run with. */
   readonly readCopy: () => LocalCopy | null;
-  /** Durably records the ids of the latest starts beside the data. */
-  readonly writeStarts: (ids: readonly string[]) => Promise<void>;
+  /** Durably records the ids of the latest starts beside the data, which continues from `last`. */
+  readonly writeStarts: (ids: readonly string[], last: LastRun | null) => Promise<void>;
   /** Returns false if the data was replaced or rolled back since this process last used it. */
   readonly isIntact: () => boolean;
   /** Asks the store whether it has a later save. Changes nothing. */

@@ -58,6 +58,7 @@ export class RunLoop {
   readonly #events: RunEvent[] = [];
   #state: RunState;
   #isStepping = false;
+  #isPublishFailing = false;
   #fatalError: unknown = null;
 
   constructor(config: RunConfig, found: Inheritance, deps: RunLoopDeps) {
@@ -94,7 +95,7 @@ export class RunLoop {
     const isSuperseded = await data?.isSuperseded().catch(() => false);
     if (isSuperseded !== true || this.#state.phase.kind !== 'standby') return;
     this.dispatch({ kind: 'superseded' });
-    data?.clearProblems();
+    data?.clearOutdatedProblems();
   }
 
   #process(first: StepResult | null): void {
@@ -190,12 +191,17 @@ export class RunLoop {
   }
 
   async #publish(token: number): Promise<void> {
-    const publishing = this.#deps.data?.publish(token, () => this.#hasLock(token));
-    const isDone = await publishing?.then(
-      () => true,
-      () => false,
-    );
-    this.dispatch({ kind: 'published', isDone: isDone !== false });
+    let problem: string | null = null;
+    try {
+      await this.#deps.data?.publish(token, () => this.#hasLock(token));
+    } catch (error) {
+      problem = errorMessage(error);
+    }
+    if (problem !== null && !this.#isPublishFailing) {
+      this.#deps.log(`cannot record the state of the data in the cluster: ${problem}`);
+    }
+    this.#isPublishFailing = problem !== null;
+    this.dispatch({ kind: 'published', isDone: problem === null });
   }
 
   #load(work: (signal: AbortSignal) => Promise<RunEvent> | undefined): void {

@@ -25,6 +25,7 @@ export type RunRecordsDeps = {
   readonly known: {
     readonly read: () => LastRun | null;
     readonly write: (run: LastRun | null) => void;
+    readonly flush: () => Promise<void>;
   };
   readonly host: string;
   readonly boot: string;
@@ -40,6 +41,7 @@ export class RunRecords {
   readonly #data: readonly KeptData[];
   readonly #queue = new SerialQueue();
   #known: LastRun | null;
+  #note: string | null = null;
   #lineage: { readonly id: string | null; readonly sinceMs: number } = { id: null, sinceMs: 0 };
   /** The results of this process since the program started, which the record must include. */
   #progress: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>> = {};
@@ -54,6 +56,11 @@ export class RunRecords {
 
   get known(): LastRun | null {
     return this.#known;
+  }
+
+  /** The note of the cluster at the latest read. It changes with every start. */
+  get note(): string | null {
+    return this.#note;
   }
 
   /** How long this process has known the cluster's current lineage. */
@@ -76,11 +83,11 @@ export class RunRecords {
 
   /** Returns true if the cluster shows a start that did not use this machine's data. */
   async isSuperseded(): Promise<boolean> {
-    const { note } = await this.read();
+    const { damage, note } = await this.read();
     const last = this.#known;
     const copies = this.#data.map((data) => data.readCopy());
     if (last !== null) return !copies.some((copy) => isLatestCopy(copy, last));
-    return note !== null && !copies.some((copy) => copy?.note === note);
+    return note !== null && damage === undefined && !copies.some((copy) => copy?.note === note);
   }
 
   /**
@@ -129,11 +136,11 @@ export class RunRecords {
         if (hasLock() && hasCopies) await this.#begin(cluster, true, token);
         return;
       }
-      if (!this.#isOwn(run)) return;
+      if (!this.#mayUpdate(run)) return;
       const { last, lineage } = cluster;
       if (!hasLock()) {
         if (last?.id === run.id && last.version < run.version) await cluster.write(run, null);
-      } else if (this.#needsNewId) {
+      } else if (this.#needsNewId && this.#isOwn(run)) {
         await this.#begin(cluster, true, token);
       } else if (last?.id !== run.id || last.version < run.version || last.lineage !== lineage) {
         const current = {
@@ -149,8 +156,15 @@ export class RunRecords {
   async #read(): Promise<ClusterSnapshot> {
     const cluster = await this.#deps.readCluster();
     const { lineage } = cluster;
+    this.#note = cluster.note;
     if (lineage !== this.#lineage.id) this.#lineage = { id: lineage, sinceMs: this.#deps.nowMs() };
-    this.#setKnown(findLastRun(cluster, this.#known));
+    const run = findLastRun(cluster, this.#known);
+    // A user who starts over with a new cluster and new data may keep the state directory.
+    const isVoid =
+      cluster.last === null &&
+      run?.boot === this.#deps.boot &&
+      this.#data.every((data) => data.readCopy() === null);
+    this.#setKnown(isVoid ? null : run);
     return cluster;
   }
 
@@ -162,7 +176,7 @@ export class RunRecords {
       for (const data of this.#data) {
         const earlier = data.readCopy()?.starts ?? [];
         const starts = new Set([...earlier, ...(isCurrent && last !== null ? [last.id] : []), id]);
-        await data.writeStarts([...starts].slice(-startIdsMax));
+        await data.writeStarts([...starts].slice(-startIdsMax), last);
       }
     } catch (error) {
       // A full disk must not keep the only copy of the data from being used, so the record that
@@ -188,14 +202,21 @@ export class RunRecords {
     this.#needsNewId = false;
     this.#setKnown(run);
     this.#update({});
+    // After a power failure, this copy may be the only record that the data here is the latest.
+    await this.#deps.known.flush();
   }
 
   #update(changes: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>>): void {
     this.#progress = { ...this.#progress, ...changes };
     const run = this.#known;
-    if (run === null || !this.#isOwn(run)) return;
+    if (run === null || !this.#mayUpdate(run)) return;
     const next = { ...run, ...this.#progress };
     if (!isSameRun(next, run)) this.#setKnown({ ...next, version: run.version + 1 });
+  }
+
+  /** The machine of a start must also be able to report that its directory has gone. */
+  #mayUpdate(run: LastRun): boolean {
+    return run.boot === this.#deps.boot || this.#isOwn(run);
   }
 
   #isOwn(run: LastRun): boolean {

@@ -170,7 +170,7 @@ function advanceSaving(run: Draft, phase: PhaseOf<'saving'>): void {
   const { config, nowMs, saves, stop: request } = run;
   const { failureCount, goal, sinceMs } = phase;
   if (goal === 'handOver' && run.order === 'stop') return pursue(run, 'end');
-  if (!saves.isOwed) return leave(run, goal);
+  if (!saves.isOwed) return leave(run, goal, false);
   if (run.isExpedited)
     return abandonSave(run, goal, 'the stop was repeated before the save had finished');
   // The command that waits for the stop gives up after `stopMs`, and must get the result first.
@@ -198,9 +198,17 @@ function advanceSaving(run: Draft, phase: PhaseOf<'saving'>): void {
     );
 }
 
-function advanceLeaving(run: Draft, { goal, untilMs }: PhaseOf<'leaving'>): void {
+function advanceLeaving(run: Draft, { goal, isUnsaved, untilMs }: PhaseOf<'leaving'>): void {
   const { dueAtMs, isBusy } = run.saves.publication;
   if ((isBusy || (dueAtMs !== null && dueAtMs <= run.nowMs)) && run.nowMs < untilMs) return;
+  if (isUnsaved) {
+    log(
+      run,
+      isBusy || dueAtMs !== null
+        ? 'the cluster could not be told of the unsaved changes, so another machine may start without them'
+        : `other machines wait until ${run.config.name} has saved its data here, or is given a choice`,
+    );
+  }
   if (goal === 'handOver') return releaseLock(run);
   run.phase = { kind: 'ended' };
   run.actions.push({ kind: 'end', status: run.exitStatus });

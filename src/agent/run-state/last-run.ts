@@ -9,7 +9,7 @@ export type LastRun = {
   readonly number: number;
   /** Counts the updates of this start's record. */
   readonly version: number;
-  /** The cluster and epoch in which the machine held the lock. */
+  /** The cluster and epoch in which the machine held the lock; empty if the record was deleted there. */
   readonly lineage: string;
   readonly host: string;
   readonly boot: string;
@@ -34,6 +34,8 @@ export type ClusterRecord = {
   readonly note: string | null;
   /** `null` if there is none, or if a release up to 0.6.0 has started the program since. */
   readonly last: LastRun | null;
+  /** Set if `last` is `null` although its file exists: the operator has deleted `data`, or it is malformed. */
+  readonly damage?: 'discarded' | 'unreadable' | undefined;
 };
 
 const isLater = (one: LastRun, other: LastRun): boolean =>
@@ -43,10 +45,14 @@ const isLater = (one: LastRun, other: LastRun): boolean =>
  * Returns the latest start, given the one that this machine knew. A cluster that was founded again
  * or restored from a backup may know less than the machine.
  */
-export function findLastRun(cluster: ClusterRecord, known: LastRun | null): LastRun | null {
-  const { last, lineage, note } = cluster;
-  // An earlier release has started the program, or the operator has deleted the record.
-  if (last === null) return note !== null || known?.lineage === lineage ? null : known;
+export function findLastRun(cluster: ClusterRecord, stored: LastRun | null): LastRun | null {
+  const { damage, last, lineage, note } = cluster;
+  if (last === null && (note !== null || damage !== undefined)) return null;
+  // A record that was deleted with its directory is restored like a lost one, if it protects data.
+  const isDeleted = stored?.lineage === lineage && last?.lineage !== lineage;
+  if (isDeleted && last === null && stored.end === 'final') return null;
+  const known = isDeleted ? { ...stored, lineage: '' } : stored;
+  if (last === null) return known;
   if (known === null || (last.lineage === lineage && last.id !== known.id)) return last;
   const later = isLater(known, last) ? known : last;
   const isWitnessed = known.id === later.id && known.isSelfReported !== true;

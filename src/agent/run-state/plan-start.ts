@@ -46,13 +46,14 @@ export type DataPlan =
   | { readonly kind: 'wait'; readonly problem: string }
   | { readonly kind: 'ask'; readonly problem: string; readonly question: Question };
 
-/** The waiters that this machine has let go first since the start with this id. */
+/** The waiters that this machine has let go first since one start, in one cluster. */
 export type Offer = { readonly id: string; readonly waiters: readonly string[] };
 
 export type StartContext = {
   readonly name: string;
   readonly isFenced: boolean;
   readonly wasInterrupted: boolean;
+  readonly owesSave: boolean;
   readonly offer: Offer | null;
 };
 
@@ -64,7 +65,7 @@ export function planStart(
   facts: StartFacts,
   context: StartContext,
 ): DataPlan | { readonly kind: 'giveWay'; readonly offer: Offer } {
-  const { answers, cluster, copies, known, wallMs } = facts;
+  const { cluster, copies, known } = facts;
   const none = copies.map(() => false);
   if (cluster === null) return { kind: 'start', last: null, isCurrent: none, ranElsewhere: false };
   const last = findLastRun(cluster, known);
@@ -73,11 +74,11 @@ export function planStart(
   const isOwn = isCurrent.includes(true);
   const start = { kind: 'start', last, isCurrent, ranElsewhere: !isOwn } as const;
   if (last.lineage !== cluster.lineage) {
+    if (isOwn && last.end === 'final') return { ...start, isCurrent: none };
     if (facts.connectedMs < limits.runRecordSettleMs) {
-      const problem = `the cluster was replaced, so the machines are comparing their records of ${context.name}`;
+      const problem = `the cluster was replaced or has lost its record of ${context.name}, so the machines are comparing theirs`;
       return { kind: 'wait', problem };
     }
-    if (isOwn && last.end === 'final') return { ...start, isCurrent: none };
     // This machine may have been down while another one ran the program.
     if (isOwn && !isConfirmed(cluster, last) && !context.wasInterrupted) {
       if (context.isFenced) return { ...start, isCurrent: none };
@@ -85,19 +86,15 @@ export function planStart(
     }
   }
   if (isOwn || last.end === 'final') return start;
-  if (last.end === 'unsaved') {
-    const effect = `load the latest save, which is ${describeAge(last.savedAtMs, wallMs)}, and lose the later changes`;
-    const question = { id: `unsaved ${last.id}`, options: [{ choice: 'newest', effect }] } as const;
-    const problem = `${last.host} has changes that it could not save; start ${context.name} there, or give them up`;
-    return findChoice(question, answers) === null ? { kind: 'ask', problem, question } : start;
-  }
+  if (last.end === 'unsaved') return askAboutUnsaved(facts, context, last, start);
   // One of the waiting machines may be the last one, back from a reboot or a partition.
-  const offered = context.offer?.id === last.id ? context.offer.waiters : [];
+  const id = `${cluster.lineage} ${last.id}`;
+  const offered = context.offer?.id === id ? context.offer.waiters : [];
   const fresh = cluster.waiters.filter((waiter) => !offered.includes(waiter));
   if (fresh.length === 0) return start;
   return {
     kind: 'giveWay',
-    offer: { id: last.id, waiters: [...offered, ...fresh].slice(-offeredMax) },
+    offer: { id, waiters: [...offered, ...fresh].slice(-offeredMax) },
   };
 }
 
@@ -110,7 +107,7 @@ export function isLatestCopy(copy: LocalCopy | null, last: LastRun): boolean {
 /** Plans the first start, or one after a release up to 0.6.0. */
 function planWithoutRecord(
   facts: StartFacts,
-  { lineage, note }: ClusterRecord,
+  { damage, lineage, note }: ClusterRecord,
   context: StartContext,
 ): DataPlan {
   const isCurrent = facts.copies.map((copy) => note !== null && copy?.note === note);
@@ -118,8 +115,28 @@ function planWithoutRecord(
   const start = { kind: 'start', last: null, isCurrent, ranElsewhere } as const;
   const ownNote = facts.copies[0]?.note ?? null;
   const isNoteLost = note === null && ownNote !== null && !ownNote.startsWith(`${lineage} `);
-  return isNoteLost && !context.isFenced ? askWhichIsLater(facts, context, ownNote, start) : start;
+  const isAtRisk = isNoteLost || (context.owesSave && (note === null || damage !== undefined));
+  if (!isAtRisk || context.isFenced) return start;
+  return askWhichIsLater(facts, context, facts.copies[0]?.starts.at(-1) ?? ownNote ?? '', start);
 }
+
+function askAboutUnsaved(
+  { answers, copies, wallMs }: StartFacts,
+  { isFenced, name }: StartContext,
+  last: LastRun,
+  start: DataPlan & { readonly kind: 'start' },
+): DataPlan {
+  const effect = `load the latest save, which is ${describeAge(last.savedAtMs, wallMs)}, and lose the later changes`;
+  // The data of commands may be here although its record, in the state directory, is not.
+  const options = [{ choice: 'newest', effect } as const, ...(isFenced ? [] : [useLocal])];
+  const question = { id: `unsaved ${last.id}`, options };
+  const choice = findChoice(question, answers);
+  if (choice !== null) return { ...start, isCurrent: copies.map(() => choice === 'local') };
+  const problem = `${last.host} has changes that it could not save; start ${name} there, or make a choice`;
+  return { kind: 'ask', problem, question };
+}
+
+const useLocal = { choice: 'local', effect: 'continue with the data on this machine' } as const;
 
 function askWhichIsLater(
   { answers, copies }: StartFacts,
@@ -129,13 +146,10 @@ function askWhichIsLater(
 ): DataPlan {
   const question = {
     id: `replaced ${id}`,
-    options: [
-      { choice: 'local', effect: 'continue with the data on this machine' },
-      { choice: 'store', effect: 'replace it by running --load' },
-    ],
+    options: [useLocal, { choice: 'store', effect: 'replace it by running --load' }],
   } as const;
   const choice = findChoice(question, answers);
   if (choice !== null) return { ...start, isCurrent: copies.map(() => choice === 'local') };
-  const problem = `the cluster was replaced, and no machine knows whether ${name} ran elsewhere after it ran here`;
+  const problem = `the cluster has lost its record of ${name}, and no machine knows whether it ran elsewhere after it ran here`;
   return { kind: 'ask', problem, question };
 }

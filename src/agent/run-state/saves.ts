@@ -89,6 +89,16 @@ export function onSaveFailed(run: Draft, isHopeless: boolean): void {
     failureCount: failureCount + 1,
     isHopeless: isHopeless && attempt.isFinal,
   });
+  if (
+    phase.kind === 'saving' &&
+    phase.goal === 'end' &&
+    phase.failureCount === 0 &&
+    !isHopeless &&
+    run.stop?.isForced !== true
+  ) {
+    const line = `retrying the final save until --stop-time has elapsed; to give it up, run: doozer run --stop --force ${run.config.name}`;
+    run.actions.push({ kind: 'log', line });
+  }
   if (phase.kind === 'saving') run.phase = { ...phase, failureCount: phase.failureCount + 1 };
   if (isHopeless) return;
   // The next attempt would be too late to keep the loss of this machine within the limit.

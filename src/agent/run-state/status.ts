@@ -99,6 +99,8 @@ export type LocalStatus = {
   readonly isSupervised: boolean;
   readonly isSuspended: boolean;
   readonly isFailing: boolean;
+  /** False if the lock's queue has no entry of this machine's supervisor. */
+  readonly isQueued: boolean;
   /** True from a failed save until one succeeds, across restarts. */
   readonly isSaveFailing?: boolean | undefined;
   readonly kept: readonly KeptView[];
@@ -116,7 +118,11 @@ export function findRunProblem(status: LocalStatus): string | null {
   if (status.isSuspended) return 'one of its processes is suspended';
   if (kept.some(({ question }) => question)) return 'it needs a choice';
   if (state === 'standby' && others !== null) {
-    return typeof others === 'string' ? `the cluster ${others}` : findClusterProblem(others);
+    if (typeof others === 'string') return `the cluster ${others}`;
+    return (
+      findClusterProblem(others) ??
+      (status.isQueued ? null : 'this standby is not waiting for the lock')
+    );
   }
   if (!isRunning) return 'it is not running';
   if (status.isFailing) return 'it is not healthy';

@@ -122,9 +122,10 @@ function apply(run: Draft, event: RunEvent): void {
 function onOrder(run: Draft, order: RunOrder, options: StopOptions): void {
   if (run.order !== 'stop') run.order = order;
   if (order !== 'stop') return;
-  // A further --stop can extend the time.
-  if (run.stop?.stopMs !== options.stopMs || run.stop.isForced !== options.isForced) {
-    run.stop = { ...options, requestedAtMs: run.nowMs };
+  // A further --stop can change the time, but does not reset it.
+  const stopMs = options.stopMs ?? run.stop?.stopMs ?? null;
+  if (run.stop?.stopMs !== stopMs || run.stop.isForced !== options.isForced) {
+    run.stop = { stopMs, isForced: options.isForced, requestedAtMs: run.nowMs };
   }
 }
 
@@ -166,6 +167,7 @@ function onInspected(run: Draft, facts: StartFacts): void {
     name: config.name,
     isFenced: config.data === 'fenced',
     wasInterrupted,
+    owesSave: run.saves.isOwed,
     offer,
   });
   if (plan.kind === 'giveWay') {

@@ -129,8 +129,8 @@ export function save(run: Draft, goal: Departure): void {
   updateSaves(run, { dueAtMs: run.nowMs });
 }
 
-export function leave(run: Draft, goal: Departure): void {
-  run.phase = { kind: 'leaving', goal, untilMs: run.nowMs + leaveMs };
+export function leave(run: Draft, goal: Departure, isUnsaved: boolean): void {
+  run.phase = { kind: 'leaving', goal, isUnsaved, untilMs: run.nowMs + leaveMs };
 }
 
 /** Ends the phase `saving` although the data is not saved. */
@@ -145,15 +145,7 @@ export function abandonSave(run: Draft, goal: Departure, reason: string): void {
     return standBy(run);
   }
   run.actions.push({ kind: 'reportUnsaved', reason });
-  if (isOnlyCopy) {
-    const isForced = run.stop?.isForced === true;
-    markEnd(run, isForced ? 'open' : 'unsaved');
-    if (config.needsLock && !isForced) {
-      log(
-        run,
-        `other machines wait until ${config.name} has saved its data here, or is given a choice`,
-      );
-    }
-  }
-  leave(run, goal);
+  const isForced = run.stop?.isForced === true;
+  if (isOnlyCopy) markEnd(run, isForced ? 'open' : 'unsaved');
+  leave(run, goal, isOnlyCopy && !isForced && config.needsLock);
 }

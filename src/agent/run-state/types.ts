@@ -86,7 +86,12 @@ export type Phase =
       readonly failureCount: number;
     }
   /** Tells the cluster how the run has ended on this machine, before the lock is released. */
-  | { readonly kind: 'leaving'; readonly goal: Departure; readonly untilMs: number }
+  | {
+      readonly kind: 'leaving';
+      readonly goal: Departure;
+      readonly isUnsaved: boolean;
+      readonly untilMs: number;
+    }
   | { readonly kind: 'ended' };
 
 /** The period during which this machine may run the program. A run without a lock has token 0. */

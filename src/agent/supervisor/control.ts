@@ -13,7 +13,7 @@ import { forwardSignals } from './forward.ts';
 import { isStopPending } from './init-shell.ts';
 import { readKeptViews } from './keep/views.ts';
 import { LeaseWatchdog } from './lease-watchdog.ts';
-import { defaultStopOptions, writeOrder } from './orders.ts';
+import { defaultStopOptions, readOrder, writeOrder } from './orders.ts';
 import {
   findProgramProcesses,
   findShellChild,
@@ -191,6 +191,7 @@ export async function sendOrder(
   const processMarker = runDirectory.processMarker();
   const before = findWrapperShell(processMarker);
   const wasSupervised = isSupervised(runDirectory);
+  if (requested === 'restart' && readOrder(runDirectory) === 'stop') return 'it is being stopped';
   if (!writeOrder(runDirectory, requested, options) && wasSupervised) {
     return `the request cannot be written to ${runDirectory.path}`;
   }

@@ -21,6 +21,6 @@ export function writeOrder(
   order: RunOrder,
   options = defaultStopOptions,
 ): boolean {
-  run.writeFirstLine('stop', JSON.stringify(options));
+  run.writeFirstLine('stop', JSON.stringify(order === 'stop' ? options : defaultStopOptions));
   return run.writeFirstLine('order', order);
 }

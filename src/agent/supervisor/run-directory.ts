@@ -10,6 +10,7 @@ import {
   realpathSync,
   statSync,
 } from 'node:fs';
+import { open } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { getErrorCode } from '../../base/index.ts';
@@ -112,6 +113,13 @@ export class RunDirectory {
     } catch {
       return false;
     }
+  }
+
+  /** Makes a file durable, if that is possible. */
+  async flush(file: string): Promise<void> {
+    const handle = await open(join(this.path, file), 'r+').catch(() => null);
+    await handle?.sync().catch(() => undefined);
+    await handle?.close();
   }
 
   /** Returns the file's modification time, or 0 if it does not exist. */

@@ -518,6 +518,9 @@ async function show(
     isSupervised: view.keepers.length > 0 && !isOverdue,
     isSuspended: view.stopped.length > 0,
     isFailing: view.record?.health?.state === 'failing',
+    isQueued:
+      typeof others !== 'string' &&
+      view.keepers.some((pid) => others?.queue.some((entry) => entry.endsWith(` ${pid}`))),
     isSaveFailing: view.record?.phase?.isSaveFailing,
     kept: view.kept,
     others,

@@ -36,7 +36,7 @@ export async function withTemporaryClient<T>(
 }
 
 export async function readClusterRunState(client: Client, name: string): Promise<ClusterRunState> {
-  const { runPaths } = await import('../../agent/registration/index.ts');
+  const { hasCurrentRecord, runPaths } = await import('../../agent/registration/index.ts');
   const paths = runPaths(name);
   const readHolder = async () => {
     const entries = await client.walk(`${paths.lock}/*`).toArray();
@@ -56,7 +56,11 @@ export async function readClusterRunState(client: Client, name: string): Promise
     const { address, reason, state } = instance;
     instances.push({ id: path.slice(path.lastIndexOf('/') + 1), address, state, reason });
   }
-  return { queue, instances, ...(status && { problem: decodeUtf8(status.body) || null }) };
+  if (status !== null)
+    return { queue, instances, problem: decodeUtf8(status.body).trimEnd() || null };
+  // A release up to 0.6.0 would have made the record outdated before it started the program.
+  const isSilent = queue.length > 0 && (await hasCurrentRecord(client, name));
+  return { queue, instances, ...(isSilent && { problem: 'its supervisor has not reported' }) };
 }
 
 export const isEmpty = ({ instances, queue }: ClusterRunState): boolean =>

@@ -76,10 +76,12 @@ export function formatRunState({ keepers, kept, program, record, stopped }: RunV
   }
   if (keepers.length > 0) {
     if (record?.state === 'standby') return 'stands by: another machine may run it';
+    if (record?.phase?.kind === 'saving') return 'has stopped, and is making its final save';
     const next = record?.nextStart ?? null;
     if (next === null && kept.some(({ problem }) => problem !== null)) {
       return 'DOES NOT RUN: waiting for its data';
     }
+    if (record?.phase?.kind === 'loading') return 'DOES NOT RUN yet: loading its data';
     if (next === null && record?.envProblem) return 'DOES NOT RUN: waiting for its variables';
     const inMs = next === null ? 0 : -sinceMs(next);
     return `DOES NOT RUN, and will restart ${inMs < 1000 ? 'now' : `in ${formatElapsed(inMs)}`}`;
@@ -103,6 +105,11 @@ function formatNextStep({
   }
   if (keepers.length > 0) {
     if (kept.some(({ question }) => question)) return 'see the choices above';
+    if (record?.phase?.kind === 'saving') {
+      return record.phase.isSaveFailing
+        ? `fix the problem with its data before --stop-time elapses, or give up the changes: \`doozer run --stop --force ${name}\``
+        : 'wait for the save';
+    }
     if (record?.state === 'standby') {
       if (typeof others === 'string') {
         return `find out why the cluster does not respond, since no machine can start ${name} without it`;
@@ -110,6 +117,11 @@ function formatNextStep({
       return runProblem
         ? `on the machine that has the lock: \`doozer run ${name}\``
         : 'nothing on this machine; the output is on the machine that runs it';
+    }
+    if (record?.phase?.kind === 'loading') {
+      return kept.some(({ problem }) => problem !== null)
+        ? 'fix the problem with its data; the load is retried'
+        : 'wait for the load';
     }
     if (record?.envProblem)
       return 'fix the problem with its variables; they are then applied at once';

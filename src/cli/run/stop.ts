@@ -56,6 +56,12 @@ export async function sendRunRequest(
   const unsaved = listUnsaved(before, readRunView(folder));
   for (const { folder: data, problem } of unsaved)
     context.printNotice(`NOT SAVED: ${data}: ${problem}`);
+  if (!isActive && context.isForced && unsaved.length > 0 && before?.record?.among === 'one') {
+    const hint = `run this on a standby: doozer run --choose newest ${name}`;
+    context.printNotice(
+      `doozer: --force has no effect on a stopped run; to give up its changes, ${hint}`,
+    );
+  }
   await context.print(`${name} is ${isActive ? 'stopped' : 'not running'}\n`, {
     name,
     stopped: isActive,

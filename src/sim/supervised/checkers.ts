@@ -4,13 +4,12 @@ import { limits } from '../../base/index.ts';
 import { createTally } from '../tally.ts';
 import { Violation } from '../witness.ts';
 import { type Contents, commonPrefix, contains, noContents } from './contents.ts';
-import type { Host } from './host.ts';
-import type { Site } from './site.ts';
+import type { Damage, Machine, Observer, Site } from './site.ts';
 import { formatSaveName, type Save } from './store-model.ts';
 
 /** The latest start of the program, and what has happened since. */
 type Turn = {
-  readonly host: Host;
+  readonly host: Machine;
   readonly boot: string | undefined;
   readonly token: number;
   contents: Contents;
@@ -22,13 +21,10 @@ type Turn = {
   readonly successors: Set<string>;
 };
 
-/** A fault that removes the evidence by which a machine could tell older data from newer. */
-export type Damage = 'store' | 'cluster' | 'image' | 'directory';
-
 /** Faults and restarts that keep a save from being attempted, or its failure from being recorded. */
 const slackMs = 60_000;
 
-export class RunCheckers {
+export class RunCheckers implements Observer {
   readonly counts = createTally([
     'starts',
     'moves',
@@ -41,7 +37,7 @@ export class RunCheckers {
     'excused',
   ]);
   readonly #site: () => Site;
-  readonly #hosts: readonly Host[];
+  readonly #hosts: readonly Machine[];
   #turn: Turn | null = null;
   /** The latest data that was saved under the lock, and the latest of which the cluster knows that. */
   #saved: Contents = noContents;
@@ -49,18 +45,19 @@ export class RunCheckers {
   readonly #savesByName = new Map<string, Contents>();
   readonly #damage = new Set<Damage>();
   /** The machines on which the operator has agreed to a loss. */
-  readonly #permitted = new Set<Host>();
+  readonly #permitted = new Set<Machine>();
   #isForced = false;
   #hasSaveFailed = false;
   /** The machines that began to load while the last one had the data and was waiting for the lock. */
-  readonly #wasWaiting = new Set<Host>();
+  readonly #wasWaiting = new Set<Machine>();
   /** The token with which each machine first had the lock since the last start. */
-  readonly #firstTokens = new Map<Host, { readonly token: number; readonly cluster: number }>();
+  readonly #firstTokens = new Map<Machine, { readonly token: number; readonly cluster: number }>();
   #isWarned = false;
+  #isEndUnrecorded = false;
   /** The directory that each machine had when it began to check its data. */
-  readonly #checkedInodes = new Map<Host, number>();
+  readonly #checkedInodes = new Map<Machine, number>();
 
-  constructor(site: () => Site, hosts: readonly Host[]) {
+  constructor(site: () => Site, hosts: readonly Machine[]) {
     this.#site = site;
     this.#hosts = hosts;
   }
@@ -83,7 +80,7 @@ export class RunCheckers {
     this.#damage.add(damage);
   }
 
-  onChoice(host: Host): void {
+  onChoice(host: Machine): void {
     this.counts.choices++;
     this.#permitted.add(host);
   }
@@ -92,13 +89,19 @@ export class RunCheckers {
     this.#isForced = true;
   }
 
-  onLogged(host: Host, line: string): void {
+  onLogged(host: Machine, line: string): void {
     if (line.includes('NOT FINAL')) this.#isWarned = true;
-    if (line.startsWith('NOT SAVED') && host === this.#turn?.host) this.#hasSaveFailed = true;
+    if (line.includes('could not be told')) this.#isEndUnrecorded = true;
+    const { supervisor } = host;
+    if (!line.startsWith('NOT SAVED') || host !== this.#turn?.host) return;
+    // A process that dies at once has not stored the failure.
+    this.#site().world.after(0, () => {
+      this.#hasSaveFailed ||= host.supervisor === supervisor;
+    });
   }
 
   /** A machine that has the lock decides how to get the data. */
-  onLoading(host: Host, token: number): void {
+  onLoading(host: Machine, token: number): void {
     this.#checkedInodes.set(host, host.disk.directory.inode);
     const first = this.#firstTokens.get(host);
     if (first === undefined || this.#site().cluster.id !== first.cluster) {
@@ -106,7 +109,7 @@ export class RunCheckers {
     }
   }
 
-  onLoadBegun(host: Host): void {
+  onLoadBegun(host: Machine): void {
     const { cluster, leaseMs, world } = this.#site();
     const last = this.#turn?.host;
     const entry = cluster.find(last?.supervisor?.token ?? null);
@@ -126,7 +129,7 @@ export class RunCheckers {
     if (hasData && (last === host || isWaiting || hasHadTurn)) this.#wasWaiting.add(host);
   }
 
-  onOrderTaken(host: Host): void {
+  onOrderTaken(host: Machine): void {
     const turn = this.#turn;
     if (turn?.host !== host) return;
     const { contents } = host.disk.directory;
@@ -134,15 +137,15 @@ export class RunCheckers {
     turn.contents = contents;
   }
 
-  onLockReleased(host: Host, isConnected: boolean): void {
+  onLockReleased(host: Machine, isConnected: boolean): void {
     const turn = this.#turn;
     if (host.program !== null)
       throw this.#violate('single', `${host.name} releases the lock while its program runs`);
     if (turn?.host !== host || host.disk.run.lock?.token !== turn.token) return;
-    turn.isPlannedEnd = isConnected;
+    turn.isPlannedEnd = isConnected && !this.#isEndUnrecorded;
   }
 
-  onProgramStarted(host: Host, token: number): void {
+  onProgramStarted(host: Machine, token: number): void {
     const { cluster, config, store } = this.#site();
     const other = this.#hosts.find(({ program }) => program !== null);
     if (other !== undefined) {
@@ -192,12 +195,13 @@ export class RunCheckers {
     this.#saved = commonPrefix(this.#saved, contents);
     this.#recorded = commonPrefix(this.#recorded, contents);
     this.#isWarned = false;
+    this.#isEndUnrecorded = false;
     this.#firstTokens.clear();
     this.#wasWaiting.clear();
     if (!isSameTenure) this.#isForced = false;
   }
 
-  onStored(host: Host, save: Save): void {
+  onStored(host: Machine, save: Save): void {
     const { cluster, store } = this.#site();
     const { contents } = save;
     this.#savesByName.set(formatSaveName(save), contents);
@@ -244,7 +248,7 @@ export class RunCheckers {
   }
 
   /** `usedFraction` is the part of `--stop-time` that the stop took. */
-  onStopReported(host: Host, isSaved: boolean, usedFraction: number): void {
+  onStopReported(host: Machine, isSaved: boolean, usedFraction: number): void {
     const { config, store } = this.#site();
     const turn = this.#turn;
     this.counts[isSaved ? 'stopsReported' : 'stopsUnsaved']++;
@@ -271,7 +275,7 @@ export class RunCheckers {
     return violation;
   }
 
-  #checkStart(host: Host, contents: Contents, turn: Turn): void {
+  #checkStart(host: Machine, contents: Contents, turn: Turn): void {
     if (!contents.isWhole)
       throw this.#violate('whole', `${host.name} starts with the remains of a load`);
     const lostMs = turn.contents.workMs - commonPrefix(contents, turn.contents).workMs;
@@ -293,7 +297,7 @@ export class RunCheckers {
     this.#checkLoss(host, turn, lostMs, loss);
   }
 
-  #checkLoss(host: Host, turn: Turn, lostMs: number, loss: string): void {
+  #checkLoss(host: Machine, turn: Turn, lostMs: number, loss: string): void {
     const { leaseMs, transferMsMax } = this.#site();
     const damage = this.#damage;
     const intervalMs = this.#hasSaveFailed ? limits.keptRollbackMsMax : limits.keptEveryMs;

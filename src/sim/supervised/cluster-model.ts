@@ -54,7 +54,7 @@ export class ClusterModel {
     this.queue = this.queue.filter((entry) => entry.token !== token);
   }
 
-  write(run: LastRun): void {
+  write(run: LastRun | null): void {
     this.last = run;
     this.revision++;
   }

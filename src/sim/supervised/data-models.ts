@@ -11,6 +11,7 @@ import {
   type Choice,
   ChoiceNeeded,
   isBehind,
+  type LastRun,
   type LocalCopy,
   type OperatorAnswers,
 } from '../../agent/run-state/index.ts';
@@ -279,14 +280,16 @@ export class CommandsModel implements KeptData {
     return { starts, note: null, save: { store: 'store', name } };
   }
 
-  writeStarts(starts: readonly string[]): Promise<void> {
-    return this.#effects.write({ starts });
+  writeStarts(starts: readonly string[], last: LastRun | null): Promise<void> {
+    const { directory, write } = this.#effects;
+    const recorded = Number(last?.saves['store']?.split('-')[1] ?? 0);
+    return write({ starts, counts: { 0: Math.max(directory().counts[0] ?? 0, recorded) } });
   }
 
   async load({ last, signal }: LoadRequest): Promise<LoadResult> {
     const { allocate, runCommand, store, write, writeFromCommand } = this.#effects;
     this.#effects.onLoadBegun();
-    await write({ starts: [], counts: { 0: Number(last?.saves['store']?.split('-')[1] ?? 0) } });
+    await write({ starts: [], counts: {} });
     await write({ contents: tornContents });
     allocate();
     await runCommand(signal, () =>

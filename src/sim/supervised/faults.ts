@@ -1,8 +1,8 @@
 import type { LastRun } from '../../agent/run-state/index.ts';
 import { must } from '../../base/index.ts';
 import { type Disk, emptyDisk } from './disk.ts';
-import type { Condition, Host } from './host.ts';
-import type { Site } from './site.ts';
+import type { Host } from './host.ts';
+import type { Condition, Site } from './site.ts';
 import type { StoreObjects } from './store-model.ts';
 
 /** The state of everything at one moment, to which a fault can roll a part back. */
@@ -29,17 +29,15 @@ export class Faults {
       this.#killSupervision(host);
       return () => host.startRun();
     },
-    killAtEffect: (host) => {
-      const strike = this.#pick([
-        () => host.supervisor?.kill(),
-        () => this.#killSupervision(host),
-        () => host.powerOff(),
-      ]);
-      host.supervisor?.doom(this.#site.prng.below(40), () => {
-        host.trace('dies at an effect');
-        strike();
-      });
-      return () => host.startRun();
+    killAtEffect: (host) => this.#interruptAtEffect([host]),
+    interruptTakeover: (host) => {
+      const restart = this.#interruptAtEffect(this.#hosts.filter((other) => other !== host));
+      if (this.#site.prng.below(2) === 0) host.powerOff();
+      else host.stopRun(emptyDisk.run.stopOptions);
+      return () => {
+        restart();
+        host.startRun();
+      };
     },
     suspendSupervisor: (host) => {
       const { supervisor } = host;
@@ -92,7 +90,7 @@ export class Faults {
       const old = this.#pick(this.#snapshots).disks[this.#hosts.indexOf(host)];
       this.#site.checkers.onDamage('directory');
       return void host.writeDirectory({
-        ...must(this.#pick([old, emptyDisk]), 'a disk').directory,
+        ...must(this.#pick([old, old, emptyDisk]), 'a disk').directory,
         inode: host.disk.directory.inode + 1,
       });
     },
@@ -100,6 +98,11 @@ export class Faults {
       this.#site.checkers.onDamage('store');
       this.#site.store.objects = this.#pick(this.#snapshots).objects;
       return undefined;
+    },
+    recordDeleted: () => {
+      const { checkers, cluster } = this.#site;
+      checkers.onDamage('cluster');
+      return void cluster.write(null);
     },
     clusterDown: () => this.#stopCluster(),
     clusterReplaced: () => {
@@ -153,6 +156,24 @@ export class Faults {
     for (const host of hosts) host.count(condition, 1);
     return () => {
       for (const host of hosts) host.count(condition, -1);
+    };
+  }
+
+  #interruptAtEffect(hosts: readonly Host[]): () => void {
+    for (const host of hosts) {
+      const strike = this.#pick([
+        () => host.supervisor?.kill(),
+        () => this.#killSupervision(host),
+        () => host.powerOff(),
+        () => host.stopRun(emptyDisk.run.stopOptions),
+      ]);
+      host.supervisor?.doom(this.#site.prng.below(40), () => {
+        host.trace('is interrupted at an effect');
+        strike();
+      });
+    }
+    return () => {
+      for (const host of hosts) host.startRun();
     };
   }
 

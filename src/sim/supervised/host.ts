@@ -6,22 +6,8 @@ import {
 } from '../../agent/run-state/index.ts';
 import { addOrder } from './contents.ts';
 import { type Directory, type Disk, emptyDisk, type RunFiles } from './disk.ts';
-import { type Site, tickMs } from './site.ts';
+import { type Condition, type Machine, type Program, type Site, tickMs } from './site.ts';
 import { SupervisorModel } from './supervisor-model.ts';
-
-/** The faults of a machine that last for a while. Each has a count, because they can overlap. */
-export type Condition =
-  | 'partitioned'
-  | 'storeRefuses'
-  | 'storeHangs'
-  | 'storeLosesResponses'
-  | 'diskFull'
-  | 'unhealthy'
-  | 'crashing'
-  | 'noVariables'
-  | 'noSuccessor';
-
-type Program = { readonly startedAtMs: number; exitsAtMs: number };
 
 /** The watchdog replaces a supervisor that has been unresponsive for this long. */
 const unresponsiveMs = 5000;
@@ -29,19 +15,16 @@ const unresponsiveMs = 5000;
 const writebackMs = 30_000;
 
 /** A machine: its disk, its program, and models of the two watchdogs, which are shell scripts. */
-export class Host {
+export class Host implements Machine {
   readonly name: string;
   readonly #site: Site;
   readonly #conditions = new Map<Condition, number>();
   disk: Disk = emptyDisk;
-  /** `null` while the machine is off. */
   boot: { readonly id: string; readonly atMs: number } | null = null;
   supervisor: SupervisorModel | null = null;
   hasWatchdog = false;
-  /** True if the current run has been connected to a cluster that was then replaced. */
   hasKnownOldCluster = false;
   program: Program | null = null;
-  /** A `--save` or `--load` command, which outlives the supervisor that started it. */
   command: object | null = null;
   /** The lease watchdog's deadline, in ms since boot. */
   #killAtMs: number | null = null;
@@ -112,6 +95,7 @@ export class Host {
       isSupervised: this.isSupervised,
       isSuspended: this.supervisor?.isSuspended === true,
       isFailing: this.has('unhealthy'),
+      isQueued: this.#site.cluster.queue.some(({ host }) => host === this.name),
       isSaveFailing: phase?.isSaveFailing,
       kept: views,
       others: this.isConnected ? this.#site.cluster.status : 'does not respond',
@@ -133,6 +117,10 @@ export class Host {
   replaceDisk(disk: Disk): void {
     this.disk = disk;
     this.#flushed = { run: disk.run, atMs: this.#site.world.nowMs };
+  }
+
+  flushKnown(): void {
+    this.#flushed.run = { ...this.#flushed.run, known: this.disk.run.known };
   }
 
   startProgram(token: number): void {

@@ -1,12 +1,11 @@
 import { type Lease, mayResumeLock } from '../../agent/run-state/index.ts';
 import type { StoredLock } from './disk.ts';
-import type { Host } from './host.ts';
-import type { Site } from './site.ts';
+import type { Machine, Site } from './site.ts';
 
 /** One process's view of the lock, which follows `SingletonLock`. */
 export class LockModel {
   readonly #site: Site;
-  readonly #host: Host;
+  readonly #host: Machine;
   readonly #boot: string;
   readonly #process: string;
   readonly #store: (lock: StoredLock | null) => void;
@@ -18,7 +17,7 @@ export class LockModel {
   #cluster: number;
   #reconnectsAtMs: number | null = null;
 
-  constructor(site: Site, host: Host, boot: string, store: (lock: StoredLock | null) => void) {
+  constructor(site: Site, host: Machine, boot: string, store: (lock: StoredLock | null) => void) {
     const { lock } = host.disk.run;
     this.#site = site;
     this.#host = host;

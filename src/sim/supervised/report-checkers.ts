@@ -1,7 +1,7 @@
 // Checks what users and clients are told about a supervised run, and that a standby is not left waiting.
 import { Violation } from '../witness.ts';
-import type { Condition, Host } from './host.ts';
-import type { Site } from './site.ts';
+import type { Host } from './host.ts';
+import type { Condition, Site } from './site.ts';
 
 /** The registry may lag the program by this much. */
 const registryLagMs = 2000;

@@ -22,7 +22,8 @@ const combinations: readonly (readonly string[])[] = [
   ['storeAway', 'clusterReplaced'],
   ['storeAway', 'powerLoss'],
   ['storeAway', 'diskLost', 'stop'],
-  ['diskLost', 'diskFull', 'stop'],
+  ['interruptTakeover'],
+  ['interruptTakeover', 'storeAway'],
   ['stop', 'killAtEffect'],
   ['copyOfMachine', 'partition'],
   ['powerLoss', 'clusterReplaced'],
@@ -40,6 +41,7 @@ export class SupervisedRun extends Simulation {
   readonly #prng: Prng = this.world.createPrng('supervised');
   readonly #hosts: Host[] = [];
   readonly #site: Site;
+  readonly #checkers: RunCheckers = new RunCheckers(() => this.#site, this.#hosts);
   readonly #faults: Faults;
   readonly #reportCheckers: ReportCheckers;
 
@@ -64,7 +66,7 @@ export class SupervisedRun extends Simulation {
       transferMsMax: this.#pick([200, 2000, 8000]),
       cluster: new ClusterModel(),
       store: new StoreModel(),
-      checkers: new RunCheckers(() => site, this.#hosts),
+      checkers: this.#checkers,
       fail: (error) => this.fail(error),
     };
     this.#site = site;
@@ -85,15 +87,15 @@ export class SupervisedRun extends Simulation {
   protected reportStateChanges(): void {}
 
   protected countEvents(): CoverageCounts {
-    return this.#site.checkers.counts;
+    return this.#checkers.counts;
   }
 
   #tick(): void {
-    const { checkers, cluster } = this.#site;
+    const { cluster } = this.#site;
     cluster.tick(this.world.nowMs, tickMs);
     for (const host of this.#hosts) host.tick();
     this.#reportCheckers.tick();
-    this.world.mixIntoFingerprint(cluster.revision + checkers.counts.starts);
+    this.world.mixIntoFingerprint(cluster.revision + this.#checkers.counts.starts);
     this.world.after(tickMs, () => this.#tick());
   }
 
@@ -138,22 +140,24 @@ export class SupervisedRun extends Simulation {
 
   /** Starts the run wherever it has ended, and answers questions only once nothing else helps. */
   async #recover(): Promise<void> {
-    const { checkers, config } = this.#site;
+    const { config } = this.#site;
     this.world.trace(() => '-- all faults have ended');
     const isWell = (): boolean =>
-      !checkers.hasSaveFailed &&
+      !this.#checkers.hasSaveFailed &&
       this.#hosts.some(({ program }) => program !== null) &&
       this.#hosts.every((host) => host.readProblem() === null && host.disk.run.order === 'run') &&
       (config.data === 'none' ||
         this.#hosts.some(({ disk, program }) => program && disk.run.views[0]?.savedAt));
     for (let answerCount = 0; answerCount < 4; answerCount++) {
-      for (const endMs = this.world.nowMs + recoveryMs; this.world.nowMs < endMs; ) {
+      for (let endMs = this.world.nowMs + recoveryMs; this.world.nowMs < endMs; ) {
         for (const host of this.#hosts) if (!host.isSupervised) host.startRun();
         await sleep(this.world, 2000);
         if (isWell()) return;
+        // An armed fault can still stop a run.
+        if (this.#hosts.some(({ disk }) => disk.run.order === 'stop')) endMs += 2000;
       }
       const problems = this.#hosts.map((host) => `${host.name}: ${host.readProblem()}`).join('; ');
-      if (checkers.isDataSafe || !this.#answer())
+      if (this.#checkers.isDataSafe || !this.#answer())
         throw new Violation('progress', `the program has not recovered (${problems})`);
     }
     throw new Violation('progress', "the program has not recovered after the operator's choices");
@@ -161,12 +165,21 @@ export class SupervisedRun extends Simulation {
 
   /** Answers the question of the machine with the most orders. Returns false if none has one. */
   #answer(): boolean {
-    const { checkers, store } = this.#site;
+    const { store } = this.#site;
     const [host] = this.#hosts
       .filter(({ disk }) => disk.run.views[0]?.question)
       .sort((a, b) => b.disk.directory.contents.count - a.disk.directory.contents.count);
     const question = host?.disk.run.views[0]?.question;
     if (host === undefined || !question) return this.#restartIfTold();
+    const silent = this.#hosts.find(
+      ({ disk }) => !disk.run.views[0]?.problem && disk.run.state === 'standby',
+    );
+    if (question.id.startsWith('unsaved') && silent !== undefined) {
+      throw new Violation(
+        'status',
+        `${silent.name} does not show the question that ${host.name} shows`,
+      );
+    }
     const { contents } = host.disk.directory;
     const isLocalBetter =
       contents.isWhole && contains(contents, store.latest?.contents ?? noContents);
@@ -178,7 +191,7 @@ export class SupervisedRun extends Simulation {
     );
     if (option === undefined) host.writeRun({ order: 'restart' });
     else host.writeRun({ answers: { ...host.disk.run.answers, [question.id]: option.choice } });
-    if (option !== undefined) checkers.onChoice(host);
+    if (option !== undefined) this.#checkers.onChoice(host);
     return true;
   }
 

@@ -1,12 +1,76 @@
-import type { RunConfig } from '../../agent/run-state/index.ts';
+// The types that the parts of a supervised run share.
+import type { LastRun, RunConfig, RunState } from '../../agent/run-state/index.ts';
 import type { Prng } from '../../base/index.ts';
 import type { World } from '../world.ts';
-import type { RunCheckers } from './checkers.ts';
 import type { ClusterModel } from './cluster-model.ts';
-import type { StoreModel } from './store-model.ts';
+import type { Directory, Disk, RunFiles } from './disk.ts';
+import type { Save, StoreModel } from './store-model.ts';
 
 /** Processes poll, and programs take an order, at this interval. */
 export const tickMs = 500;
+
+/** The faults of a machine that last for a while. Each has a count, because they can overlap. */
+export type Condition =
+  | 'partitioned'
+  | 'storeRefuses'
+  | 'storeHangs'
+  | 'storeLosesResponses'
+  | 'diskFull'
+  | 'unhealthy'
+  | 'crashing'
+  | 'noVariables'
+  | 'noSuccessor';
+
+export type Program = { readonly startedAtMs: number; exitsAtMs: number };
+
+/** A machine, as its supervisor and the checkers see it. */
+export type Machine = {
+  readonly name: string;
+  readonly disk: Disk;
+  /** `null` while the machine is off. */
+  readonly boot: { readonly id: string; readonly atMs: number } | null;
+  readonly uptimeMs: number;
+  readonly isConnected: boolean;
+  readonly program: Program | null;
+  /** True if the current run has been connected to a cluster that was then replaced. */
+  readonly hasKnownOldCluster: boolean;
+  supervisor: {
+    readonly state: RunState | null;
+    readonly token: number | null;
+    readonly isConnected: boolean;
+  } | null;
+  hasWatchdog: boolean;
+  /** A `--save` or `--load` command, which outlives the supervisor that started it. */
+  command: object | null;
+  has(condition: Condition): boolean;
+  trace(text: string): void;
+  writeRun(changes: Partial<RunFiles>): void;
+  writeDirectory(changes: Partial<Directory>): void;
+  flushKnown(): void;
+  startProgram(token: number): void;
+  killProgram(): void;
+  watchLease(endMs: number): void;
+  onRunEnded(): void;
+};
+
+/** A fault that removes the evidence by which a machine could tell older data from newer. */
+export type Damage = 'store' | 'cluster' | 'image' | 'directory';
+
+/** Receives what really happens. The checkers implement it. */
+export type Observer = {
+  readonly hasSaveFailed: boolean;
+  onDamage(damage: Damage): void;
+  onForcedStop(): void;
+  onLogged(host: Machine, line: string): void;
+  onLoading(host: Machine, token: number): void;
+  onLoadBegun(host: Machine): void;
+  onProgramStarted(host: Machine, token: number): void;
+  onOrderTaken(host: Machine): void;
+  onStored(host: Machine, save: Save): void;
+  onRecorded(run: LastRun): void;
+  onLockReleased(host: Machine, isConnected: boolean): void;
+  onStopReported(host: Machine, isSaved: boolean, usedFraction: number): void;
+};
 
 /** Everything that the machines of a run share. */
 export type Site = {
@@ -18,6 +82,6 @@ export type Site = {
   readonly transferMsMax: number;
   readonly cluster: ClusterModel;
   readonly store: StoreModel;
-  readonly checkers: RunCheckers;
+  readonly checkers: Observer;
   readonly fail: (error: unknown) => void;
 };

@@ -14,16 +14,15 @@ import {
 } from '../../agent/run-state/index.ts';
 import { CommandsModel, type DataEffects, DirectoryModel } from './data-models.ts';
 import type { RunFiles } from './disk.ts';
-import type { Host } from './host.ts';
 import { LockModel } from './lock-model.ts';
-import type { Site } from './site.ts';
+import type { Machine, Site } from './site.ts';
 
 const storeTimeoutMs = 30_000;
 
 /** A supervisor process. It runs the real `RunLoop` and `DataSync` on simulated effects. */
 export class SupervisorModel {
   readonly #site: Site;
-  readonly #host: Host;
+  readonly #host: Machine;
   readonly #boot: string;
   readonly #lock: LockModel;
   #loop: RunLoop | null = null;
@@ -32,9 +31,9 @@ export class SupervisorModel {
   #doom: { effectsLeft: number; readonly strike: () => void } | null = null;
   /** Polls the program for the current task. */
   #poll: (() => void) | null = null;
-  #observedRevision = -1;
+  #observed = '';
 
-  constructor(site: Site, host: Host) {
+  constructor(site: Site, host: Machine) {
     this.#site = site;
     this.#host = host;
     this.#boot = host.boot?.id ?? '';
@@ -135,9 +134,10 @@ export class SupervisorModel {
     if (Object.keys(host.disk.run.answers).length > 0) loop.tick();
     this.#poll?.();
     if (this.#isDead) return;
-    if (!this.isConnected) this.#observedRevision = -1;
-    else if (this.#observedRevision !== cluster.revision) {
-      this.#observedRevision = cluster.revision;
+    const files = `${cluster.revision} ${cluster.queue[0]?.token}`;
+    if (!this.isConnected) this.#observed = '';
+    else if (this.#observed !== files) {
+      this.#observed = files;
       loop.observeRecord().catch(this.#site.fail);
     }
     this.#publish(loop.state);
@@ -251,7 +251,14 @@ export class SupervisorModel {
       data: [config.data === 'fenced' ? new DirectoryModel(effects) : new CommandsModel(effects)],
       records: {
         readCluster: () => this.#readCluster(),
-        known: { read: () => host.disk.run.known, write: (known) => this.#write({ known }) },
+        known: {
+          read: () => host.disk.run.known,
+          write: (known) => this.#write({ known }),
+          flush: async () => {
+            if (this.#effect()) host.flushKnown();
+            await this.#wait(1);
+          },
+        },
         host: host.name,
         boot: this.#boot,
         nowMs: () => host.uptimeMs,

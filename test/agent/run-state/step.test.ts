@@ -116,6 +116,15 @@ it.each([
   expect(take('markEnd')).toEqual([{ kind: 'markEnd', end: 'unsaved' }]);
 });
 
+it('keeps an extended time when --stop is repeated without one', () => {
+  const { pass, send } = running();
+  send('order', { order: 'stop', options: { ...options, stopMs: 300_000 } });
+  send('terminated');
+  send('saveFailed', { isHopeless: false });
+  send('order', { order: 'stop', options });
+  expect(pass(200_000)).toBe('saving');
+});
+
 it('lets standbys start after one failed attempt of a forced stop', () => {
   const { send, take } = running();
   send('order', { order: 'stop', options: { ...options, isForced: true } });

@@ -5,7 +5,7 @@ const state = (name) => `src/agent/run-state/${name}.js`;
 const withoutDeference = {
   file: state('plan-start'),
   edits: [
-    ["if (last.end === 'unsaved') {", 'if (false) {'],
+    ["if (last.end === 'unsaved')", 'if (false)'],
     ['if (fresh.length === 0)', 'if (true)'],
   ],
 };
@@ -52,7 +52,7 @@ const bugs = [
     id: 'new-cluster-loads',
     bug: 'a machine loads over its own data in a cluster that has lost the record',
     file: state('last-run'),
-    edits: [['note !== null || known?.lineage === lineage ? null : known', 'null']],
+    edits: [['last === null && (note !== null || damage !== undefined)', 'last === null']],
   },
   {
     id: 'new-cluster-starts-at-once',
@@ -118,13 +118,15 @@ const bugs = [
     id: 'status-of-dead-standby',
     bug: 'a standby without a supervisor reports no problem',
     file: state('status'),
-    edits: [['if (!status.isSupervised)', "if (!status.isSupervised && state !== 'standby')"]],
+    edits: [
+      ["state === 'standby' ? 'this standby has no supervisor'", "state === 'standby' ? null"],
+    ],
   },
   {
     id: 'status-without-program',
     bug: 'a standby reports no problem while no machine runs the program',
     file: state('status'),
-    edits: [["return 'no machine runs it'", 'return null']],
+    edits: [['holder !== undefined && problem', 'false']],
   },
   {
     id: 'registry-keeps-passing',

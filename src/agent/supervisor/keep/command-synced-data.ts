@@ -8,7 +8,7 @@ import type {
   SaveRequest,
   SaveResult,
 } from '../../run-loop/index.ts';
-import type { LocalCopy } from '../../run-state/index.ts';
+import type { LastRun, LocalCopy } from '../../run-state/index.ts';
 import { readLineFile, toStrings, writeLineFile } from '../line-file.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import type { CommandRunner } from './command.ts';
@@ -64,8 +64,11 @@ export class CommandSyncedData implements KeptData {
     };
   }
 
-  writeStarts(starts: readonly string[]): Promise<void> {
-    return this.#write({ starts });
+  writeStarts(starts: readonly string[], last: LastRun | null): Promise<void> {
+    return this.#write({
+      starts,
+      count: Math.max(this.#progress.count, Number(last?.saves[store] ?? 0)),
+    });
   }
 
   async load(request: LoadRequest): Promise<LoadResult> {
@@ -73,7 +76,7 @@ export class CommandSyncedData implements KeptData {
     if (load === null) return { line: null };
     const { last } = request;
     // Clear the record first, so that a partial load is never mistaken for current data.
-    await this.#write({ starts: [], count: Number(last?.saves[store] ?? 0) });
+    await this.#write({ starts: [], count: 0 });
     if (!this.#runDirectory.writeFirstLine(noteFile, '')) {
       throw new Error(`cannot write ${this.#runDirectory.path}/${noteFile}: is the disk full?`);
     }

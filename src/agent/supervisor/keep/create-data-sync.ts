@@ -69,6 +69,7 @@ export function createDataSync(options: DataOptions, context: DataSyncContext): 
       known: {
         read: () => parseLastRun(run.readFirstLine('last-run') ?? ''),
         write: (last) => void run.writeFirstLine('last-run', JSON.stringify(last)),
+        flush: () => run.flush('last-run'),
       },
       host: hostname(),
       boot,

@@ -68,6 +68,8 @@ export class DirectoryData implements KeptData {
   async isBehindStore(): Promise<boolean> {
     const { root, store } = this.#location;
     const mark = readMark(root);
+    // The operator has switched stores, so the new one decides.
+    if ((mark?.address ?? store.name) !== store.name) return true;
     const identity = await readIdentity(this.#location, this.#deps.runName);
     if (identity?.id !== mark?.store || mark === null)
       throw new Error(`${store.name} has other data`);
@@ -89,6 +91,10 @@ export class DirectoryData implements KeptData {
   async load(request: LoadRequest): Promise<LoadResult> {
     const { answers, last, ranElsewhere, signal, token } = request;
     if (this.#loadToken !== token) this.#reset(token);
+    // A retry because of another directory need not download this one again.
+    const earlier = this.#directory.loaded;
+    const isLoaded = earlier !== null && readMark(this.#location.root)?.state === 'loaded';
+    if (isLoaded && (await this.findNewerSave()) === null) return { line: null, loaded: earlier };
     const beforeSave = (): Promise<void> => this.#beforeFirstSave(request);
     const line = await this.#directory.prepare(signal, ranElsewhere, answers, { beforeSave, last });
     const { loaded } = this.#directory;

@@ -51,13 +51,19 @@ export class DirectoryGuard {
     if (forgetAttempts(this.#root)) this.#written = null;
   }
 
-  /** `unmarked` is the same directory without `.doozer`, as after `rsync --delete` or `git clean`. */
+  /**
+   * `unmarked` is the program's data without `.doozer`, as after `rsync --delete`, `git clean`, or a
+   * rename of a new directory into its place.
+   */
   check(): 'intact' | 'unmarked' | 'replaced' {
     const root = this.#root;
     const identity = identify(statSync(root, { throwIfNoEntry: false }));
     if (identity === null) return 'replaced';
     if (readMark(root) === null) {
-      return identity === this.#identity && this.#hasKnownEntry() ? 'unmarked' : 'replaced';
+      if (identity === this.#identity) return this.#hasKnownEntry() ? 'unmarked' : 'replaced';
+      // An unmounted directory is on another device.
+      const isSameDevice = identity.split(' ')[0] === this.#identity?.split(' ')[0];
+      return isSameDevice && sampleEntries(root).size > 0 ? 'unmarked' : 'replaced';
     }
     if (this.#isRolledBack()) return 'replaced';
     this.#sample = sampleEntries(root);

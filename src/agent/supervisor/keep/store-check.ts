@@ -14,7 +14,7 @@ import { hasLaterClaim, isReplaced, readLatestState, restoreHolder } from './hol
 import { createIdentity, type KeptStoreIdentity, readIdentity } from './identity.ts';
 import { readSaveManifest } from './load.ts';
 import { type DirectoryMark, listContents, readMark, writeMark } from './metadata.ts';
-import { parseSaveNumber, saveName, savesPrefix } from './names.ts';
+import { parseSaveNumber, saveName } from './names.ts';
 import { readSaveRecord, referencedPacks, type SaveRecord } from './save-record.ts';
 import type { KeptLocation } from './saver.ts';
 import { listPacks } from './verify.ts';
@@ -104,8 +104,8 @@ export async function inspectStore(
     problem = divergedText(location);
   } else if (available < (saves[id] ?? '')) {
     problem = `${store.name} has lost the latest saves, which ${last?.host} made`;
-  } else if (lastRanElsewhere && baseSave !== null && isOtherStore(saves, identity)) {
-    problem = `${store.name} is not the store that ${last?.host} saved to`;
+  } else if (lastRanElsewhere && !isNewest && baseSave !== null && isOtherStore(saves, identity)) {
+    problem = `${last?.host} ran the program last, but did not save to ${store.name}; compare the --keep options`;
   }
   if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata, isNewest };
   const effect = `load the store's data and move the contents of "${root}" aside`;
@@ -124,8 +124,7 @@ export async function inspectStore(
 }
 
 function isOtherStore(saves: LastRun['saves'], { id, replaces = id }: KeptStoreIdentity): boolean {
-  // The commands of `--save` have no store id to compare.
-  const ids = Object.keys(saves).filter((key) => saves[key]?.startsWith(savesPrefix));
+  const ids = Object.keys(saves);
   return ids.length > 0 && !ids.includes(id) && !ids.includes(replaces);
 }
 

@@ -338,7 +338,7 @@ describe('a store that changes', () => {
     for (const [name, object] of other.store.objects) store.objects.set(name, object);
     const b = machine('b');
     expect(await b.start()).toBe(false);
-    expect(b.view().problem).toContain('is not the store that');
+    expect(b.view().problem).toContain('but did not save to');
   });
 
   it.each(['saves/', 'started/'])(

@@ -47,7 +47,7 @@ it('loads again if the previous machine saves during the load', async () => {
   writeFileSync(join(data.thereRoot, 'own'), '');
   duringLoad(data, data.saveAgain);
   expect(await startThere(data)).toMatch(
-    /previous contents.*\n.*NOT FINAL.*\n.*loading again\n.*was loaded.*\n.*NOT FINAL.*$/,
+    /previous contents.*\n.*loading again\n.*was loaded.*\n.*NOT FINAL.*$/,
   );
   expect(contents(data.thereRoot)).toBe('version 2');
   expect(readdirSync(join(data.thereRoot, '.doozer/replaced'))).toEqual(['own']);

@@ -59,8 +59,8 @@ export function supervisor(state: string, options) {
   const prepare = async (isRestart, signal) => {
     const event = await data.inspect(isRestart, signal);
     if (event.kind !== 'inspected') return event.kind === 'prepared';
-    const context = { name: 'shop', isFenced: commands === null, isSettled: true };
-    const plan = planStart(event.facts, { ...context, wasInterrupted: false, gaveWayTo: null });
+    const context = { name: 'shop', isFenced: commands === null, owesSave: false };
+    const plan = planStart(event.facts, { ...context, wasInterrupted: false, offer: null });
     return (await data.prepare(plan, token, signal)).kind === 'prepared';
   };
   const save = async (isFinal) => {
