@@ -50,6 +50,8 @@ export class DataSync {
   readonly #queue = new SerialQueue();
   /** The data that this process has prepared or resumed. */
   readonly #ready = new Set<KeptData>();
+  /** The data that the current start has replaced with a save. */
+  readonly #replaced = new Set<KeptData>();
   /** True from a start until the first attempt of the final save. */
   #isInUse = false;
   #usedAnswers = '';
@@ -167,6 +169,7 @@ export class DataSync {
     const request = { token, signal, answers: this.#takeAnswers(), log, last, ranElsewhere };
     this.#isInUse = false;
     this.#ready.clear();
+    this.#replaced.clear();
     const loaded: KeptData[] = [];
     for (const [i, data] of all.entries()) {
       const isResumed = plan.isCurrent[i] === true && (await this.#resume(data, signal));
@@ -183,7 +186,7 @@ export class DataSync {
     this.#isInUse = true;
     // A choice about a store that is away is used by the first save.
     if (loaded.length === all.length || this.#records !== null) clearAnswers();
-    return { kind: 'prepared', isLoaded: loaded.length > 0 };
+    return { kind: 'prepared', isLoaded: this.#replaced.size === all.length };
   }
 
   /** Continues with the local copy, unless the store shows in time that it is outdated. */
@@ -208,6 +211,7 @@ export class DataSync {
     try {
       const { line, loaded } = await data.load(request);
       if (line !== null) log(line);
+      if (loaded !== undefined) this.#replaced.add(data);
       const loss = this.#describeLoss(loaded, request);
       this.#views.update([data], { loss });
       return true;
@@ -224,7 +228,11 @@ export class DataSync {
 
   #describeLoss(loaded: LoadResult['loaded'], { last, ranElsewhere }: LoadRequest): string | null {
     if (loaded === undefined) {
-      const isLoss = ranElsewhere && last !== null && last.end !== 'final';
+      const isLoss =
+        ranElsewhere &&
+        last !== null &&
+        last.end !== 'final' &&
+        last.boot !== this.#deps.records?.boot;
       return isLoss
         ? `its local data, because the run on ${last.host} was NOT FINAL; any changes there are lost`
         : null;

@@ -186,6 +186,7 @@ export type RunEvent =
   /** Another machine has started the program. */
   | { readonly kind: 'superseded' }
   | { readonly kind: 'inspected'; readonly facts: StartFacts }
+  /** `isLoaded` is true if all data comes from a save, so the stores have it. */
   | { readonly kind: 'prepared'; readonly isLoaded: boolean }
   | { readonly kind: 'prepareFailed' }
   | { readonly kind: 'started' }

@@ -215,7 +215,7 @@ export class Supervisor {
           readCluster: lock?.readCluster ?? null,
         }),
       onEnded,
-      onCrash: crashSupervisor,
+      onCrash: (error) => void crashSupervisor(error),
     });
     this.#loop = loop;
     void this.#variables

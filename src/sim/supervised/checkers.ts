@@ -142,6 +142,17 @@ export class RunCheckers implements Observer {
     if (host.program !== null)
       throw this.#violate('single', `${host.name} releases the lock while its program runs`);
     if (turn?.host !== host || host.disk.run.lock?.token !== turn.token) return;
+    const { config, store } = this.#site();
+    const isSaved =
+      config.data === 'none' || contains(store.latest?.contents ?? noContents, turn.contents);
+    if (
+      !isSaved &&
+      host.disk.run.order !== 'stop' &&
+      this.#damage.size === 0 &&
+      turn.successors.size === 0
+    ) {
+      throw this.#violate('handover', `${host.name} hands over although its data is not saved`);
+    }
     turn.isPlannedEnd = isConnected && !this.#isEndUnrecorded;
   }
 
@@ -189,7 +200,7 @@ export class RunCheckers implements Observer {
       token,
       contents,
       isPlannedEnd: false,
-      isDamaged: false,
+      isDamaged: this.#checkedInodes.get(host) !== host.disk.directory.inode,
       successors: new Set(),
     };
     this.#saved = commonPrefix(this.#saved, contents);
@@ -241,6 +252,7 @@ export class RunCheckers implements Observer {
     // The store and the cluster agree on the data again.
     if (
       contents === this.#site().store.latest?.contents &&
+      contents === this.#saved &&
       contains(this.#turn.contents, contents)
     ) {
       this.#damage.delete('store');

@@ -57,6 +57,7 @@ export class DirectoryModel implements KeptData {
   readonly #effects: DataEffects;
   #held: Mark | null = null;
   #prepared: Mark | null = null;
+  #preparedInode = 0;
   #loaded: Save | null = null;
   #isBehind = false;
   /** The attempts that this process has seen on the disk. */
@@ -117,7 +118,8 @@ export class DirectoryModel implements KeptData {
       latestNumber: store.latestNumber,
     }));
     if (latest === null && ranElsewhere) throw new Error('the store is empty');
-    const stored = directory().mark;
+    const { inode, mark: stored } = directory();
+    this.#preparedInode = inode;
     const mark = stored?.state === 'held' ? this.#catchUp(stored) : stored;
     const own = mark?.holder === latestNumber.holder ? this.#attempted(mark.holder) : null;
     const isOutdated = own !== null && isBehind(own, latestNumber);
@@ -170,6 +172,7 @@ export class DirectoryModel implements KeptData {
       counts: { [holder]: count ?? 0 },
       ...(count === undefined && { isUnchecked: false }),
     });
+    if (directory().inode !== this.#preparedInode) throw new Error('the directory was replaced');
     await write({ mark: { ...this.#prepared, state: 'held' } });
     this.resume();
   }
@@ -255,9 +258,9 @@ export class DirectoryModel implements KeptData {
   }
 
   #catchUp(mark: Mark): Mark {
-    const { holder } = this.#attempted();
-    const isStarted = this.#effects.store.objects.started.includes(holder);
-    return holder > mark.holder && isStarted ? { ...mark, holder } : mark;
+    const { directory, store } = this.#effects;
+    const started = store.objects.started.filter((holder) => holder in directory().counts);
+    return { ...mark, holder: Math.max(mark.holder, ...started) };
   }
 
   #isReplaced(): boolean {

@@ -71,6 +71,15 @@ export class Faults {
       ] as const);
       return this.#impose(condition, this.#pick([[host], this.#hosts]));
     },
+    storeUnmounted: (host) => this.#impose('storeRefuses', [host]),
+    stopWithoutStore: (host) => {
+      const mount = this.#impose('storeRefuses', [host]);
+      host.stopRun({ stopMs: 20_000, isForced: false });
+      return () => {
+        mount();
+        host.startRun();
+      };
+    },
     powerLoss: (host) => this.#reboot(host, null),
     diskLost: (host) => this.#reboot(host, emptyDisk),
     oldImage: (host) =>

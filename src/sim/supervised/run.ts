@@ -18,7 +18,8 @@ const recoveryMs = 180_000;
 /** Combinations that uniform draws would rarely make overlap. Each fault begins during the previous one. */
 const combinations: readonly (readonly string[])[] = [
   ['storeAway', 'stop'],
-  ['storeAway', 'unhealthy'],
+  ['stopWithoutStore'],
+  ['storeUnmounted', 'unhealthy'],
   ['storeAway', 'clusterReplaced'],
   ['storeAway', 'powerLoss'],
   ['storeAway', 'diskLost', 'stop'],

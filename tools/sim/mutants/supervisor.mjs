@@ -1,15 +1,6 @@
 // Bugs in the decisions of `doozer run`.
 const state = (name) => `src/agent/run-state/${name}.js`;
 
-/** These keep a machine from taking over data that another one could not save. */
-const withoutDeference = {
-  file: state('plan-start'),
-  edits: [
-    ["if (last.end === 'unsaved')", 'if (false)'],
-    ['if (fresh.length === 0)', 'if (true)'],
-  ],
-};
-
 const bugs = [
   {
     id: 'image-resumes-lock',
@@ -34,7 +25,6 @@ const bugs = [
     bug: 'an unhealthy program is handed over although its final save has failed',
     file: state('transitions'),
     edits: [["goal === 'handOver' && isOnlyCopy", 'false']],
-    also: [withoutDeference],
   },
   {
     id: 'image-matches-record',
@@ -77,19 +67,18 @@ const bugs = [
     bug: 'a machine that cannot load, as on a full disk, keeps the lock',
     file: state('advance'),
     edits: [['phase.failureCount >= 2', 'false']],
-    also: [withoutDeference],
   },
   {
     id: 'standby-never-gives-way',
     bug: 'a standby loads an earlier save although the last machine is waiting with its data',
     file: state('plan-start'),
-    edits: [withoutDeference.edits[1]],
+    edits: [['if (fresh.length === 0)', 'if (true)']],
   },
   {
     id: 'standby-ignores-unsaved',
     bug: 'a standby starts although the last machine has reported unsaved changes',
     file: state('plan-start'),
-    edits: [withoutDeference.edits[0]],
+    edits: [["if (last.end === 'unsaved')", 'if (false)']],
   },
   {
     id: 'partial-load-is-saved',

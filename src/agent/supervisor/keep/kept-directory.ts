@@ -74,7 +74,12 @@ export class KeptDirectory {
   #isBehind = false;
   #loaded: NonNullable<LoadResult['loaded']> | null = null;
   /** The holder number and store that `recordStart` will record as owning the directory. */
-  #preparedHolder: { readonly mark: Holder; readonly isStarted: boolean } | null = null;
+  #preparedHolder: {
+    readonly mark: Holder;
+    readonly isStarted: boolean;
+    /** The holder in the directory's own mark at that time. */
+    readonly storedHolder: number | undefined;
+  } | null = null;
   #newestSaveAtLoad: string | null = null;
   /** Claims up to this number predate this start of the program, so their loads were abandoned. */
   #lastStaleClaim = 0;
@@ -123,7 +128,7 @@ export class KeptDirectory {
     const isNewest = mark !== null && state.isNewest;
     this.#isStoreConfirmed = true;
     if (isNewest && !(await hasLaterClaim(store, latestHolder))) {
-      this.#preparedHolder = { mark, isStarted: true };
+      this.#setPrepared(mark, true);
       return null;
     }
     const own = mark?.store === id ? mark : null;
@@ -141,7 +146,7 @@ export class KeptDirectory {
       const guard = new DirectoryGuard(root, own ? readAttempts(root, own) : noAttempts(id));
       await this.#save(next, guard, { findProcesses: null });
       if (isNewest) writeMark(root, { ...mark, state: 'renewing' });
-      this.#preparedHolder = { mark: next, isStarted: false };
+      this.#setPrepared(next, false);
       if (isNewest) return null;
       return latestHolder === 0
         ? `${store.name} was empty, so "${root}" starts with its current contents`
@@ -159,7 +164,7 @@ export class KeptDirectory {
     const { line, record } = await replaceContents(this.#location, selected, marks, signal);
     this.#latestSave = record;
     this.#verifier.markVerified();
-    this.#preparedHolder = { mark: next, isStarted: false };
+    this.#setPrepared(next, false);
     this.#newestSaveAtLoad = baseSave;
     const { isFinal = null, savedAt } = selected.manifest;
     this.#loaded = {
@@ -182,7 +187,7 @@ export class KeptDirectory {
   async recordStart(): Promise<void> {
     assert(this.#preparedHolder !== null, 'a directory must be prepared before its program starts');
     const { root, store } = this.#location;
-    const { isStarted, mark } = this.#preparedHolder;
+    const { isStarted, mark, storedHolder } = this.#preparedHolder;
     this.#claims.settle();
     if (!isStarted) await recordStarted(store, mark.holder);
     const attempts = readAttempts(root, mark);
@@ -190,10 +195,13 @@ export class KeptDirectory {
     await writeAttempts(root, { ...attempts, counts });
     const held = { ...mark, address: store.name, state: 'held' } as const;
     const stored = readMark(root);
+    if (stored?.holder !== storedHolder) {
+      throw new Error(`"${root}" was emptied, unmounted or replaced just before the start`);
+    }
     // A restart must also work on a full disk.
     if (!isStarted || stored?.state !== 'held') writeMark(root, held);
     else if (!isDeepStrictEqual(stored, held)) this.#updateMark(held);
-    this.#preparedHolder = { mark, isStarted: true };
+    this.#setPrepared(mark, true);
     this.tryResume();
   }
 
@@ -278,6 +286,11 @@ export class KeptDirectory {
     return this.#latestSave === null
       ? []
       : this.#verifier.verifyNextObjects(this.#latestSave, signal);
+  }
+
+  #setPrepared(mark: Holder, isStarted: boolean): void {
+    const storedHolder = readMark(this.#location.root)?.holder;
+    this.#preparedHolder = { mark, isStarted, storedHolder };
   }
 
   #claimHolder(baseSave: string | null, used: number): Promise<number> {

@@ -2,7 +2,7 @@
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { machines } from './machines.ts';
+import { machines, never } from './machines.ts';
 import { Cluster, site, stateOf, supervisor } from './supervisors.ts';
 
 it('saves a directory that the program has replaced by a rename', async () => {
@@ -13,6 +13,15 @@ it('saves a directory that the program has replaced by a rename', async () => {
   renameSync(a.root, `${a.root}.old`);
   renameSync(`${a.root}.new`, a.root);
   expect([await a.save(), await readStored()]).toEqual([true, 2]);
+});
+
+it('does not start with a directory that is emptied just after its load', async () => {
+  const { folder } = machines();
+  await folder('here').start();
+  const { kept, root } = folder('there');
+  await kept.prepare(never, false);
+  rmSync(root, { recursive: true });
+  await expect(kept.recordStart()).rejects.toThrow('just before the start');
 });
 
 it('records unsaved changes although the directory has gone', async () => {
