@@ -45,7 +45,10 @@ export class RunRecords {
   #lineage: { readonly id: string | null; readonly sinceMs: number } = { id: null, sinceMs: 0 };
   /** The results of this process since the program started, which the record must include. */
   #progress: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>> = {};
-  /** A disk image has the id of the start, but not the changes that could not be saved. */
+  /**
+   * True if the id of the start does not identify the latest data: a disk image has the id but not
+   * the unsaved changes, and a directory that has lost its metadata has the data but not the id.
+   */
   #needsNewId = false;
 
   constructor(deps: RunRecordsDeps, data: readonly KeptData[]) {
@@ -117,11 +120,12 @@ export class RunRecords {
       savedAtMs: isSame ? (before.savedAtMs ?? savedAtMs) : savedAtMs,
       end: isFinal ? 'final' : 'open',
     });
+    this.#needsNewId = this.#known !== null && !this.#isOwn(this.#known);
   }
 
   markEnd(end: LastRun['end']): void {
     if (this.#known?.end === 'final') return;
-    this.#needsNewId = end === 'unsaved';
+    this.#needsNewId = end === 'unsaved' && this.#known !== null && this.#isOwn(this.#known);
     this.#update({ end });
   }
 
@@ -140,7 +144,7 @@ export class RunRecords {
       const { last, lineage } = cluster;
       if (!hasLock()) {
         if (last?.id === run.id && last.version < run.version) await cluster.write(run, null);
-      } else if (this.#needsNewId && this.#isOwn(run)) {
+      } else if (this.#needsNewId) {
         await this.#begin(cluster, true, token);
       } else if (last?.id !== run.id || last.version < run.version || last.lineage !== lineage) {
         const current = {
