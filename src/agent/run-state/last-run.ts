@@ -43,7 +43,8 @@ const isLater = (one: LastRun, other: LastRun): boolean =>
 
 /**
  * Returns the latest start, given the one that this machine knew. A cluster that was founded again
- * or restored from a backup may know less than the machine.
+ * or restored from a backup may know less than the machine. Returns `null` if an earlier release has
+ * started the program since, or the operator has discarded the record.
  */
 export function findLastRun(cluster: ClusterRecord, stored: LastRun | null): LastRun | null {
   const { damage, last, lineage, note } = cluster;
