@@ -224,7 +224,12 @@ export class RunRecords {
   }
 
   #isOwn(run: LastRun): boolean {
-    return this.#data.some((data) => isLatestCopy(data.readCopy(), run));
+    try {
+      return this.#data.some((data) => isLatestCopy(data.readCopy(), run));
+    } catch {
+      // The save or the load reports a directory that cannot be read.
+      return false;
+    }
   }
 
   #setKnown(run: LastRun | null): void {

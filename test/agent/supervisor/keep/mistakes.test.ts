@@ -33,6 +33,17 @@ it('records unsaved changes although the directory has gone', async () => {
   expect(cluster.last.end).toBe('unsaved');
 });
 
+it('reports a directory that cannot be read instead of throwing', async () => {
+  const { cluster, started } = site();
+  const a = await started('a', 1);
+  rmSync(a.root, { recursive: true });
+  writeFileSync(a.root, 'a file instead of the directory');
+  expect(await a.save()).toBe(false);
+  a.data.markEnd('unsaved');
+  await a.data.publish(cluster.token, () => true);
+  expect(cluster.last.end).toBe('unsaved');
+});
+
 it('keeps the question of a standby until another machine starts', async () => {
   const { cluster, machine, started } = site();
   const a = await started('a', 1);
