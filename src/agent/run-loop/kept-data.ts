@@ -65,7 +65,7 @@ export type KeptData = {
   readonly load: (request: LoadRequest) => Promise<LoadResult>;
   /** Returns a save that another machine has made since `load` began, or `null`. */
   readonly findNewerSave: () => Promise<{ readonly isConsistent: boolean } | null>;
-  /** Tells the store that this machine has the data from now on. */
+  /** Records in the store that this machine has the data from now on. */
   readonly recordStart: () => Promise<void>;
   /** Returns `null` for data that is never saved. @throws ERR_SUPERSEDED if retrying cannot help. */
   readonly save: (request: SaveRequest) => Promise<SaveResult | null>;

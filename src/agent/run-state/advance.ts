@@ -205,7 +205,7 @@ function advanceLeaving(run: Draft, { goal, isUnsaved, untilMs }: PhaseOf<'leavi
     log(
       run,
       isBusy || dueAtMs !== null
-        ? 'the cluster could not be told of the unsaved changes, so another machine may start without them'
+        ? 'the unsaved changes could not be recorded in the cluster, so another machine may start without them'
         : `other machines wait until ${run.config.name} has saved its data here, or is given a choice`,
     );
   }

@@ -20,7 +20,7 @@ export type LastRun = {
   /**
    * - `open`: the program may have changed the data since the latest save.
    * - `final`: the stores have all data.
-   * - `unsaved`: the machine has changes that no other machine may discard unless it is told to.
+   * - `unsaved`: the machine has changes that only the operator may discard.
    */
   readonly end: 'open' | 'final' | 'unsaved';
   /** True if the machine of this start has itself copied the record to a cluster that had lost it. */

@@ -1,4 +1,4 @@
-// Derives what users and other machines are told about a run.
+// Derives the status of a run that users and other machines see.
 import type { Question } from './choices.ts';
 import type { RunState, StoredPhase } from './types.ts';
 

@@ -176,7 +176,7 @@ function onInspected(run: Draft, facts: StartFacts): void {
   }
   cancelSave(run);
   const isCurrent = plan.kind === 'start' && !plan.isCurrent.includes(false);
-  // A load by command cannot be told from the program's own changes, so nothing may be saved
+  // A partial --load looks like the program's own changes, so nothing may be saved
   // until it has finished.
   if (plan.kind === 'start' && !isCurrent && config.data === 'unfenced') {
     updateSaves(run, { isOwed: false, token: null });

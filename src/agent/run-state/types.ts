@@ -85,7 +85,7 @@ export type Phase =
       readonly sinceMs: number;
       readonly failureCount: number;
     }
-  /** Tells the cluster how the run has ended on this machine, before the lock is released. */
+  /** Records in the cluster how the run has ended here, before the lock is released. */
   | {
       readonly kind: 'leaving';
       readonly goal: Departure;

@@ -91,7 +91,7 @@ export class RunCheckers implements Observer {
 
   onLogged(host: Machine, line: string): void {
     if (line.includes('NOT FINAL')) this.#isWarned = true;
-    if (line.includes('could not be told')) this.#isEndUnrecorded = true;
+    if (line.includes('could not be recorded')) this.#isEndUnrecorded = true;
     const { supervisor } = host;
     if (!line.startsWith('NOT SAVED') || host !== this.#turn?.host) return;
     // A process that dies at once has not stored the failure.

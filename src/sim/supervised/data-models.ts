@@ -36,7 +36,7 @@ export type DataEffects = {
   readonly writeFromCommand: (changes: Partial<Directory>) => void;
   readonly transfer: () => Promise<void>;
   readonly onLoadBegun: () => void;
-  /** Tells the checkers about a save that has reached the store. */
+  /** Notifies the checkers of a save that has reached the store. */
   readonly onStored: (save: Save) => void;
 };
 

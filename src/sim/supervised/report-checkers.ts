@@ -1,4 +1,4 @@
-// Checks what users and clients are told about a supervised run, and that a standby is not left waiting.
+// Checks the status and the registered instance of a supervised run, and that a standby takes over.
 import { Violation } from '../witness.ts';
 import type { Host } from './host.ts';
 import type { Condition, Site } from './site.ts';

@@ -119,7 +119,7 @@ describe.runIf(isLinux).concurrent.each(dataKinds)('a run whose data moves by %s
   );
 
   it.for(['running', 'rebooted', 'lone'])(
-    'keeps the local data of a %s holder when the cluster is founded anew',
+    'keeps the local data of a %s holder when the cluster is replaced',
     async (how, context) => {
       const { site, a, b } = await createPair(context, options);
       const { pid } = a;
