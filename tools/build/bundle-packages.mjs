@@ -9,7 +9,8 @@ import { top } from '../lib/files.mjs';
 const specifiers = [
   ...['@bufbuild/protobuf/wire', '@peculiar/asn1-schema', '@peculiar/asn1-x509', 'aws4fetch'],
   ...['chrono-node/en', 'diff', 'dotenv', 'jsonc-parser'],
-  ...['prom-client', 'properties-file/parser', 'undici', 'yaml'],
+  ...['prom-client', 'properties-file/parser', 'smol-toml', 'toml-eslint-parser'],
+  ...['undici', 'yaml'],
 ];
 
 const toBaseName = (specifier) => `package-${specifier.replace('@', '').replaceAll('/', '-')}`;
