@@ -17,7 +17,7 @@ function isSecretFile(path: string, text: string): boolean {
 }
 
 /** Returns the secrets in order, without overlaps. */
-function findSecrets(path: string, text: string): Span[] {
+export function findSecrets(path: string, text: string): Span[] {
   if (isSecretFile(path, text)) return [{ start: 0, end: text.length }];
   const spans = [
     ...findSecretFields(text),

@@ -1,0 +1,16 @@
+// Reads configuration documents, which are files of JSON with comments, YAML or TOML. Start at
+// `parseDocument`. Each format's library is loaded on first use. No error quotes a value, because it
+// may be a secret.
+export { decodeDocument, documentEndings, formatOfDocument, parseDocument } from './document.ts';
+export { DocumentError } from './document-error.ts';
+export { findSecretSettings, maskMessage, type SecretSettings } from './secret-settings.ts';
+export {
+  type DocumentFormat,
+  formatSettingName,
+  formatSettingValue,
+  isCollection,
+  isMapping,
+  listChildren,
+  type Mapping,
+  type SettingKey,
+} from './settings.ts';

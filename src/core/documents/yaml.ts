@@ -1,0 +1,191 @@
+import {
+  type Alias,
+  Composer,
+  CST,
+  type Document,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  Lexer,
+  type Node,
+  Parser,
+  type Scalar,
+  visit,
+  type YAMLError,
+  type YAMLMap,
+} from 'yaml';
+import { limits } from '../../base/index.ts';
+import {
+  defineKey,
+  type NextTurn,
+  toInteger,
+  tooDeep,
+  tooManyValues,
+  ValueChecker,
+} from './value-checker.ts';
+
+const lexemesPerTurn = 5000;
+/** As in `key: value,`. The syntax tree needs far more memory than the values, so it is bounded first. */
+const tokensPerValueMax = 4;
+
+const standardTag =
+  /^(?:!|tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|binary|map|seq|merge))$/;
+
+/** Replaces the library's messages that are unclear, or that quote the document. */
+const causes: Readonly<Partial<Record<YAMLError['code'], string>>> = {
+  BAD_DQ_ESCAPE:
+    'a string contains an invalid escape; write a backslash as \\\\, or use single quotes',
+  BAD_SCALAR_START: 'a value starts with a reserved character; put it in quotes',
+  BLOCK_AS_IMPLICIT_KEY:
+    'check the indentation of the next line, and put a value that contains ": " in quotes',
+  MULTILINE_IMPLICIT_KEY: 'expected "name: value", with a space after the colon',
+  TAG_RESOLVE_FAILED: 'the tag is not supported here; put text that starts with "!" in quotes',
+  UNEXPECTED_TOKEN:
+    'there is unexpected text; check the indentation, and put a value with special characters in quotes',
+};
+
+const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
+
+/** Parses YAML 1.2 with merge keys. @throws DocumentError */
+export async function parseYaml(text: string, nextTurn: NextTurn): Promise<unknown> {
+  const checker = new ValueChecker(text);
+  const tokens = await readTokens(text, checker, nextTurn);
+  // The library's check for duplicate keys takes quadratic time.
+  const composer = new Composer({ intAsBigInt: true, merge: true, uniqueKeys: false });
+  const documents = [...composer.compose(tokens, true, text.length)];
+  const [problem] = documents.flatMap(({ errors, warnings }) => [
+    ...errors,
+    // The library would drop the tag, and with it the start of a value such as `!secret`.
+    ...warnings.filter(({ code }) => code === 'TAG_RESOLVE_FAILED'),
+  ]);
+  if (problem !== undefined)
+    throw checker.createError(
+      problem.pos[0],
+      `invalid YAML: ${causes[problem.code] ?? problem.message}`,
+    );
+  const [first, second] = documents.filter((document) => !isBlank(document));
+  if (second !== undefined) {
+    throw checker.createError(
+      second.range[0],
+      'there is a second YAML document; store each in a file of its own',
+    );
+  }
+  if (!first?.contents) return undefined;
+  await nextTurn();
+  return new NodeReader(first.contents, checker).read(first.contents, 0);
+}
+
+/** Returns true for a document that has only `---` and comments. */
+const isBlank = ({ contents }: Document): boolean =>
+  contents === null || (isScalar(contents) && contents.range?.[0] === contents.range?.[1]);
+
+async function readTokens(
+  text: string,
+  checker: ValueChecker,
+  nextTurn: NextTurn,
+): Promise<CST.Token[]> {
+  const parser = new Parser();
+  const tokens: CST.Token[] = [];
+  let lexemeCount = 0;
+  let tokensLeft = tokensPerValueMax * (limits.documentValuesMax + 1);
+  for (const lexeme of new Lexer().lex(text)) {
+    for (const token of parser.next(lexeme)) tokens.push(token);
+    if (lexeme !== CST.SCALAR && !/^[\s#]/.test(lexeme) && tokensLeft-- < 0)
+      throw checker.createError(parser.offset, tooManyValues);
+    // The stack also has the document and the current scalar.
+    if (parser.stack.length > limits.documentDepthMax + 2)
+      throw checker.createError(parser.offset, tooDeep);
+    if (++lexemeCount % lexemesPerTurn === 0) await nextTurn();
+  }
+  return [...tokens, ...parser.end()];
+}
+
+/** Like the library's `toJS`, which searches the document for each alias and allows only 100 of them. */
+class NodeReader {
+  readonly #checker: ValueChecker;
+  readonly #targetByAlias = new Map<Alias, Node>();
+  #charactersLeft: number = limits.documentCharsMax;
+
+  constructor(root: Node, checker: ValueChecker) {
+    this.#checker = checker;
+    const nodeByAnchor = new Map<string, Node>();
+    visit(root, {
+      Alias: (_, alias, ancestors) => {
+        const target = nodeByAnchor.get(alias.source);
+        if (target !== undefined && !ancestors.includes(target))
+          return void this.#targetByAlias.set(alias, target);
+        throw checker.createError(
+          offsetOf(alias),
+          target === undefined
+            ? 'an alias has no anchor; put text that starts with "*" in quotes'
+            : 'an alias is inside its own anchor',
+        );
+      },
+      Value: (_, node) => {
+        if (node.anchor !== undefined) nodeByAnchor.set(node.anchor, node);
+        if (node.tag !== undefined && !standardTag.test(node.tag))
+          throw checker.createError(offsetOf(node), `invalid YAML: ${causes.TAG_RESOLVE_FAILED}`);
+      },
+    });
+  }
+
+  #resolve(node: unknown): Node | null {
+    return (isAlias(node) ? this.#targetByAlias.get(node) : (node as Node | null)) ?? null;
+  }
+
+  /** Each alias becomes a copy, so that it counts towards the limits. */
+  read(given: unknown, depth: number): unknown {
+    const node = this.#resolve(given);
+    this.#checker.countValue(node && offsetOf(node), depth);
+    if (isSeq(node)) return node.items.map((item) => this.read(item, depth + 1));
+    if (isMap(node)) return this.#readMapping(node, depth);
+    const value = isScalar(node) ? this.#readScalar(node) : null;
+    if (typeof value === 'symbol') return value.description;
+    return typeof value === 'bigint' ? toInteger(value) : value;
+  }
+
+  #readScalar({ source = '', value }: Scalar): unknown {
+    this.#charactersLeft -= source.length;
+    if (this.#charactersLeft >= 0) return value;
+    throw this.#checker.createError(
+      null,
+      `the aliases expand to more than ${limits.documentCharsMax} characters`,
+    );
+  }
+
+  #readMapping(node: YAMLMap, depth: number): Record<string, unknown> {
+    const mapping = {};
+    const offsetByKey = new Map<string, number>();
+    for (const pair of node.items) {
+      const key = this.#resolve(pair.key);
+      const offset = offsetOf((pair.key as Node | null) ?? node);
+      if (!isScalar(key)) {
+        throw this.#checker.createError(
+          offset,
+          'a key is not text; put text that starts with "{" or "[" in quotes',
+        );
+      }
+      if (typeof key.value === 'symbol') {
+        this.#merge(mapping, pair.value, offset, depth);
+        continue;
+      }
+      const name = String((this.#readScalar(key) as string | null) ?? '');
+      this.#checker.addKey(offsetByKey, name, offset);
+      defineKey(mapping, name, this.read(pair.value, depth + 1));
+    }
+    return mapping;
+  }
+
+  /** Adds the keys that `mapping` lacks, from the value of a `<<`. */
+  #merge(mapping: Record<string, unknown>, given: unknown, offset: number, depth: number): void {
+    const value = this.#resolve(given);
+    for (const base of isSeq(value) ? value.items : [value]) {
+      if (!isMap(this.#resolve(base)))
+        throw this.#checker.createError(offset, '"<<" needs a mapping, or a list of mappings');
+      // A chain of merges counts as nesting, which bounds the recursion.
+      for (const [key, child] of Object.entries(this.read(base, depth + 1) as object))
+        if (!Object.hasOwn(mapping, key)) defineKey(mapping, key, child);
+    }
+  }
+}
