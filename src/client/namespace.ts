@@ -877,33 +877,34 @@ export class Namespace {
   }
 
   /**
-   * Reads the files below `directory` as an object, validates it with `schema`, and keeps it
-   * current. A subdirectory is a nested object or a list. A file is a string if the schema accepts
-   * that, and otherwise a number, a boolean or JSON; the text `null` is tried as `null` first.
+   * Reads a configuration, validates it with `schema`, and keeps it current. `path` is a document
+   * whose name ends in .json, .jsonc, .yaml, .yml or .toml, or a directory with a file for each
+   * setting. A directory's files are converted to the types of the schema.
    * Waits for the cluster, unless you pass a timeout.
    *
    * @example
-   * const config = await client.config('/config/shop', z.object({ port: z.number() }));
+   * const config = await client.config('/config/shop.yaml', z.object({ port: z.number() }));
    * server.listen(config.value.port);
    *
    * @throws InvalidValueError if the first value is invalid; ERR_ACCESS_DENIED.
    */
   async config<Value>(
-    directory: string,
+    path: string,
     schema: Schema<Value>,
     options: ConfigOptions = {},
   ): Promise<Config<Value>> {
     const captured = captureOptions(options, configRules);
-    const action = `Cannot read the configuration ${checkString(directory, 'directory')}`;
-    if (directory === '') throw new TypeError(`${action}: the path is empty; use "/" for the root`);
-    if (/[*?]/.test(directory)) throw new TypeError(`${action}: pass a directory, not a glob`);
+    const action = `Cannot read the configuration ${checkString(path, 'path')}`;
+    if (path === '') throw new TypeError(`${action}: the path is empty; use "/" for the root`);
+    if (/[*?]/.test(path))
+      throw new TypeError(`${action}: pass a document or a directory, not a glob`);
     if (!isSchema(schema))
       throw new TypeError(
         `${action}: pass a Standard Schema, such as z.object({ port: z.number() })`,
       );
     if (captured.onError !== undefined) checkFunction(captured.onError, 'onError option');
     return this.#withTimeout(action, captured, (bounds) =>
-      openConfig(this, this.#requests.deps.clock, { path: directory, schema }, captured, bounds),
+      openConfig(this, this.#requests.deps.clock, { path, schema }, captured, bounds),
     );
   }
 

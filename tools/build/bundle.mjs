@@ -2,7 +2,7 @@
 // time, and adds the programs. The library has two forms, and each environment loads only one of them:
 //
 // - ES modules, which Node uses for both `import` and `require`.
-// - CommonJS with ws and msgpackr included, for jest, bundlers and Bun. jest cannot load ES modules by
+// - CommonJS with its packages included, for jest, bundlers and Bun. jest cannot load ES modules by
 //   default, ws cannot run in an ES module bundle, and Bun and jsdom replace ws with their own version.
 import { readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -17,7 +17,13 @@ import { formatSbom, listBundledComponents, listDependencyComponents, sbomName }
 
 /** Files of src/server/embed that `startNode` starts as a thread or a process. */
 const startedByName = ['node-worker', 'node-copier'];
-const includedPackages = ['ws', 'msgpackr'];
+const licenceByIncludedPackage = {
+  ws: 'LICENSE',
+  msgpackr: 'LICENSE',
+  'jsonc-parser': 'LICENSE.md',
+  'smol-toml': 'LICENSE',
+  yaml: 'LICENSE',
+};
 
 const compiled = (file) => join(top, 'dist', 'src', file);
 const lib = join(top, 'dist', 'lib');
@@ -99,13 +105,19 @@ const bundleModules = () =>
   });
 
 function bundleClient() {
-  const licence = (name) => readFileSync(join(top, 'node_modules', name, 'LICENSE'), 'utf8');
-  const notices = includedPackages.map((name) => `This file includes ${name}:\n\n${licence(name)}`);
+  const notices = Object.entries(licenceByIncludedPackage).map(
+    ([name, file]) =>
+      `This file includes ${name}:\n\n${readFileSync(join(top, 'node_modules', name, file), 'utf8')}`,
+  );
   return build({
     ...commonJs('doozer'),
     banner: { js: `/*!\n${notices.join('\n')}*/` },
-    // Leave out the optional native addons of both packages.
-    alias: { msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js') },
+    // Leave out the optional native addons of ws and msgpackr.
+    alias: {
+      msgpackr: join(top, 'node_modules', 'msgpackr', 'index.js'),
+      // Its `main` hides its imports from a bundler.
+      'jsonc-parser': join(top, 'node_modules', 'jsonc-parser', 'lib', 'esm', 'main.js'),
+    },
     define: { 'process.env.WS_NO_BUFFER_UTIL': 'true', 'process.env.WS_NO_UTF_8_VALIDATE': 'true' },
     minifySyntax: true,
     inject: [join(top, 'tools', 'build', 'bundle-globals.mjs')],

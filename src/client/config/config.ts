@@ -1,5 +1,5 @@
 // Implements `Namespace.config`.
-import { ClusterError, errorMessage, limits, truncateForMessage } from '../../base/index.ts';
+import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
 import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import { captureOptions, loopRules } from '../arguments/options.ts';
@@ -8,10 +8,10 @@ import { cancellableIterator } from '../data/cancellable-iterator.ts';
 import type { FollowedFiles } from '../data/follow.ts';
 import type { EventOptions, FileStat, ReadOptions, WaitOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
-import { parseDirectory } from './parse-directory.ts';
-import { InvalidValueError, type Schema } from './schema.ts';
+import type { Schema } from './schema.ts';
+import { ConfigSource } from './source.ts';
 
-/** The files of a directory as a validated object, which is kept current. */
+/** A document or a directory as a validated object, which is kept current. */
 export type Config<Value> = {
   /** The last valid value. It stays during an outage, after an invalid update and after `close`. */
   readonly value: Value;
@@ -55,35 +55,24 @@ export async function openConfig<Value>(
   { onError, signal }: ConfigOptions,
   bounds: EventOptions,
 ): Promise<Config<Value>> {
-  const directory = path.replace(/\/$/, '');
   const closing = new AbortController();
   for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
   const nextTurn = async (): Promise<void> => {
     await new Promise<void>((resolve) => clock.soon(resolve));
     if (closing.signal.aborted) throw toEndError(path, closing.signal);
   };
-  let lastWarning = '';
-  const onWarning = (message: string): void => {
-    if (message !== lastWarning) warnEachTime(message);
-    lastWarning = message;
-  };
-  const parse = async (files: FollowedFiles): Promise<Value> => {
-    const reject = (message: string) => new InvalidValueError([{ path, message }]);
-    if (files.size > limits.configFilesMax)
-      throw reject(`it has more than ${limits.configFilesMax} files; use follow instead`);
-    const all = [...files.values()];
-    if (all.length === 0 && (await isFile(client, directory, closing.signal)))
-      throw reject('it is a file, not a directory; use getJson, or import its content');
-    return parseDirectory(schema, directory, all, { nextTurn, onWarning });
-  };
+  const source = new ConfigSource(path, schema, {
+    nextTurn,
+    isFile: (at) => isFile(client, at, closing.signal),
+  });
   const report =
     onError ?? ((error) => warnEachTime(`${path} keeps its last value: ${error.message}`));
   try {
-    const updates = client.follow(`${directory}/**`, { signal: closing.signal });
+    const updates = client.follow(source.glob, { signal: closing.signal });
     const { value: files } = await updates.next();
     if (files === undefined) throw toEndError(path, closing.signal);
-    const config = new LiveConfig<Value>(await parse(files), closing);
-    void config.applyUpdates(updates, parse, report);
+    const config = new LiveConfig<Value>(await source.parse(files), closing);
+    void config.applyUpdates(updates, source, report);
     return config;
   } catch (error) {
     closing.abort();
@@ -93,7 +82,7 @@ export async function openConfig<Value>(
 
 /** A local read is never older than the listing, and does not fail without a majority. */
 const isFile = async (client: ConfigClient, path: string, signal: AbortSignal): Promise<boolean> =>
-  (await client.stat(path || '/', { local: true, signal }).catch(() => null))?.kind === 'file';
+  (await client.stat(path, { local: true, signal }).catch(() => null))?.kind === 'file';
 
 function toEndError(path: string, { aborted, reason }: AbortSignal): ClusterError {
   const action = `Cannot read the configuration "${truncateForMessage(path)}"`;
@@ -155,7 +144,7 @@ class LiveConfig<Value> implements Config<Value> {
 
   async applyUpdates(
     updates: AsyncIterable<FollowedFiles>,
-    parse: (files: FollowedFiles) => Promise<Value>,
+    source: ConfigSource<Value>,
     report: (error: Error) => void,
   ): Promise<void> {
     const fail = (cause: unknown): Error => {
@@ -171,7 +160,7 @@ class LiveConfig<Value> implements Config<Value> {
     const parseLatest = async (): Promise<void> => {
       for (let files = waiting; files !== null; files = waiting) {
         waiting = null;
-        await parse(files).then(
+        await source.parse(files).then(
           (value) => this.#update(value),
           (error: unknown) => this.#closing.signal.aborted || fail(error),
         );
@@ -180,6 +169,7 @@ class LiveConfig<Value> implements Config<Value> {
     };
     try {
       for await (const files of updates) {
+        if (!source.isAffected(files)) continue;
         waiting = files;
         parsing ??= parseLatest();
       }

@@ -49,9 +49,14 @@ export function separateSchema<Value>(first: JsonOptions<Value>): {
   return { schema, options };
 }
 
-export const listIssueKeys = ({ path = [] }: SchemaIssue): string[] =>
+export const listIssuePath = ({ path }: SchemaIssue): (string | number)[] =>
   // `Array.from`, because the path may be of a subclass whose `map` has other results.
-  Array.from(path, (part) => String(typeof part === 'object' ? part.key : part));
+  Array.from(path ?? [], (part) => {
+    const key = typeof part === 'object' ? part.key : part;
+    return typeof key === 'number' ? key : String(key);
+  });
+
+export const listIssueKeys = (issue: SchemaIssue): string[] => listIssuePath(issue).map(String);
 
 /** Validates the JSON value of the file at `path`. @throws InvalidValueError. */
 export async function validateJson<Value>(
@@ -60,7 +65,7 @@ export async function validateJson<Value>(
   json: unknown,
 ): Promise<Value> {
   const result = await schema['~standard'].validate(json);
-  if (result.issues === undefined) return result.value;
+  if (!result.issues) return result.value;
   throw new InvalidValueError(
     Array.from(result.issues, (issue) => {
       const field = listIssueKeys(issue).join('.');

@@ -167,6 +167,7 @@ class NodeReader {
         );
       }
       if (typeof key.value === 'symbol') {
+        this.#checker.addKey(offsetByKey, '<<', offset);
         this.#merge(mapping, pair.value, offset, depth);
         continue;
       }

@@ -143,7 +143,7 @@ test('close interrupts a search for readings, and reports nothing', async () => 
 test.each([
   ['/missing', login, /^Invalid value at \/missing\/user: .*\n {2}\/missing\/pin: /],
   ['/file', z.object({}), /at \/file: it is a file, not a directory/],
-  ['/a/*', login, /pass a directory, not a glob/],
+  ['/a/*', login, /or a directory, not a glob/],
   ['', z.object({}), /the path is empty/],
   ['relative', login, /relative/],
   ['/a', { user: z.string() }, /pass a Standard Schema/],

@@ -1,0 +1,96 @@
+// `config` on a document, with a real node.
+import { type } from 'arktype';
+import * as v from 'valibot';
+import { expect, test, vi } from 'vitest';
+import { z } from 'zod';
+import { del, put } from '../../../src/client/connect/index.ts';
+import { useRealNode } from '../../cli/real-node.ts';
+import { until } from '../../support/until.ts';
+import { collectWarnings } from '../warnings.ts';
+
+const { client, fill } = useRealNode();
+
+const shop = z.object({ origins: z.array(z.string()).default(['*']) });
+
+test('the schema gets each version once, and no neighbour causes an update', async () => {
+  await client().set('/once/shop.yaml', 'port: "80"');
+  const validate = vi.fn((value) => ({ value, issues: null }));
+  using config = await client()
+    .namespace('/once')
+    .config('/shop.yaml', { '~standard': { validate } });
+  await client().set('/once/shop.yaml.old', '{');
+  await client().set('/once/shop.yaml', 'port: 81');
+  await until(() => config.value.port === 81);
+  expect(validate.mock.calls).toEqual([[{ port: '80' }], [{ port: 81 }]]);
+});
+
+test.each([
+  ['deleted', del('/gone.yaml'), 'the document was deleted'],
+  ['emptied', put('/gone.yaml', ''), 'the document is empty'],
+  ['commented out', put('/gone.yaml', '# origins: []'), 'the document is empty'],
+  ['damaged', put('/gone.yaml', 'a: 1\na: 2'), 'line 2: the key "a"'],
+])('a document that is %s is an invalid update', async (_, operation, message) => {
+  await client().set('/gone.yaml', 'origins: []');
+  const errors = [];
+  using config = await client().config('/gone.yaml', shop, {
+    onError: (error) => errors.push(error),
+  });
+  await client().transact({ ifTrue: [operation] });
+  await until(() => errors.length === 1);
+  expect(errors[0].issues).toEqual([
+    { path: '/gone.yaml', message: expect.stringContaining(message) },
+  ]);
+  expect(config.value).toEqual({ origins: [] });
+
+  await client().set('/gone.yaml', '{}');
+  await until(() => config.error === null);
+  expect(config.value).toEqual({ origins: ['*'] });
+});
+
+test('a missing document gives the defaults with a warning, until it is created', async () => {
+  const warnings = collectWarnings();
+  using config = await client().config('/late.toml', shop);
+  expect(config.value).toEqual({ origins: ['*'] });
+  expect(warnings).toEqual([
+    expect.stringMatching(/^\/late.toml does not exist.*doozer config apply/),
+  ]);
+  await client().set('/late.toml', 'origins = []');
+  await until(() => config.value.origins.length === 0);
+  await expect(client().config('/none.toml', z.object({ port: z.number() }))).rejects.toThrow(
+    'at /none.toml: the document does not exist',
+  );
+});
+
+test('a directory may be named like a document, and be replaced by one', async () => {
+  await fill('/app.json', { port: '80' });
+  await fill('/app.json2', { port: 'other' });
+  using config = await client().config('/app.json', z.strictObject({ port: z.number() }));
+  expect(config.value).toEqual({ port: 80 });
+  await client().transact({ ifTrue: [del('/app.json/port'), put('/app.json', '{"port": 81}')] });
+  await until(() => config.value.port === 81);
+});
+
+test.each([
+  ['zod', z.object({ id: z.number(), db: z.array(z.object({ password: z.string().min(16) })) })],
+  ['valibot', v.object({ id: v.number(), db: v.array(v.object({ password: v.number() })) })],
+  ['ArkType', type({ id: 'number', db: type({ password: '/^x/' }).array() })],
+])(
+  'with %s, an error names the settings, rounds no integer and hides a secret',
+  async (_, schema) => {
+    await client().set('/bad.yaml', 'id: 9007199254740993\ndb:\n  - password: hunter2');
+    const { issues, message } = await client()
+      .config('/bad.yaml', schema)
+      .catch((error) => error);
+    expect(issues.map((issue) => issue.message.split(':')[0]).sort()).toEqual([
+      'db[0].password',
+      'id',
+    ]);
+    expect(message).not.toContain('hunter2');
+  },
+);
+
+test('getJson takes `issues: null` for success', async () => {
+  await client().setJson('/null-issues', 1);
+  const schema = { '~standard': { validate: (value) => ({ value, issues: null }) } };
+  expect(await client().getJson('/null-issues', schema)).toBe(1);
+});
