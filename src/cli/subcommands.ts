@@ -11,6 +11,7 @@ import { promote } from './commands/cluster/promote.ts';
 import { clusterStatus } from './commands/cluster/status.ts';
 import { transfer } from './commands/cluster/transfer.ts';
 import { completion } from './commands/completion.ts';
+import { config } from './commands/config.ts';
 import { cp, mv } from './commands/copy.ts';
 import { du } from './commands/du.ts';
 import { edit } from './commands/edit.ts';
@@ -45,7 +46,7 @@ import type { CommandGroup, Subcommand } from './subcommand.ts';
 export const commandGroups: readonly CommandGroup[] = [
   {
     title: 'Main commands',
-    commands: [put, cat, ls, rm, watch, lock, history, undo, clusterStatus, members],
+    commands: [put, cat, ls, rm, watch, config, lock, history, undo, clusterStatus, members],
   },
   {
     title: 'Read and write files',

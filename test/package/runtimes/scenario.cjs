@@ -13,6 +13,12 @@ module.exports = async function scenario({ ClusterError, connect, get, put }, ur
       assert.strictEqual((await client.get('/copy')).buffer().toString(), 'text');
     }
     await client.withLock('/lock', () => client.setJson('/json', { a: 1 }));
+    const documents = { json: '{"port": 80}', yaml: 'port: 80', toml: 'port = 80' };
+    const anything = { '~standard': { validate: (value) => ({ value }) } };
+    for (const [ending, text] of Object.entries(documents)) {
+      await client.set(`/shop.${ending}`, text);
+      assert.strictEqual((await client.config(`/shop.${ending}`, anything)).value.port, 80);
+    }
     await assert.rejects(client.set('/a b', ''), ClusterError);
     await assert.rejects(client.wait('/never', 1, { timeoutMs: 20 }), { code: 'ERR_TIMEOUT' });
     const refused = connect({ addresses: ['127.0.0.1:1'], openTimeoutMs: 300 });

@@ -1,5 +1,5 @@
-// Fuzzes the parsers for the input of `doozer import` and `doozer backup put`, and for the
-// Kubernetes objects that `doozer undo` reads.
+// Fuzzes the parsers for configuration documents, the input of `doozer import` and `doozer backup put`,
+// and the Kubernetes objects that `doozer undo` reads.
 
 import { unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
@@ -9,6 +9,7 @@ const { parseExportedFiles } = await load('cli/backup/exported-files');
 const { DocumentCollector } = await load('cli/formats/collector');
 const { parsers: formats } = await load('cli/formats/document');
 const { InputError } = await load('cli/formats/format');
+const { DocumentError, parseDocument } = await load('core/documents/index');
 const { parseLease, parseMetadata } = await load('cli/undo/kubernetes/objects');
 
 const tokens = [...'{}[]"\'`\\:,#=&*!|>-? \t\n', '$base64', '!!binary ', '<<: ', '__', '\\u'];
@@ -42,7 +43,24 @@ async function documentParser([name, documents]) {
   };
 }
 
+const configSamples = {
+  json: ['// note\n{"a": {"b": [1e3, null, 12345678901234567890]}, "c": "\\u00e9",}'],
+  yaml: samples.yaml,
+  toml: ["a = 1_000 # note\n[b.c]\nd = [2030-01-01, \"x\", { e = true }]\n[[f]]\ng = '''h'''\n"],
+};
+
+const configParser = ([format, documents]) => ({
+  name: `config-${format}`,
+  generate: textGenerator(documents, tokens),
+  run: (text) =>
+    parseDocument(format, format === 'yaml' ? text.slice(0, 4096) : text).then(Boolean, (error) => {
+      if (error instanceof DocumentError) return false;
+      throw error;
+    }),
+});
+
 export const parsers = [
+  ...Object.entries(configSamples).map(configParser),
   ...(await Promise.all(Object.entries(samples).map(documentParser))),
   {
     name: 'backup-put',

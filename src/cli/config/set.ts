@@ -1,0 +1,119 @@
+import { decodeText } from '../../base/index.ts';
+import { decodeDocument, formatSettingName, parseDocument } from '../../core/documents/index.ts';
+import { valueBytesMaxAt } from '../../core/paths/index.ts';
+import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { rejectClusterPath } from '../files/listing.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { type Edit, EditError, editDocument } from './edit/edit-document.ts';
+import { encodeEdit } from './encoding.ts';
+import { noSuchSetting } from './get.ts';
+import { describeType, findModel, parseNewValue, type ValueType, valueTypes } from './new-value.ts';
+import {
+  type FoundSetting,
+  findSetting,
+  listKeysToSet,
+  parseSettingName,
+  suggestSetting,
+} from './setting-name.ts';
+import {
+  type DocumentName,
+  parseDocumentName,
+  requireValid,
+  updateDocument,
+} from './stored-document.ts';
+
+type PlannedEdit = { readonly edit: Edit; readonly warnings: readonly string[] };
+
+export async function setSetting(
+  context: CommandContext,
+  [given = '', setting = '', argument]: readonly string[],
+): Promise<void> {
+  const name = parseDocumentName(given);
+  const { format, path } = name;
+  rejectClusterPath(path);
+  const parts = parseSettingName(setting);
+  const type = parseValueType(lastGiven(context.flags, 'type'));
+  if (isFlagOn(context.flags, 'remove') !== (argument === undefined)) {
+    throw new CliError(
+      argument === undefined
+        ? "doozer: the value is missing; use: doozer config set <path> <setting> <value>, with '' for an empty one, or --remove"
+        : 'doozer: --remove takes no value; name a list item by its index, as in hosts.0',
+      status.usage,
+    );
+  }
+  const text = argument === undefined ? null : await readValue(context, argument, path);
+  await updateDocument(context, name, async (stored) => {
+    const { body, document } = requireValid(path, stored);
+    const found = findSetting(document, parts);
+    if (text === null && found.missing.length > 0) throw noSuchSetting(path, setting, found);
+    const { edit, warnings }: PlannedEdit =
+      text === null
+        ? { edit: { kind: 'remove', keys: found.keys }, warnings: [] }
+        : await planSet(name, found, text, type);
+    const edited = await editDocument(format, decodeDocument(body), edit).catch(
+      (error: unknown) => {
+        if (!(error instanceof EditError)) throw error;
+        throw new CliError(
+          `Error: cannot change ${formatSettingName(edit.keys)} in place: ${error.message}. Nothing was written; use "doozer edit" or "doozer config apply"`,
+        );
+      },
+    );
+    return {
+      body: encodeEdit(body, edited),
+      document: await parseDocument(format, edited),
+      warnings,
+    };
+  });
+}
+
+async function planSet(
+  { format }: DocumentName,
+  found: FoundSetting,
+  text: string,
+  type: ValueType | null,
+): Promise<PlannedEdit> {
+  const keys = listKeysToSet(found);
+  const model = findModel(found);
+  const value = await parseNewValue(text, type, model, format);
+  const setting = formatSettingName(keys);
+  const warnings: string[] = [];
+  const suggestion = suggestSetting(found);
+  if (suggestion !== '') warnings.push(`${setting} is a new setting${suggestion}`);
+  const [expected, actual] = [describeType(model), describeType(value.value)];
+  if (type === null && model !== undefined && model !== null && expected !== actual)
+    warnings.push(`${setting} becomes ${actual} instead of ${expected}`);
+  if (type === null && typeof model === 'string' && /^\s*(?:\[\s*["\]]|\{\s*["}]|null$)/.test(text))
+    warnings.push(`${setting} stays a string; to store the value as JSON, add --type json`);
+  return { edit: { kind: 'set', keys, ...value }, warnings };
+}
+
+function parseValueType(text: string | null): ValueType | null {
+  const type = valueTypes.find((known) => known === text);
+  if (text === null || type !== undefined) return type ?? null;
+  throw new CliError(
+    `doozer: invalid value "${text}" for --type: expected string, or json for any other type`,
+    status.usage,
+  );
+}
+
+async function readValue(
+  { terminal }: CommandContext,
+  argument: string,
+  path: string,
+): Promise<string> {
+  if (argument !== '-') {
+    // Node replaces invalid bytes in arguments with this character, so the original value is lost.
+    if (!argument.includes('\ufffd')) return argument;
+    throw new CliError('Error: the value is not valid UTF-8; nothing was written');
+  }
+  const text = decodeText(await terminal.readInput(valueBytesMaxAt(path)));
+  if (text === null)
+    throw new CliError('Error: standard input is not UTF-8 text; nothing was written');
+  // A line from `echo` ends with a newline that is not part of the value. Several lines keep theirs.
+  const value = /^(.*)\r?\n$/.exec(text)?.[1] ?? text;
+  if (value !== '') return value;
+  throw new CliError(
+    "Error: standard input is empty, so nothing was written; for an empty value, pass ''",
+  );
+}
