@@ -25,7 +25,7 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
     readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
       String(ports[writtenPorts.indexOf(port)]),
     );
-  const [, replace, program, change, undo] = Array.from(
+  const [, replace, apply, program, change, undo] = Array.from(
     withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
     ([, block]) => block,
   );
@@ -39,6 +39,7 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
 
   expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
 
+  expect(await run(apply)).toContain('+ greeting: "hello"');
   writeFileSync(join(clone, 'greeter.mts'), program);
   // The second copy runs in a project as `npm init -y` creates it, whose .ts files are CommonJS.
   await run(

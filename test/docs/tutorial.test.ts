@@ -9,6 +9,7 @@ import { startShell } from './shell.ts';
 const tutorialPorts = ['8046', '8047', '8048'];
 /** Read-only commands whose output depends on background processes. The test repeats them. */
 const polledCommand = /^(doozer status|cat )/;
+const savedProgram = /Save this as `(.+?)`:\n\n```js\n(.*?)^```/gms;
 const pollTimeoutMs = 45_000;
 
 /** Returns each `$` line of the `console` blocks, with the output shown below it. */
@@ -44,10 +45,8 @@ it('prints the output that the tutorial shows for each command', async () => {
 
   for (const { command, output } of steps) {
     const pattern = outputPattern(output);
-    if (command.includes('visit.mjs')) {
-      const [, program = ''] = /^```js\n(.*?)^```/ms.exec(page) ?? [];
-      writeFileSync(join((await run('pwd')).trim(), 'visit.mjs'), program);
-    }
+    for (const [, name = '', program = ''] of page.matchAll(savedProgram))
+      if (command.includes(name)) writeFileSync(join((await run('pwd')).trim(), name), program);
     if (polledCommand.test(command)) {
       await expect
         .poll(() => run(command), { timeout: pollTimeoutMs, message: command })

@@ -27,7 +27,8 @@ export async function storeData(cluster: RealCluster): Promise<Stored> {
         ...storedNames.map((name, i) => put(`/stored/${name}`, storedBodies[i])),
         put('/service/web/instance', formatInstance(8080)),
         put('/route/shop.test', '{"/":{"service":"web"}}'),
-        put('/config/shop/discount', '0.1'),
+        put('/config/shop.yaml', 'discount: 0.1'),
+        put('/config/stored.json', '{"discount": 0.25}'),
         put('/flags/new-cart', '100'),
       ],
     });

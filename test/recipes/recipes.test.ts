@@ -36,16 +36,15 @@ test('recipes.md links to every recipe', () => {
 });
 
 test('the configuration recipe follows changes, and survives an invalid value', async () => {
-  await client.set('/config/shop/currency', 'EUR');
+  const path = '/config/shop.yaml';
+  await client.set(path, 'currency: EUR');
   const config = run('config');
   await config.prints('{"currency":"EUR","discount":0}');
-  await client.set('/config/shop/discount', '0,1');
-  await config.prints('stays as it is: Invalid value at /config/shop/discount');
-  await client.set('/config/shop/discount', '0.1');
+  await client.set(path, 'discount: 0,1');
+  await config.prints('stays as it is: Invalid value at /config/shop.yaml: discount');
+  await client.set(path, 'currency: EUR\ndiscount: 0.1');
   await config.prints('{"currency":"EUR","discount":0.1}');
-  await withBacklog(config, '/config/shop/discount', '0.2');
-  await config.prints('{"currency":"EUR","discount":0.2}');
-  await client.delete('/config/shop/currency');
+  await withBacklog(config, path, 'discount: 0.2');
   await config.prints('{"currency":"USD","discount":0.2}');
   config.kill();
   await run('config').prints('{"currency":"USD","discount":0.2}');

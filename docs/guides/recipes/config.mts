@@ -1,8 +1,9 @@
 // Configuration that follows each change, without a restart. After an invalid change, and during an outage of the
 // cluster, the last valid values apply.
 //
-//   echo '{"currency": "EUR", "discount": 0.1}' | doozer import /config/shop
+//   echo 'currency: EUR' | doozer config apply /config/shop.yaml
 //   npx tsx config.mts
+//   doozer config set /config/shop.yaml discount 0.1
 import { connect } from 'doozer';
 import { z } from 'zod';
 
@@ -12,7 +13,7 @@ const schema = z.object({
 });
 
 const client = await connect();
-const config = await client.config('/config/shop', schema, {
+const config = await client.config('/config/shop.yaml', schema, {
   onError: (error) => console.error(`the configuration stays as it is: ${error.message}`),
 });
 

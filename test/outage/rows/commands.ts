@@ -116,6 +116,7 @@ export const commandRows: Rows = {
     'find /stored -r REV',
     'du /stored',
   ),
+  ...reads(['0.25'], 'config get /config/stored.json discount'),
   ...reads([` ${storedBodies[0].length}\n`], 'stat /stored/ant'),
   'history /stored/ant': historyRow('history /stored/ant'),
   'undo /stored --dry-run': historyRow('undo /stored --dry-run'),

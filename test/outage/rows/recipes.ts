@@ -31,7 +31,7 @@ const countFiles = ({ cluster }: Tools, glob: string) =>
 
 export const recipeRows: Rows = {
   config: followRow({
-    write: (client, mark) => client.set('/config/shop/currency', mark),
+    write: (client, mark) => client.set('/config/shop.yaml', `currency: "${mark}"\ndiscount: 0.1`),
     sees: 'the latest value',
     mustResume: true,
     start: (tools, { column }) => {
