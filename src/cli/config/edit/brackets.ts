@@ -19,7 +19,7 @@ export type Brackets = Range & { readonly entries: readonly Range[] };
 
 /** The layout of a collection that has one entry on each line. */
 export type Layout = {
-  /** The indentation of the line with the opening bracket. */
+  /** The indentation of the closing bracket. */
   readonly indent: string;
   readonly step: string;
   readonly hasTrailingComma: boolean;
@@ -44,10 +44,10 @@ function skipTrailer(text: string, entry: Range): number {
 const endsLine = (text: string, offset: number): boolean => text[skipSpaces(text, offset)] === '\n';
 
 /** Returns null unless the last entry starts a line. */
-export function findLayout(text: string, { start, entries }: Brackets): Layout | null {
+export function findLayout(text: string, { start, end, entries }: Brackets): Layout | null {
   const last = entries.at(-1);
   if (last === undefined || !startsLine(text, last.start)) return null;
-  const indent = indentAt(text, start);
+  const indent = indentAt(text, startsLine(text, end - 1) ? end - 1 : start);
   const step = indentAt(text, last.start).slice(indent.length);
   return { indent, step, hasTrailingComma: findComma(text, last) !== null };
 }
@@ -107,7 +107,8 @@ export function removeEntries(text: string, list: Brackets, removed: readonly Ra
       return [cutLines(text, { start: entry.start, end: trailerEnd }), ...commaCuts];
     const end = comma === skipSpaces(text, entry.end) ? comma + 1 : entry.end;
     const next = skipSpaces(text, end);
-    const isLastOnLine = entry.start > (lastKept?.start ?? -1) || /[\n#/]/.test(text[next]!);
+    const isLastOnLine =
+      entry.start > (lastKept?.start ?? -1) || /^(?:[\n#]|\/\/)/.test(text.slice(next, next + 2));
     const range =
       isLastOnLine && !isFirstOnLine
         ? cut(skipSpacesBack(text, entry.start), end)

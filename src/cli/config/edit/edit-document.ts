@@ -1,4 +1,5 @@
 // Changes one setting in the text of a document, and verifies the result.
+import { limits } from '../../../base/index.ts';
 import {
   DocumentError,
   type DocumentFormat,
@@ -27,6 +28,8 @@ export async function editDocument(
   text: string,
   edit: Edit,
 ): Promise<string> {
+  if (edit.keys.length > limits.documentDepthMax)
+    throw new EditError(`a setting can be nested at most ${limits.documentDepthMax} levels deep`);
   const editor = await editors[format]();
   const terminated = text.endsWith('\n') ? text : `${text}\n`;
   // The final line break of a YAML block scalar is part of its value.

@@ -1,7 +1,7 @@
 // Edits TOML. A table may be spread over several headers and dotted keys, so a setting can have
 // several ranges.
 
-import { type AST, parseTOML } from 'toml-eslint-parser';
+import { type AST, ParseError, parseTOML } from 'toml-eslint-parser';
 import type { SettingKey } from '../../../core/documents/index.ts';
 import { isMapping } from '../../../core/documents/index.ts';
 import {
@@ -42,7 +42,7 @@ type Pair = AST.TOMLKeyValue;
 type Section = { readonly path: Keys; readonly pairs: Pair[]; readonly table?: AST.TOMLTable };
 
 export const editToml: Editor = (text, edit) => {
-  const { body } = parseTOML(text, { tomlVersion: '1.1' }).body[0];
+  const { body } = parseRanges(text);
   const sections: Section[] = [
     { path: [], pairs: body.filter((node) => node.type === 'TOMLKeyValue') },
     ...body
@@ -51,6 +51,21 @@ export const editToml: Editor = (text, edit) => {
   ];
   return { splices: editSections(text, sections, edit) };
 };
+
+function parseRanges(text: string): AST.TOMLTopLevelTable {
+  try {
+    return parseTOML(text, { tomlVersion: '1.1' }).body[0];
+  } catch (error) {
+    const advice = 'change the whole document instead';
+    // The library passes each character of a string as an argument, which can overflow the stack.
+    if (error instanceof RangeError)
+      throw new EditError(`the document has a string that is too long for the editor; ${advice}`);
+    // It is also stricter than the library that reads documents.
+    if (error instanceof ParseError)
+      throw new EditError(`line ${error.lineNumber} is not standard TOML; ${advice}`);
+    throw error;
+  }
+}
 
 const toRange = ({ range: [start, end] }: AST.TOMLNode): Range => ({ start, end });
 
@@ -101,7 +116,8 @@ function editSections(text: string, sections: readonly Section[], edit: Edit): S
       const line = printPair(path.slice(home.path.length), value);
       return [replace(...pair.range, line), ...cuts.slice(1)];
     }
-    if (table === undefined || !isTabular(value))
+    const fitsHeader = typeof path.at(-1) === 'number' ? isMapping(value) : isTabular(value);
+    if (table === undefined || !fitsHeader)
       return [...addSetting(text, sections, path, value), ...cuts];
     const lines = printTables(path, value, findIndents(text, table)).trimStart();
     // The header's own line stays, with its comment, if it still names the same table.

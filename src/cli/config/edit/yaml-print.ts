@@ -1,6 +1,6 @@
 // Prints new YAML text that versions 1.1 and 1.2 read alike.
 import { isMapping } from '../../../core/documents/index.ts';
-import { printBrackets } from './brackets.ts';
+import { type Layout, printBrackets } from './brackets.ts';
 import { doubleQuote, Literal, printNumber, unprintable } from './edit.ts';
 
 export type Style = {
@@ -36,15 +36,20 @@ function printString(value: string, quote: string, isFlow: boolean): string {
 export const printFlowPair = (key: string, value: unknown, style: Style): string =>
   `${printString(key, style.keyQuote, true)}: ${printInline(value, style, true)}`;
 
-/** Prints a value on one line. `isFlow` is true between brackets. */
-export function printInline(value: unknown, style: Style, isFlow: boolean): string {
+/** Prints a value in flow style. `isFlow` is true between brackets. */
+export function printInline(
+  value: unknown,
+  style: Style,
+  isFlow: boolean,
+  layout: Layout | null = null,
+): string {
   if (Array.isArray(value)) {
     const items = value.map((item) => printInline(item, style, true));
-    return printBrackets('[]', items, null);
+    return printBrackets('[]', items, layout);
   }
   if (isMapping(value)) {
     const pairs = Object.entries(value).map(([key, item]) => printFlowPair(key, item, style));
-    return printBrackets('{}', pairs, null);
+    return printBrackets('{}', pairs, layout);
   }
   if (typeof value === 'string') return printString(value, style.quote, isFlow);
   if (value instanceof Literal) return value.text;

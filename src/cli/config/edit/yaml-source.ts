@@ -107,7 +107,7 @@ function toEntry(
   const head = isBarePair ? [] : ((key ? tokens.sep : tokens.start) ?? []).filter(isSignificant);
   const last = head.at(-1);
   const start = tokens.start.find(isSignificant)?.offset ?? (key ?? node)!.range[0];
-  const headEnd = last ? last.offset + last.source.length : (key?.range[1] ?? start);
+  const headEnd = last ? last.offset + last.source.length : key ? findEnd(text, key) : start;
   const isEmpty = node === null || node.range[0] === node.range[1];
   const end = isEmpty ? headEnd : findEnd(text, node);
   return { start, end, key, node, headEnd, tag: head.find(({ type }) => type === 'tag') };

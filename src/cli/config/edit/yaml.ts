@@ -3,7 +3,7 @@
 import { type Alias, isAlias, isCollection, isMap, isScalar, isSeq, type ParsedNode } from 'yaml';
 import type { SettingKey } from '../../../core/documents/index.ts';
 import { isMapping } from '../../../core/documents/index.ts';
-import { appendEntry, isBlank, removeEntries } from './brackets.ts';
+import { appendEntry, findLayout, isBlank, removeEntries } from './brackets.ts';
 import { EditError, type Editor, nest } from './edit.ts';
 import {
   cut,
@@ -60,14 +60,25 @@ export const editYaml: Editor = (text, edit) => {
     .filter(([, { target, role }]) => changed.has(target) && role !== 'key')
     .map(([alias]) => replace(alias.range![0], alias.range![1], '{}'));
 
+  if (missing.length > (edit.kind === 'set' ? 1 : 0)) {
+    const inherited = findInherited(source, slot.node, missing[0]!);
+    if (inherited !== null) {
+      throw new EditError(
+        `it is inherited through "<<" from line ${lineOf(source, inherited)}; edit it there, or override the whole value of that key`,
+      );
+    }
+  }
   if (edit.kind === 'remove') {
-    const isFound = missing.length === 0;
-    refuseInherited(source, isFound ? slot.parent : slot.node, missing[0] ?? edit.keys.at(-1)!);
+    const overridden = findInherited(source, slot.parent, edit.keys.at(-1)!);
+    if (overridden !== null) {
+      throw new EditError(
+        `it would then be inherited through "<<" from line ${lineOf(source, overridden)}; set it to another value, or remove it there first`,
+      );
+    }
     refuseLostAnchors(source, slot, null);
     return { splices: removeSlot(source, slot, path.at(-2)!), masks };
   }
   const value = nest(missing, edit.value);
-  if (missing.length > 1) refuseInherited(source, slot.node, missing[0]!);
   if (missing.length > 0 && isCollection(slot.node))
     return { splices: addEntry(source, slot, value as object), masks };
   refuseLostAnchors(source, slot, { value });
@@ -99,20 +110,22 @@ function findSlot(source: Source, parent: ParsedNode | null, key: SettingKey): S
   return entry === undefined ? null : { ...entry, parent };
 }
 
-function refuseInherited(source: Source, mapping: ParsedNode | null, name: SettingKey): void {
-  const nodes = new Set([mapping]);
+/** Returns the key of that name in the mappings that `mapping` merges, at any depth. */
+function findInherited(
+  source: Source,
+  mapping: ParsedNode | null,
+  name: SettingKey,
+): ParsedNode | null {
+  const nodes = new Set(isMap(mapping) ? [mapping as ParsedNode | null] : []);
   for (const node of nodes) {
-    if (isSeq(node) && node !== mapping)
-      for (const item of node.items) nodes.add(resolve(source, item));
+    if (isSeq(node)) for (const item of node.items) nodes.add(resolve(source, item));
     if (!isMap(node)) continue;
     for (const { key, value } of node.items) {
       if (isMergeKey(key)) nodes.add(resolve(source, value));
-      if (node === mapping || !hasName(source, key, name)) continue;
-      throw new EditError(
-        `it is inherited through "<<" from line ${lineOf(source, key)}; edit it there, or set the whole inherited value to override it`,
-      );
+      if (node !== mapping && hasName(source, key, name)) return key;
     }
   }
+  return null;
 }
 
 /** A replaced value keeps its own anchor, whereas a removed one does not. */
@@ -238,7 +251,8 @@ function replaceValue(source: Source, slot: Slot, value: unknown): Splice[] {
   const column = columnAt(text, slot.start);
   const colon = node !== null ? '' : parent!.flow ? ':' : `\n${' '.repeat(column)}:`;
   if (parent?.flow || (entries.length > 0 && !isBlock && hasEntries(value))) {
-    const inline = printInline(value, style, true);
+    const layout = startsLine(text, end - 1) ? findLayout(text, { start, end, entries }) : null;
+    const inline = printInline(value, style, true, layout);
     return [...splices, replace(start, end, isEmpty ? `${colon} ${inline}` : inline)];
   }
 
