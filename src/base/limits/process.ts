@@ -72,6 +72,14 @@ export const processLimits = {
   importBytesMax: 64 * mib,
   importYamlBytesMax: 16 * mib,
   importKeysMax: 1_000_000,
+  /** The nesting at which `doozer import` stops parsing and rejects its input. No path is that deep. */
+  importDepthMax: 4096,
+  /** The characters of a TOML value, which the parser puts on the stack. A longer one is rejected. */
+  importTomlValueLengthMax: 100_000,
+  /** The part of the heap that an import may fill before it is rejected. Above it, V8 may abort. */
+  importHeapShareMax: 0.8,
+  /** The memory in which `doozer export --lists` sorts a list. A larger one is printed as a map. */
+  exportListBytesMax: 64 * mib,
   /** The invalid keys that the error of `doozer import` lists. Further ones are only counted. */
   importReportedKeysMax: 200,
   /** The attempts of `doozer config` to write a document that other clients write first. It then fails. */

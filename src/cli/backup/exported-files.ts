@@ -32,14 +32,14 @@ function parseExportedFile(line: string): ExportedFile {
   const root = parseJsonTree(line);
   const read = (name: string, type: 'string' | 'number') => {
     const node = findProperty(root, name);
-    if (node?.type === type) return node.value;
+    if (node?.type === type) return node.text;
     throw new InputError(0, `"${name}" is ${node === undefined ? 'missing' : `not a ${type}`}`);
   };
   const isBinary =
     findProperty(root, 'body')?.type !== 'string' && findProperty(root, 'bodyBase64') !== undefined;
   return {
     path: read('path', 'string'),
-    lease: read('lease', 'number'),
+    lease: Number(read('lease', 'number')),
     body: isBinary
       ? decodeBase64(read('bodyBase64', 'string'), 0)
       : encodeText(read('body', 'string'), 0),

@@ -9,6 +9,7 @@ import { directoryPrefix, formatFileCount, isClusterPath, walkPrefix } from '../
 import { describeMissingPath } from '../files/missing-path.ts';
 import { parseFormatName, printers } from '../formats/document.ts';
 import type { DocumentEntry } from '../formats/format.ts';
+import { arrangeLists } from '../formats/lists.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { Subcommand } from '../subcommand.ts';
 import { parseHistoryPoint, readPastFiles } from './history-at.ts';
@@ -23,6 +24,11 @@ export const exportTree: Subcommand = {
       description: 'json, yaml, env or consul',
       shownDefault: 'json',
     },
+    {
+      name: 'lists',
+      valuePlaceholder: null,
+      description: 'in JSON and YAML, print a directory whose names are 0 to n as a list',
+    },
     atFlag,
     {
       ...prefixFlag,
@@ -32,6 +38,7 @@ export const exportTree: Subcommand = {
   summary: 'print a directory as JSON, YAML or .env',
   help: `Prints the files below the directory <path>, as of one revision, in a form that "doozer import" reads back byte for byte.
 Directories become nested objects or, in a .env file, name parts that are joined with "__". Every value is a string.
+A directory whose names are 0 to n is printed as an object, with a warning, or with --lists as a list.
 The consul format is that of "consul kv export". It has whole paths, so import it into "/" or <path>. --at reads the files
 from the history, as "doozer history --at" does.
 
@@ -42,13 +49,20 @@ Files with a lease, such as locks, are omitted, because importing them would mak
 /ctl. Exit status 1 if <path> does not exist. After any other failure the output is incomplete, and the status is 2.
 "doozer import" rejects such output, because the first and last lines of YAML are markers. In a .env file of over 32 KiB,
 the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
-  examples: ['doozer export /config >config.json', 'doozer export /config/web --format env >.env'],
+  examples: [
+    'doozer export /config >config.json',
+    'doozer export /config --format yaml --lists',
+    'doozer export /config/web --format env >.env',
+  ],
   run: async (context, [given = '']) => {
     const { connect, flags, printNotice, terminal } = context;
     const name = parseFormatName(lastGiven(flags, 'format') ?? 'json', printers);
     const isPrefix = isFlagOn(flags, 'prefix');
     if (isPrefix && name !== 'consul')
       throw new CliError('doozer: --prefix needs --format consul', status.usage);
+    const [printsLists, isNested] = [isFlagOn(flags, 'lists'), name === 'json' || name === 'yaml'];
+    if (printsLists && !isNested)
+      throw new CliError('doozer: --lists needs --format json or yaml', status.usage);
     const path = isPrefix ? parsePrefixArgument(given) : parsePathArgument(given);
     const when = lastGiven(flags, 'at');
     const at = when === null ? null : parseHistoryPoint(path, when, printNotice);
@@ -69,7 +83,10 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
     }
     const print = await printers[name]();
     const warn = (warning: string): void => printNotice(`doozer: warning: ${warning}`);
-    const bytes = await writeBuffered(terminal, print(entries(files), warn));
+    const arranged = isNested
+      ? arrangeLists(entries(files), { path, printsLists }, warn)
+      : entries(files);
+    const bytes = await writeBuffered(terminal, print(arranged, warn));
     if (leased > 0) warn(`omitted ${formatFileCount(leased)} with a lease`);
     const bytesMax = name === 'yaml' ? limits.importYamlBytesMax : limits.importBytesMax;
     if (bytes > bytesMax) {

@@ -1,3 +1,4 @@
+import { stat } from 'node:fs/promises';
 import { limits, truncateForMessage } from '../../base/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
@@ -14,7 +15,7 @@ import {
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
 import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
-import { withUndo } from '../files/undo-advice.ts';
+import { formatDoozerCommand, withUndo } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
   type Document,
@@ -25,6 +26,7 @@ import {
 } from '../formats/document.ts';
 import { isErrorResponse } from '../formats/error-response.ts';
 import { formatBody } from '../formats/format.ts';
+import { describeLosses, listApplyWords } from '../formats/losses.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
@@ -43,7 +45,7 @@ export const importTree: Subcommand = {
       name: 'format',
       valuePlaceholder: 'format',
       description:
-        "json, yaml, env or properties (default: by the file's name, or else its first line)",
+        "json, yaml, toml, env or properties (default: by the file's name, or else its first line)",
     },
     {
       name: 'document',
@@ -85,13 +87,14 @@ export const importTree: Subcommand = {
       description: 'do not ask for confirmation, and accept a suspicious path or input',
     },
   ],
-  summary: 'write the keys of a JSON, YAML, .env or properties file to a directory',
+  summary: 'write the keys of a JSON, YAML, TOML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
 become directories, and so do lists, with the names 0, 1 and so on. A list replaces the previous list, but files whose
 numbers may be ids stay, with a warning. In a .env file, DB__HOST stands for DB/HOST.
 The output of "consul kv export" and "etcdctl get -w json" is recognised. A Consul export of <path> itself returns to
 its own paths.
 Values stay text as they are written: 007, 1e3, no and null are not reinterpreted. See "doozer help export" for binary values.
+A warning names what a directory cannot keep, such as empty lists and nulls. "doozer config apply" keeps a whole document.
 
 The whole input is checked first, and an error names the line. Only files that differ are written. Up to ${limits.transactionOperationsMax} changes with
 1 MiB in total are atomic. More are written in several steps, after a warning. An import that deletes or overwrites
@@ -199,32 +202,53 @@ async function readInput(
     nestsKeys: isFlagOn(flags, 'nest'),
     directoryValueName: parseDirectoryValueName(lastGiven(flags, 'directory-value')),
   };
-  const { bytes, format, sourceName: source } = await readSource(terminal, file);
+  const { bytes, format, localFile, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(
     { sourceName: source, bytes, format: given ?? format, isFormatInferred: given === null },
     options,
   );
   for (const one of contents.files.keys()) rejectClusterPath(one);
   for (const warning of contents.warnings) printNotice(`doozer: warning: ${warning}`);
+  if (contents.losses.size > 0) {
+    const origin = { format: contents.format, bytes, file: localFile };
+    // Such a document has too many values, and parsing it again could exhaust the heap.
+    const isLarge = contents.files.size > limits.documentValuesMax;
+    const words = isLarge ? null : await listApplyWords(path, origin);
+    const advice =
+      words === null
+        ? ''
+        : `; to store the document as it is, ${words.length > 3 ? 'run' : 'pipe it to'}: ${formatDoozerCommand(context, ...words)}`;
+    printNotice(`doozer: warning: ${describeLosses(contents.losses)}${advice}`);
+  }
   return contents;
 }
 
-async function readSource(terminal: Terminal, file: string): Promise<Document> {
+/** `localFile` is `null` unless another command can read the input by that name. */
+type Source = Document & { readonly localFile: string | null };
+
+async function readSource(terminal: Terminal, file: string): Promise<Source> {
   const bytesMax = limits.importBytesMax;
   if (file === '-')
     return {
       sourceName: 'standard input',
       bytes: await terminal.readInput(bytesMax),
       format: null,
+      localFile: null,
     };
   // "consul kv import" also takes the data itself as its argument.
   if (/^\s*\[\s*(?:\{\s*"|\]\s*$)/.test(file))
-    return { sourceName: 'the argument', bytes: Buffer.from(file), format: 'json' };
+    return {
+      sourceName: 'the argument',
+      bytes: Buffer.from(file),
+      format: 'json',
+      localFile: null,
+    };
   const source = file.replace(/^@/, '');
   return {
     sourceName: source,
     bytes: await readLocalFile(source, bytesMax),
     format: formatOfFile(file),
+    localFile: (await stat(source).catch(() => null))?.isFile() ? source : null,
   };
 }
 

@@ -6,6 +6,7 @@ import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { readListHistory } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
+import { checkMemory, requireMemory } from './memory-check.ts';
 import { canMarkAsListImport, type ListHistory, StoredLists, splitPath } from './stored-lists.ts';
 
 export type ImportChange = {
@@ -46,6 +47,9 @@ type ImportPlan = {
   readonly isListImport: boolean;
 };
 
+/** The heap that planning and applying a change take, as measured on Node 20. */
+const bytesPerChange = 300;
+
 /** A list replaces the previous list, and is merged into any other directory. */
 export async function planImport(
   client: Client,
@@ -57,6 +61,7 @@ export async function planImport(
     throw obstacleError(directory, 'delete it or import elsewhere');
   const { files } = input;
   const writes = new Map<string, ImportChange>();
+  requireMemory(files.size * bytesPerChange);
   for (const [path, body] of files)
     writes.set(path, { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 });
   const others = new Set<string>();
@@ -64,6 +69,7 @@ export async function planImport(
   const lists = new StoredLists(input);
   const surplusByList = new Map<string, ImportChange[]>();
   for await (const file of walkPrefixResuming(client, directoryPrefix(directory))) {
+    checkMemory();
     const { body: stored, lease, path, revision: existingRevision } = file;
     const body = files.get(path) ?? null;
     const change = {
@@ -97,6 +103,7 @@ export async function planImport(
     if (earlier.length > 0) replacedLists.push(list);
     for (const change of earlier) deletions.set(change.path, change);
   }
+  requireMemory(((writes.size + deletions.size) * bytesPerChange) / 2);
   const obstacles = findBlockingFiles(others, new Set(writes.keys()));
   for (const path of obstacles) {
     if (!deletions.has(path))
@@ -127,6 +134,7 @@ export async function planImport(
 function groupNames(paths: readonly string[]): Map<string, Set<string>> {
   const names = new Map<string, Set<string>>();
   for (const path of paths) {
+    checkMemory();
     for (const [directory, name] of splitPath(path))
       names.set(directory, (names.get(directory) ?? new Set<string>()).add(name));
   }

@@ -4,6 +4,7 @@
 import { type ChangeTag, isImportOf060, isListImport } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
+import { checkMemory } from './memory-check.ts';
 
 export type ListHistory = {
   /** The change or connection that created a file at each revision. */
@@ -148,6 +149,7 @@ export class StoredLists {
   }
 
   #getItem(list: string, name: string): Item {
+    checkMemory();
     const items = this.#itemsByList.get(list) ?? new Map<string, Item>();
     const item = items.get(name) ?? {
       inputFileCount: 0,

@@ -1,5 +1,5 @@
 // Receives everything that a parser finds in a document, and turns its keys into paths.
-import { limits, utf8 } from '../../base/index.ts';
+import { limits, truncateForMessage, utf8 } from '../../base/index.ts';
 import {
   ancestorPaths,
   findFileAbove,
@@ -7,8 +7,10 @@ import {
   parsePath,
   valueBytesMaxAt,
 } from '../../core/paths/index.ts';
-import { formatNames } from '../output/name-list.ts';
+import { checkMemory } from '../files/memory-check.ts';
+import { formatNames, listedNamesMax, NameSample } from '../output/name-list.ts';
 import { type DocumentEntry, InputError, quoteKey } from './format.ts';
+import { type Loss, lossExamplesMax } from './losses.ts';
 
 export type DocumentReadOptions = {
   /** The text with which every path starts, such as `/config/`. */
@@ -31,9 +33,13 @@ export type DocumentContents = {
   /** The directories that may only repeat the prefix of a Consul export, such as `/copy/app`. */
   readonly nestedDirectories: readonly string[];
   readonly warnings: readonly string[];
+  /** The parts of the document that its files do not represent. */
+  readonly losses: ReadonlyMap<Loss, NameSample>;
   /** Why the input looks like the result of a mistake, or `null`. Completes "the input ...". */
   readonly likelyMistake: string | null;
 };
+
+const pathTooLong = `the path would have more than ${limits.pathBytesMax} bytes`;
 
 const isName = (text: string): boolean => text !== '' && parsePath(`/${text}`) !== null;
 
@@ -42,6 +48,24 @@ const escapeName = (key: string): string =>
   key.replace(/[^\w.:@+~,-]+/g, (run) =>
     Buffer.from(utf8(run)).toString('hex').toUpperCase().replace(/../g, '=$&'),
   ) || '=';
+
+/** Returns true for a key with escapes that `escapeName` could have returned, unlike `a=41`. */
+const isEscaped = (key: string): boolean =>
+  key.includes('=') &&
+  key ===
+    escapeName(
+      Buffer.from(
+        key.replace(/^=$|=([0-9A-F]{2})/g, (_, hex = '') =>
+          Buffer.from(hex, 'hex').toString('latin1'),
+        ),
+        'latin1',
+      ).toString(),
+    );
+
+/** Rejects a huge key before it is split. A path is at least half as long as its `.env` name. */
+export function checkKeyLength(key: string, offset: number): void {
+  if (key.length > 2 * limits.pathBytesMax) throw new InputError(offset, pathTooLong);
+}
 
 function describeInvalidKey(key: string): string {
   if (key === '') return 'a key is empty';
@@ -60,13 +84,22 @@ export class DocumentCollector implements DocumentContents {
   likelyMistake: string | null = null;
   /** The reason for each key that is not a valid name, by offset, so that all are reported at once. */
   readonly keyErrorsByOffset = new Map<number, string>();
+  readonly losses = new Map<Loss, NameSample>();
   readonly pathPrefix: string;
+  readonly documentNumber: number | null;
   readonly nestsKeys: boolean;
   readonly directoryValueName: string | null;
   readonly #options: DocumentReadOptions;
   readonly #text: string;
   readonly #offsetsByPath = new Map<string, number>();
-  #lineStarts: readonly number[] | null = null;
+  /** The lists and maps, by path. */
+  readonly #offsetsByCollection = new Map<string, number>();
+  readonly #duplicatesByOffset = new Map<number, { name: string; earlierOffset: number }>();
+  readonly #duplicatePaths = new Set<string>();
+  #escapedKeys: NameSample | null = null;
+  /** The line that was looked up last. A table of all lines could be larger than the text. */
+  #line = 1;
+  #lineStart = 0;
   #importBytesLeft: number = limits.importBytesMax;
   #hasSelectedDocument = false;
 
@@ -74,22 +107,31 @@ export class DocumentCollector implements DocumentContents {
     this.#text = text;
     this.#options = options;
     this.pathPrefix = options.pathPrefix;
+    this.documentNumber = options.documentNumber ?? null;
     this.nestsKeys = options.nestsKeys ?? false;
     this.directoryValueName = options.directoryValueName ?? null;
   }
 
   /** Returns the offset at which a line starts. Lines count from 1. */
   offsetOfLine(line: number): number {
-    return this.#findLineStarts()[line - 1] ?? this.#text.length;
+    if (line < this.#line) this.#seek(1, 0);
+    this.#seek(line, this.#text.length);
+    return this.#lineStart;
   }
 
   lineAt(offset: number): number {
-    return this.#findLineStarts().findLastIndex((start) => start <= offset) + 1;
+    this.#seek(Number.POSITIVE_INFINITY, offset);
+    return this.#line;
   }
 
-  #findLineStarts(): readonly number[] {
-    this.#lineStarts ??= [0, ...Array.from(this.#text.matchAll(/\n/g), ({ index }) => index + 1)];
-    return this.#lineStarts;
+  /** Moves to the last line that is not after `line` and does not start after `offset`. */
+  #seek(line: number, offset: number): void {
+    if (offset < this.#lineStart) [this.#line, this.#lineStart] = [1, 0];
+    for (; this.#line < line; this.#line++) {
+      const next = this.#text.indexOf('\n', this.#lineStart) + 1;
+      if (next === 0 || next > offset) return;
+      this.#lineStart = next;
+    }
   }
 
   /**
@@ -97,20 +139,33 @@ export class DocumentCollector implements DocumentContents {
    * escaped: each is then one name, so that `/api` and `/api/**` can both have a value.
    */
   joinKey(parent: string, key: string, offset: number): string {
-    const own = this.#options.escapesKeys ? escapeName(key) : this.keyToRelativePath(key, offset);
+    checkKeyLength(key, offset);
+    const { escapesKeys } = this.#options;
+    const own = escapesKeys ? this.#escapeKey(key) : this.keyToRelativePath(key, offset);
+    if (!escapesKeys && key.includes('/')) this.recordLoss('splitKey', key);
     const name = parent === '' ? own : `${parent}/${own}`;
     if (name.length < limits.pathBytesMax) return name;
-    throw new InputError(offset, `the path would have more than ${limits.pathBytesMax} bytes`);
+    throw new InputError(offset, pathTooLong);
   }
 
   /** Converts a key whose slashes separate directories, as in Consul and etcd. */
   keyToRelativePath(key: string, offset: number): string {
+    checkKeyLength(key, offset);
     const relative = key.replace(/^\//, '');
     if (!this.#options.escapesKeys) {
       if (isName(relative)) return relative;
       this.keyErrorsByOffset.set(offset, describeInvalidKey(key));
     }
-    return relative.split('/').map(escapeName).join('/');
+    return relative
+      .split('/')
+      .map((part) => this.#escapeKey(part))
+      .join('/');
+  }
+
+  #escapeKey(key: string): string {
+    if (isEscaped(key))
+      this.#escapedKeys = (this.#escapedKeys ?? new NameSample()).add(quoteKey(key));
+    return escapeName(key);
   }
 
   add({ body, name }: DocumentEntry, offset: number): void {
@@ -124,6 +179,8 @@ export class DocumentCollector implements DocumentContents {
         `the document expands to more than ${limits.importKeysMax} keys or ${limits.importBytesMax} bytes`,
       );
     }
+    this.#checkDuplicate(path, offset, this.#offsetsByCollection.get(path));
+    checkMemory();
     this.files.set(path, body);
     this.#offsetsByPath.set(path, offset);
   }
@@ -133,20 +190,52 @@ export class DocumentCollector implements DocumentContents {
     const earlier = this.#offsetsByPath.get(path);
     if (earlier !== undefined)
       return `${quoteKey(name)} is already set on line ${this.lineAt(earlier)}`;
-    if (path.length > limits.pathBytesMax)
-      return `the path would have more than ${limits.pathBytesMax} bytes`;
+    if (path.length > limits.pathBytesMax) return pathTooLong;
     if (body.length <= valueBytesMaxAt(path)) return null;
     return `the value of ${quoteKey(name)} has ${body.length} bytes, and the limit is ${valueBytesMaxAt(path)}`;
   }
 
-  recordList(name: string, length: number): void {
-    this.lengthByListPath.set(`${this.pathPrefix}${name}`, length);
+  recordList(name: string, length: number, offset: number): void {
+    if (length === 0) this.recordLoss('emptyList', name);
+    this.lengthByListPath.set(this.#recordCollection(name, offset), length);
+  }
+
+  recordMap(name: string, size: number, offset: number): void {
+    if (name === '') return;
+    if (size === 0) this.recordLoss('emptyMap', name);
+    this.#recordCollection(name, offset);
+  }
+
+  /** Returns the collection's path. */
+  #recordCollection(name: string, offset: number): string {
+    const path = `${this.pathPrefix}${name}`;
+    const earlier = this.#offsetsByCollection.get(path) ?? this.#offsetsByPath.get(path);
+    this.#checkDuplicate(path, offset, earlier);
+    checkMemory();
+    this.#offsetsByCollection.set(path, earlier ?? offset);
+    return path;
+  }
+
+  #checkDuplicate(path: string, offset: number, earlierOffset: number | undefined): void {
+    if (earlierOffset === undefined || findFileAbove(path, this.#duplicatePaths) !== null) return;
+    this.#duplicatePaths.add(path);
+    this.recordDuplicate(path.slice(this.pathPrefix.length), earlierOffset, offset);
+  }
+
+  recordDuplicate(name: string, earlierOffset: number, offset: number): void {
+    if (!this.#duplicatesByOffset.has(offset))
+      this.#duplicatesByOffset.set(offset, { name, earlierOffset });
+  }
+
+  recordLoss(loss: Loss, name: string): void {
+    const sample = this.losses.get(loss) ?? new NameSample(lossExamplesMax);
+    this.losses.set(loss, sample.add(truncateForMessage(name)));
   }
 
   /** Returns the only document, or the one that the user chose. The caller omits empty ones. */
   selectDocument<T>(documents: readonly T[], offsetOf: (document: T) => number): T | undefined {
     this.#hasSelectedDocument = true;
-    const { documentNumber = null } = this.#options;
+    const { documentNumber } = this;
     const [first, second] = documents;
     if (documentNumber === null) {
       if (second === undefined) return first;
@@ -173,6 +262,22 @@ export class DocumentCollector implements DocumentContents {
           offsetsByDirectory.set(above, offset);
     }
     if (offsetsByDirectory.size > 0) this.#resolveDirectoryValues(offsetsByDirectory);
+    if (this.#duplicatesByOffset.size > 0) this.warnings.push(this.#describeDuplicates());
+    if (this.#escapedKeys !== null) {
+      this.warnings.push(
+        `--escape-keys escapes these keys a second time, which changes their names: ${this.#escapedKeys.format()}; import an export without --escape-keys, and write any new key in it with =XX`,
+      );
+    }
+  }
+
+  #describeDuplicates(): string {
+    const listed: string[] = [];
+    for (const [offset, { earlierOffset, name }] of this.#duplicatesByOffset) {
+      const [first, second] = [this.lineAt(earlierOffset), this.lineAt(offset)];
+      const lines = first === second ? `line ${first}` : `lines ${first} and ${second}`;
+      if (listed.push(`${quoteKey(name)} (${lines})`) === listedNamesMax) break;
+    }
+    return `the input repeats ${formatNames(listed, this.#duplicatesByOffset.size)}; the import merges the values, whereas most parsers keep only the last. Write each key once`;
   }
 
   /** Handles the keys that have both a value and keys below them, as Consul and etcd allow. */

@@ -1,25 +1,26 @@
 // The format of `consul kv export`: a JSON list of whole keys with base64 values.
-import type { Node } from 'jsonc-parser';
+import { checkMemory } from '../files/memory-check.ts';
 import { formatNames } from '../output/name-list.ts';
 import type { DocumentCollector } from './collector.ts';
 import { type DocumentEntry, decodeBase64, encodeBase64, InputError, quoteKey } from './format.ts';
-import { findProperty } from './json-tree.ts';
+import { findProperty, type JsonNode } from './json-tree.ts';
 
-export const notAnObject = ({ offset }: Node): InputError =>
+export const notAnObject = ({ offset }: JsonNode): InputError =>
   new InputError(
     offset,
     'expected an object such as {"name": "value"}, or the output of "consul kv export"',
   );
 
 /** A key that ends with a slash and has no value is a directory. */
-export function readConsulExport({ children = [] }: Node, collector: DocumentCollector): void {
+export function readConsulExport({ children = [] }: JsonNode, collector: DocumentCollector): void {
   let hasFlags = false;
   const entries = children.flatMap((item) => {
     const [key, value, flags] = ['key', 'value', 'flags'].map((name) => findProperty(item, name));
     if (key?.type !== 'string' || value?.type !== 'string' || !flags) throw notAnObject(item);
-    if (value.value === '' && key.value.endsWith('/')) return [];
-    hasFlags ||= flags.value !== 0;
-    return [{ key: String(key.value), offset: key.offset, value }];
+    if (value.text === '' && key.text.endsWith('/')) return [];
+    checkMemory();
+    hasFlags ||= flags.type !== 'number' || Number(flags.text) !== 0;
+    return [{ key: key.text, offset: key.offset, value }];
   });
   const { directoryValueName, nestsKeys, pathPrefix, warnings } = collector;
   const paths = entries.map(({ key }) => key.replace(/^\/?/, '/'));
@@ -35,7 +36,7 @@ export function readConsulExport({ children = [] }: Node, collector: DocumentCol
     }
     const own = isRestore ? path.slice(pathPrefix.length - 1) : key;
     const name = collector.keyToRelativePath(own, offset);
-    collector.add({ name, body: decodeBase64(value.value, value.offset) }, offset);
+    collector.add({ name, body: decodeBase64(value.text, value.offset) }, offset);
   }
   if (outside.length > 0) {
     warnings.push(

@@ -1,6 +1,7 @@
 // Selects the format of a document, and reads the files in it.
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
+import { MemoryError, requireMemoryForSplices } from '../files/memory-check.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import { DocumentCollector, type DocumentContents, type DocumentReadOptions } from './collector.ts';
@@ -14,6 +15,7 @@ type Parser = (text: string, collector: DocumentCollector) => void;
 export const parsers = {
   json: async () => (await import('./json.ts')).parseJson,
   yaml: async () => (await import('./yaml.ts')).parseYaml,
+  toml: async () => (await import('./toml.ts')).parseToml,
   env: async () => (await import('./env.ts')).parseEnv,
   properties: async () => (await import('./properties.ts')).parseProperties,
   consul: async () => (await import('./json.ts')).parseJson,
@@ -33,6 +35,7 @@ const formatsByExtension: ReadonlyMap<string, FormatName> = new Map([
   ['jsonc', 'json'],
   ['yaml', 'yaml'],
   ['yml', 'yaml'],
+  ['toml', 'toml'],
   ['env', 'env'],
   ['dotenv', 'env'],
   ['properties', 'properties'],
@@ -68,6 +71,16 @@ function detectFormat(line: string): FormatName {
 /** Matches a line with a dotted name whose unquoted value Java and dotenv read differently. */
 const propertiesLine = /^[ \t]*[\w-]+\.[\w.-]*[ \t]*=(?![ \t]*["'`]).*(?:\\|#(?! doozer:base64))/m;
 
+/** Match the lines that suggest TOML: `[server]`, and `port = 80` with its spaces. */
+const tomlHeader = /^[ \t]*\[\[?[\w."' -]+\]\]?[ \t]*(?:#.*)?$/m;
+const tomlPair = /^[ \t]*[\w."'-]+[ \t]+=[ \t]/m;
+
+/** A document's contents, with the format in which it was read. */
+export type Reading = DocumentContents & { readonly format: FormatName };
+
+type Collected = DocumentCollector & { readonly format: FormatName };
+type Reader = (format: FormatName) => Promise<Collected>;
+
 export type Document = {
   /** The file name, or "standard input". */
   readonly sourceName: string;
@@ -81,7 +94,8 @@ export type Document = {
 export async function readDocument(
   { bytes, format: given, isFormatInferred = false, sourceName: source }: Document,
   options: DocumentReadOptions,
-): Promise<DocumentContents> {
+): Promise<Reading> {
+  requireMemoryForSplices(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), '\r');
   const decoded = decodeTextFile(bytes);
   if (decoded.kind === 'invalid') throw lineError(source, decoded.line, decoded.reason);
   const { text } = decoded;
@@ -99,9 +113,13 @@ export async function readDocument(
   }
   const read = (as: FormatName) => parseText(source, text, as, options);
   if (format === 'properties' && isFormatInferred && !/^[#!]---\s*$/m.test(text))
-    return readProperties(source, read, detectFormat(firstLine));
-  const collector = await read(format);
-  const ambiguous = given === null && format === 'env' ? text.search(propertiesLine) : -1;
+    return readByName(source, read, format, detectFormat(firstLine));
+  if (format === 'toml' && isFormatInferred) {
+    const other = formatOfFile(source.replace(/\.toml/gi, '')) ?? detectFormat(firstLine);
+    return readByName(source, read, format, other);
+  }
+  const collector = await (given === null ? readUnnamed(source, text, read, format) : read(format));
+  const ambiguous = given === null && collector.format === 'env' ? text.search(propertiesLine) : -1;
   if (ambiguous >= 0) {
     collector.warnings.push(
       `${source} was read as .env, and line ${collector.lineAt(ambiguous)} has another value in a Java properties file; choose with --format properties or --format env`,
@@ -115,7 +133,7 @@ async function parseText(
   text: string,
   format: FormatName,
   options: DocumentReadOptions,
-): Promise<DocumentCollector> {
+): Promise<Collected> {
   const collector = new DocumentCollector(text, options);
   try {
     (await parsers[format]())(text, collector);
@@ -126,38 +144,84 @@ async function parseText(
       ? lineError(source, collector.lineAt(error.offset), error.message)
       : error;
   }
-  return collector;
+  return Object.assign(collector, { format });
+}
+
+/** Returns the reading, or the error with which the format rejects the input. */
+const attempt = (read: Reader, format: FormatName): Promise<Collected | CliError> =>
+  read(format).catch((error: unknown) => {
+    if (error instanceof CliError) return error;
+    throw error;
+  });
+
+/** Returns the paths of `other` that `own` lacks or gives another value. */
+const listDifferences = (own: Reading, other: Reading): string[] =>
+  [...other.files.keys()].filter((path) => {
+    const [body, otherBody] = [own.files.get(path), other.files.get(path)];
+    return body === undefined || otherBody === undefined || Buffer.compare(body, otherBody) !== 0;
+  });
+
+const titles = { properties: 'Java properties file', toml: 'TOML file' };
+
+/**
+ * Reads a file named `.properties` or `.toml`, which may be in the `other` format, as releases
+ * 0.3.0 and 0.6.0 assumed. The name's format wins if both are valid.
+ */
+async function readByName(
+  source: string,
+  read: Reader,
+  format: keyof typeof titles,
+  other: FormatName,
+): Promise<Reading> {
+  const own = await attempt(read, format);
+  // The result must not depend on the size of the heap.
+  if (own instanceof MemoryError) throw own;
+  const advice = `choose with --format ${format} or --format ${other}`;
+  if (own instanceof CliError) {
+    const alternative = await attempt(read, other);
+    if (alternative instanceof CliError) throw own;
+    const line = /, (line \d+): /.exec(own.message)?.[1];
+    alternative.warnings.push(
+      `${source} is not a valid ${titles[format]}${line ? ` (${line})` : ''}, so it was read as ${other}; ${advice}`,
+    );
+    return alternative;
+  }
+  const alternative = await attempt(read, other);
+  const differing = alternative instanceof CliError ? [] : listDifferences(own, alternative);
+  if (differing.length > 0) {
+    own.warnings.push(
+      `${source} was read as a ${titles[format]}, and as ${other} it gives another result for ${formatNames(differing)}; ${advice}`,
+    );
+  }
+  return own;
 }
 
 /**
- * Reads a file named `.properties`, which may be in the `other` format, as release 0.3.0 assumed.
- * Java's reading wins if both are valid.
+ * Reads an input whose first line suggests `format`. TOML starts like JSON or `.env`, on which
+ * scripts rely, so it is chosen only if that reading fails.
  */
-async function readProperties(
+async function readUnnamed(
   source: string,
-  read: (format: FormatName) => Promise<DocumentCollector>,
-  other: FormatName,
-): Promise<DocumentContents> {
-  const [java, alternative] = await Promise.allSettled([read('properties'), read(other)]);
-  const advice = `choose with --format properties or --format ${other}`;
-  if (java.status === 'rejected') {
-    if (alternative.status === 'rejected') throw java.reason;
-    alternative.value.warnings.push(
-      `${source} is not a valid Java properties file, so it was read as ${other}; ${advice}`,
-    );
-    return alternative.value;
+  text: string,
+  read: Reader,
+  format: FormatName,
+): Promise<Collected> {
+  const hasTable = tomlHeader.test(text) && /^[\w."' \t-]+=/m.test(text);
+  if (!hasTable && !tomlPair.test(text)) return read(format);
+  const own = await attempt(read, format);
+  if (own instanceof MemoryError) throw own;
+  const toml = await attempt(read, 'toml');
+  if (own instanceof CliError) {
+    if (!(toml instanceof CliError)) return toml;
+    throw hasTable && format !== 'yaml' ? toml : own;
   }
-  if (alternative.status === 'rejected') return java.value;
-  const differing = [...alternative.value.files].flatMap(([path, body]) => {
-    const own = java.value.files.get(path);
-    return own !== undefined && Buffer.compare(own, body) === 0 ? [] : [path];
-  });
+  const differing = toml instanceof CliError ? [] : listDifferences(toml, own);
   if (differing.length > 0) {
-    java.value.warnings.push(
-      `${source} was read as a Java properties file, and as ${other} it gives another result for ${formatNames(differing)}; ${advice}`,
+    own.warnings.push(
+      `${source} was read as ${format}, and as TOML it gives another result for ${formatNames(differing)}; choose with --format toml or --format ${format}`,
     );
   }
-  return java.value;
+  return own;
 }
 
 function invalidKeysError(source: string, collector: DocumentCollector): CliError {

@@ -4,8 +4,8 @@ import { parse as parseDotenv } from 'dotenv';
 import { quoteForShell } from '../../base/index.ts';
 import { typographicQuotes } from '../arguments/quoted.ts';
 import { CliError } from '../output/cli-error.ts';
-import { formatNames, listedNamesMax } from '../output/name-list.ts';
-import type { DocumentCollector } from './collector.ts';
+import { NameSample } from '../output/name-list.ts';
+import { checkKeyLength, type DocumentCollector } from './collector.ts';
 import { toRelativePath, toVariableName } from './env-names.ts';
 import {
   anyEnvMarker,
@@ -51,6 +51,7 @@ export function parseEnv(text: string, collector: DocumentCollector): void {
       throw new InputError(start, cause);
     }
     if (isMarker(variable)) continue;
+    checkKeyLength(variable, start);
     const name = collector.keyToRelativePath(toRelativePath(variable), start);
     const valueAt = start + head.length;
     const shell = readShellValue(text, valueAt);
@@ -183,11 +184,9 @@ async function* formatLines(
   entries: AsyncIterable<DocumentEntry>,
   warn: (warning: string) => void,
 ): AsyncGenerator<string> {
-  const affected = new Map<Caveat, { count: number; readonly names: string[] }>();
+  const affected = new Map<Caveat, NameSample>();
   const record = (caveat: Caveat, variable: string): void => {
-    const found = affected.get(caveat) ?? { count: 0, names: [] };
-    if (++found.count <= listedNamesMax) found.names.push(variable);
-    affected.set(caveat, found);
+    affected.set(caveat, (affected.get(caveat) ?? new NameSample()).add(variable));
   };
   for await (const { body, name } of entries) {
     const variable = toVariableName(name);
@@ -205,6 +204,5 @@ async function* formatLines(
     if (!/^[A-Za-z_]\w*$/.test(variable)) record('name', variable);
     yield `${variable}=${value}\n`;
   }
-  for (const [caveat, { count, names }] of affected)
-    warn(`${caveats[caveat]}: ${formatNames(names, count)}`);
+  for (const [caveat, sample] of affected) warn(`${caveats[caveat]}: ${sample.format()}`);
 }

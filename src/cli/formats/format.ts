@@ -1,11 +1,22 @@
 // What the formats of `import` and `export` have in common.
-import { base64Key, toExportText as toText, truncateForMessage, utf8 } from '../../base/index.ts';
+import {
+  base64Key,
+  escapeControls,
+  limits,
+  toExportText as toText,
+  truncateForMessage,
+} from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
 
 /** A file in a document. `name` is its path relative to the directory, such as `db/host`. */
-export type DocumentEntry = { readonly name: string; readonly body: Uint8Array };
+export type DocumentEntry = {
+  readonly name: string;
+  readonly body: Uint8Array;
+  /** For each part of `name`, whether to print it as an item of a list. */
+  readonly isItem?: readonly boolean[];
+};
 
-/** Formats files that arrive in walk order, without holding them in memory. */
+/** Formats files that arrive directory by directory, without holding them in memory. */
 export type Printer = (
   entries: AsyncIterable<DocumentEntry>,
   warn: (warning: string) => void,
@@ -22,11 +33,21 @@ export class InputError extends Error {
   }
 }
 
+export const tooDeepError = (offset: number): InputError =>
+  new InputError(offset, 'the document is nested too deeply');
+
+export const tooManyKeysError = (offset: number): InputError =>
+  new InputError(
+    offset,
+    `the document has more than ${limits.importKeysMax} keys; import its parts one at a time`,
+  );
+
 /** The error for a mistake in `source`, which is a file name or "standard input". */
 export const lineError = (source: string, line: number, reason: string): CliError =>
   new CliError(`Error: ${source}, line ${line}: ${reason}; nothing was written`);
 
-export const quoteKey = (text: string): string => JSON.stringify(truncateForMessage(text));
+export const quoteKey = (text: string): string =>
+  escapeControls(JSON.stringify(truncateForMessage(text)));
 
 export { base64Key, toText };
 
@@ -45,7 +66,11 @@ export function decodeBase64(text: string, offset: number): Uint8Array {
 
 /** Encodes a text value. Half of a surrogate pair would silently become another character. */
 export function encodeText(text: string, offset: number): Uint8Array {
-  if (!/\p{Cs}/u.test(text)) return utf8(text);
+  if (!/\p{Cs}/u.test(text)) {
+    // Small buffers share their memory, which halves the size of a small value.
+    const { buffer, byteOffset, length } = Buffer.from(text);
+    return new Uint8Array(buffer, byteOffset, length);
+  }
   throw new InputError(
     offset,
     'the value contains half of a surrogate pair, such as \\ud800, which is not text',
@@ -66,9 +91,8 @@ export const quoteText = (text: string): string =>
 export type NestedEntry = {
   /** The number of directories that stay open. */
   readonly sharedDirectoryCount: number;
-  /** The directories that begin with this entry. */
-  readonly openedDirectories: readonly string[];
-  readonly key: string;
+  /** The names of the directories that begin with this entry, and then its own. An item has `null`. */
+  readonly keys: readonly (string | null)[];
   readonly body: Uint8Array;
 };
 
@@ -76,13 +100,13 @@ export async function* nestEntries(
   entries: AsyncIterable<DocumentEntry>,
 ): AsyncGenerator<NestedEntry> {
   let open: readonly string[] = [];
-  for await (const { body, name } of entries) {
-    const directories = name.split('/');
-    const key = directories.pop() ?? '';
+  for await (const { body, isItem, name } of entries) {
+    const names = name.split('/');
     let depth = 0;
-    while (depth < open.length && open[depth] === directories[depth]) depth++;
-    yield { sharedDirectoryCount: depth, openedDirectories: directories.slice(depth), key, body };
-    open = directories;
+    while (depth < open.length && open[depth] === names[depth]) depth++;
+    const keys = names.map((key, at) => (isItem?.[at] ? null : key)).slice(depth);
+    yield { sharedDirectoryCount: depth, keys, body };
+    open = names.slice(0, -1);
   }
 }
 
@@ -93,9 +117,7 @@ export function withDepthCheck<T>(parse: () => T): T {
   try {
     return parse();
   } catch (error) {
-    throw error instanceof RangeError
-      ? new InputError(0, 'the document is nested too deeply')
-      : error;
+    throw error instanceof RangeError ? tooDeepError(0) : error;
   }
 }
 

@@ -1,4 +1,4 @@
-import type { Node } from 'jsonc-parser';
+import { requireMemoryForSplices } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { notAnObject, readConsulExport } from './consul.ts';
 import { isEtcdctlOutput, readEtcdctlOutput } from './etcdctl.ts';
@@ -13,32 +13,29 @@ import {
   quoteText,
   toText,
 } from './format.ts';
-import { findProperty, parseJsonTree } from './json-tree.ts';
+import { checkJsonKeyCount, findProperty, type JsonNode, parseJsonTree } from './json-tree.ts';
 
 export function parseJson(text: string, collector: DocumentCollector): void {
+  requireMemoryForSplices(text, '\\');
+  checkJsonKeyCount(text);
   const root = parseJsonTree(text);
   if (root.type === 'array') return readConsulExport(root, collector);
   if (root.type !== 'object') throw notAnObject(root);
   if (isEtcdctlOutput(root)) return readEtcdctlOutput(root, collector);
-  const visit = (node: Node, name: string, offset: number): void => {
+  const visit = (node: JsonNode, name: string, offset: number): void => {
     const { children } = node;
     const binary = findProperty(node, base64Key);
     if (binary?.type === 'string' && children?.length === 1 && name !== '') {
-      collector.add({ name, body: decodeBase64(binary.value, binary.offset) }, offset);
+      collector.add({ name, body: decodeBase64(binary.text, binary.offset) }, offset);
     } else if (children === undefined) {
-      // The source text of a number is kept, because its value may have been rounded.
-      const value =
-        node.type === 'string' ? node.value : text.slice(node.offset, node.offset + node.length);
-      collector.add({ name, body: encodeText(value, node.offset) }, offset);
+      if (node.type === 'null') collector.recordLoss('null', name);
+      collector.add({ name, body: encodeText(node.text, node.offset) }, offset);
     } else {
-      if (node.type === 'array') collector.recordList(name, children.length);
+      if (node.type === 'array') collector.recordList(name, children.length, offset);
+      else collector.recordMap(name, children.length, offset);
       for (const [index, child] of children.entries()) {
-        const [key, value = child] = child.type === 'property' ? (child.children ?? []) : [];
-        visit(
-          value,
-          collector.joinKey(name, key?.value ?? String(index), child.offset),
-          child.offset,
-        );
+        const { key, keyOffset } = child;
+        visit(child, collector.joinKey(name, key ?? String(index), keyOffset), keyOffset);
       }
     }
   };
@@ -46,22 +43,26 @@ export function parseJson(text: string, collector: DocumentCollector): void {
 }
 
 export async function* printJson(entries: AsyncIterable<DocumentEntry>): AsyncGenerator<string> {
-  let level = 0;
+  const closers: string[] = [];
   let separator = '';
   const closeTo = (depth: number): string => {
-    let braces = '';
-    for (; level > depth; level--) braces += `\n${indent(level)}}`;
-    return braces;
+    let brackets = '';
+    while (closers.length > depth) brackets += `\n${indent(closers.length)}${closers.pop()}`;
+    return brackets;
   };
   yield '{';
-  for await (const { body, sharedDirectoryCount: depth, key, openedDirectories } of nestEntries(
-    entries,
-  )) {
-    yield `${closeTo(depth)}${separator}`;
-    for (const name of openedDirectories) yield `\n${indent(++level)}"${name}": {`;
+  for await (const { body, keys, sharedDirectoryCount } of nestEntries(entries)) {
+    let lines = `${closeTo(sharedDirectoryCount)}${separator}`;
+    for (const [index, key] of keys.entries()) {
+      if (index > 0) {
+        lines += key === null ? '[' : '{';
+        closers.push(key === null ? ']' : '}');
+      }
+      lines += `\n${indent(closers.length + 1)}${key === null ? '' : `"${key}": `}`;
+    }
     const text = toText(body);
     const value = text === null ? `{ "${base64Key}": "${encodeBase64(body)}" }` : quoteText(text);
-    yield `\n${indent(level + 1)}"${key}": ${value}`;
+    yield `${lines}${value}`;
     separator = ',';
   }
   yield `${closeTo(0)}${separator && '\n'}}\n`;

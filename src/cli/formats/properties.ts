@@ -1,10 +1,25 @@
 // Java's `.properties` format, with Spring's `#---` between documents. Keys keep their dots.
 import { Properties, type PropertiesNode, type PropertyNode } from 'properties-file/parser';
+import { limits } from '../../base/index.ts';
+import { requireMemory } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { isMarker } from './export-markers.ts';
-import { encodeText, InputError } from './format.ts';
+import { encodeText, InputError, tooManyKeysError } from './format.ts';
+
+/** The heap that the library takes for a line, as measured on Node 20. */
+const bytesPerLine = 400;
+
+/** Checks the limits before the library builds its nodes, which cannot be interrupted. */
+function checkSize(text: string, collector: DocumentCollector): void {
+  let keyCount = 0;
+  const keyStart = /^(?<!\\\n)[ \t\f]*(?!DOOZER_EXPORT_)[^\s#!]/gm;
+  for (const { index } of collector.documentNumber === null ? text.matchAll(keyStart) : [])
+    if (++keyCount > limits.importKeysMax) throw tooManyKeysError(index);
+  requireMemory(collector.lineAt(text.length) * bytesPerLine + text.length);
+}
 
 export function parseProperties(text: string, collector: DocumentCollector): void {
+  checkSize(text, collector);
   const documents: PropertyNode[][] = [[]];
   for (const node of parseNodes(text)) {
     if (node.type === 'property') documents.at(-1)?.push(node);

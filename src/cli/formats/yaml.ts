@@ -1,14 +1,6 @@
-import {
-  type Alias,
-  isAlias,
-  isMap,
-  isScalar,
-  isSeq,
-  type Node,
-  parseAllDocuments,
-  visit,
-} from 'yaml';
+import { type Alias, isAlias, isMap, isScalar, isSeq, type Node, type Scalar, visit } from 'yaml';
 import { limits } from '../../base/index.ts';
+import { checkMemory } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { anyMarker, yamlMarkers } from './export-markers.ts';
 import {
@@ -22,9 +14,11 @@ import {
   indent,
   nestEntries,
   quoteText,
+  tooManyKeysError,
   toText,
   withDepthCheck,
 } from './format.ts';
+import { checkYamlKeyCount, parseYamlDocuments } from './yaml-tree.ts';
 
 export const parseYaml = (text: string, collector: DocumentCollector): void =>
   withDepthCheck(() => parse(text, collector));
@@ -45,6 +39,11 @@ const causes: Readonly<Record<string, string>> = {
 /** Returns true for the contents of a document that has only `---` and comments. */
 const isBlank = (node: Node): boolean => isScalar(node) && node.range?.[0] === node.range?.[1];
 
+const isNull = ({ tag, type, value }: Scalar): boolean =>
+  tag === undefined
+    ? type === 'PLAIN' && /^(?:~|null|Null|NULL|)$/.test(String(value))
+    : tag.endsWith(':null');
+
 function parse(text: string, collector: DocumentCollector): void {
   if (text.length > limits.importYamlBytesMax) {
     throw new InputError(
@@ -52,15 +51,8 @@ function parse(text: string, collector: DocumentCollector): void {
       `the YAML has more than ${limits.importYamlBytesMax} bytes; use JSON, or split it`,
     );
   }
-  // The failsafe schema reads every scalar as text. The library's check for duplicate keys takes
-  // quadratic time, so the caller checks them.
-  const options = {
-    schema: 'failsafe',
-    resolveKnownTags: false,
-    uniqueKeys: false,
-    prettyErrors: false,
-  } as const;
-  const documents = parseAllDocuments(text, options);
+  if (collector.documentNumber === null) checkYamlKeyCount(text);
+  const documents = parseYamlDocuments(text);
   const [error] = documents.flatMap(({ errors }) => errors);
   const roots = documents.flatMap(({ contents: root }) => (root && !isBlank(root) ? [root] : []));
   const contents = error === undefined ? collector.selectDocument(roots, offsetOf) : undefined;
@@ -79,14 +71,14 @@ function parse(text: string, collector: DocumentCollector): void {
       'expected a mapping, such as "name: value" with a space after the colon',
     );
   }
-  const reader = new MappingReader(contents);
+  const reader = new MappingReader(contents, collector);
   const addNode = (node: Node | null, name: string, offset: number): void => {
+    if (node === null || (isScalar(node) && isNull(node))) collector.recordLoss('null', name);
     if (node === null) return collector.add({ name, body: new Uint8Array(0) }, offset);
     if (isScalar(node)) {
       const decode = node.tag?.endsWith(':binary') ? decodeBase64 : encodeText;
       return collector.add({ name, body: decode(String(node.value), offset) }, offset);
     }
-    if (isSeq(node)) collector.recordList(name, node.items.length);
     const children = reader.children(node);
     const [only] = children;
     if (children.length === 1 && only?.key === base64Key && isScalar(only.value) && name !== '') {
@@ -95,6 +87,8 @@ function parse(text: string, collector: DocumentCollector): void {
         offset,
       );
     }
+    if (isSeq(node)) collector.recordList(name, children.length, offset);
+    else collector.recordMap(name, children.length, offset);
     for (const child of children)
       addNode(child.value, collector.joinKey(name, child.key, child.offset), child.offset);
   };
@@ -105,12 +99,14 @@ type YamlChild = { readonly key: string; readonly value: Node | null; readonly o
 
 /** Reads the children of mappings and sequences, following aliases and merge keys. */
 class MappingReader {
+  readonly #collector: DocumentCollector;
   readonly #targetsByAlias = new Map<Alias, Node>();
   /** Aliases can make a small document expand exponentially. */
   #childBudget: number = limits.importKeysMax;
 
   /** Resolves all aliases in one pass, since the library searches the document for each. */
-  constructor(root: Node) {
+  constructor(root: Node, collector: DocumentCollector) {
+    this.#collector = collector;
     const anchors = new Map<string, Node>();
     visit(root, {
       Alias: (_, alias, ancestors) => {
@@ -139,7 +135,7 @@ class MappingReader {
       : this.#readMappingPairs(node);
     this.#childBudget -= children.length;
     if (this.#childBudget >= 0) return children;
-    throw new InputError(offsetOf(node), `the document has more than ${limits.importKeysMax} keys`);
+    throw tooManyKeysError(offsetOf(node));
   }
 
   #resolveAlias(node: unknown): Node | null {
@@ -148,6 +144,7 @@ class MappingReader {
 
   #readSequenceItems(items: readonly unknown[], parent: Node): YamlChild[] {
     return items.map((item, index) => {
+      checkMemory();
       const value = this.#resolveAlias(item);
       return { key: String(index), value, offset: offsetOf(value ?? parent) };
     });
@@ -159,6 +156,7 @@ class MappingReader {
     const own: YamlChild[] = [];
     const bases: Node[] = [];
     for (const pair of node.items) {
+      checkMemory();
       const [key, value] = [this.#resolveAlias(pair.key), this.#resolveAlias(pair.value)];
       if (!isScalar(key))
         throw new InputError(
@@ -171,9 +169,15 @@ class MappingReader {
           bases.push(this.#resolveAlias(base) ?? key);
     }
     const keys = new Set(own.map(({ key }) => key));
-    for (const child of bases.flatMap((base) => this.children(base))) {
-      if (!keys.has(child.key)) own.push(child);
-      keys.add(child.key);
+    for (const base of bases) {
+      const offsetsByKey = new Map<string, number>();
+      for (const child of this.children(base)) {
+        const earlier = offsetsByKey.get(child.key);
+        if (earlier === undefined) offsetsByKey.set(child.key, child.offset);
+        else this.#collector.recordDuplicate(child.key, earlier, child.offset);
+        if (!keys.has(child.key)) own.push(child);
+        keys.add(child.key);
+      }
     }
     return own;
   }
@@ -199,19 +203,20 @@ function formatValue(body: Uint8Array, depth: number): string {
 }
 
 function formatKey(name: string, depth: number): string {
-  const [margin, key] = [indent(depth), formatScalar(name)];
-  return name.length > implicitKeyLengthMax ? `${margin}? ${key}\n${margin}:` : `${margin}${key}:`;
+  const key = formatScalar(name);
+  return name.length > implicitKeyLengthMax ? `? ${key}\n${indent(depth)}:` : `${key}:`;
 }
 
 export async function* printYaml(entries: AsyncIterable<DocumentEntry>): AsyncGenerator<string> {
   let isEmpty = true;
-  for await (const { body, sharedDirectoryCount: depth, key, openedDirectories } of nestEntries(
-    entries,
-  )) {
+  for await (const { body, keys, sharedDirectoryCount: depth } of nestEntries(entries)) {
     if (isEmpty) yield `${yamlMarkers.start}\n`;
-    let level = depth;
-    for (const name of openedDirectories) yield `${formatKey(name, level++)}\n`;
-    yield `${formatKey(key, level)} ${formatValue(body, level)}\n`;
+    let lines = indent(depth);
+    for (const [index, key] of keys.entries()) {
+      if (index > 0) lines += keys[index - 1] === null ? ' ' : `\n${indent(depth + index)}`;
+      lines += key === null ? '-' : formatKey(key, depth + index);
+    }
+    yield `${lines} ${formatValue(body, depth + keys.length - 1)}\n`;
     isEmpty = false;
   }
   yield isEmpty ? '{}\n' : `${yamlMarkers.end}\n`;

@@ -20,6 +20,9 @@ const samples = {
     '{"header": {"revision": 2, "raft_term": 2}, "kvs": [{"key": "L2E=", "value": "AP8=", "lease": 0}]}',
   ],
   yaml: ['a: &a\n  b: [007, no]\nc:\n  <<: *a\n  d: !!binary AP8=\n  e: |\n    text\n'],
+  toml: [
+    'a = 1_000\nb.c = [0b11, {d = inf}]\n[[e]]\n"f/g" = 1979-05-27T07:32:00Z\n[e.h]\ni = "x"\n',
+  ],
   env: ['export A=1 # note\nB__C="x\\n\ny"\nD=AP8= # doozer:base64\n', "A='it'\\''s'\n"],
   properties: ['a.b = 1 # text\n! note\nc:\\u00e9\\\n  d\n#---\n'],
 };
@@ -31,8 +34,8 @@ async function documentParser([name, documents]) {
     generate: textGenerator(documents, tokens),
     run(text) {
       try {
-        // The yaml package is linear, but can exceed the time budget per byte.
-        const input = name === 'yaml' ? text.slice(0, 4096) : text;
+        // These packages are linear, but can exceed the time budget per byte.
+        const input = name === 'yaml' || name === 'toml' ? text.slice(0, 4096) : text;
         parse(input, new DocumentCollector(input, { pathPrefix: '/' }));
         return true;
       } catch (error) {

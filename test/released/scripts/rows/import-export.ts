@@ -180,6 +180,31 @@ export const importRows: Row[] = [
     },
   },
   {
+    name: 'import what a directory cannot keep, and export a list',
+    since: '0.6.0',
+    sh: sh`
+      echo '{"allow": ["all"], "allow": [], "a/b": null, "c": {}}' | doozer import /app
+      doozer export /app
+      doozer export /app --format yaml`,
+    warns: /repeats "allow".*\n.*cannot keep.*--lists/s,
+  },
+  {
+    name: 'import .env syntax from a .toml file, and flat TOML from standard input',
+    since: '0.3.0',
+    sh: sh`
+      printf 'NAME=my shop\nDB__PORT=80\n' >app.toml
+      doozer import /app app.toml
+      echo 'ports = [80, 443]' | doozer import /piped`,
+    warns: /read as env.*--format toml/s,
+  },
+  {
+    name: 'import a .toml file that means the same as .env',
+    since: '0.3.0',
+    sh: sh`
+      printf 'name = "shop"\nport = 80 # http\n' >app.toml
+      doozer import /app app.toml`,
+  },
+  {
     name: 'import a shorter list whose first item is empty',
     since: '0.4.0',
     notes: ['`import` shortens a list only', 'recognises more [earlier lists]'],
