@@ -12,6 +12,7 @@ export { captureOptions, checkOptionNames } from './arguments/options.ts';
 export type { DeleteOptions, SetOptions, SetTerms } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
 export type { Config, ConfigOptions } from './config/config.ts';
+export { setPromiseGuard } from './config/promise-guard.ts';
 export { InvalidValueError, type Schema } from './config/schema.ts';
 export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
 export type { ListingOrEvent } from './data/changes.ts';

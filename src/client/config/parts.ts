@@ -1,22 +1,13 @@
 // A directory as a tree of parts, each of which has several forms that a schema may expect.
 import { listReadings } from './readings.ts';
-import { listIssueKeys, type SchemaIssue } from './schema.ts';
 import { type NextTurn, visitInTurns } from './turns.ts';
 
 export type StoredFile = { readonly path: string; readonly body: Uint8Array };
 
-/** The schema's first message for each part that it has rejected. */
-export type Rejected = ReadonlyMap<Part, string>;
-export type Attempt<Value> = { readonly value: Value } | { readonly rejected: Rejected };
-export type Validator<Value> = {
-  /** Validates the parts in their current forms. Adds the parts that the schema reads to `read`. */
-  readonly validate: (read?: Set<Part>) => Promise<Attempt<Value>>;
-  /** Bounds a search for readings. */
-  readonly validationsMax: number;
-  readonly nextTurn: NextTurn;
-};
+export type Shape = 'object' | 'list' | 'listWithoutGaps' | 'absent';
 
-type Shape = 'object' | 'list' | 'absent';
+/** Is called for each key that the schema looks up in a directory. */
+export type KeyListener = (directory: Part, key: string) => void;
 
 const missingKeyShapes: readonly Shape[] = ['absent', 'object', 'list'];
 
@@ -27,25 +18,47 @@ const ordinaryProperty = { configurable: true, enumerable: true, writable: true 
 
 /** A file, a directory, or a key that the schema misses, which may be an empty list or object. */
 export class Part {
+  readonly name: string;
+  /** The key for which `import --escape-keys` writes this name, or `null` if that is the name itself. */
+  unescapedName: string | null = null;
   readonly path: string;
-  readonly keys: readonly string[];
+  readonly depth: number;
   readonly parent: Part | null;
   readonly children = new Map<string, Part>();
+  /** The children that have an `unescapedName`, by that name. */
+  escapedChildren: Map<string, Part> | null = null;
+  /** The children in the order of their numbers, if they may be a list with gaps. */
+  items: readonly Part[] = [];
+  /** The index of this part in the `items` of its parent. */
+  position = 0;
+  /** The content of a file, or `null` if it is not text. */
+  readonly text: string | null;
   /** The readings of a file, or `null` for other parts. */
-  readonly readings: readonly unknown[] | null;
+  readings: readonly unknown[] | null;
   shapes = missingKeyShapes;
   /** The index of the current reading or shape. */
   choice = 0;
-  /** If not `null`, it is offered in place of the current reading. */
-  substitute: unknown = null;
+  /** If defined, it is offered in place of the current reading. */
+  substitute: unknown;
   /** The schema's message for each choice that it has rejected. */
   readonly messages: string[] = [];
+  isStored = false;
+  /** True if the text of a file has broken a rule for strings. */
+  hasInvalidText = false;
+  /** True if the schema has declared the types of this part. */
+  isDeclared = false;
+  /** True if the declared types leave one form, which the schema cannot replace unnoticed. */
+  isSettled = false;
+  #key: string;
 
   constructor(parent: Part | null, name: string, body: Uint8Array | null) {
     this.parent = parent;
+    this.name = name;
+    this.#key = name;
     this.path = parent === null ? name : `${parent.path}/${name}`;
-    this.keys = parent === null ? [] : [...parent.keys, name];
+    this.depth = parent === null ? 0 : parent.depth + 1;
     this.readings = body && listReadings(body);
+    this.text = this.readings?.find((reading) => typeof reading === 'string') ?? null;
   }
 
   addChild(name: string, body: Uint8Array | null): Part {
@@ -54,13 +67,30 @@ export class Part {
     return child;
   }
 
+  /** The key under which the schema gets this part. */
+  get key(): string {
+    return this.parent?.form === 'listWithoutGaps' ? String(this.position) : this.#key;
+  }
+
+  /** Offers this part under its unescaped name from now on. Returns false if that changes nothing. */
+  unescape(): boolean {
+    const previous = this.#key;
+    this.#key = this.unescapedName ?? previous;
+    return this.#key !== previous;
+  }
+
+  findChild(key: string): Part | undefined {
+    if (this.form === 'listWithoutGaps') return this.items[Number(key)];
+    return this.children.get(key) ?? this.escapedChildren?.get(key);
+  }
+
   get hasNextChoice(): boolean {
     return this.messages.length < this.forms.length;
   }
 
-  /** True for a missing key that is being offered as an empty list or object. */
-  get isInvented(): boolean {
-    return this.readings === null && this.shapes[0] === 'absent' && this.choice > 0;
+  /** True for a key that is not stored, and that no declared type has made a list or an object. */
+  get isMissing(): boolean {
+    return this.readings === null && this.shapes[0] === 'absent';
   }
 
   /** The readings of a file, or the shapes of another part. */
@@ -68,48 +98,56 @@ export class Part {
     return this.readings ?? this.shapes;
   }
 
-  toValue(read?: Set<Part>): unknown {
-    if (this.substitute !== null) return this.substitute;
+  /** The current shape, or `null` for a file. */
+  get form(): Shape | null {
+    return this.readings === null ? (this.shapes[this.choice] ?? null) : null;
+  }
+
+  toValue(onKey?: KeyListener): unknown {
+    if (this.substitute !== undefined) return this.substitute;
     if (this.readings !== null) return this.readings[this.choice];
-    const shape = this.shapes[this.choice];
-    if (shape === 'absent') return undefined;
-    const container = (shape === 'list' ? [] : {}) as Record<string, unknown>;
-    for (const [name, child] of this.children) {
-      const value = child.toValue(read);
-      if (value === undefined || (shape === 'list' && !isIndex(name))) continue;
-      if (name !== '__proto__') container[name] = value;
-      else Object.defineProperty(container, name, { ...ordinaryProperty, value });
+    const { form } = this;
+    if (form === 'absent') return undefined;
+    const container = (form === 'object' ? {} : []) as Record<string, unknown>;
+    for (const child of form === 'listWithoutGaps' ? this.items : this.children.values()) {
+      const { key } = child;
+      const value = child.toValue(onKey);
+      if (value === undefined || (form !== 'object' && !isIndex(key))) continue;
+      if (key !== '__proto__') container[key] = value;
+      else Object.defineProperty(container, key, { ...ordinaryProperty, value });
     }
-    if (read === undefined) return container;
+    if (onKey === undefined) return container;
+    const notify = (key: string | symbol): void => {
+      if (typeof key === 'string') onKey(this, key);
+    };
     return new Proxy(container, {
       get: (target, key) => {
-        const child = typeof key === 'string' ? this.children.get(key) : undefined;
-        if (child !== undefined) read.add(child);
+        notify(key);
         return Reflect.get(target, key);
+      },
+      has: (target, key) => {
+        if (!(key in target)) notify(key);
+        return key in target;
       },
     });
   }
 
   /** Returns what is at this part's place in the schema's `output`. */
   findIn(output: unknown): unknown {
-    return this.keys.reduce(
-      (value, key) => (value as Record<string, unknown> | null | undefined)?.[key],
-      output,
-    );
+    if (this.parent === null) return output;
+    return (this.parent.findIn(output) as Record<string, unknown> | null | undefined)?.[this.key];
   }
 
   /** The later choices are guesses, whose messages would only confuse. */
   describeRejection(): string {
-    const [first = '', second = first] = this.messages;
-    const isGuess = this.readings === null && this.shapes[0] === 'absent';
-    return isGuess || second === first ? first : `${first}; or if converted: ${second}`;
+    const [first = '', next = first] = this.messages;
+    if (this.shapes.includes('listWithoutGaps')) return this.messages.at(-1) ?? '';
+    return this.isMissing || next === first ? first : `${first}; or if converted: ${next}`;
   }
 
-  /** Returns the ancestor with `depth` keys, or this part if it has no more. */
+  /** Returns the ancestor at `depth`, or this part if it is no deeper. */
   findAncestor(depth: number): Part {
-    return this.parent !== null && this.keys.length > depth
-      ? this.parent.findAncestor(depth)
-      : this;
+    return this.parent !== null && this.depth > depth ? this.parent.findAncestor(depth) : this;
   }
 
   listDescendants(found: Part[] = []): Part[] {
@@ -136,40 +174,39 @@ export async function buildParts(
       part = part.children.get(name) ?? part.addChild(name, i === names.length - 1 ? body : null);
   };
   await visitInTurns(files, addFile, nextTurn);
-  for (const part of root.listDescendants([root]))
-    if (part.readings === null) part.shapes = listShapes([...part.children.keys()]);
+  const completePart = (part: Part): void => {
+    part.isStored = true;
+    if (part.readings === null) setShapes(part);
+    const key = unescapeName(part.name);
+    if (key === null || part.parent === null || part.parent.children.has(key)) return;
+    part.unescapedName = key;
+    part.parent.escapedChildren = (part.parent.escapedChildren ?? new Map()).set(key, part);
+  };
+  await visitInTurns(root.listDescendants([root]), completePart, nextTurn);
   return root;
 }
 
-function listShapes(names: readonly string[]): Shape[] {
-  const fitsList = (length: number) =>
-    names.every((name) => isIndex(name) && Number(name) < length);
-  if (names.length > 0 && fitsList(names.length)) return ['list', 'object'];
-  return fitsList(names.length + missingItemsMax) ? ['object', 'list'] : ['object'];
+function setShapes(directory: Part): void {
+  const children = [...directory.children.values()];
+  const fits = (length: number) => children.every(({ name }) => Number(name) < length);
+  if (!children.every(({ name }) => isIndex(name))) directory.shapes = ['object'];
+  else if (children.length === 0) directory.shapes = ['object', 'list'];
+  else if (fits(children.length)) directory.shapes = ['list', 'object'];
+  else {
+    directory.shapes = fits(children.length + missingItemsMax)
+      ? ['object', 'list', 'listWithoutGaps']
+      : ['object', 'listWithoutGaps'];
+    directory.items = children.sort((a, b) => Number(a.name) - Number(b.name));
+    for (const [position, item] of directory.items.entries()) item.position = position;
+  }
 }
 
-/** Returns the first message for each part that the issues concern. Adds the missing keys among them. */
-export async function findRejectedParts(
-  root: Part,
-  issues: readonly SchemaIssue[],
-  nextTurn: NextTurn,
-): Promise<Rejected> {
-  const rejected = new Map<Part, string>();
-  const addIssue = (issue: SchemaIssue): void => {
-    const keys = listIssueKeys(issue);
-    let part = root;
-    for (const key of keys) {
-      // The remaining keys are inside a file of JSON.
-      if (part.readings !== null) break;
-      const isNewItem = !part.children.has(key) && part.shapes[part.choice] === 'list';
-      part = part.children.get(key) ?? part.addChild(key, null);
-      // A deleted item must not return with default values.
-      if (isNewItem) part.shapes = ['absent'];
-    }
-    const inside = keys.slice(part.keys.length).join('.');
-    if (!rejected.has(part))
-      rejected.set(part, inside === '' ? issue.message : `${inside}: ${issue.message}`);
-  };
-  await visitInTurns(Array.from(issues), addIssue, nextTurn);
-  return rejected;
+/** Reverses `import --escape-keys`, which writes bytes as `=XX` and the empty key as `=`. */
+function unescapeName(name: string): string | null {
+  if (!/^(?:[^=]|=[\dA-F]{2})*$/.test(name) || !name.includes('=')) return name === '=' ? '' : null;
+  try {
+    return decodeURIComponent(name.replaceAll('=', '%'));
+  } catch {
+    return null;
+  }
 }

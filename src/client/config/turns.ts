@@ -24,3 +24,9 @@ export async function visitInTurns<Item>(
     for (const item of items.slice(start, start + itemsPerTurn)) visit(item);
   }
 }
+
+/** Returns a function to await for each item of a long task, which lets the event loop run at times. */
+export function paceTurns(nextTurn: NextTurn): NextTurn {
+  let count = 0;
+  return () => (++count % itemsPerTurn === 0 ? nextTurn() : Promise.resolve());
+}

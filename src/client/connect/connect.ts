@@ -15,6 +15,7 @@ import {
   type ClientOptions,
   checkDuration,
   type HeldLock,
+  setPromiseGuard,
   setWarningHandler,
 } from '../index.ts';
 import {
@@ -30,6 +31,7 @@ import {
   checkedTlsTexts,
   mergeArguments,
 } from './options.ts';
+import { handleAbandonedPromises } from './promise-guard.ts';
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.ts';
 
 /** The default time that `connect` spends looking for a node. */
@@ -37,6 +39,7 @@ export const openTimeoutMs = 5000;
 
 const emitWarning = (text: string): void => process.emitWarning(text, 'DoozerWarning');
 setWarningHandler(emitWarning);
+setPromiseGuard(handleAbandonedPromises);
 
 /** The resolved client options and TLS settings. */
 type ResolvedOptions = {

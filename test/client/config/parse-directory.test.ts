@@ -1,18 +1,9 @@
-import * as v from 'valibot';
 import { describe, expect, test, vi } from 'vitest';
 import { z } from 'zod';
-import { avoidFallbacks } from '../../../src/client/config/fallbacks.ts';
 import { parseDirectory } from '../../../src/client/config/parse-directory.ts';
 import { buildParts } from '../../../src/client/config/parts.ts';
-
-/** Fails on a warning, unless the caller handles it. */
-const parse = (schema, files: Record<string, string | Uint8Array>, hooks = {}) =>
-  parseDirectory(
-    schema,
-    '/c',
-    Object.entries(files).map(([name, body]) => ({ path: `/c/${name}`, body: Buffer.from(body) })),
-    { onWarning: expect.unreachable, ...hooks },
-  );
+import { avoidFallbacks } from '../../../src/client/config/undeclared/fallbacks.ts';
+import { libraries, parse } from './libraries.ts';
 
 /** Returns the files that `doozer import` writes for `value`. */
 const toFiles = (value: object, prefix = '') =>
@@ -24,21 +15,9 @@ const parseImport = (schema, value: object, hooks = {}) =>
 const toRecord = (length: number, toValue: (i: number) => unknown) =>
   Object.fromEntries(Array.from({ length }, (_, i) => [`k${i}`, toValue(i)]));
 
-const libraries = {
-  zod: {
-    ...z,
-    withDefault: (schema, value) => schema.default(value),
-    fallback: (schema, value) => schema.catch(value),
-    map: (schema, change) => schema.transform(change),
-  },
-  valibot: {
-    ...v,
-    withDefault: v.optional,
-    map: (schema, change) => v.pipe(schema, v.transform(change)),
-  },
-};
+describe.each(['zod', 'valibot', 'wrapped valibot'])('with %s', (name) => {
+  const s = libraries[name];
 
-describe.each(Object.entries(libraries))('with %s', (_, s) => {
   test.each([
     ['string', '007', '007'],
     ['string', 'true', 'true'],
@@ -73,7 +52,7 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
     const hosts = Array.from({ length: 12 }, (_, i) => [`hosts/${i}/weight`, `${i}`]);
     const files = { 'db/port': '1', 'db/password': '1', 'byCode/0': '5', limits: '{"max":2}' };
     expect(
-      await parse(schema, { ...files, ...Object.fromEntries(hosts), note: 'null', retries: '' }),
+      await parse(schema, { ...files, ...Object.fromEntries(hosts), note: 'null', retries: '~' }),
     ).toEqual({
       db: { port: 1, password: '1' },
       hosts: hosts.map((_, weight) => ({ weight, tags: [] })),
@@ -83,14 +62,6 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
       retries: 3,
       empty: [],
     });
-  });
-
-  test('a gap in a list is an error, unless items are optional', async () => {
-    const item = s.object({ n: s.withDefault(s.number(), 0) });
-    const files = { 'a/0/n': '1', 'a/2/n': '2' };
-    await expect(parse(s.object({ a: s.array(item) }), files)).rejects.toThrow('/c/a/1');
-    const { a } = await parse(s.object({ a: s.array(s.optional(item)) }), files);
-    expect(a).toEqual([{ n: 1 }, undefined, { n: 2 }]);
   });
 
   test.each(['oops', '{"p":"five"}', '{"p":5,}'])(
@@ -168,17 +139,12 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
   });
 
   test.each([
-    ['an invalid value', s.object({ timeout }), { timeout: 'soon', unknown: 1 }, '/c/timeout'],
-    [
-      'a value that it cannot make valid',
-      s.fallback(s.object({ tags: s.array(s.string()), port: s.number() }), {}),
-      { tags: [], port: 1 },
-      '/c/port',
-    ],
-  ])('warns if a fallback replaces %s', async (_, schema, stored, path) => {
+    ['an invalid value', timeout, 'soon'],
+    ['a value just beyond a limit', s.fallback(s.positive(), 5), 0],
+  ])('warns if a fallback replaces %s', async (_, a, stored) => {
     const onWarning = vi.fn();
-    await parseImport(schema, stored, { onWarning });
-    expect(onWarning.mock.calls).toEqual([[expect.stringMatching(`^${path}: .* use a default`)]]);
+    await parseImport(s.object({ a }), { a: stored, unknown: 1 }, { onWarning });
+    expect(onWarning.mock.calls).toEqual([[expect.stringMatching('^/c/a: .* use a default')]]);
   });
 
   test('many unions are solved together', async () => {
@@ -228,9 +194,12 @@ describe.each(Object.entries(libraries))('with %s', (_, s) => {
   });
 });
 
-test('the error has the reason for the converted value too', async () => {
-  const schema = z.object({ port: z.number().max(65_535, 'too high') });
-  await expect(parse(schema, { port: '70000' })).rejects.toThrow(/or if converted: too high$/);
+test('the error is about the declared type, or else about the text and its conversion', async () => {
+  const toSchema = (s) => s.object({ port: s.number().max(65_535, 'too high') });
+  await expect(parse(toSchema(z), { port: '70000' })).rejects.toThrow(/port: too high$/);
+  await expect(parse(toSchema(libraries['zod 3']), { port: '70000' })).rejects.toThrow(
+    /or if converted: too high$/,
+  );
 });
 
 test('a rule about several files is reported at their directory', async () => {
@@ -284,11 +253,13 @@ test('a fallback that is transformed, or covers an object, does not replace vali
   });
 });
 
+const hideTypes = (schema) => ({ '~standard': { validate: schema['~standard'].validate } });
+
 test('a guess converts no file needlessly', async () => {
   const db = z.object({ pin: z.coerce.string(), port: z.number() });
   const schema = z.object({ a: db.catch({}), b: z.union([z.object({ path: z.string() }), db]) });
   const stored = { a: { pin: '007', port: 1 }, b: { pin: '007', port: 1 } };
-  expect(await parseImport(schema, stored)).toEqual(stored);
+  expect(await parseImport(hideTypes(schema), stored)).toEqual(stored);
 });
 
 const coded = z.object({ ...toRecord(33, () => z.boolean()), pin: z.coerce.string() });
@@ -307,20 +278,19 @@ test.each([
     { b: [{ n: '007' }] },
   ],
 ])('a guess keeps a coerced string among %s', async (_, schema, stored, expected) => {
-  expect(await parseImport(schema.catch({}), stored)).toMatchObject(expected);
+  expect(await parseImport(hideTypes(schema.catch({})), stored)).toMatchObject(expected);
   const union = z.union([z.object({ path: z.string() }), schema]);
-  expect(await parseImport(union, stored)).toMatchObject(expected);
+  expect(await parseImport(hideTypes(union), stored)).toMatchObject(expected);
   const wrappedUnion = union.transform((value) => ({ value }));
-  expect(await parseImport(wrappedUnion, stored)).toMatchObject({ value: expected });
+  expect(await parseImport(hideTypes(wrappedUnion), stored)).toMatchObject({ value: expected });
   const wrapped = schema.catch({}).transform((value) => ({ value }));
-  expect(await parseImport(wrapped, stored)).toMatchObject({ value: expected });
+  expect(await parseImport(hideTypes(wrapped), stored)).toMatchObject({ value: expected });
 });
 
 test('a search that reaches its limit names the files that it has not checked', async () => {
   const root = await buildParts('/c', [{ path: '/c/a', body: Buffer.from('1') }], async () => {});
-  const validator = { validate: async () => ({ value: {} }), validationsMax: 0 };
-  const { warning } = await avoidFallbacks(root, {}, validator);
-  expect(warning).toMatch(/^\/c\/a: .* too many to check/);
+  const { isComplete, suspects } = await avoidFallbacks({}, { root, validationsMax: 0 });
+  expect([isComplete, suspects.map(({ path }) => path)]).toEqual([false, ['/c/a']]);
 });
 
 test('the event loop runs while the files of a large directory are read', async () => {

@@ -2,6 +2,10 @@
 // it. So each file that the schema reads must be shown to count: the output contains it, or an invalid
 // value in its place is rejected or changes the output. A file that does not count is tried in its
 // other readings, and is reported if none helps or the search reaches its limit.
+
+import type { KeyListener, Part } from '../parts.ts';
+import { filterInTurns } from '../turns.ts';
+import type { Attempt, Validator } from '../validator.ts';
 import {
   groupBy,
   listLossyFiles,
@@ -12,32 +16,30 @@ import {
   searchTogether,
 } from './combinations.ts';
 import { Output } from './output.ts';
-import type { Attempt, Part, Validator } from './parts.ts';
-import { filterInTurns } from './turns.ts';
-
-/** No type of a configuration accepts this. It is truthy, like the text that a coercion turns into `true`. */
-const invalid = (): void => undefined;
+import { invalid, isRejected } from './probes.ts';
 
 /** Fewer files are cheaper to test one by one than together. */
 const jointTestFilesMin = 16;
-const namedPathsMax = 5;
 
 class LimitReached extends Error {}
 
+export type IgnoredParts = {
+  readonly suspects: readonly Part[];
+  /** False if the search has reached its limit. */
+  readonly isComplete: boolean;
+};
+
 export async function avoidFallbacks<Value>(
-  root: Part,
   first: Value,
   validator: Validator<Value>,
-): Promise<{ readonly value: Value; readonly warning: string | null }> {
-  const search = new FallbackSearch(root, first, validator);
-  let problem =
-    'The schema ignores these stored values, probably for a fallback. Correct them if they are invalid';
+): Promise<IgnoredParts & { readonly value: Value }> {
+  const search = new FallbackSearch(first, validator);
+  let isComplete = true;
   try {
     await search.run();
   } catch (error) {
     if (!(error instanceof LimitReached)) throw error;
-    problem =
-      'A fallback of the schema may have replaced these stored values, which are too many to check. Split the directory';
+    isComplete = false;
   }
   const { output } = search;
   const suspects = await filterInTurns(
@@ -45,10 +47,7 @@ export async function avoidFallbacks<Value>(
     (part) => !output.mentions(part),
     validator.nextTurn,
   );
-  const paths = suspects.slice(0, namedPathsMax).map(({ path }) => path);
-  const more = suspects.length > paths.length ? ` and ${suspects.length - paths.length} more` : '';
-  const warning = `${paths.join(', ')}${more}: ${problem}, or use a default instead of "catch" or "fallback"`;
-  return { value: output.value, warning: suspects.length > 0 ? warning : null };
+  return { value: output.value, suspects, isComplete };
 }
 
 /** Parts whose readings are searched together, and the part at which the output shows the result. */
@@ -68,9 +67,9 @@ class FallbackSearch<Value> {
   readonly #retriedAsText = new Set<Part>();
   readonly #searchedGroups = new Set<string>();
 
-  constructor(root: Part, first: Value, validator: Validator<Value>) {
+  constructor(first: Value, validator: Validator<Value>) {
     this.output = new Output(first);
-    this.#root = root;
+    this.#root = validator.root;
     this.#validator = validator;
     this.#validationsLeft = validator.validationsMax;
   }
@@ -101,12 +100,9 @@ class FallbackSearch<Value> {
     this.suspects = [];
   }
 
-  /** Returns `null` if the schema throws, as it may for a type that it does not expect. */
-  async #attempt(read?: Set<Part>): Promise<Attempt<Value> | null> {
+  async #attempt(onKey?: KeyListener): Promise<Attempt<Value> | null> {
     if (this.#validationsLeft-- <= 0) throw new LimitReached();
-    const { nextTurn, validate } = this.#validator;
-    // If the search was cancelled, `nextTurn` rejects again.
-    return validate(read).catch(() => nextTurn().then(() => null));
+    return this.#validator.probe(onKey);
   }
 
   /** Offers `substitutes`, or else an invalid value, in place of the parts. */
@@ -116,7 +112,7 @@ class FallbackSearch<Value> {
   ): Promise<Attempt<Value> | null> {
     for (const part of parts) part.substitute = substitutes?.get(part) ?? invalid;
     const attempt = await this.#attempt();
-    for (const part of parts) part.substitute = null;
+    for (const part of parts) part.substitute = undefined;
     return attempt;
   }
 
@@ -128,19 +124,25 @@ class FallbackSearch<Value> {
   async #findSuspects(): Promise<void> {
     // The schema has rejected an earlier reading of a file with messages, so no fallback covers it.
     const isOpen = (part: Part): boolean =>
-      !this.#cleared.has(part) && part.messages.length === 0 && !this.output.contains(part);
+      !part.isSettled &&
+      !this.#cleared.has(part) &&
+      part.messages.length === 0 &&
+      !this.output.contains(part);
     const all = this.#root.listDescendants([this.#root]);
     const open = await this.#filter(all, (part) => part.readings !== null && isOpen(part));
     this.suspects = open;
     if (open.length === 0) return;
-    const read = new Set([this.#root]);
-    if ((await this.#attempt(read)) === null) return;
+    const read = new Set<Part | undefined>([this.#root]);
+    if ((await this.#attempt((directory, key) => read.add(directory.findChild(key)))) === null)
+      return;
     // A directory may be ignored as a whole, because it is offered as a list instead of an object.
-    const isLeaf = ({ children }: Part) => ![...children.values()].some((one) => read.has(one));
+    const isLeaf = ({ children }: Part) =>
+      ![...children.values()].some((one) => one.isStored && read.has(one));
     this.suspects = await this.#filter(
       all,
       (part) =>
         read.has(part) &&
+        part.isStored &&
         (part.readings !== null || (part.children.size > 0 && isLeaf(part))) &&
         isOpen(part),
     );
@@ -239,7 +241,7 @@ class FallbackSearch<Value> {
     if (await this.#searchNew(singles)) return true;
     for (const batch of toBatches(singles))
       if (await this.#clearEqualToFallback(batch)) return true;
-    const depthMax = this.suspects.reduce((max, { keys }) => Math.max(max, keys.length), 0);
+    const depthMax = this.suspects.reduce((max, { depth }) => Math.max(max, depth), 0);
     for (let depth = depthMax - 1; depth >= 0; depth--) {
       const groups = groupAt((part) => part.findAncestor(depth));
       if (await this.#searchNew(groups)) return true;
@@ -352,7 +354,7 @@ class FallbackSearch<Value> {
         for (const value of listSimilarValues(reading)) {
           file.substitute = value;
           const isEffective = yield;
-          file.substitute = null;
+          file.substitute = undefined;
           if (!isEffective) continue;
           substitutes.set(file, value);
           choices.set(file, choice);
@@ -363,7 +365,9 @@ class FallbackSearch<Value> {
     }
     const searches = files.map((file) => ({
       steps: trySimilarValues(file),
-      isSolved: (other: Output<Value> | null) => other !== null && this.output.differs(other, file),
+      // If the similar value passes unchanged, the stored one would too, unless it is invalid.
+      isSolved: (other: Output<Value> | null) =>
+        other !== null && this.output.differs(other, file) && !other.contains(file),
     }));
     await searchTogether(
       searches,
@@ -389,9 +393,6 @@ class FallbackSearch<Value> {
 const toOutput = <Value>(attempt: Attempt<Value> | null): Output<Value> | null =>
   attempt !== null && 'value' in attempt ? new Output(attempt.value) : null;
 
-const isRejected = (attempt: Attempt<unknown>, part: Part): boolean =>
-  'rejected' in attempt && part.keys.some((_, i) => attempt.rejected.has(part.findAncestor(i + 1)));
-
 /** Returns a file alone, or a directory with its files. */
 const addFiles = (part: Part): Part[] =>
   part.readings !== null
@@ -404,7 +405,7 @@ function toBatches(groups: readonly Group[]): Group[][] {
   const batches = groupBy(groups, ({ place }) => {
     const count = counts.get(place) ?? 0;
     counts.set(place, count + 1);
-    return `${place.keys.length} ${count}`;
+    return `${place.depth} ${count}`;
   });
   return [...batches.values()];
 }

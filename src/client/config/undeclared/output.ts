@@ -1,4 +1,4 @@
-import type { Part } from './parts.ts';
+import type { Part } from '../parts.ts';
 
 /** The value that a schema has returned, seen from the parts of its input. */
 export class Output<Value> {
@@ -20,10 +20,10 @@ export class Output<Value> {
 
   /** Returns true for a file that can only be text, and whose text is near its place under any key. */
   mentions(part: Part): boolean {
-    if (part.readings?.length !== 1) return false;
+    if (part.readings?.length !== 1 || part.readings[0] !== part.text) return false;
     const place = this.locate(part);
     const listStrings = () => new Set(this.#describe(place).match(/"[^"\\]*(?:\\.[^"\\]*)*"/g));
-    return cache(this.#strings, place, listStrings).has(JSON.stringify(part.readings[0]));
+    return cache(this.#strings, place, listStrings).has(JSON.stringify(part.text));
   }
 
   /** Returns true if `other` has another value at the part's place, as far as JSON can show that. */

@@ -1,6 +1,6 @@
 // Guesses the readings of several files at once, for a schema that does not say which one is wrong.
-import type { Part } from './parts.ts';
-import { filterInTurns, type NextTurn } from './turns.ts';
+import type { Part } from '../parts.ts';
+import { filterInTurns, type NextTurn } from '../turns.ts';
 
 /**
  * Sets choices and yields for each validation, and receives whether they solved its problem. Returns
@@ -57,6 +57,7 @@ export function* searchCombinations(
   group: readonly Part[],
   triesMax: number,
   example?: unknown,
+  isAcceptable: () => Steps = validateOnce,
 ): Steps {
   const parts = group.filter(({ forms }) => forms.length > 1);
   const restore = saveChoices(parts);
@@ -67,10 +68,14 @@ export function* searchCombinations(
     if (tried.has(key)) continue;
     if (tried.size > triesMax) break;
     tried.add(key);
-    if (yield) return true;
+    if (yield* isAcceptable()) return true;
   }
   restore();
   return false;
+}
+
+function* validateOnce(): Steps {
+  return yield;
 }
 
 function* listCombinations(parts: readonly Part[], example: unknown): Generator<void> {
@@ -126,7 +131,8 @@ function classify(parts: readonly Part[], separateMax: number): Part[][] {
 }
 
 /** Returns the last key that is not an index. */
-const toName = ({ keys }: Part): string => keys.findLast((key) => !/^\d+$/.test(key)) ?? '';
+const toName = ({ name, parent }: Part): string =>
+  parent === null ? '' : /^\d+$/.test(name) ? toName(parent) : name;
 
 export function groupBy<Item, Key>(
   items: Iterable<Item>,

@@ -1,0 +1,273 @@
+// Walks a directory along the declared types, and leaves each part only the forms that have them.
+import { type DeclaredTypes, isUndeclared, type Option } from './declared-types.ts';
+import type { Part, Shape } from './parts.ts';
+import { type NextTurn, paceTurns } from './turns.ts';
+
+/** How badly a part fits a type. The fields are in the order of their weight. */
+type Misfit = { invalidCount: number; unnamedCount: number; inventedCount: number };
+
+type Place = {
+  /** The types that the chosen options of the unions above give this part. */
+  readonly options: readonly Option[];
+  /** The types that other fitting options give it, in case the schema rejects the chosen ones. */
+  readonly alternatives: readonly Option[];
+  readonly isRequired: boolean;
+  /** True if a fallback or a union above may drop the part without an error. */
+  readonly mayBeDropped: boolean;
+};
+
+export function convert(root: Part, types: DeclaredTypes, nextTurn: NextTurn): Promise<void> {
+  return new Conversion(types, nextTurn).visit(root, {
+    options: types.listOptions(types.root),
+    alternatives: [],
+    isRequired: true,
+    mayBeDropped: !types.showsFallbacks,
+  });
+}
+
+class Conversion {
+  readonly #types: DeclaredTypes;
+  readonly #step: NextTurn;
+  /** Without this, nested unions would take exponential time. */
+  readonly #misfits = new Map<Option, Map<Part, Misfit>>();
+
+  constructor(types: DeclaredTypes, nextTurn: NextTurn) {
+    this.#types = types;
+    this.#step = paceTurns(nextTurn);
+  }
+
+  async visit(part: Part, place: Place): Promise<void> {
+    await this.#step();
+    const all = [...place.options, ...place.alternatives];
+    const mayBeDropped = place.mayBeDropped || all.some(({ hasFallback }) => hasFallback);
+    if (all.length === 0) {
+      for (const one of part.listDescendants([part])) one.isSettled = !mayBeDropped;
+    } else if (part.readings !== null) {
+      convertFile(part, part.readings, { ...place, mayBeDropped });
+    } else if (!all.some(isUndeclared)) {
+      await this.#convertDirectory(part, { ...place, mayBeDropped });
+    }
+  }
+
+  async #convertDirectory(directory: Part, place: Place): Promise<void> {
+    const chosen = [
+      ...(await this.#choose(directory, place.options)),
+      ...(await this.#choose(directory, place.alternatives)),
+    ];
+    const [best, ...others] = new Set(chosen);
+    if (best === undefined) {
+      directory.shapes = directory.shapes.filter((shape) => shape !== 'listWithoutGaps');
+      return;
+    }
+    const isUnion =
+      others.length > 0 ||
+      place.options.some(
+        (one) => one !== best && one.type === best.type && this.#matchesConstants(directory, one),
+      );
+    directory.shapes = [...new Set(chosen.flatMap((one) => this.#listShapes(directory, one)))];
+    directory.isDeclared = true;
+    directory.isSettled = directory.shapes.length === 1 && !place.mayBeDropped;
+    const required = new Set(best.required);
+    for (const child of directory.children.values()) {
+      if (chosen.some((option) => toKey(child, option) !== child.name)) child.unescape();
+      await this.visit(child, {
+        options: this.#listMemberOptions(best, child),
+        alternatives: [...new Set(others.flatMap((one) => this.#listMemberOptions(one, child)))],
+        isRequired: required.has(toKey(child, best)) && others.length === 0,
+        mayBeDropped: place.mayBeDropped || isUnion,
+      });
+    }
+    this.#addMissingKeys(directory, best, []);
+  }
+
+  /** An empty list or object stores no file, so a required one that is missing is empty. */
+  #addMissingKeys(directory: Part, option: Option, above: readonly Option[]): void {
+    // zod does not count a key with a `preprocess` as required.
+    const undeclared = [...(option.type === 'object' ? option.members.keys() : [])].filter((key) =>
+      this.#listOptionsAt(option, key).some(isUndeclared),
+    );
+    for (const key of listMissingKeys(directory, [...option.required, ...undeclared])) {
+      const options = this.#listOptionsAt(option, key);
+      // Only a validation can tell whether these accept a missing key.
+      const isOpen = options.some(mayBeMissing);
+      const empty = this.#findEmpty(options, above) ?? options.find(isContainer);
+      if (!isOpen && (empty === undefined || above.includes(empty))) continue;
+      const child = directory.addChild(key, null);
+      if (isOpen || empty === undefined) continue;
+      const types = new Set([empty, ...options.filter(isContainer)].map(({ type }) => type));
+      child.shapes = [...types].map((type) => (type === 'array' ? 'list' : 'object'));
+      child.isDeclared = true;
+      this.#addMissingKeys(child, empty, [...above, empty]);
+    }
+  }
+
+  /** Returns an option whose value may store no file. */
+  #findEmpty(options: readonly Option[], above: readonly Option[] = []): Option | undefined {
+    const mayBeEmpty = (option: Option): boolean =>
+      option.type === 'object' &&
+      !above.includes(option) &&
+      option.required.every((key) => {
+        const members = this.#listOptionsAt(option, key);
+        return members.some(mayBeMissing) || this.#findEmpty(members, [...above, option]);
+      });
+    return options.find(mayBeEmpty) ?? options.find(({ type }) => type === 'array');
+  }
+
+  #listShapes({ shapes }: Part, option: Option): Shape[] {
+    if (option.type !== 'array') return option.type === 'object' ? ['object'] : [];
+    const items = option.rest === null ? [] : this.#types.listOptions(option.rest);
+    const mayHaveGaps =
+      !this.#types.showsOptionalItems || items.some((one) => one.isOptional || isUndeclared(one));
+    // The position of an item in a tuple is its meaning.
+    if (option.members.size > 0) return shapes.filter((shape) => shape === 'list');
+    if (!mayHaveGaps && shapes.includes('listWithoutGaps')) return ['listWithoutGaps'];
+    return shapes.filter((shape) => shape !== 'object');
+  }
+
+  /** Returns the options that have the fewest invalid parts, with the best first. */
+  async #choose(directory: Part, options: readonly Option[]): Promise<Option[]> {
+    const isListFirst = directory.shapes[0] === 'list';
+    const shaped = options
+      .filter((option) => this.#listShapes(directory, option).length > 0)
+      .sort(
+        (a, b) =>
+          (Number(a.type === 'array') - Number(b.type === 'array')) * (isListFirst ? -1 : 1),
+      );
+    if (shaped.length < 2) return shaped;
+    const matching = shaped.filter((option) => this.#matchesConstants(directory, option));
+    if (matching.length === 1) return matching;
+    const all: (Misfit & { option: Option })[] = [];
+    for (const option of matching.length > 0 ? matching : shaped)
+      all.push({ ...(await this.#measure(directory, option)), option });
+    const unnamedMin = all.reduce((min, one) => Math.min(min, one.unnamedCount), Infinity);
+    const namesAny = (option: Option): boolean =>
+      directory.children.size === 0 ||
+      [...directory.children.values()].some(
+        (child) => this.#listMemberOptions(option, child).length > 0,
+      );
+    // Otherwise an option that needs only an empty list would hide every mistake in the others.
+    const ranked = all.filter(
+      (one) => one.inventedCount === 0 || (one.unnamedCount === unnamedMin && namesAny(one.option)),
+    );
+    ranked.sort(
+      (a, b) =>
+        a.invalidCount - b.invalidCount ||
+        a.unnamedCount - b.unnamedCount ||
+        a.inventedCount - b.inventedCount,
+    );
+    return ranked
+      .filter(({ invalidCount }) => invalidCount === ranked[0]?.invalidCount)
+      .map(({ option }) => option);
+  }
+
+  #matchesConstants(directory: Part, option: Option): boolean {
+    return [...option.members.keys()].every((key) => {
+      const options = this.#listOptionsAt(option, key);
+      const readings = directory.children.get(key)?.readings;
+      if (!readings || options.some((one) => one.constants === null || one.hasFallback))
+        return true;
+      return selectReadings(readings, options, option.required.includes(key)).length > 0;
+    });
+  }
+
+  async #measure(directory: Part, option: Option): Promise<Misfit> {
+    const misfits = this.#misfits.get(option) ?? new Map<Part, Misfit>();
+    const known = misfits.get(directory);
+    if (known !== undefined) return known;
+    const sum = { invalidCount: 0, unnamedCount: 0, inventedCount: 0 };
+    this.#misfits.set(option, misfits.set(directory, sum));
+    const required = new Set(option.required);
+    for (const child of directory.children.values()) {
+      await this.#step();
+      const options = this.#listMemberOptions(option, child);
+      if (options.length === 0) sum.unnamedCount++;
+      else if (options.some(mayBeMissing)) continue;
+      else if (child.readings !== null) {
+        const isRequired = required.has(toKey(child, option));
+        if (selectReadings(child.readings, options, isRequired).length === 0) sum.invalidCount++;
+      } else {
+        const [best] = await this.#choose(child, options);
+        const below = best && (await this.#measure(child, best));
+        sum.invalidCount += below?.invalidCount ?? 1;
+        sum.unnamedCount += below?.unnamedCount ?? 0;
+        sum.inventedCount += below?.inventedCount ?? 0;
+      }
+    }
+    for (const key of listMissingKeys(directory, option.required)) {
+      const options = this.#listOptionsAt(option, key);
+      if (options.some(({ hasFallback }) => hasFallback)) continue;
+      if (this.#findEmpty(options) !== undefined) sum.inventedCount++;
+      else sum.invalidCount++;
+    }
+    return sum;
+  }
+
+  #listMemberOptions(option: Option, child: Part): readonly Option[] {
+    return this.#listOptionsAt(option, toKey(child, option));
+  }
+
+  #listOptionsAt({ members, rest }: Option, key: string): readonly Option[] {
+    const node = members.get(key) ?? rest;
+    return node === null ? [] : this.#types.listOptions(node);
+  }
+}
+
+const isContainer = ({ type }: Option): boolean => type === 'object' || type === 'array';
+
+const mayBeMissing = (option: Option): boolean => option.hasFallback || isUndeclared(option);
+
+/** Returns the stored name, unless the option names only the key from which it was escaped. */
+const toKey = ({ name, unescapedName }: Part, { members }: Option): string =>
+  unescapedName !== null && !members.has(name) && members.has(unescapedName) ? unescapedName : name;
+
+const listMissingKeys = (directory: Part, keys: readonly string[]): string[] =>
+  [...new Set(keys)].filter(
+    (key) => !directory.children.has(key) && !directory.escapedChildren?.has(key),
+  );
+
+function convertFile(file: Part, readings: readonly unknown[], place: Place): void {
+  const all = [...place.options, ...place.alternatives];
+  const isNumber =
+    readings.some((reading) => typeof reading === 'number') &&
+    all.some(({ constants, type }) => type === 'number' && constants === null);
+
+  const isNamed =
+    all.some(({ constants }) => file.text !== null && constants?.has(file.text)) &&
+    place.alternatives.length === 0;
+  // Otherwise a 0 that breaks a rule for numbers would become `false`.
+  const allowed =
+    isNumber || isNamed ? readings.filter((reading) => typeof reading !== 'boolean') : readings;
+  const selected = new Set([
+    ...selectReadings(allowed, place.options, place.isRequired),
+    ...selectReadings(allowed, place.alternatives, place.isRequired),
+  ]);
+  file.readings = selected.size > 0 ? [...selected] : allowed;
+  file.isDeclared = !all.some(isUndeclared);
+  file.isSettled =
+    file.isDeclared &&
+    !place.mayBeDropped &&
+    file.readings.length === 1 &&
+    (file.toValue() === undefined || all.some((option) => hasType(file.toValue(), option)));
+}
+
+/** Returns the readings that have the type of an option, in their own order. */
+function selectReadings(
+  readings: readonly unknown[],
+  options: readonly Option[],
+  isRequired: boolean,
+): unknown[] {
+  const takesAll = options.some(
+    (option) => option.isCoerced && !readings.some((reading) => hasType(reading, option)),
+  );
+  return readings.filter((reading) =>
+    reading === undefined && !isRequired
+      ? options.length > 0
+      : takesAll || options.some((option) => hasType(reading, option)),
+  );
+}
+
+function hasType(reading: unknown, { constants, type }: Option): boolean {
+  if (constants !== null) return constants.has(reading);
+  const own = reading === null ? 'null' : Array.isArray(reading) ? 'array' : typeof reading;
+  return type === null || type === own;
+}

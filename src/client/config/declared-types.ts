@@ -1,0 +1,201 @@
+// Reads the types that a schema declares through Standard JSON Schema.
+import { guardPromises } from './promise-guard.ts';
+import type { Schema } from './schema.ts';
+
+/** The keywords that say which type a value has, and the marks that `libraryOptions` adds. */
+export type JsonSchema = {
+  readonly $ref?: string;
+  readonly type?: string | readonly string[];
+  readonly const?: unknown;
+  readonly enum?: readonly unknown[];
+  readonly anyOf?: readonly JsonSchema[];
+  readonly oneOf?: readonly JsonSchema[];
+  readonly allOf?: readonly JsonSchema[];
+  readonly properties?: Readonly<Record<string, JsonSchema>>;
+  readonly patternProperties?: unknown;
+  readonly propertyNames?: JsonSchema;
+  readonly additionalProperties?: JsonSchema | boolean;
+  readonly required?: readonly string[];
+  readonly prefixItems?: readonly JsonSchema[];
+  readonly items?: JsonSchema | boolean;
+  isUndeclared?: boolean;
+  hasFallback?: boolean;
+  isCoerced?: boolean;
+  isOptional?: boolean;
+};
+
+/** One alternative of a declared type, without references, unions and intersections. */
+export type Option = {
+  /** A type of JSON, or `null` if the schema does not say. */
+  readonly type: string | null;
+  readonly constants: ReadonlySet<unknown> | null;
+  /** The keys of an object, or the positions of a tuple. */
+  readonly members: ReadonlyMap<string, JsonSchema>;
+  /** The type of the other keys or items. */
+  readonly rest: JsonSchema | null;
+  readonly required: readonly string[];
+  readonly hasFallback: boolean;
+  readonly isCoerced: boolean;
+  readonly isOptional: boolean;
+};
+
+type ZodDefinition = {
+  readonly type: string;
+  readonly coerce?: boolean;
+  readonly values?: readonly unknown[];
+  readonly in?: ZodSchema;
+};
+type ZodSchema = { readonly _zod: { readonly def: ZodDefinition } };
+type ValibotSchema = {
+  readonly type: string;
+  readonly getter?: (input: unknown) => unknown;
+  readonly entries?: Readonly<Record<string, object>>;
+};
+
+function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): void {
+  const { jsonSchema } = context;
+  const { coerce, in: first, type, values } = context.zodSchema._zod.def;
+  // zod declares the type after a `preprocess`, and a bigint literal as a number.
+  if (first?._zod.def.type === 'transform' || values?.some((one) => typeof one === 'bigint'))
+    jsonSchema.isUndeclared = true;
+  if (type === 'catch') jsonSchema.hasFallback = true;
+  if (coerce) jsonSchema.isCoerced = true;
+  if (['optional', 'default', 'prefault'].includes(type)) jsonSchema.isOptional = true;
+}
+
+function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSchema }): void {
+  const { jsonSchema, valibotSchema } = context;
+  // Such a `lazy` chooses the type by the value.
+  if (valibotSchema.getter?.length) jsonSchema.isUndeclared = true;
+  if ('fallback' in valibotSchema) jsonSchema.hasFallback = true;
+  // valibot does not call this for a pipe, so the fallback of one shows only in its object.
+  for (const [key, property] of Object.entries(jsonSchema.properties ?? {}))
+    if ('fallback' in (valibotSchema.entries?.[key] ?? {})) property.hasFallback = true;
+  if (['optional', 'nullish', 'undefinedable'].includes(valibotSchema.type))
+    jsonSchema.isOptional = true;
+}
+
+/** Without these, a library throws for a type that JSON lacks, and hides its fallbacks. */
+const optionsByVendor: ReadonlyMap<unknown, object> = new Map<unknown, object>([
+  ['zod', { unrepresentable: 'any', override: markZod }],
+  ['valibot', { errorMode: 'ignore', overrideSchema: markValibot }],
+  ['arktype', { fallback: ({ base }: { base: unknown }) => base }],
+]);
+
+/** An intersection of unions with more alternatives counts as undeclared. */
+const optionsMax = 1000;
+
+const anything: JsonSchema = {};
+const undeclared = toOption(anything, null);
+
+export class DeclaredTypes {
+  readonly root: JsonSchema;
+  /** False if any value may have a fallback that the JSON Schema does not show. */
+  readonly showsFallbacks: boolean;
+  /** False if any item of a list may be optional. */
+  readonly showsOptionalItems: boolean;
+  readonly #options = new WeakMap<JsonSchema, readonly Option[]>();
+
+  constructor(root: JsonSchema, vendor: unknown) {
+    this.root = root;
+    this.showsFallbacks = vendor === 'zod' || vendor === 'arktype';
+    this.showsOptionalItems = vendor === 'zod' || vendor === 'valibot';
+  }
+
+  listOptions(node: JsonSchema): readonly Option[] {
+    if (typeof node !== 'object' || node.isUndeclared) return [undeclared];
+    const known = this.#options.get(node);
+    if (known !== undefined) return known;
+    // A union may refer to itself.
+    this.#options.set(node, [undeclared]);
+    const factors = [
+      ...(node.$ref === undefined ? [] : [[this.#resolve(node.$ref)]]),
+      ...[node.anyOf, node.oneOf].filter((union) => union !== undefined),
+      ...(node.allOf ?? []).map((factor) => [factor]),
+    ];
+    let options = [node.type ?? null].flat().map((type) => toOption(node, type));
+    for (const union of factors) {
+      const others = union.flatMap((one) => this.listOptions(one));
+      options =
+        options.length > 1 && options.length * others.length > optionsMax
+          ? [undeclared]
+          : options.flatMap((option) => others.flatMap((other) => intersect(option, other)));
+    }
+    this.#options.set(node, options);
+    return options;
+  }
+
+  #resolve(reference: string): JsonSchema {
+    const [start, ...keys] = reference.split('/');
+    const found = keys.reduce<unknown>(
+      (node, key) =>
+        (node as Record<string, unknown> | null)?.[key.replace(/~1/g, '/').replace(/~0/g, '~')],
+      start === '#' ? this.root : null,
+    );
+    return found ?? anything;
+  }
+}
+
+function toOption(node: JsonSchema, type: string | null): Option {
+  const constants = 'const' in node ? [node.const] : node.enum;
+  const others = type === 'array' ? (node.items ?? !node.prefixItems) : node.additionalProperties;
+  const rest = others === true || node.patternProperties ? anything : others || null;
+  const recordKeys = (node.propertyNames?.enum ?? [node.propertyNames?.const]).filter(
+    (key) => typeof key === 'string',
+  );
+  return {
+    type: type === 'integer' ? 'number' : type,
+    constants: constants === undefined ? null : new Set(constants),
+    members: new Map([
+      ...recordKeys.map((key) => [key, rest ?? anything] as const),
+      ...Object.entries((type === 'array' ? node.prefixItems : node.properties) ?? {}),
+    ]),
+    rest,
+    required: node.required ?? [],
+    hasFallback: node.hasFallback === true,
+    isCoerced: node.isCoerced === true,
+    isOptional: node.isOptional === true,
+  };
+}
+
+function intersect(a: Option, b: Option): Option[] {
+  if (a.type !== null && b.type !== null && a.type !== b.type) return [];
+  const both = (first: JsonSchema | null | undefined, second: JsonSchema): JsonSchema =>
+    first ? { allOf: [first, second] } : second;
+  const members = new Map(a.members);
+  for (const [key, node] of b.members) members.set(key, both(members.get(key), node));
+  return [
+    {
+      type: a.type ?? b.type,
+      constants: a.constants ?? b.constants,
+      members,
+      rest: b.rest === null ? a.rest : both(a.rest, b.rest),
+      required: [...a.required, ...b.required],
+      hasFallback: a.hasFallback || b.hasFallback,
+      isCoerced: a.isCoerced || b.isCoerced,
+      isOptional: a.isOptional || b.isOptional,
+    },
+  ];
+}
+
+export const isUndeclared = ({ constants, type }: Option): boolean =>
+  type === null && constants === null;
+
+type StandardProperties = {
+  readonly vendor?: string;
+  readonly jsonSchema?: { readonly input: (options: object) => JsonSchema };
+};
+
+const typesBySchema = new WeakMap<Schema, DeclaredTypes | null>();
+
+/** Returns `null` if the schema has no JSON Schema, or its library cannot produce one. */
+export async function findDeclaredTypes(schema: Schema): Promise<DeclaredTypes | null> {
+  const { jsonSchema, vendor } = schema['~standard'] as StandardProperties;
+  if (jsonSchema !== undefined && !typesBySchema.has(schema)) {
+    const options = { target: 'draft-2020-12', libraryOptions: optionsByVendor.get(vendor) };
+    // The conversion calls the schema's functions for defaults and lazy types.
+    const root = await guardPromises(() => jsonSchema.input(options)).catch(() => null);
+    typesBySchema.set(schema, root ? new DeclaredTypes(root, vendor) : null);
+  }
+  return typesBySchema.get(schema) ?? null;
+}
