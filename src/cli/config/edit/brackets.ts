@@ -1,5 +1,6 @@
 // Edits entries between brackets, separated by commas: all collections of JSON, the flow
 // collections of YAML, and the arrays and inline tables of TOML.
+import { must } from '../../../base/index.ts';
 import {
   applySplices,
   cut,
@@ -119,8 +120,8 @@ export function removeEntries(text: string, list: Brackets, removed: readonly Ra
     const rest = applySplices(text.slice(0, list.end - 1), splices).slice(list.start + 1);
     return rest.trim() === '' ? [cut(list.start + 1, list.end - 1)] : splices;
   }
-  const last = list.entries.at(-1)!;
+  const last = list.entries.at(-1) ?? lastKept;
   if (last === lastKept || findComma(text, last) !== null) return splices;
-  const comma = findComma(text, lastKept)!;
+  const comma = must(findComma(text, lastKept), 'a comma separates two entries');
   return [...splices, cut(comma, comma + 1)];
 }

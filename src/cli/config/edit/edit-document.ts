@@ -65,13 +65,13 @@ export async function editDocument(
 
 function applyEdit(parent: unknown, keys: readonly SettingKey[], edit: Edit): unknown {
   const [key, ...rest] = keys;
-  if (edit.kind === 'set' && (key === undefined || parent === undefined || parent === null))
-    return nest(keys, edit.value);
+  if (key === undefined || parent === undefined || parent === null)
+    return edit.kind === 'set' ? nest(keys, edit.value) : parent;
   const entries = new Map<SettingKey, unknown>(
-    Array.isArray(parent) ? parent.entries() : Object.entries(parent as object),
+    Array.isArray(parent) ? parent.entries() : Object.entries(parent),
   );
-  if (edit.kind === 'remove' && rest.length === 0) entries.delete(key!);
-  else entries.set(key!, applyEdit(entries.get(key!), rest, edit));
+  if (edit.kind === 'remove' && rest.length === 0) entries.delete(key);
+  else entries.set(key, applyEdit(entries.get(key), rest, edit));
   return Array.isArray(parent) ? [...entries.values()] : Object.fromEntries(entries);
 }
 

@@ -1,6 +1,7 @@
 // Edits JSON with comments.
 
 import { type Node, parseTree } from 'jsonc-parser';
+import { must } from '../../../base/index.ts';
 import { isMapping } from '../../../core/documents/index.ts';
 import {
   appendEntry,
@@ -25,21 +26,21 @@ const toBrackets = (node: Node): Brackets => ({
 });
 
 function findSplices(text: string, edit: Edit): Splice[] {
-  let node = parseTree(text, [], { allowTrailingComma: true })!;
+  let node = must(parseTree(text, [], { allowTrailingComma: true }), 'the document has a value');
   /** The layout of the collection that contains `node`. */
   let outer: Layout | null = { indent: '', step: '  ', hasTrailingComma: false };
   let depth = 0;
-  for (; depth < edit.keys.length && node.children !== undefined; depth++) {
-    const key = edit.keys[depth]!;
+  for (const key of edit.keys) {
     const entry =
       typeof key === 'number'
-        ? node.children[key]
-        : node.children.find((property) => property.children![0]!.value === key);
+        ? node.children?.[key]
+        : node.children?.find((property) => property.children?.[0]?.value === key);
     if (entry === undefined) break;
     if (edit.kind === 'remove' && depth === edit.keys.length - 1)
       return removeEntries(text, toBrackets(node), [toRange(entry)]);
     outer = findLayout(text, toBrackets(node));
-    node = typeof key === 'number' ? entry : entry.children![1]!;
+    node = typeof key === 'number' ? entry : must(entry.children?.[1], 'a property has a value');
+    depth++;
   }
   if (edit.kind === 'remove') return [];
 
@@ -59,7 +60,7 @@ function findSplices(text: string, edit: Edit): Splice[] {
 
 /** Returns the colon of an object's last property, with the spaces around it. */
 function findColon(text: string, object: Node): string {
-  const [key, value] = object.children!.at(-1)?.children ?? [];
+  const [key, value] = object.children?.at(-1)?.children ?? [];
   const colon = key && value ? text.slice(toRange(key).end, value.offset) : '';
   return /^ ?: ?$/.test(colon) ? colon : ': ';
 }

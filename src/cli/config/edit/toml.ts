@@ -2,6 +2,7 @@
 // several ranges.
 
 import { type AST, ParseError, parseTOML } from 'toml-eslint-parser';
+import { must } from '../../../base/index.ts';
 import type { SettingKey } from '../../../core/documents/index.ts';
 import { isMapping } from '../../../core/documents/index.ts';
 import {
@@ -105,7 +106,7 @@ function editSections(text: string, sections: readonly Section[], edit: Edit): S
   if (inValue !== null) return inValue;
 
   const pairs = pairsBelow(home.pairs, rest);
-  const tables = sectionsBelow(sections, keys).map((section) => section.table!);
+  const tables = sectionsBelow(sections, keys).flatMap(({ table }) => table ?? []);
   const cuts = [
     ...pairs.map((pair) => cutLines(text, toRange(pair))),
     ...tables.map((table) => cutTable(text, table)),
@@ -159,12 +160,12 @@ function editValue(text: string, node: AST.TOMLContentNode, keys: Keys, edit: Ed
 
   if (node.type === 'TOMLArray') {
     const [index, ...rest] = keys;
-    const item = node.elements[index as number];
-    if (edit.kind === 'set' && item === undefined)
+    if (edit.kind === 'set' && index === node.elements.length)
       return appendEntry(text, list, print(nest(rest, edit.value), node.elements.at(-1)), '  ');
+    const item = must(node.elements[index as number], 'the index is within the array');
     return edit.kind === 'remove' && rest.length === 0
-      ? removeEntries(text, list, [toRange(item!)])
-      : editValue(text, item!, rest, edit);
+      ? removeEntries(text, list, [toRange(item)])
+      : editValue(text, item, rest, edit);
   }
 
   const pairs = children as Pair[];
@@ -172,7 +173,7 @@ function editValue(text: string, node: AST.TOMLContentNode, keys: Keys, edit: Ed
   if (inValue !== null) return inValue;
   const owned = pairsBelow(pairs, keys).map(toRange);
   const define = (path: Keys, value: unknown): Splice[] => [
-    replace(owned[0]!.start, owned[0]!.end, printPair(path, value)),
+    { ...must(owned[0], 'a pair defines the setting'), text: printPair(path, value) },
     ...removeEntries(text, list, owned.slice(1)),
   ];
   if (edit.kind === 'set') {
@@ -199,10 +200,10 @@ function addSetting(
     ...home.pairs.map((pair) => home.path.length + countShared(keysOf(pair), rest)),
   ].reduce((max, shared) => Math.max(max, Math.min(shared, keys.length - 1)), 0);
   const parent = keys.slice(0, depth);
-  const key = keys[depth]!;
+  const key = must(keys[depth], 'a key remains below the parent');
   const value = nest(keys.slice(depth + 1), leaf);
   const addTables = (path: Keys, content: unknown): Splice[] => {
-    const { table, pairs } = sectionsBelow(sections, parent).at(-1)!;
+    const { table, pairs } = sectionsBelow(sections, parent).at(-1) ?? home;
     const last = table ?? pairs.at(-1);
     const lines = printTables(path, content, table ? findIndents(text, table) : ['', '']);
     const offset = last ? skipOwnComments(text, nextLine(text, last.range[1])) : text.length;

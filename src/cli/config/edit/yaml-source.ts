@@ -1,4 +1,5 @@
 // Locates the entries, anchors and aliases of a YAML document in its text.
+
 import {
   type Alias,
   type CST,
@@ -15,6 +16,7 @@ import {
   type YAMLMap,
   type YAMLSeq,
 } from 'yaml';
+import { must } from '../../../base/index.ts';
 import { lineStart, type Range } from './splices.ts';
 
 export type Collection = YAMLMap.Parsed | YAMLSeq.Parsed;
@@ -32,7 +34,7 @@ export type Entry = Range & {
 export type Source = {
   readonly text: string;
   readonly root: Collection;
-  readonly aliases: ReadonlyMap<Alias, AliasUse>;
+  readonly aliases: ReadonlyMap<Alias.Parsed, AliasUse>;
   readonly blockScalars: readonly ParsedNode[];
   readonly mapStep: number;
   readonly listStep: number;
@@ -49,14 +51,18 @@ export const isMergeKey = (key: unknown): boolean => isScalar(key) && typeof key
 
 export function readSource(text: string): Source {
   // The text is known to be valid, and the library's check for duplicate keys is quadratic.
-  const document = parseAllDocuments(text, {
+  const documents = parseAllDocuments(text, {
     keepSourceTokens: true,
     intAsBigInt: true,
     merge: true,
     uniqueKeys: false,
-  }).find(({ contents }) => isCollection(contents))!;
+  });
+  const document = must(
+    documents.find(({ contents }) => isCollection(contents)),
+    'one document has settings',
+  );
   const anchors = new Map<string, ParsedNode>();
-  const aliases = new Map<Alias, AliasUse>();
+  const aliases = new Map<Alias.Parsed, AliasUse>();
   const blockScalars: ParsedNode[] = [];
   const steps: { map?: number; list?: number } = {};
   visit(document, {
@@ -67,12 +73,15 @@ export function readSource(text: string): Source {
         const pair = isSeq(parent) ? path.at(-2) : parent;
         const isMerged = isPair(pair) && isMergeKey(pair.key);
         const role = position === 'key' ? 'key' : isMerged ? 'merge' : 'value';
-        aliases.set(node, { target: anchors.get(node.source)!, role });
+        aliases.set(node, {
+          target: must(anchors.get(node.source), 'an alias has an anchor'),
+          role,
+        });
       } else if (node.anchor !== undefined) anchors.set(node.anchor, node);
       if (node.srcToken?.type === 'block-scalar') blockScalars.push(node);
       if (position === 'value' && isBlockCollection(node)) {
         const column = (collection: unknown) =>
-          columnAt(text, listEntries(text, collection as Collection)[0]!.start);
+          columnAt(text, findSpan(text, collection as Collection).start);
         steps[isMap(node) ? 'map' : 'list'] ??= column(node) - column(path.at(-2));
       }
     },
@@ -86,12 +95,14 @@ const isSignificant = ({ type }: CST.SourceToken): boolean =>
   !['space', 'newline', 'comment', 'comma'].includes(type);
 
 export function listEntries(text: string, collection: Collection): Entry[] {
-  const items = listTokens(collection);
-  return collection.items.map((item, i) => toEntry(text, item, items[i]!));
+  const tokens = listTokens(collection);
+  return collection.items.map((item, i) =>
+    toEntry(text, item, must(tokens[i], 'an item has tokens')),
+  );
 }
 
 function listTokens(collection: Collection): CST.CollectionItem[] {
-  if (isMap(collection)) return collection.items.map((pair) => pair.srcToken!);
+  if (isMap(collection)) return collection.items.flatMap((pair) => pair.srcToken ?? []);
   const { items } = collection.srcToken as { items: CST.CollectionItem[] };
   return items.filter((item) => item.value ?? item.sep ?? item.start.some(isSignificant));
 }
@@ -106,16 +117,23 @@ function toEntry(
   const isBarePair = key === null && tokens.sep !== undefined;
   const head = isBarePair ? [] : ((key ? tokens.sep : tokens.start) ?? []).filter(isSignificant);
   const last = head.at(-1);
-  const start = tokens.start.find(isSignificant)?.offset ?? (key ?? node)!.range[0];
+  const start = tokens.start.find(isSignificant)?.offset ?? (key ?? node).range[0];
   const headEnd = last ? last.offset + last.source.length : key ? findEnd(text, key) : start;
   const isEmpty = node === null || node.range[0] === node.range[1];
   const end = isEmpty ? headEnd : findEnd(text, node);
   return { start, end, key, node, headEnd, tag: head.find(({ type }) => type === 'tag') };
 }
 
+/** Returns the range from the first to the last entry of a collection without brackets. */
+export function findSpan(text: string, collection: Collection): Range {
+  const entries = listEntries(text, collection);
+  const { start } = must(entries[0], 'a collection without brackets has an entry');
+  return { start, end: entries.at(-1)?.end ?? start };
+}
+
 /** The library's range of a block node includes line breaks and comments after it. */
 function findEnd(text: string, node: ParsedNode): number {
   if (isCollection(node) && node.srcToken?.type !== 'flow-collection')
-    return toEntry(text, node.items.at(-1)!, listTokens(node).at(-1)!).end;
+    return findSpan(text, node).end;
   return node.range[1] - (text[node.range[1] - 1] === '\n' ? 1 : 0);
 }

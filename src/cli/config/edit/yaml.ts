@@ -1,6 +1,7 @@
 // Edits YAML. An edit inside an anchored node also changes its aliases, but none goes through one.
 
-import { type Alias, isAlias, isCollection, isMap, isScalar, isSeq, type ParsedNode } from 'yaml';
+import { isAlias, isCollection, isMap, isScalar, isSeq, type ParsedNode } from 'yaml';
+import { must } from '../../../base/index.ts';
 import type { SettingKey } from '../../../core/documents/index.ts';
 import { isMapping } from '../../../core/documents/index.ts';
 import { appendEntry, findLayout, isBlank, removeEntries } from './brackets.ts';
@@ -31,6 +32,7 @@ import {
   type Collection,
   columnAt,
   type Entry,
+  findSpan,
   isBlockCollection,
   isMergeKey,
   listEntries,
@@ -45,23 +47,30 @@ export const editYaml: Editor = (text, edit) => {
   const source = readSource(text);
   const { root } = source;
   const [start, end] = root.range;
-  const path: Slot[] = [
-    { start, end, key: null, node: root, headEnd: start, tag: undefined, parent: null },
-  ];
+  let slot: Slot = {
+    start,
+    end,
+    key: null,
+    node: root,
+    headEnd: start,
+    tag: undefined,
+    parent: null,
+  };
+  let outer = slot;
+  const changed = new Set([slot.node]);
+  let missing = edit.keys;
   for (const key of edit.keys) {
-    const slot = findSlot(source, path.at(-1)!.node, key);
-    if (slot === null) break;
-    path.push(slot);
+    const inner = findSlot(source, slot.node, key);
+    if (inner === null) break;
+    [outer, slot, missing] = [slot, inner, missing.slice(1)];
+    changed.add(slot.node);
   }
-  const slot = path.at(-1)!;
-  const missing = edit.keys.slice(path.length - 1);
-  const changed = new Set(path.map(({ node }) => node));
   const masks = [...source.aliases]
     .filter(([, { target, role }]) => changed.has(target) && role !== 'key')
-    .map(([alias]) => replace(alias.range![0], alias.range![1], '{}'));
+    .map(([alias]) => replace(alias.range[0], alias.range[1], '{}'));
 
   if (missing.length > (edit.kind === 'set' ? 1 : 0)) {
-    const inherited = findInherited(source, slot.node, missing[0]!);
+    const inherited = findInherited(source, slot.node, missing[0]);
     if (inherited !== null) {
       throw new EditError(
         `it is inherited through "<<" from line ${lineOf(source, inherited)}; edit it there, or override the whole value of that key`,
@@ -69,14 +78,14 @@ export const editYaml: Editor = (text, edit) => {
     }
   }
   if (edit.kind === 'remove') {
-    const overridden = findInherited(source, slot.parent, edit.keys.at(-1)!);
+    const overridden = findInherited(source, slot.parent, edit.keys.at(-1));
     if (overridden !== null) {
       throw new EditError(
         `it would then be inherited through "<<" from line ${lineOf(source, overridden)}; set it to another value, or remove it there first`,
       );
     }
     refuseLostAnchors(source, slot, null);
-    return { splices: removeSlot(source, slot, path.at(-2)!), masks };
+    return { splices: removeSlot(source, slot, outer), masks };
   }
   const value = nest(missing, edit.value);
   if (missing.length > 0 && isCollection(slot.node))
@@ -86,20 +95,20 @@ export const editYaml: Editor = (text, edit) => {
 };
 
 const resolve = ({ aliases }: Source, node: ParsedNode | null): ParsedNode | null =>
-  isAlias(node) ? aliases.get(node)!.target : node;
+  isAlias(node) ? (aliases.get(node)?.target ?? null) : node;
 
-function hasName(source: Source, key: ParsedNode | null, name: SettingKey): boolean {
+function hasName(source: Source, key: ParsedNode | null, name?: SettingKey): boolean {
   const node = resolve(source, key);
   return isScalar(node) && !isMergeKey(node) && String(node.value ?? '') === name;
 }
 
-const lineOf = ({ text }: Source, node: ParsedNode | Alias): number =>
-  text.slice(0, node.range![0]).split('\n').length;
+const lineOf = ({ text }: Source, node: ParsedNode): number =>
+  text.slice(0, node.range[0]).split('\n').length;
 
 function findSlot(source: Source, parent: ParsedNode | null, key: SettingKey): Slot | null {
   if (isAlias(parent)) {
     throw new EditError(
-      `it is reached through the alias on line ${lineOf(source, parent)}; edit the anchored setting on line ${lineOf(source, resolve(source, parent)!)}, or set the whole value of the alias`,
+      `it is reached through the alias on line ${lineOf(source, parent)}; edit the anchored setting on line ${lineOf(source, resolve(source, parent) ?? parent)}, or set the whole value of the alias`,
     );
   }
   if (!isCollection(parent)) return null;
@@ -114,9 +123,9 @@ function findSlot(source: Source, parent: ParsedNode | null, key: SettingKey): S
 function findInherited(
   source: Source,
   mapping: ParsedNode | null,
-  name: SettingKey,
+  name?: SettingKey,
 ): ParsedNode | null {
-  const nodes = new Set(isMap(mapping) ? [mapping as ParsedNode | null] : []);
+  const nodes = new Set<ParsedNode | null>(isMap(mapping) ? [mapping] : []);
   for (const node of nodes) {
     if (isSeq(node)) for (const item of node.items) nodes.add(resolve(source, item));
     if (!isMap(node)) continue;
@@ -133,7 +142,7 @@ function refuseLostAnchors(source: Source, slot: Slot, next: { value: unknown } 
   const start = next === null ? slot.start : slot.headEnd;
   const end = skipSpaces(source.text, slot.end);
   for (const [alias, { target, role }] of source.aliases) {
-    if (alias.range![0] < slot.end) continue;
+    if (alias.range[0] < slot.end) continue;
     const isLost =
       target === slot.node
         ? next === null || role === 'key' || (role === 'merge' && !isMapping(next.value))
@@ -153,7 +162,7 @@ function findStyle(source: Source, offset: number, model?: ParsedNode | null): S
     (max, blank) => Math.max(max, blank.includes('\t') ? Infinity : blank.length),
     0,
   );
-  const quote = isScalar(model) && model.type !== 'PLAIN' ? text[model.range[0]]! : '';
+  const quote = isScalar(model) && model.type !== 'PLAIN' ? text.charAt(model.range[0]) : '';
   return { mapStep, listStep, nextIndent, quote, keyQuote: '' };
 }
 
@@ -174,27 +183,27 @@ function addEntry(source: Source, slot: Slot, addition: object): Splice[] {
 
   const offset = last && !collection.flow ? skipInnerComments(text, last) : list.end;
   const quoteOf = (node?: ParsedNode | null): string =>
-    isScalar(node) && node.type?.startsWith('QUOTE') ? text[node.range[0]]! : '';
+    isScalar(node) && node.type?.startsWith('QUOTE') ? text.charAt(node.range[0]) : '';
   const keyQuote = entries.every(({ key }) => quoteOf(key)) ? quoteOf(last?.key) : '';
   const quote = isSeq(collection) ? quoteOf(last?.node) : keyQuote;
   const style = { ...findStyle(source, offset - 1), quote, keyQuote };
-  if (!collection.flow) {
-    const column = columnAt(text, last!.start);
+  if (last !== undefined && !collection.flow) {
+    const column = columnAt(text, last.start);
     const lines = prefix(' '.repeat(column), printBlock(addition, column, style));
     return [insert(offset, `${lines.join('\n')}\n`)];
   }
-  const [key, value] = Object.entries(addition)[0]!;
+  const [key, value] = must(Object.entries(addition)[0], 'there is a new entry');
   const entry = isSeq(collection)
     ? printInline(value, style, true)
     : printFlowPair(key, value, style);
-  if (collection.srcToken === undefined)
-    return [insert(last!.start, '{'), insert(last!.end, `, ${entry}}`)];
+  if (last !== undefined && collection.srcToken === undefined)
+    return [insert(last.start, '{'), insert(last.end, `, ${entry}}`)];
   return appendEntry(text, list, entry, ' '.repeat(style.mapStep));
 }
 
 function removeSlot(source: Source, slot: Slot, outer: Slot): Splice[] {
   const { text } = source;
-  const parent = slot.parent!;
+  const parent = outer.node as Collection;
   const entries = listEntries(text, parent);
   if (parent.srcToken?.type === 'flow-collection')
     return removeEntries(text, { start: parent.range[0], end: parent.range[1], entries }, [slot]);
@@ -205,8 +214,8 @@ function removeSlot(source: Source, slot: Slot, outer: Slot): Splice[] {
     : nextLine(text, slot.end);
   if (!startsLine(text, slot.start)) {
     // The entry shares its line with a dash, which the next entry takes over if it follows directly.
-    const next = entries[1]!.start;
-    return skipSpaces(text, end) === next
+    const next = skipSpaces(text, end);
+    return next === entries[1]?.start
       ? [cut(slot.start, next)]
       : [cut(skipSpacesBack(text, slot.start), end - 1)];
   }
@@ -216,10 +225,10 @@ function removeSlot(source: Source, slot: Slot, outer: Slot): Splice[] {
     return [cut(start, end)];
   // The block scalar above would absorb indented comments and, with "+", blank lines.
   const next = skip(text, end, /[ \t\n]+/y);
-  const blanks = text.slice(end, next).split('\n');
+  const blankLines = text.slice(end, next).replace(/[ \t]/g, '');
   const isKeeping = /^.\d?\+/.test(text.slice(above.range[0], above.range[0] + 3));
-  const indent = blanks.at(-1)!.slice(0, slot.start - start);
-  return [replace(start, next, '\n'.repeat(isKeeping ? 0 : blanks.length - 1) + indent)];
+  const indent = ' '.repeat(Math.min(columnAt(text, next), slot.start - start));
+  return [replace(start, next, (isKeeping ? '' : blankLines) + indent)];
 }
 
 /** Returns true if an explicit tag also describes the new value. */
@@ -235,8 +244,8 @@ function replaceValue(source: Source, slot: Slot, value: unknown): Splice[] {
   const isBlock = isBlockCollection(node);
   const entries = isCollection(node) ? listEntries(text, node) : [];
   const isBare = isCollection(node) && node.srcToken?.type !== 'flow-collection';
-  let start = isEmpty ? headEnd : isBare ? entries[0]!.start : node.range[0];
-  let end = isBlock ? nextLine(text, entries.at(-1)!.end) - 1 : slot.end;
+  let start = isEmpty ? headEnd : isBare ? findSpan(text, node).start : node.range[0];
+  let end = isBlock ? nextLine(text, entries.at(-1)?.end ?? slot.end) - 1 : slot.end;
   const style = findStyle(source, end, isSeq(node) ? entries[0]?.node : isEmpty ? null : node);
   const splices: Splice[] = [];
   if (tag !== undefined && !fitsTag(tag.source, value)) {
@@ -249,7 +258,7 @@ function replaceValue(source: Source, slot: Slot, value: unknown): Splice[] {
   }
 
   const column = columnAt(text, slot.start);
-  const colon = node !== null ? '' : parent!.flow ? ':' : `\n${' '.repeat(column)}:`;
+  const colon = node !== null ? '' : parent?.flow ? ':' : `\n${' '.repeat(column)}:`;
   if (parent?.flow || (entries.length > 0 && !isBlock && hasEntries(value))) {
     const layout = startsLine(text, end - 1) ? findLayout(text, { start, end, entries }) : null;
     const inline = printInline(value, style, true, layout);
@@ -283,8 +292,7 @@ function replaceValue(source: Source, slot: Slot, value: unknown): Splice[] {
   }
   // The first line goes before the comment at the end of the line, and the others after it.
   const printed = lead + printBlock(value, inner, style).join('\n');
-  const [head] = /^[^\n]*/.exec(printed.slice(colon.length))!;
-  const split = colon.length + head.length;
+  const split = `${printed}\n`.indexOf('\n', colon.length);
   return [
     ...splices,
     replace(start, end, printed.slice(0, split)),
