@@ -82,6 +82,7 @@ class Conversion {
 
   /** An empty list or object stores no file, so a required one that is missing is empty. */
   #addMissingKeys(directory: Part, option: Option, above: readonly Option[]): void {
+    directory.declaredKeys = option.members;
     // zod does not count a key with a `preprocess` as required.
     const undeclared = [...(option.type === 'object' ? option.members.keys() : [])].filter((key) =>
       this.#listOptionsAt(option, key).some(isUndeclared),
@@ -110,10 +111,16 @@ class Conversion {
         const members = this.#listOptionsAt(option, key);
         return members.some(mayBeMissing) || this.#findEmpty(members, [...above, option]);
       });
-    return options.find(mayBeEmpty) ?? options.find(({ type }) => type === 'array');
+    return (
+      options.find(mayBeEmpty) ??
+      options.find(({ needsItems, type }) => type === 'array' && !needsItems)
+    );
   }
 
   #listShapes({ shapes }: Part, option: Option): Shape[] {
+    // ArkType's `object` includes lists.
+    if (option.type === 'object' && option.members.size === 0 && option.rest === null)
+      return shapes.filter((shape) => shape !== 'listWithoutGaps');
     if (option.type !== 'array') return option.type === 'object' ? ['object'] : [];
     const items = option.rest === null ? [] : this.#types.listOptions(option.rest);
     const mayHaveGaps =

@@ -18,6 +18,7 @@ export type JsonSchema = {
   readonly required?: readonly string[];
   readonly prefixItems?: readonly JsonSchema[];
   readonly items?: JsonSchema | boolean;
+  readonly minItems?: number;
   isUndeclared?: boolean;
   hasFallback?: boolean;
   isCoerced?: boolean;
@@ -34,6 +35,7 @@ export type Option = {
   /** The type of the other keys or items. */
   readonly rest: JsonSchema | null;
   readonly required: readonly string[];
+  readonly needsItems: boolean;
   readonly hasFallback: boolean;
   readonly isCoerced: boolean;
   readonly isOptional: boolean;
@@ -55,9 +57,9 @@ type ValibotSchema = {
 function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): void {
   const { jsonSchema } = context;
   const { coerce, in: first, type, values } = context.zodSchema._zod.def;
-  // zod declares the type after a `preprocess`, and a bigint literal as a number.
-  if (first?._zod.def.type === 'transform' || values?.some((one) => typeof one === 'bigint'))
-    jsonSchema.isUndeclared = true;
+  // zod declares the result of a `preprocess` or `success`, and a bigint literal as a number.
+  const isResult = first?._zod.def.type === 'transform' || type === 'success';
+  if (isResult || values?.some((one) => typeof one === 'bigint')) jsonSchema.isUndeclared = true;
   if (type === 'catch') jsonSchema.hasFallback = true;
   if (coerce) jsonSchema.isCoerced = true;
   if (['optional', 'default', 'prefault'].includes(type)) jsonSchema.isOptional = true;
@@ -75,11 +77,15 @@ function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSc
     jsonSchema.isOptional = true;
 }
 
+/** The `base` of a list with fixed last items would give those the wrong type. */
+const approximateArkType = ({ base, code }: { base: JsonSchema; code: string }): JsonSchema =>
+  code === 'arrayPostfix' ? {} : base;
+
 /** Without these, a library throws for a type that JSON lacks, and hides its fallbacks. */
 const optionsByVendor: ReadonlyMap<unknown, object> = new Map<unknown, object>([
   ['zod', { unrepresentable: 'any', override: markZod }],
   ['valibot', { errorMode: 'ignore', overrideSchema: markValibot }],
-  ['arktype', { fallback: ({ base }: { base: unknown }) => base }],
+  ['arktype', { fallback: approximateArkType }],
 ]);
 
 /** An intersection of unions with more alternatives counts as undeclared. */
@@ -152,6 +158,7 @@ function toOption(node: JsonSchema, type: string | null): Option {
     ]),
     rest,
     required: node.required ?? [],
+    needsItems: (node.minItems ?? 0) > 0,
     hasFallback: node.hasFallback === true,
     isCoerced: node.isCoerced === true,
     isOptional: node.isOptional === true,
@@ -171,6 +178,7 @@ function intersect(a: Option, b: Option): Option[] {
       members,
       rest: b.rest === null ? a.rest : both(a.rest, b.rest),
       required: [...a.required, ...b.required],
+      needsItems: a.needsItems || b.needsItems,
       hasFallback: a.hasFallback || b.hasFallback,
       isCoerced: a.isCoerced || b.isCoerced,
       isOptional: a.isOptional || b.isOptional,

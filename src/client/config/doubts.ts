@@ -70,7 +70,7 @@ function formatPaths(parts: readonly Part[]): string {
 function isUnsetByBlank(file: Part): boolean {
   if (file.text?.trim() !== '') return false;
   const reading = file.toValue();
-  const hasBrokenRule = file.hasInvalidText || (file.isDeclared && file.choice > 0);
+  const hasBrokenRule = file.hasBrokenRule || (file.isDeclared && file.choice > 0);
   return reading === undefined || (reading === null && hasBrokenRule);
 }
 

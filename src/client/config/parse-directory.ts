@@ -40,7 +40,7 @@ export async function parseDirectory<Value>(
   const validator = new Validator(schema, root, nextTurn);
   await findTuples(validator);
   const first = await findValid(validator);
-  checkInvented(root, first);
+  await checkInvented(first, validator);
   const { value, ...ignored } = await avoidFallbacks(first, validator);
   await checkBooleans(validator);
 

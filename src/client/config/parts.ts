@@ -43,8 +43,10 @@ export class Part {
   /** The schema's message for each choice that it has rejected. */
   readonly messages: string[] = [];
   isStored = false;
-  /** True if the text of a file has broken a rule for strings. */
-  hasInvalidText = false;
+  /** True if the first form had an accepted type, but has broken a rule. */
+  hasBrokenRule = false;
+  /** The keys that the declared type of a directory names. */
+  declaredKeys: ReadonlyMap<string, unknown> | null = null;
   /** True if the schema has declared the types of this part. */
   isDeclared = false;
   /** True if the declared types leave one form, which the schema cannot replace unnoticed. */

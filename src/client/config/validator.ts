@@ -59,11 +59,7 @@ export class Validator<Value> {
     const addIssue = (issue: SchemaIssue): void => {
       const part = this.#findPart(issue);
       if (rejected.has(part)) return;
-      if (findBrokenRule(issue) !== null) {
-        part.hasInvalidText ||= part.text === part.readings?.[part.choice];
-        // An empty value must not satisfy a rule that asks for the key.
-        if (part.isMissing && part.messages.length === 0) part.shapes = ['absent'];
-      }
+      part.hasBrokenRule ||= part.choice === 0 && findBrokenRule(issue) !== null;
       const inside = listIssueKeys(issue).slice(part.depth).join('.');
       rejected.set(part, inside === '' ? issue.message : `${inside}: ${issue.message}`);
     };
@@ -82,7 +78,7 @@ export class Validator<Value> {
       if (known === undefined && isItem && part.shapes.includes('listWithoutGaps')) break;
       const child = known ?? part.addChild(key, null);
       // Neither a deleted item nor a key that is declared as optional may return as an empty value.
-      if (known === undefined && (isItem || part.isDeclared)) child.shapes = ['absent'];
+      if (known === undefined && (isItem || part.declaredKeys?.has(key))) child.shapes = ['absent'];
       part = child;
     }
     return part;

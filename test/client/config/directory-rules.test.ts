@@ -191,6 +191,17 @@ test('a preprocess gets the text, whichever type follows it', async () => {
   });
 });
 
+test('a missing list is empty if a custom type or a later stage of a pipe requires it', async () => {
+  for (const s of [z, libraries['zod 3']]) {
+    const later = s.looseObject?.({}) ?? s.record(s.unknown());
+    const schema = s.object({
+      a: s.custom(Array.isArray),
+      b: later.pipe(s.object({ n: s.number(), c: s.array(s.string()) })),
+    });
+    expect(await parse(schema, { 'b/n': '1' })).toEqual({ a: [], b: { n: 1, c: [] } });
+  }
+});
+
 test('references, intersections and types that JSON lacks take one JSON Schema, and one validation each time', async () => {
   const tree = z.object({ n: z.number(), below: z.lazy(() => z.array(tree)) });
   const schema = z

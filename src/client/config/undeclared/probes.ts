@@ -15,8 +15,8 @@ export function isRejected(attempt: Attempt<unknown>, part: Part | null): boolea
 
 /** Offers each part with an escaped name under the original key, if the schema looks for that. */
 export async function findEscapedKeys(validator: Validator<unknown>): Promise<void> {
-  const isOpen = ({ key, name, parent, unescapedName }: Part): boolean =>
-    unescapedName !== null && key === name && !parent?.isDeclared && !parent?.isSettled;
+  const isOpen = ({ isDeclared, isSettled, key, name, unescapedName }: Part): boolean =>
+    unescapedName !== null && key === name && !isDeclared && !isSettled;
   for (let hasFound = true; hasFound && validator.root.listDescendants().some(isOpen); ) {
     hasFound = false;
     await validator.probe((directory, key) => {
@@ -25,14 +25,34 @@ export async function findEscapedKeys(validator: Validator<unknown>): Promise<vo
   }
 }
 
-/** Rejects a missing key that the schema has coerced from an empty list or object, such as `[]` to 0. */
-export function checkInvented(root: Part, value: unknown): void {
-  const isCoerced = (part: Part): boolean =>
-    part.isMissing &&
-    part.choice > 0 &&
-    !['object', 'undefined'].includes(typeof part.findIn(value));
-  const coerced = root.listDescendants().filter(isCoerced);
+/** Rejects a missing key that was offered as an empty list or object, but whose type does not require one. */
+export async function checkInvented(value: unknown, validator: Validator<unknown>): Promise<void> {
+  const invented = validator.root
+    .listDescendants()
+    .filter((part) => part.isMissing && part.choice > 0);
+  // A coercion turns `[]` into 0.
+  const coerced = invented.filter(
+    (part) => !['object', 'undefined'].includes(typeof part.findIn(value)),
+  );
   if (coerced.length > 0) throw toError(new Map(coerced.map((part) => [part, 'it is missing'])));
+  const asked = invented.filter(({ hasBrokenRule }) => hasBrokenRule);
+  if (asked.length === 0) return;
+  // A custom type rejects an invalid value as it does a missing one, unlike a refinement that asks for the key.
+  const attempt = await probeSubstitutes(asked, () => invalid, validator);
+  const rejected = attempt !== null && 'rejected' in attempt ? attempt.rejected : null;
+  const refined = asked.filter((part) => rejected?.get(part) !== part.messages[0]);
+  if (refined.length > 0) throw toError(new Map(refined.map((part) => [part, 'it is missing'])));
+}
+
+async function probeSubstitutes(
+  parts: readonly Part[],
+  toSubstitute: (part: Part) => unknown,
+  validator: Validator<unknown>,
+): Promise<Attempt<unknown> | null> {
+  for (const part of parts) part.substitute = toSubstitute(part);
+  const attempt = await validator.probe();
+  for (const part of parts) part.substitute = undefined;
+  return attempt;
 }
 
 async function probeChoices(
@@ -122,9 +142,7 @@ async function findAccepting(
   validator: Validator<unknown>,
 ): Promise<Part[]> {
   for (let files = all, round = 0; files.length > 0 && round < validator.validationsMax; round++) {
-    for (const file of files) file.substitute = toSubstitute(file);
-    const attempt = await validator.probe();
-    for (const file of files) file.substitute = undefined;
+    const attempt = await probeSubstitutes(files, toSubstitute, validator);
     if (attempt === null) break;
     if ('value' in attempt)
       return files.filter((file) => file.findIn(attempt.value) === toSubstitute(file));
