@@ -27,6 +27,7 @@ const write = { session: noSession, seq: 0, ackedBelow: 0 };
 const latest = { rev: null, least: null };
 const page = { offset: 0, limit: 1000, after: null, ...latest };
 const set = { path: path('/written'), body: largeValue, rev: -1, lease: noLease };
+const configState = { revision: 0, isDocument: false, problem: 'x'.repeat(1000) };
 const stranger = nilOrigin.node;
 const relayed = encodeEnvelope({
   ...write,
@@ -82,6 +83,9 @@ export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: 
   leaseList: [{ after: null }],
   history: [{ glob: '/**', unit: 'oldest', after: 0, includesBodies: true }],
   usage: [{ path: '/many', depth: 1, after: null }],
+  followConfig: [{ id: String(tag), path: '/followed', state: configState }, { isStream: true }],
+  reportConfig: [{ state: configState, probeId: 0, problem: null }, { mayHaveNoResult: true }],
+  surveyConfig: [{ files: [{ path: '/followed/a', body: largeValue }], isOffer: true, revision: 0, waitMs: 100, hopsLeft: null }, { allowedErrors: /^ERR_OVERLOADED/ }],
 });
 
 export const listNativeCalls = (ids: DataIds): Call[] =>

@@ -1,6 +1,7 @@
 import { assert } from './assert.ts';
 import { backupLimits } from './limits/backup.ts';
 import { clusterLimits } from './limits/cluster.ts';
+import { configLimits } from './limits/config.ts';
 import { connectionsLimits } from './limits/connections.ts';
 import { dataLimits } from './limits/data.ts';
 import { etcdLimits } from './limits/etcd.ts';
@@ -18,6 +19,7 @@ import { webLimits } from './limits/web.ts';
 export const limits = {
   ...backupLimits,
   ...clusterLimits,
+  ...configLimits,
   ...connectionsLimits,
   ...dataLimits,
   ...etcdLimits,

@@ -1,5 +1,7 @@
 import { type LeaseId, type LogLevel, limits, type NodeId } from '../base/index.ts';
 import type {
+  ConfigQuery,
+  ConfigSurvey,
   ConnectionReport,
   HistoryPage,
   HistoryQuery,
@@ -92,6 +94,28 @@ export class Admin {
     const { port = null, ...callOptions } = captureOptions(options, disconnectRules);
     const request = { kind: 'disconnect', address, port } as const;
     return (await this.#send('Cannot close connections', request, callOptions)).connections;
+  }
+
+  /**
+   * Asks the programs on all nodes whether they accept a configuration, as `doozer config` does. An offer needs
+   * permission to write its files. Nodes set `hopsLeft` when they pass a query on.
+   *
+   * @throws ERR_ACCESS_DENIED; ERR_TOO_LARGE beyond the limits of a transaction; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async surveyConfig(
+    query: ConfigQuery & { readonly hopsLeft?: number },
+    options: CallOptions = {},
+  ): Promise<ConfigSurvey> {
+    const { hopsLeft = null, isOffer, revision, waitMs } = query;
+    const files = query.files.map(({ body, path }) => ({ path, body: body && copyBody(body) }));
+    const request = { kind: 'surveyConfig', files, isOffer, revision, waitMs, hopsLeft } as const;
+    const { programs, unasked } = await this.#requests.send(
+      'Cannot ask the programs',
+      request,
+      captureOptions(options, callRules),
+      { defaultTimeoutMs: waitMs + 2 * this.#requests.defaultTimeoutMs },
+    );
+    return { programs, unasked };
   }
 
   /**

@@ -10,7 +10,7 @@ import { ConnectionManager } from './transport/connection-manager.ts';
 import { Requests } from './transport/requests.ts';
 import { RollbackCheck } from './transport/rollback-check.ts';
 import { SessionManager } from './transport/session-manager.ts';
-import type { ClientDeps, ClientOptions } from './types.ts';
+import type { ClientDeps, ClientOptions, PrivateFiles } from './types.ts';
 import { warnEachTime } from './warnings.ts';
 
 /** Longer than the node's own timeout, so that the node's response arrives first. */
@@ -28,6 +28,7 @@ export type ClientComponents = {
   readonly warnOnce: (text: string) => void;
   readonly keepAlives: ClientKeepAlives;
   readonly connectionEvents: ConnectionEvents;
+  readonly privateFiles: PrivateFiles | undefined;
   readonly requests: Requests;
   readonly sessions: SessionManager;
 };
@@ -91,6 +92,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     keepAlives,
     leases,
     connectionEvents,
+    privateFiles: deps.privateFiles,
     requests,
     sessions,
     warnOnce,

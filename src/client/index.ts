@@ -11,7 +11,7 @@ export type { OptionRules } from './arguments/options.ts';
 export { captureOptions, checkOptionNames } from './arguments/options.ts';
 export type { DeleteOptions, SetOptions, SetTerms } from './arguments/write-arguments.ts';
 export { Client } from './client.ts';
-export type { Config, ConfigOptions } from './config/config.ts';
+export type { Config, ConfigOptions, ConfigStatus } from './config/config.ts';
 export { setPromiseGuard } from './config/promise-guard.ts';
 export { InvalidValueError, type Schema } from './config/schema.ts';
 export type { Event, FileContent, WalkedFile } from './data/bodies.ts';
@@ -77,6 +77,7 @@ export type {
   LogPlace,
   LogState,
   Members,
+  PrivateFiles,
   Reading,
   ReadOptions,
   WaitOptions,

@@ -903,8 +903,15 @@ export class Namespace {
         `${action}: pass a Standard Schema, such as z.object({ port: z.number() })`,
       );
     if (captured.onError !== undefined) checkFunction(captured.onError, 'onError option');
+    if (
+      captured.cacheFile !== undefined &&
+      checkString(captured.cacheFile, 'cacheFile option') === ''
+    )
+      throw new TypeError(`${action}: the cacheFile option is empty`);
+    const { privateFiles } = this.#components;
+    const deps = { ...this.#requests.deps, client: this, prefix: this.#prefix, privateFiles };
     return this.#withTimeout(action, captured, (bounds) =>
-      openConfig(this, this.#requests.deps.clock, { path, schema }, captured, bounds),
+      openConfig(deps, { path, schema }, captured, bounds),
     );
   }
 

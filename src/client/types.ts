@@ -30,6 +30,18 @@ export type ClientDeps = {
   readonly listReachable?: ListReachable;
   /** Says how to give a secret. It is appended to a denial if the client has none. */
   readonly secretAdvice?: string;
+  /** Without it, `config` ignores its `cacheFile`. */
+  readonly privateFiles?: PrivateFiles;
+};
+
+/** Local files that only this user may read. */
+export type PrivateFiles = {
+  /** Resolves with `null` if the file does not exist. */
+  readonly read: (file: string) => Promise<string | null>;
+  /** Replaces the file atomically and durably, and creates its directory if necessary. */
+  readonly replace: (file: string, text: string) => Promise<void>;
+  readonly toBase64: (bytes: Uint8Array) => string;
+  readonly fromBase64: (text: string) => Uint8Array;
 };
 
 /** Observes the requests and connections of a client. Its functions must not throw. */

@@ -76,6 +76,8 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   observe: (client, bounds) => client.observe('/a', bounds).next(),
   health: (client, bounds) => client.health(bounds),
   logLevel: (client, bounds) => client.logLevel(null, bounds),
+  surveyConfig: (client, bounds) =>
+    client.admin.surveyConfig({ files: [], isOffer: false, revision: 0, waitMs: 1 }, bounds),
   lostValues: (client, bounds) => client.admin.lostValues({ recheck: 'none', from: 0 }, bounds),
   connections: (client, bounds) => client.admin.connections(bounds),
   disconnect: (client, bounds) => client.admin.disconnect('10.0.0.7', bounds),

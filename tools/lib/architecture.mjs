@@ -41,7 +41,7 @@ export const modules = {
   'io/object-store':        { kind: 'system', may: ['base', 'io/interfaces', 'io/directories'], npm: ['aws4fetch', 'undici'] },
   client:                   { kind: 'ported', may: ['base', 'core/paths', 'core/services', 'core/documents', 'protocol', 'io/interfaces', 'io/async'], npm: [] },
   'client/discovery':       { kind: 'ported', may: ['base', 'core/paths', 'io/interfaces', 'client'], npm: [] },
-  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
+  'client/connect':         { kind: 'system', may: ['base', 'core/services', 'core/health', 'protocol', 'io/interfaces', 'io/async', 'io/addresses', 'io/directories', 'io/tls', 'client', 'client/discovery'], npm: ['ws'] },
   'server/values':          { kind: 'ported', may: ['base', 'core/tree', 'io/interfaces'], npm: [] },
   'server/wal':             { kind: 'ported', may: ['base', 'core/raft', 'core/tree', 'protocol', 'io/interfaces', 'server/values'], npm: [] },
   'server/peer':            { kind: 'ported', may: ['base', 'protocol', 'io/interfaces'], npm: [] },

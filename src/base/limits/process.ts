@@ -82,8 +82,6 @@ export const processLimits = {
   exportListBytesMax: 64 * mib,
   /** The invalid keys that the error of `doozer import` lists. Further ones are only counted. */
   importReportedKeysMax: 200,
-  /** The attempts of `doozer config` to write a document that other clients write first. It then fails. */
-  documentWriteAttemptsMax: 100,
   /** The value that `doozer watch` passes in its command's environment. A larger one is omitted. */
   watchVariableBytesMax: 64 * kib,
 } as const;

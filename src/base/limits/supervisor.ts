@@ -62,15 +62,6 @@ export const supervisorLimits = {
   runEnvFilesMax: 2000,
   runEnvValueBytesMax: 100 * kib,
   runEnvBytesMax: 512 * kib,
-  /** The files of the library's `config`. Each update validates all of them, in steps that block the program. */
-  configFilesMax: 20_000,
-  /**
-   * The values in a configuration document and their characters, with YAML's aliases expanded, and their
-   * nesting depth. Every program that follows the document parses it. A document beyond a limit is invalid.
-   */
-  documentValuesMax: 100_000,
-  documentCharsMax: 16 * mib,
-  documentDepthMax: 100,
   /** Changes to those files are applied after a pause this long, or at the latest after the maximum. */
   runEnvQuietMs: 1000,
   runEnvDelayMsMax: 30_000,

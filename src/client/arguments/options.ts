@@ -308,7 +308,7 @@ export const keysRules = {
 export const serviceRules = { names: ['tag', ...callOptionNames] } as const satisfies OptionRules;
 
 export const configRules = {
-  names: ['onError', ...callOptionNames],
+  names: ['onError', 'local', 'cacheFile', ...callOptionNames],
   waitsForever: true,
 } as const satisfies OptionRules;
 

@@ -1,15 +1,34 @@
 // Implements `Namespace.config`.
-import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
-import { forwardAbort, offAbort, onAbort } from '../../io/async/index.ts';
-import type { Clock } from '../../io/interfaces/index.ts';
-import { captureOptions, loopRules } from '../arguments/options.ts';
+import { limits } from '../../base/index.ts';
+import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
+import type { Added } from '../added.ts';
+import { checkInteger } from '../arguments/arguments.ts';
+import { captureOptions, loopRules, waitRules } from '../arguments/options.ts';
+import type { PathPrefix } from '../arguments/path-prefix.ts';
 import { bindMethods } from '../bind-methods.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
-import type { FollowedFiles } from '../data/follow.ts';
-import type { EventOptions, FileStat, ReadOptions, WaitOptions } from '../types.ts';
+import type { CallDeps } from '../transport/call.ts';
+import { withTimeout } from '../transport/with-timeout.ts';
+import type { EventOptions, PrivateFiles, WaitOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
+import { ConfigCache } from './cache.ts';
+import { type ConfigClient, ConfigFeed } from './feed.ts';
+import { LiveConfig, toEndError } from './live-config.ts';
+import { ConfigReporter } from './reporter.ts';
 import type { Schema } from './schema.ts';
+import { findRevision, type Snapshot } from './snapshot.ts';
 import { ConfigSource } from './source.ts';
+
+/** Which version of its configuration a program uses. */
+export type ConfigStatus = {
+  /** The revision at which the document, or the newest file of the directory, was written. 0 without files. */
+  readonly revision: number;
+  /**
+   * False while the stored value is invalid, during an outage, and after `close`. An outage shows
+   * within a few seconds.
+   */
+  readonly isCurrent: boolean;
+};
 
 /** A document or a directory as a validated object, which is kept current. */
 export type Config<Value> = {
@@ -28,7 +47,16 @@ export type Config<Value> = {
   readonly close: () => void;
   /** Supports `using`, which calls `close`. */
   readonly [Symbol.dispose]: () => void;
-};
+} & Added<{
+  /** The revision of `value`, and whether it is what the cluster stores. */
+  readonly status: ConfigStatus;
+  /**
+   * Resolves with the value once it includes every change up to `revision`, such as that of a write.
+   *
+   * @throws InvalidValueError if the stored value is then invalid; ERR_TIMEOUT; ERR_STOPPED after `close`.
+   */
+  readonly waitForRevision: (revision: number, options?: WaitOptions) => Promise<Value>;
+}>;
 
 /**
  * The options of `Namespace.config`. `timeoutMs` applies to the first read; aborting `signal` later
@@ -40,79 +68,163 @@ export type ConfigOptions = WaitOptions & {
    * By default these are process warnings.
    */
   readonly onError?: (error: Error) => void;
+  /** If no majority responds within a second, starts from the connected node's copy, which may be old. */
+  readonly local?: boolean;
+  /**
+   * A local file in which to keep the last valid configuration, readable only by this user. The program
+   * starts from it if the stored value is invalid, or if the cluster does not respond within two seconds.
+   */
+  readonly cacheFile?: string;
 };
 
-type ConfigClient = {
-  follow(glob: string, options: EventOptions): AsyncIterableIterator<FollowedFiles, undefined>;
-  stat(path: string, options: ReadOptions): Promise<FileStat | null>;
+type ConfigDeps = Pick<CallDeps, 'clock' | 'connections' | 'prng'> & {
+  readonly client: ConfigClient;
+  readonly prefix: PathPrefix;
+  readonly privateFiles: PrivateFiles | undefined;
+};
+
+type ConfigParts<Value> = {
+  readonly deps: ConfigDeps;
+  readonly path: string;
+  readonly closing: AbortController;
+  readonly live: LiveConfig<Value>;
+  readonly feed: ConfigFeed<Value>;
+  readonly reporter: ConfigReporter;
 };
 
 /** Resolves with the first value. `bounds` apply to that read only. */
 export async function openConfig<Value>(
-  client: ConfigClient,
-  clock: Clock,
+  deps: ConfigDeps,
   { path, schema }: { readonly path: string; readonly schema: Schema<Value> },
-  { onError, signal }: ConfigOptions,
+  options: ConfigOptions,
   bounds: EventOptions,
 ): Promise<Config<Value>> {
+  const { client, clock, prefix, privateFiles } = deps;
+  const fullPath = prefix.prepend(path).replace(/(?<=.)\/$/, '');
+  const { cacheFile, signal } = options;
+  const cache =
+    cacheFile !== undefined && privateFiles
+      ? new ConfigCache(privateFiles, cacheFile, fullPath)
+      : null;
+  const cached = cache && (await cache.read());
   const closing = new AbortController();
   for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
-  const nextTurn = async (): Promise<void> => {
-    await new Promise<void>((resolve) => clock.soon(resolve));
-    if (closing.signal.aborted) throw toEndError(path, closing.signal);
-  };
   const source = new ConfigSource(path, schema, {
-    nextTurn,
-    isFile: (at) => isFile(client, at, closing.signal),
+    nextTurn: async () => {
+      await new Promise<void>((resolve) => clock.soon(resolve));
+      if (closing.signal.aborted) throw toEndError(path, closing.signal);
+    },
+    // A local read is never older than the listing, and does not fail without a majority.
+    isFile: async (at) =>
+      client
+        .stat(at, { local: true, signal: closing.signal, timeoutMs: limits.configCacheAfterMs })
+        .then(
+          (found) => found?.kind === 'file',
+          () => false,
+        ),
   });
-  const report =
-    onError ?? ((error) => warnEachTime(`${path} keeps its last value: ${error.message}`));
-  try {
-    const updates = client.follow(source.glob, { signal: closing.signal });
-    const { value: files } = await updates.next();
-    if (files === undefined) throw toEndError(path, closing.signal);
-    const config = new LiveConfig<Value>(await source.parse(files), closing);
-    void config.applyUpdates(updates, source, report);
-    return config;
-  } catch (error) {
-    closing.abort();
-    throw error;
+  const onError =
+    options.onError ??
+    ((error: Error) => warnEachTime(`${path} keeps its last value: ${error.message}`));
+  const live = new LiveConfig({
+    path,
+    source,
+    closing,
+    cache,
+    cached,
+    onError,
+    onSettled: () => reporter.report(),
+  });
+  const feed = new ConfigFeed({ client, clock, prefix, path, source, live, closing });
+  const reporter: ConfigReporter = new ConfigReporter(deps, {
+    path: fullPath,
+    getState: () => live.state,
+    answer: (query) => feed.answer(query),
+  });
+  const parts = { deps, path, closing, live, feed, reporter };
+  const starting = new AbortController();
+  forwardAbort(starting, closing.signal);
+  void feed.follow();
+  startFallbacks(parts, options, cached, starting.signal);
+  const isStarted = await live.waitUntil(() => live.current !== null && live.settled !== null);
+  starting.abort();
+  if (!isStarted) throw live.failure ?? toEndError(path, closing.signal);
+  if (live.settled?.origin !== 'cluster') {
+    const origin = live.settled?.origin === 'cache' ? cacheFile : "one node's copy";
+    warnEachTime(
+      `The cluster does not respond, so ${path} starts from ${origin}, which may be outdated`,
+    );
   }
+  reporter.start();
+  onAbort(closing.signal, () => reporter.stop());
+  if (closing.signal.aborted) reporter.stop();
+  return new OpenConfig(parts);
 }
 
-/** A local read is never older than the listing, and does not fail without a majority. */
-const isFile = async (client: ConfigClient, path: string, signal: AbortSignal): Promise<boolean> =>
-  (await client.stat(path, { local: true, signal }).catch(() => null))?.kind === 'file';
-
-function toEndError(path: string, { aborted, reason }: AbortSignal): ClusterError {
-  const action = `Cannot read the configuration "${truncateForMessage(path)}"`;
-  return aborted
-    ? new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: reason, effect: 'none' })
-    : new ClusterError('ERR_STOPPED', `${action}: this client is closed`);
+/** Offers the other sources of a first value in turn, until `signal` is aborted. */
+function startFallbacks<Value>(
+  { deps: { clock }, feed, live, path }: ConfigParts<Value>,
+  { local, timeoutMs = Number.POSITIVE_INFINITY }: ConfigOptions,
+  cached: Snapshot | null,
+  signal: AbortSignal,
+): void {
+  const after = (delayMs: number, task: () => unknown): void => {
+    void pause(clock, delayMs, signal).then(() => signal.aborted || task());
+  };
+  const offer = (snapshot: Snapshot): void => {
+    if (!signal.aborted && (live.latest?.origin ?? 'cache') === 'cache') live.accept(snapshot);
+  };
+  if (local === true) {
+    // The node's copy must not undo a change that this program has already used.
+    const atLeast = findRevision(cached?.files ?? []);
+    after(Math.min(limits.configLocalAfterMs, timeoutMs / 3), () =>
+      // The watch reports a lasting error.
+      feed.readLocal(atLeast, signal).then(offer, () => {}),
+    );
+  }
+  if (cached !== null)
+    after(Math.min(limits.configCacheAfterMs, (2 * timeoutMs) / 3), () => offer(cached));
+  after(limits.configWaitWarningMs, () => {
+    if (live.latest?.origin === 'cluster') return;
+    warnEachTime(
+      `config("${path}") is waiting for the cluster. To start during an outage, pass local or cacheFile; to fail, pass timeoutMs`,
+    );
+  });
 }
 
-class LiveConfig<Value> implements Config<Value> {
-  readonly #closing: AbortController;
-  #value: Value;
-  #error: Error | null = null;
-  /** The error that ended the updates. */
-  #failure: Error | null = null;
-  #updateCount = 0;
-  /** Aborted and replaced by each valid update. */
-  #updated = new AbortController();
+class OpenConfig<Value> {
+  readonly #parts: ConfigParts<Value>;
 
-  constructor(value: Value, closing: AbortController) {
-    this.#value = value;
-    this.#closing = closing;
-    bindMethods(this, ['changes', 'close']);
+  constructor(parts: ConfigParts<Value>) {
+    this.#parts = parts;
+    bindMethods(this, ['changes', 'close', 'waitForRevision']);
   }
 
   get value(): Value {
-    return this.#value;
+    return this.#parts.live.current?.value as Value;
   }
 
   get error(): Error | null {
-    return this.#error;
+    return this.#parts.live.error;
+  }
+
+  get status(): ConfigStatus {
+    const { closing, live, reporter } = this.#parts;
+    const isFollowing = live.settled?.origin === 'cluster' && !closing.signal.aborted;
+    return {
+      revision: live.current?.revision ?? 0,
+      isCurrent: isFollowing && live.error === null && reporter.isInContact,
+    };
+  }
+
+  async waitForRevision(revision: number, options: WaitOptions = {}): Promise<Value> {
+    const { deps, feed, live, path } = this.#parts;
+    const action = `Cannot wait for revision ${checkInteger(revision, 'revision')} of ${path}`;
+    await withTimeout(deps.clock, action, captureOptions(options, waitRules), ({ signal }) =>
+      feed.catchUp(revision, signal),
+    );
+    if (live.error !== null) throw live.error;
+    return this.value;
   }
 
   changes(options: EventOptions = {}): AsyncIterableIterator<Value, undefined> {
@@ -122,7 +234,7 @@ class LiveConfig<Value> implements Config<Value> {
   }
 
   close(): void {
-    this.#closing.abort();
+    this.#parts.closing.abort();
   }
 
   [Symbol.dispose](): void {
@@ -130,71 +242,14 @@ class LiveConfig<Value> implements Config<Value> {
   }
 
   async *#stream(signal: AbortSignal): AsyncGenerator<Value, undefined> {
-    for (let yieldedCount = -1; !signal.aborted; ) {
-      if (this.#failure !== null) throw this.#failure;
-      if (this.#closing.signal.aborted) return;
-      if (yieldedCount === this.#updateCount) {
-        await waitForAny([signal, this.#closing.signal, this.#updated.signal]);
-      } else {
-        yieldedCount = this.#updateCount;
-        yield this.#value;
-      }
+    const { closing, live } = this.#parts;
+    for (let yielded: unknown = null; ; ) {
+      await live.waitUntil(() => live.current !== yielded, signal);
+      if (signal.aborted) return;
+      if (live.failure !== null) throw live.failure;
+      if (closing.signal.aborted) return;
+      yielded = live.current;
+      yield this.value;
     }
-  }
-
-  async applyUpdates(
-    updates: AsyncIterable<FollowedFiles>,
-    source: ConfigSource<Value>,
-    report: (error: Error) => void,
-  ): Promise<void> {
-    const fail = (cause: unknown): Error => {
-      const error = cause instanceof Error ? cause : new Error(errorMessage(cause), { cause });
-      this.#error = error;
-      // An exception in the program's listener is its own, and must not end the updates.
-      void Promise.resolve(error).then(report);
-      return error;
-    };
-    // Changes that arrive during a validation are skipped, except for the latest.
-    let waiting: FollowedFiles | null = null;
-    let parsing: Promise<void> | null = null;
-    const parseLatest = async (): Promise<void> => {
-      for (let files = waiting; files !== null; files = waiting) {
-        waiting = null;
-        await source.parse(files).then(
-          (value) => this.#update(value),
-          (error: unknown) => this.#closing.signal.aborted || fail(error),
-        );
-      }
-      parsing = null;
-    };
-    try {
-      for await (const files of updates) {
-        if (!source.isAffected(files)) continue;
-        waiting = files;
-        parsing ??= parseLatest();
-      }
-    } catch (error) {
-      await parsing;
-      this.#failure = fail(error);
-    }
-    this.close();
-  }
-
-  #update(value: Value): void {
-    if (this.#closing.signal.aborted) return;
-    this.#value = value;
-    this.#error = null;
-    this.#updateCount++;
-    this.#updated.abort();
-    this.#updated = new AbortController();
   }
 }
-
-const waitForAny = (signals: readonly AbortSignal[]): Promise<void> =>
-  new Promise((resolve) => {
-    const finish = (): void => {
-      for (const signal of signals) offAbort(signal, finish);
-      resolve();
-    };
-    for (const signal of signals) onAbort(signal, finish);
-  });

@@ -1,21 +1,28 @@
 // Decides whether a configuration's files are a document or a directory, and parses them as such.
-import { formatShellCommand, limits } from '../../base/index.ts';
+import { errorMessage, formatShellCommand, limits } from '../../base/index.ts';
 import {
   type DocumentFormat,
   documentEndings,
   formatOfDocument,
 } from '../../core/documents/index.ts';
-import type { FollowedFiles } from '../data/follow.ts';
-import { warnEachTime } from '../warnings.ts';
 import { validateDocument } from './document.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
+import type { ConfigFile } from './snapshot.ts';
 import type { NextTurn } from './turns.ts';
 
 type SourceDeps = {
   readonly nextTurn: NextTurn;
   readonly isFile: (path: string) => Promise<boolean>;
 };
+
+type ParseOptions = {
+  /** True if the last files were a document, whose absence is then an error. */
+  readonly wasDocument: boolean;
+  readonly onWarning: (message: string) => void;
+};
+
+const problemLinesMax = 5;
 
 export class ConfigSource<Value> {
   /** Matches every file of the configuration. For a document, it may match others too. */
@@ -26,8 +33,6 @@ export class ConfigSource<Value> {
   readonly #format: DocumentFormat | null;
   readonly #schema: Schema<Value>;
   readonly #deps: SourceDeps;
-  #wasDocument = false;
-  #lastWarning = '';
 
   constructor(path: string, schema: Schema<Value>, deps: SourceDeps) {
     this.#path = path.replace(/\/$/, '');
@@ -37,29 +42,26 @@ export class ConfigSource<Value> {
     this.glob = this.#format === null ? `${this.#path}/**` : `${this.#path}**`;
   }
 
-  #isBelow(path: string): boolean {
-    return path.startsWith(`${this.#path}/`);
-  }
+  /** Returns false for a neighbour that the glob matches, such as `shop.yaml.old`. */
+  readonly isOwn = ({ path }: { readonly path: string }): boolean =>
+    path.startsWith(`${this.#path}/`) || (path === this.#path && this.#format !== null);
 
-  /** Returns false if only neighbours such as `shop.yaml.old` have changed. */
-  isAffected({ changes }: FollowedFiles): boolean {
-    return (
-      this.#format === null ||
-      changes.some(({ path }) => path === this.#path || this.#isBelow(path))
-    );
+  findDocument(files: readonly ConfigFile[]): ConfigFile | undefined {
+    return files.find(({ path }) => path === this.#path);
   }
 
   /** @throws InvalidValueError, or what the schema throws. */
-  async parse(followed: FollowedFiles): Promise<Value> {
+  async parse(
+    files: readonly ConfigFile[],
+    { onWarning, wasDocument }: ParseOptions,
+  ): Promise<Value> {
     const [path, format, { isFile, nextTurn }] = [this.#path, this.#format, this.#deps];
-    const body = followed.get(path)?.body;
-    if (format !== null && body !== undefined) {
-      this.#wasDocument = true;
+    const body = this.findDocument(files)?.body;
+    if (format !== null && body !== undefined)
       return validateDocument(this.#schema, { path, body, format }, nextTurn);
-    }
-    const files = [...followed.values()].filter((file) => this.#isBelow(file.path));
-    if (files.length === 0 && format !== null) return this.#parseMissingDocument();
-    this.#wasDocument = false;
+    if (files.length === 0 && wasDocument)
+      throw this.#reject('the document was deleted, or is no longer readable');
+    if (files.length === 0 && format !== null) return this.#parseMissingDocument(onWarning);
     if (files.length > limits.configFilesMax)
       throw this.#reject(`it has more than ${limits.configFilesMax} files; use follow instead`);
     if (files.length === 0 && (await isFile(path || '/'))) {
@@ -67,14 +69,12 @@ export class ConfigSource<Value> {
         `it is a file, not a directory; for a document, use a name that ends in ${documentEndings}`,
       );
     }
-    const onWarning = (message: string): void => this.#warn(message);
     return parseDirectory(this.#schema, path, files, { nextTurn, onWarning });
   }
 
   /** A document that does not exist yet is like an empty directory, which may have the same name. */
-  async #parseMissingDocument(): Promise<Value> {
+  async #parseMissingDocument(onWarning: ParseOptions['onWarning']): Promise<Value> {
     const path = this.#path;
-    if (this.#wasDocument) throw this.#reject('the document was deleted, or is no longer readable');
     const advice = `create it with: ${formatShellCommand(['doozer', 'config', 'apply', path, 'FILE'])}`;
     const hooks = { nextTurn: this.#deps.nextTurn };
     const value = await parseDirectory(this.#schema, path, [], hooks).catch((error: unknown) => {
@@ -82,7 +82,7 @@ export class ConfigSource<Value> {
       const missing = { path, message: `the document does not exist; ${advice}` };
       throw new InvalidValueError([missing, ...error.issues]);
     });
-    this.#warn(`${path} does not exist, so the schema's defaults apply; ${advice}`);
+    onWarning(`${path} does not exist, so the schema's defaults apply; ${advice}`);
     return value;
   }
 
@@ -90,8 +90,21 @@ export class ConfigSource<Value> {
     return new InvalidValueError([{ path: this.#path || '/', message }]);
   }
 
-  #warn(message: string): void {
-    if (message !== this.#lastWarning) warnEachTime(message);
-    this.#lastWarning = message;
+  /** Formats an error for the operator, with a line for each issue and names relative to the configuration. */
+  describeProblem(error: unknown): string {
+    const issues =
+      error instanceof InvalidValueError
+        ? error.issues
+        : [{ path: '', message: errorMessage(error) }];
+    const lines = issues.slice(0, problemLinesMax).map(({ message, path }) => {
+      const name = path.slice(this.#path.length + 1);
+      const line = `${name && `${name}: `}${message}`;
+      const lengthMax = Math.floor(limits.configProblemCharsMax / (problemLinesMax + 1));
+      const shown = line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
+      // Half of a surrogate pair cannot be encoded.
+      return shown.replace(/[\r\n]+/g, ' ').replace(/\p{Cs}/gu, '');
+    });
+    const more = issues.length > lines.length ? [`and ${issues.length - lines.length} more`] : [];
+    return [...lines, ...more].join('\n');
   }
 }

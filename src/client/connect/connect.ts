@@ -31,6 +31,7 @@ import {
   checkedTlsTexts,
   mergeArguments,
 } from './options.ts';
+import { privateFiles } from './private-files.ts';
 import { handleAbandonedPromises } from './promise-guard.ts';
 import { clearInterval, clearTimeout, setImmediate, setInterval, setTimeout } from './timers.ts';
 
@@ -247,6 +248,7 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
     listReachable: (address: string) => listReachableAddresses(address),
     secretAdvice: adviseOnSecret(process.env),
+    privateFiles,
   };
   const client = new Client(deps, { client: getProgramName(process.argv), ...options });
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);

@@ -29,6 +29,9 @@ export type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 export type {
   BackupHealth,
   ClockPair,
+  ConfigProgram,
+  ConfigQuery,
+  ConfigSurvey,
   ConnectionReport,
   DirectoryUsage,
   HistoryPage,
@@ -67,6 +70,7 @@ export type {
   Compare,
   Config,
   ConfigOptions,
+  ConfigStatus,
   Counted,
   CountOptions,
   Created,

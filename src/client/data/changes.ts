@@ -78,7 +78,9 @@ export type BeforeRetry = (signal: AbortSignal | undefined) => Promise<void>;
 export type KnownFile = WalkedFile | Event;
 
 /** Either all matching files, or one change to them. */
-export type ListingOrEvent = { readonly kind: 'all'; readonly files: readonly KnownFile[] } | Event;
+export type ListingOrEvent =
+  | { readonly kind: 'all'; readonly files: readonly KnownFile[]; readonly revision?: number }
+  | Event;
 
 /** The changes that lead from one state of the cluster to the next. */
 export type AtomicChanges = readonly ListingOrEvent[];
@@ -104,7 +106,7 @@ export async function* streamChanges(
       const scan = new ConsistentScan(client, glob, options);
       const files = await scan.readAll(beforeRetry);
       if (isAborted()) return;
-      yield [{ kind: 'all', files }];
+      yield [{ kind: 'all', files, revision: scan.revision }];
       yield* scan.watchLaterChanges();
     } catch (error) {
       if (!isAborted() && !isRetryable(error)) throw error;
@@ -134,8 +136,13 @@ class ConsistentScan {
     this.#options = options;
   }
 
+  /** The revision of the result of `readAll`. */
+  get revision(): number {
+    return this.#replayedThroughRevision ?? 0;
+  }
+
   get #nextRevision(): number {
-    return (this.#replayedThroughRevision ?? 0) + 1;
+    return this.revision + 1;
   }
 
   /** Yields the transactions that follow the result of `readAll`. */

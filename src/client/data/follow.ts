@@ -31,6 +31,12 @@ type FollowClient = ChangesClient & {
   stat(path: string, options: ReadOptions): Promise<FileStat | null>;
 };
 
+const revisionByResult = new WeakMap<FollowedFiles, number>();
+
+/** Returns the revision up to which a result of `follow` includes every change. */
+export const getFollowedRevision = (files: FollowedFiles): number =>
+  revisionByResult.get(files) ?? 0;
+
 /** Implements `Namespace.follow`. */
 export async function* followFiles(
   client: FollowClient,
@@ -52,6 +58,7 @@ export async function* followFiles(
         if (differences.length === 0) continue;
         latest = differences;
       }
+      revisionByResult.set(result, changes.at(-1)?.revision ?? 0);
       yield result;
     }
   } catch (error) {

@@ -46,6 +46,12 @@ const requests = {
   connections: { retryRule: 'read', replyKind: 'connections' },
   disconnect: { retryRule: 'repeat', replyKind: 'connections', needsValidation: true },
   entries: { retryRule: 'read', replyKind: 'entries', needsValidation: true, isPatient: true },
+  surveyConfig: {
+    retryRule: 'read',
+    replyKind: 'configSurvey',
+    needsValidation: true,
+    isPatient: true,
+  },
   keepAlive: { retryRule: 'repeat', replyKind: 'leases', needsValidation: true },
   relay: { retryRule: 'once', replyKind: 'relayed' },
   barrier: { retryRule: 'read', replyKind: 'index' },

@@ -1,4 +1,4 @@
-import { parse, TomlError } from 'smol-toml';
+import { parse, TomlDate, TomlError } from 'smol-toml';
 import { limits } from '../../base/index.ts';
 import { DocumentError } from './document-error.ts';
 import { defineKey, ValueChecker } from './value-checker.ts';
@@ -9,7 +9,7 @@ export function parseToml(text: string): unknown {
   // The library's tables have no prototype, which some schemas and comparisons reject.
   const copy = (value: unknown, depth: number): unknown => {
     checker.countValue(null, depth);
-    if (typeof value !== 'object' || value === null || value instanceof Date) return value;
+    if (typeof value !== 'object' || value === null || value instanceof TomlDate) return value;
     if (Array.isArray(value)) return value.map((item) => copy(item, depth + 1));
     const mapping = {};
     for (const [key, child] of Object.entries(value))

@@ -40,7 +40,7 @@ import { memberAddress } from './values.ts';
  * - 14: a watch can ask where the log entries of its events end; `expiringCount`; `history` with gaps;
  *   scope ids; implies support for behaviour version 7.
  * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
- *   `park` in a replacement.
+ *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections.
  */
 export const nativeProtocol = { newest: 15, oldest: 4 } as const;
 

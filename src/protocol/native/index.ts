@@ -5,6 +5,14 @@
 // Decoders accept untrusted input and throw ERR_BAD_FRAME if it is malformed. Released encodings
 // never change; newer versions only append fields.
 
+export type { ConfigProgram, ConfigQuery, ConfigState, ConfigSurvey } from './config.ts';
+export { sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
+export {
+  findObjection,
+  formatPrograms,
+  listProblems,
+  listSurveyFindings,
+} from './config-summary.ts';
 export { encodeReplies } from './encode-replies.ts';
 export type { ClientHello, ServerHello } from './hello.ts';
 export {

@@ -19,6 +19,7 @@ import {
   unpack,
   whole,
 } from './codecs.ts';
+import { configFiles, configPrograms, unaskedNodes } from './config.ts';
 import { entryEndsVersion, scopeIdsVersion } from './hello.ts';
 import {
   by,
@@ -292,6 +293,19 @@ const kinds = {
     total: whole,
     values: list(lostValue),
   }),
+  /** Sent for `followConfig` at once, and whenever the node loses or regains contact with a leader. */
+  configNotice: kind(33, { tag, isStale: flag }),
+  /** Sent for `followConfig` in each survey, with the offered files that the program may read. */
+  configProbe: kind(34, {
+    tag,
+    probeId: whole,
+    files: configFiles,
+    isOffer: flag,
+    revision: whole,
+    waitMs: whole,
+  }),
+  /** Reply to `surveyConfig`. */
+  configSurvey: kind(35, { tag, programs: configPrograms, unasked: unaskedNodes }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

@@ -22,6 +22,7 @@ import {
   whole,
   withDefault,
 } from './codecs.ts';
+import { configFiles, configState } from './config.ts';
 import {
   changeIdsVersion,
   entryEndsVersion,
@@ -275,6 +276,22 @@ const requests = {
     lengthMs: whole,
     ...inSession,
     changeId,
+  }),
+  /** Registers a program that follows the configuration at `path`, until it is cancelled. */
+  followConfig: kind(45, { tag, id: text, path: text, state: configState }),
+  /**
+   * Updates the state of the `followConfig` request `tag`. Unless `probeId` is 0, it also answers that
+   * probe, which it rejects if there is a `problem`. It has no reply.
+   */
+  reportConfig: kind(46, { tag, state: configState, probeId: whole, problem: orNull(text) }),
+  /** See `ConfigQuery`. With `hopsLeft`, it covers only this node and that many levels of replicas. */
+  surveyConfig: kind(47, {
+    tag,
+    files: configFiles,
+    isOffer: flag,
+    revision: whole,
+    waitMs: whole,
+    hopsLeft: orNull(whole),
   }),
 };
 

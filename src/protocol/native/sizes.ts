@@ -1,3 +1,4 @@
+import { sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
 import type { NativeReply } from './replies.ts';
 import type { NativeCompare, NativeEvent, NativeFile, NativeOperation } from './types.ts';
 
@@ -58,6 +59,10 @@ export function sizeHint(reply: NativeReply): number {
       return overheadBytes + 80 * reply.health.members.length + 200 * reply.health.alarms.length;
     case 'connections':
       return overheadBytes + 100 * reply.connections.length;
+    case 'configProbe':
+      return overheadBytes + sizeOfConfigFiles(reply.files);
+    case 'configSurvey':
+      return reply.programs.reduce((sum, one) => sum + sizeOfConfigProgram(one), overheadBytes);
     case 'error':
       return overheadBytes + reply.detail.length;
     default:

@@ -491,6 +491,8 @@ export type NodeHealth = {
     /** The addresses of the peers that are linked without TLS or without the secret. */
     readonly peers: readonly string[];
   } | null;
+  /** The programs on this node that reject their stored configuration. `null` on an older node. */
+  readonly configRejections?: number | null;
 };
 
 /** The disk space of a node by its use. All parts but `heldBytes` add up to `dataBytes`. */

@@ -415,6 +415,7 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
     14,
     record({ acceptsPlaintext: flag, acceptsAnonymous: flag, peers: list(text) }),
   ),
+  configRejections: sinceVersion(15, whole),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -432,6 +433,7 @@ export const health: MsgpackCodec<NodeHealth> = {
       directoryUsage: null,
       etcdMirror: null,
       optionalSecurity: null,
+      configRejections: null,
       ...value,
     }),
 };

@@ -8,7 +8,7 @@ import { findAside, findInLog, readAsideState } from '../wal/index.ts';
 import type { InstanceShell } from './instance-shell.ts';
 import { LeftoverPruner } from './leftover-pruner.ts';
 import type { NodeStore } from './node-store.ts';
-import { queryLeaderHealth } from './query.ts';
+import { queryLeaderHealth, queryNode, scaleTimeout } from './query.ts';
 import type { LoadedState } from './recovery.ts';
 import type { InstanceDeps, Listener } from './types.ts';
 
@@ -79,6 +79,9 @@ export function addCommonParts(
 export const isSecretOptional = ({ secrets }: InstanceDeps['options'], node: Node): boolean =>
   secrets.isOptional === true && !isEtcdAuthEnabled(node.view());
 
+/** A dead member delays each survey of a configuration by this long. */
+const surveyConnectMs = 1000;
+
 /** Creates the server that handles a node's client requests. */
 export const createServer = (
   { address, logger, options, env, shutdownSignal }: InstanceDeps,
@@ -107,6 +110,16 @@ export const createServer = (
       getBootstrapState,
       queryLeaderHealth: (leader) =>
         queryLeaderHealth({ env, options }, node.id, leader, shutdownSignal),
+      surveyNode: (other, query, hopsLeft, timeoutMs) =>
+        queryNode(
+          { env, options },
+          node.id,
+          other,
+          scaleTimeout({ options }, surveyConnectMs),
+          shutdownSignal,
+          ({ admin }) =>
+            admin.surveyConfig({ ...query, hopsLeft }, { timeoutMs, signal: shutdownSignal }),
+        ),
       oldSecretPeers: () => links?.listOldSecretPeers?.() ?? [],
       describeOptionalSecurity: () => {
         const acceptsPlaintext = env.acceptsPlaintext === true;

@@ -3,7 +3,7 @@ import * as v from 'valibot';
 import { expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { limits } from '../../../src/base/index.ts';
-import { openConfig } from '../../../src/client/config/config.ts';
+import { ConfigSource } from '../../../src/client/config/source.ts';
 import { connect, del, InvalidValueError, put } from '../../../src/client/connect/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
 import { until } from '../../support/until.ts';
@@ -153,11 +153,10 @@ test.each([
 });
 
 test('rejects a directory with too many files', async () => {
-  const paths = Array.from({ length: limits.configFilesMax + 1 }, (_, i) => `/many/${i}`);
-  const follow = async function* () {
-    yield new Map(paths.map((path) => [path, { path, body: new Uint8Array() }]));
-  };
-  const opening = openConfig({ follow }, null, { path: '/many', schema: z.unknown() }, {}, {});
+  const files = Array.from({ length: limits.configFilesMax + 1 }, (_, i) => ({
+    path: `/many/${i}`,
+  }));
+  const opening = new ConfigSource('/many', z.unknown(), {}).parse(files, {});
   await expect(opening).rejects.toThrow('at /many: it has more than 20000 files');
 });
 

@@ -82,6 +82,24 @@ export const longLivedRows: Record<string, LibraryRow> = {
     const during = await outage.around(() => outage.entered.then(() => config.value));
     checkRead(outage.column, during.value.file && config.value.file ? 'found' : 'missing');
   },
+  'Namespace.config (local)': async ({ client }, outage) => {
+    const options = { local: true, timeoutMs: 5000, onError: () => {} };
+    const outcome = await outage.around(() =>
+      client.config(stored.directory, anything, options).then(({ value }) => value),
+    );
+    if (outcome.kind === 'value')
+      checkRead(outage.column, outcome.value.file ? 'found' : 'missing');
+  },
+  'Config.waitForRevision': resuming({
+    run: async ({ client, directory }) => {
+      const config = await client.config(directory, anything, { onError: () => {} });
+      const waitForChange = async () => {
+        while ((await config.waitForRevision(client.floor + 1)).a !== 'new');
+      };
+      return waitForChange().finally(config.close);
+    },
+    change: ({ directory, observer }) => observer.set(`${directory}/a`, 'new'),
+  }),
   'Namespace.wait': resuming({
     run: ({ client, directory }) => client.wait(directory, client.floor + 1),
     change: setFile,

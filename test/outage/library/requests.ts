@@ -161,6 +161,9 @@ export const requestRows: Record<string, LibraryRow> = {
     client.admin.history({ glob: stored.file, unit: 'oldest', after: 0, includesBodies: false }),
   ),
   'Admin.lostValues': querying((client) => client.admin.lostValues({ recheck: 'none', from: 0 })),
+  'Admin.surveyConfig': querying((client) =>
+    client.admin.surveyConfig({ files: [], isOffer: false, revision: 0, waitMs: 100 }),
+  ),
   'Admin.entries': querying((client) =>
     client.admin.entries({ epochId: '', index: 0, term: 0 }, { bytesMax: 1 }),
   ),

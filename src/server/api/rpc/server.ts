@@ -5,6 +5,7 @@ import {
   etcdApiVersion,
   InternalErrors,
   limits,
+  sanitiseProgramName,
   unlimitedBudget,
   unmapIpv4Address,
   utf8,
@@ -42,6 +43,8 @@ import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
 import { listObstacles } from './common/obstacles.ts';
 import type { ClientPort } from './common/open-connections.ts';
 import { RequestCounts } from './common/request-counts.ts';
+import { ConfigFollowers } from './config/followers.ts';
+import { ConfigSurveyor } from './config/surveyor.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
 import { type ClientMemory, MemoryAccount } from './memory/account.ts';
 import { estimates } from './memory/estimates.ts';
@@ -108,6 +111,8 @@ export class Server {
   readonly memory: MemoryAccount;
   readonly waitCounter: WaitCounter = { waitCount: 0 };
   readonly #replicas: ReplicaByConnection = new Map();
+  readonly #configFollowers: ConfigFollowers;
+  readonly configSurveyor: ConfigSurveyor;
   readonly #auditedGlobs: readonly Glob[];
   /** The listeners that accept clients. */
   readonly clientPorts = new Set<ClientPort>();
@@ -129,6 +134,9 @@ export class Server {
     this.#permissionWatcher = new PermissionWatcher({ ...deps, errors: this.errors });
     this.nodeAdmission = new NodeAdmission(deps, this.anonymousPermissions);
     this.scheduler = new Scheduler(deps.clock, this.limits.scanSliceSteps);
+    const followers = new ConfigFollowers(deps.clock, deps.node);
+    this.#configFollowers = followers;
+    this.configSurveyor = new ConfigSurveyor({ ...deps, replicas: this.#replicas, followers });
   }
 
   /** The process that hosts the node, or `null` if there is none. */
@@ -164,7 +172,13 @@ export class Server {
 
   /** Returns the `health` response, for listeners that serve it themselves. */
   health(): NodeHealth {
-    return getNodeHealth(this.#deps.node, this.host, this.#replicas);
+    const health = getNodeHealth(this.#deps.node, this.host, this.#replicas);
+    return { ...health, configRejections: this.configRejectionCount };
+  }
+
+  /** The programs on this node that reject their stored configuration. */
+  get configRejectionCount(): number {
+    return this.#configFollowers.countRejecting();
   }
 
   /** Returns the leader's `health`, which alone shows how each member keeps up, or `null`. */
@@ -346,6 +360,9 @@ export class Server {
           oldSecrets: client.operatorNode === null ? null : this.#listOldSecretUsage(),
           optionalSecurity: nodeInfo.describeOptionalSecurity?.() ?? null,
         }),
+        configFollowers: this.#configFollowers,
+        configSurveyor: this.configSurveyor,
+        programName: sanitiseProgramName(hello.client),
         cursors: this.#cursors,
         requestCounts: this.requestCounts,
         clientPorts: this.clientPorts,

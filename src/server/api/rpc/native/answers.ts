@@ -9,6 +9,8 @@ import { sequencePath } from '../../../../core/paths/index.ts';
 import type { Authorship, Event, OperationResult, Reply } from '../../../../core/tree/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type {
+  ConfigQuery,
+  ConfigSurvey,
   NativeEvent,
   NativeReply,
   NativeRequest,
@@ -29,6 +31,13 @@ export type NodeInfo = {
   readonly host?: Host;
   /** Requests the health of another node. Resolves to `null` unless it responds as the leader. */
   readonly queryLeaderHealth?: (address: string) => Promise<NodeHealth | null>;
+  /** Passes a query on to another node. @throws ClusterError */
+  readonly surveyNode?: (
+    address: string,
+    query: ConfigQuery,
+    hopsLeft: number,
+    timeoutMs: number,
+  ) => Promise<ConfigSurvey>;
   /** Returns the connected peers that have only the old secret. */
   readonly oldSecretPeers?: () => readonly { readonly id: string; readonly address: string }[];
   readonly describeOptionalSecurity?: () => NonNullable<NodeHealth['optionalSecurity']> | null;
@@ -196,6 +205,7 @@ export const writtenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
 const treeIndependentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
   ...(['status', 'home', 'health', 'logLevel', 'transfer', 'lostValues'] as const),
   ...(['self', 'ping', 'credit', 'cancel', 'connections', 'disconnect'] as const),
+  ...(['reportConfig', 'surveyConfig'] as const),
 ]);
 
 /**

@@ -44,6 +44,7 @@ import {
   toWriteReply,
   unsolicitedTag,
 } from './answers.ts';
+import { type ConfigRequestDeps, ConfigRequests } from './config-requests.ts';
 import { KeepAliveHandler } from './keep-alive.ts';
 import {
   getRequiredPermission,
@@ -65,7 +66,8 @@ export type NativeSink = {
 };
 
 export type NativeSessionDeps = RelayDeps &
-  LocalRequestDeps & {
+  LocalRequestDeps &
+  ConfigRequestDeps & {
     readonly client: ClientConnection;
     /** The latest protocol version that the client supports. */
     readonly protocolVersion: number;
@@ -88,6 +90,7 @@ const urgentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
   'ping',
   'credit',
   'cancel',
+  'reportConfig',
   'health',
   'status',
 ]);
@@ -117,6 +120,8 @@ export class NativeSession implements Responder<NativeRequest> {
   readonly #waitByTag = new Map<number, OpenWait>();
   readonly #watchByTag = new Map<number, EventStream>();
   readonly #feedReaders: FeedReaders;
+  /** Created on first use, because most connections need none. */
+  #configRequests: ConfigRequests | null = null;
   readonly #progressNotifier: ProgressNotifier;
   readonly #unsubscribeDiverged: Cancel;
   readonly #unsubscribeMembers: Cancel;
@@ -248,7 +253,14 @@ export class NativeSession implements Responder<NativeRequest> {
         this.#watchByTag.get(request.tag)?.addCredits(request.more);
         this.#feedReaders.addCredits(request.tag, request.more);
         return;
+      case 'followConfig':
+        return this.#config.follow(request);
+      case 'reportConfig':
+        return this.#configRequests?.report(request);
+      case 'surveyConfig':
+        return void this.#config.survey(request);
       case 'cancel':
+        this.#configRequests?.cancel(request.tag);
         return this.#cancel(request);
       case 'ping':
         return this.#respond({ kind: 'pong', tag: request.tag });
@@ -259,6 +271,11 @@ export class NativeSession implements Responder<NativeRequest> {
       default:
         return this.#handleAdminRequest(request);
     }
+  }
+
+  get #config(): ConfigRequests {
+    this.#configRequests ??= new ConfigRequests(this, this.#deps, this.#deps.sink.sendReply);
+    return this.#configRequests;
   }
 
   /** Handles requests about this node itself and requests that change the cluster. */
@@ -309,6 +326,7 @@ export class NativeSession implements Responder<NativeRequest> {
     this.#unsubscribeDiverged();
     this.#unsubscribeMembers();
     this.#progressNotifier.stop();
+    this.#configRequests?.cancelAll();
     this.#feedReaders.unregisterReplica();
     this.responseGate.close();
     this.client.close();
@@ -465,6 +483,8 @@ export class NativeSession implements Responder<NativeRequest> {
    * revoked.
    */
   #failAllWaits(reason: ClusterError): void {
+    for (const tag of this.#configRequests?.cancelAll() ?? [])
+      this.#respond(errorReply(this.client.node, tag, reason));
     for (const { request, wait } of [...this.#waitByTag.values()]) {
       try {
         wait.abandon();

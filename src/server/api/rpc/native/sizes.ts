@@ -7,6 +7,7 @@ import {
   type NativeReply,
   type NativeRequest,
   sizeHint,
+  sizeOfConfigFiles,
   transactionBytes,
 } from '../../../../protocol/native/index.ts';
 import type { ClientNode } from '../../../node/index.ts';
@@ -42,6 +43,8 @@ function estimatePayload(request: NativeRequest, node: ClientNode): number {
       return request.glob.length;
     case 'keepAlive':
       return 16 * Math.min(request.leases.length, limits.keepAliveLeasesMax);
+    case 'surveyConfig':
+      return estimates.writtenByte * sizeOfConfigFiles(request.files);
     case 'relay':
       return estimates.writtenByte * request.command.length;
     case 'transact': {
@@ -81,6 +84,7 @@ export function estimateReply(reply: NativeReply): number {
   else if (reply.kind === 'decided') itemCount += reply.results.length;
   else if (reply.kind === 'connections') itemCount += reply.connections.length;
   else if (reply.kind === 'lostValues') itemCount += reply.values.length;
+  else if (reply.kind === 'configSurvey') itemCount += reply.programs.length;
   return itemCount * estimates.responseItem + sizeHint(reply);
 }
 

@@ -1,0 +1,37 @@
+// Limits of the library's `config`, and of the checks that `doozer config` asks of its programs.
+import { mib } from './units.ts';
+
+export const configLimits = {
+  /** The files of a directory. Each update validates all of them, in steps that block the program. */
+  configFilesMax: 20_000,
+  /**
+   * The values in a document and their characters, with YAML's aliases expanded, and their nesting
+   * depth. Every program that follows the document parses it. A document beyond a limit is invalid.
+   */
+  documentValuesMax: 100_000,
+  documentCharsMax: 16 * mib,
+  documentDepthMax: 100,
+  /** The attempts of `doozer config` to write while other clients write first. It then fails. */
+  documentWriteAttemptsMax: 100,
+  /** How long a start waits for a majority before it uses `local`, then `cacheFile`, and before it warns. */
+  configLocalAfterMs: 1000,
+  configCacheAfterMs: 2000,
+  configWaitWarningMs: 5000,
+  /** A node whose state may be older than this tells its programs that they are not current. */
+  configStaleMs: 3000,
+  /** The configurations that one connection reports on. A further one works, but is not surveyed. */
+  configFollowersPerConnectionMax: 10_000,
+  /** A program's reason for a rejection. A longer one is truncated. */
+  configProblemCharsMax: 1000,
+  /** The surveys that a program answers at once. It stays silent in further ones. */
+  configProbesMax: 64,
+  /** How long a survey waits for the programs: by default, and at most. A later one counts as silent. */
+  configSurveyMs: 5000,
+  configSurveyMsMax: 120_000,
+  /** The surveys that a node runs at once for its clients. A further one waits for its client's retry. */
+  configSurveysMax: 32,
+  /** The size of a survey's result, enough for 20,000 programs. The rest is reported as not checked. */
+  configSurveyBytesMax: 4 * mib,
+  /** The replicas in a chain through which a survey is passed on. Further ones are reported as not checked. */
+  configSurveyHopsMax: 4,
+} as const;

@@ -1,0 +1,170 @@
+// Validates each snapshot of a configuration in turn, and keeps the last valid value.
+import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
+import type { ConfigState } from '../../protocol/native/index.ts';
+import { warnEachTime } from '../warnings.ts';
+import type { ConfigCache } from './cache.ts';
+import { type ConfigFile, findRevision, hasSameFiles, type Snapshot } from './snapshot.ts';
+import type { ConfigSource } from './source.ts';
+
+type LiveConfigDeps<Value> = {
+  readonly path: string;
+  readonly source: ConfigSource<Value>;
+  readonly closing: AbortController;
+  readonly cache: ConfigCache | null;
+  /** What the cache held at the start. */
+  readonly cached: Snapshot | null;
+  readonly onError: (error: Error) => void;
+  /** Called after each snapshot has been validated. */
+  readonly onSettled: () => void;
+};
+
+export function toEndError(path: string, { aborted, reason }: AbortSignal): ClusterError {
+  const action = `Cannot read the configuration "${truncateForMessage(path)}"`;
+  return aborted
+    ? new ClusterError('ERR_CANCELLED', `${action}: cancelled`, { cause: reason, effect: 'none' })
+    : new ClusterError('ERR_STOPPED', `${action}: this client is closed`);
+}
+
+export class LiveConfig<Value> {
+  /** The last valid value, as a new object for each update. */
+  current: { readonly value: Value; readonly revision: number } | null = null;
+  /** Why `current` is not the value of `settled`. */
+  error: Error | null = null;
+  /** The error that ended the updates, or that prevented a first value. */
+  failure: Error | null = null;
+  /** The newest snapshot, and the newest whose validation has ended. */
+  latest: Snapshot | null = null;
+  settled: Snapshot | null = null;
+  readonly #deps: LiveConfigDeps<Value>;
+  #wasDocument = false;
+  #lastWarning = '';
+  #validating: Promise<void> | null = null;
+  /** Aborted and replaced whenever a field has changed. */
+  #progress = new AbortController();
+
+  constructor(deps: LiveConfigDeps<Value>) {
+    this.#deps = deps;
+    this.#recordKind(deps.cached?.files ?? []);
+  }
+
+  get state(): ConfigState {
+    const problem = this.error && this.#deps.source.describeProblem(this.error);
+    return { revision: this.current?.revision ?? 0, isDocument: this.#wasDocument, problem };
+  }
+
+  /** Snapshots that arrive during a validation are skipped, except for the latest. */
+  accept(snapshot: Snapshot): void {
+    this.latest = snapshot;
+    this.#validating ??= this.#validateLatest();
+  }
+
+  /** Ends the updates with an error, after those that have arrived. */
+  async fail(cause: unknown): Promise<void> {
+    await this.#validating;
+    this.failure ??= this.#setError(cause);
+    this.#deps.closing.abort();
+  }
+
+  /** Returns false if `signal` is aborted, or the updates end, before `isDone` returns true. */
+  async waitUntil(isDone: () => boolean, signal?: AbortSignal): Promise<boolean> {
+    const ends = [this.#deps.closing.signal, ...(signal ? [signal] : [])];
+    while (!isDone()) {
+      if (ends.some(({ aborted }) => aborted)) return false;
+      await waitForAny([...ends, this.#progress.signal]);
+    }
+    return true;
+  }
+
+  /** Validates files that are not stored, and changes nothing. Returns the reason for a rejection. */
+  async judge(files: readonly ConfigFile[]): Promise<string | null> {
+    const { closing, source } = this.#deps;
+    try {
+      await source.parse(files, { wasDocument: this.#wasDocument, onWarning: () => {} });
+      return null;
+    } catch (error) {
+      if (closing.signal.aborted) throw error;
+      return source.describeProblem(error);
+    }
+  }
+
+  async #validateLatest(): Promise<void> {
+    const { closing, onSettled } = this.#deps;
+    for (let next = this.latest; next !== null && next !== this.settled; next = this.latest) {
+      await this.#validate(next);
+      if (closing.signal.aborted) break;
+      this.settled = next;
+      this.#progress.abort();
+      this.#progress = new AbortController();
+      onSettled();
+    }
+    this.#validating = null;
+  }
+
+  async #validate(snapshot: Snapshot): Promise<void> {
+    const { cache, cached, closing, path } = this.#deps;
+    const { error: earlier, settled } = this;
+    // When the cluster responds again, it usually confirms what the program started from.
+    const isConfirmed =
+      settled !== null && settled.origin !== 'cluster' && hasSameFiles(settled, snapshot);
+    try {
+      if (!isConfirmed || this.current === null) await this.#use(snapshot);
+      else if (earlier !== null) return;
+      if (snapshot.origin === 'cluster') await cache?.write(snapshot);
+    } catch (cause) {
+      if (closing.signal.aborted) return;
+      if (snapshot.origin === 'cache') return this.#warnOfInvalidCache(cause);
+      if (this.current === null && cached !== null) {
+        await this.#use(cached).then(
+          () => warnEachTime(`${path} is invalid, so the program starts from ${cache?.file}`),
+          (error: unknown) => this.#warnOfInvalidCache(error),
+        );
+        this.#recordKind(snapshot.files);
+      }
+      const error = this.#setError(cause);
+      if (this.current !== null) return;
+      this.failure = error;
+      closing.abort();
+    }
+  }
+
+  async #use({ files }: Snapshot): Promise<void> {
+    const { closing, source } = this.#deps;
+    const onWarning = (message: string): void => {
+      if (message !== this.#lastWarning) warnEachTime(message);
+      this.#lastWarning = message;
+    };
+    this.#recordKind(files);
+    const value = await source.parse(files, { wasDocument: this.#wasDocument, onWarning });
+    if (closing.signal.aborted) return;
+    this.current = { value, revision: findRevision(files) };
+    this.error = null;
+  }
+
+  #recordKind(files: readonly ConfigFile[]): void {
+    if (files.length > 0) this.#wasDocument = this.#deps.source.findDocument(files) !== undefined;
+  }
+
+  #warnOfInvalidCache(error: unknown): void {
+    const { cache, closing } = this.#deps;
+    if (!closing.signal.aborted)
+      warnEachTime(`Cannot use the cache file ${cache?.file}: ${errorMessage(error)}`);
+  }
+
+  #setError(cause: unknown): Error {
+    const error = cause instanceof Error ? cause : new Error(errorMessage(cause), { cause });
+    this.error = error;
+    // An exception in the program's listener is its own, and must not end the updates.
+    if (this.current !== null) void Promise.resolve(error).then(this.#deps.onError);
+    return error;
+  }
+}
+
+const waitForAny = (signals: readonly AbortSignal[]): Promise<void> =>
+  new Promise((resolve) => {
+    const finish = (): void => {
+      for (const signal of signals) offAbort(signal, finish);
+      resolve();
+    };
+    for (const signal of signals) onAbort(signal, finish);
+  });

@@ -1,0 +1,135 @@
+// Keeps the connected node informed of a configuration's state, and answers its probes.
+import { backoffMs, limits } from '../../base/index.ts';
+import type { Timer } from '../../io/interfaces/index.ts';
+import type {
+  ConfigQuery,
+  ConfigState,
+  NativeReply,
+  NativeRequest,
+} from '../../protocol/native/index.ts';
+import type { CallDeps } from '../transport/call.ts';
+import type { Connection, PendingRequest } from '../transport/connection.ts';
+
+type Reported = {
+  /** The path in the whole tree. */
+  readonly path: string;
+  readonly getState: () => ConfigState;
+  /** Resolves with the reason for a rejection, or `null`. Rejects if it cannot judge. */
+  readonly answer: (query: ConfigQuery) => Promise<string | null>;
+};
+
+const retryMsMin = 1000;
+const retryMsMax = 30_000;
+
+export class ConfigReporter implements PendingRequest {
+  readonly expectsPromptReply = false;
+  readonly sizeBytes = 0;
+  readonly #deps: Pick<CallDeps, 'clock' | 'connections' | 'prng'>;
+  readonly #reported: Reported;
+  readonly #id: string;
+  #request: { readonly connection: Connection; readonly tag: number } | null = null;
+  /** False on a node that does not know the request. */
+  #isHeard = true;
+  #isNodeStale = false;
+  #openProbeCount = 0;
+  #retryCount = 0;
+  #timer: Timer | null = null;
+  #isStopped = false;
+
+  constructor(deps: Pick<CallDeps, 'clock' | 'connections' | 'prng'>, reported: Reported) {
+    this.#deps = deps;
+    this.#reported = reported;
+    this.#id = [0, 1].map(() => deps.prng.below(2 ** 30).toString(36)).join('-');
+  }
+
+  /** True while the client has a node that, as far as it knows, receives the cluster's changes. */
+  get isInContact(): boolean {
+    return this.#deps.connections.isConnected && !this.#isNodeStale;
+  }
+
+  start(): void {
+    this.#timer?.cancel();
+    if (!this.#isStopped) this.#deps.connections.submit(this);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#deps.connections.withdraw(this);
+    this.#request?.connection.abandonRequest(this.#request.tag);
+    this.#request = null;
+  }
+
+  /** Sends the current state, with the verdict on a probe if there is one. */
+  report(probeId = 0, problem: string | null = null): void {
+    if (this.#request === null || !this.#isHeard) return;
+    const { connection, tag } = this.#request;
+    connection.sendWithoutReply({
+      kind: 'reportConfig',
+      tag,
+      state: this.#reported.getState(),
+      probeId,
+      problem,
+    });
+  }
+
+  createRequest(tag: number, connection: Connection): NativeRequest {
+    const { getState, path } = this.#reported;
+    this.#request = { connection, tag };
+    this.#isHeard = true;
+    return { kind: 'followConfig', tag, id: this.#id, path, state: getState() };
+  }
+
+  onReply(reply: NativeReply): 'more' | 'done' {
+    if (reply.kind === 'configProbe') void this.#answer(reply);
+    else if (reply.kind === 'configNotice') this.#onNotice(reply.isStale);
+    else if (reply.kind === 'error' && reply.code === 'ERR_UNKNOWN_VERB') {
+      // The request stays open, so that it is sent again on the next connection.
+      [this.#isHeard, this.#isNodeStale] = [false, false];
+    } else {
+      this.#request = null;
+      this.#schedule(() => this.start());
+      return 'done';
+    }
+    return 'more';
+  }
+
+  onConnectionLost(): void {
+    this.#request = null;
+    this.start();
+  }
+
+  onRefused(): void {
+    if (!this.#deps.connections.isClosed) this.#schedule(() => this.start());
+  }
+
+  /** A client that only watches would stay for ever on a node that is cut off from the others. */
+  #onNotice(isStale: boolean): void {
+    this.#isNodeStale = isStale;
+    this.#timer?.cancel();
+    if (isStale) this.#schedule(() => this.#request?.connection.markUnhealthy());
+    else this.#retryCount = 0;
+  }
+
+  #schedule(task: () => void): void {
+    const { clock, prng } = this.#deps;
+    const delayMs = backoffMs(this.#retryCount++, retryMsMin, retryMsMax);
+    this.#timer?.cancel();
+    if (!this.#isStopped) this.#timer = clock.after(delayMs + prng.below(delayMs), task);
+  }
+
+  async #answer(probe: Extract<NativeReply, { readonly kind: 'configProbe' }>): Promise<void> {
+    if (this.#openProbeCount >= limits.configProbesMax) return;
+    const request = this.#request;
+    this.#openProbeCount++;
+    try {
+      const problem = await this.#reported.answer(probe);
+      // The number of a probe means nothing to another node.
+      if (this.#request === request) this.report(probe.probeId, problem);
+    } catch {
+      // The node reports the silence.
+    } finally {
+      this.#openProbeCount--;
+    }
+  }
+}

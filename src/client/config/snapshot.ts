@@ -1,0 +1,29 @@
+import { sameBytes } from '../../base/index.ts';
+
+export type ConfigFile = {
+  readonly path: string;
+  readonly body: Uint8Array;
+  readonly revision: number;
+};
+
+/** The files of a configuration at one moment. */
+export type Snapshot = {
+  readonly files: readonly ConfigFile[];
+  /** The files include every change up to this revision. It is 0 if they are from a cache. */
+  readonly through: number;
+  /** Only `cluster` is known to be the latest state. */
+  readonly origin: 'cluster' | 'node' | 'cache';
+};
+
+/** Returns the revision of the newest file, which is the same in every program that has these files. */
+export const findRevision = (files: readonly ConfigFile[]): number =>
+  files.reduce((newest, { revision }) => Math.max(newest, revision), 0);
+
+export function hasSameFiles(a: Snapshot, b: Snapshot): boolean {
+  if (a.files.length !== b.files.length) return false;
+  const byPath = new Map(a.files.map((file) => [file.path, file]));
+  return b.files.every(({ body, path, revision }) => {
+    const other = byPath.get(path);
+    return other?.revision === revision && sameBytes(other.body, body);
+  });
+}

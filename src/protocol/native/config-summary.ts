@@ -1,0 +1,60 @@
+// Puts the result of a survey into words, for the command line and the web view.
+import { escapeControls, formatCount } from '../../base/index.ts';
+import type { ConfigProgram, ConfigSurvey } from './config.ts';
+
+const listedAddressesMax = 5;
+const listedLinesMax = 20;
+
+/** Returns text such as "shop on 10.0.0.1, 10.0.0.2; billing on 10.0.0.3". */
+export function formatPrograms(
+  programs: readonly Pick<ConfigProgram, 'address' | 'name'>[],
+): string {
+  const addressesByName = new Map<string, Set<string>>();
+  for (const { address, name } of programs)
+    addressesByName.set(name, (addressesByName.get(name) ?? new Set<string>()).add(address));
+  const groups = [...addressesByName].map(
+    ([name, addresses]) =>
+      `${name || 'a program'} on ${listFirst([...addresses].sort(), listedAddressesMax).join(', ')}`,
+  );
+  return listFirst(groups.sort(), listedAddressesMax).join('; ');
+}
+
+const listFirst = (items: readonly string[], countMax: number): string[] =>
+  items.length <= countMax
+    ? [...items]
+    : [...items.slice(0, countMax), `and ${items.length - countMax} more`];
+
+/** Returns a program's reasons for a rejection, without control characters. */
+export const listProblems = ({ problem }: ConfigProgram): string[] =>
+  (problem ?? 'the reason needs permission to read the whole configuration')
+    .split('\n')
+    .map((line) => escapeControls(line));
+
+/** Returns a line for each distinct reason for a rejection, for the silent programs, and for each node that was not asked. */
+export function listSurveyFindings({ programs, unasked }: ConfigSurvey): string[] {
+  const programsByLine = new Map<string, ConfigProgram[]>();
+  const add = (line: string, program: ConfigProgram): void => {
+    if (programsByLine.get(line)?.push(program) === undefined) programsByLine.set(line, [program]);
+  };
+  for (const program of programs)
+    if (program.verdict === 'rejects') for (const line of listProblems(program)) add(line, program);
+  const findings = listFirst(
+    Array.from(programsByLine, ([line, some]) => `${line} (${formatPrograms(some)})`),
+    listedLinesMax,
+  );
+  const silent = programs.filter(({ verdict }) => verdict === 'silent');
+  if (silent.length > 0) findings.push(`no response in time (${formatPrograms(silent)})`);
+  for (const { node, reason } of unasked)
+    findings.push(escapeControls(`cannot check the programs on the node ${node}: ${reason}`));
+  return findings;
+}
+
+/** Returns why an offer must not be written, such as "2 of 3 programs reject it", or `null`. */
+export function findObjection({ programs }: ConfigSurvey): string | null {
+  const count = (verdict: ConfigProgram['verdict']): number =>
+    programs.filter((one) => one.verdict === verdict).length;
+  const [rejecting, silent] = [count('rejects'), count('silent')];
+  const total = formatCount(programs.length, 'program');
+  if (rejecting > 0) return `${rejecting} of ${total} ${rejecting === 1 ? 'rejects' : 'reject'} it`;
+  return silent > 0 ? `${silent} of ${total} did not respond` : null;
+}

@@ -1,0 +1,91 @@
+// The values with which nodes check a configuration with the programs that follow it.
+import { limits } from '../../base/index.ts';
+import {
+  bytes,
+  enumOf,
+  flag,
+  list,
+  type MsgpackCodec,
+  orNull,
+  record,
+  text,
+  whole,
+} from './codecs.ts';
+
+/** A question to the programs that follow a configuration at, above or below one of the paths. */
+export type ConfigQuery = {
+  /** A `body` of `null` is a deletion. Bodies count only in an offer. */
+  readonly files: readonly { readonly path: string; readonly body: Uint8Array | null }[];
+  /** True if the programs validate the files as a change, without using them. Otherwise they report on the stored value. */
+  readonly isOffer: boolean;
+  /** Each program answers once it has seen this revision. */
+  readonly revision: number;
+  /** How long the programs may take. */
+  readonly waitMs: number;
+};
+
+/** A call of `config` in a running program. */
+export type ConfigProgram = {
+  /** Stays the same when the program reconnects. */
+  readonly id: string;
+  /** The `client` option of `connect`. */
+  readonly name: string;
+  /** The program's address without the port, and that of its node. */
+  readonly address: string;
+  readonly node: string;
+  readonly path: string;
+  readonly isDocument: boolean;
+  /** The revision of the value that the program uses. If it is `silent`, this is its last report. */
+  readonly revision: number;
+  readonly verdict: 'accepts' | 'rejects' | 'silent';
+  /** Why the program rejects the value, with a line for each issue. `null` also if you may not read all of `path`. */
+  readonly problem: string | null;
+};
+
+/** The answers to a `ConfigQuery`. It is complete only if `unasked` is empty. */
+export type ConfigSurvey = {
+  readonly programs: readonly ConfigProgram[];
+  /** The nodes whose programs are unknown. */
+  readonly unasked: readonly { readonly node: string; readonly reason: string }[];
+};
+
+/** What a program has made of the stored configuration. */
+export type ConfigState = {
+  readonly revision: number;
+  readonly isDocument: boolean;
+  readonly problem: string | null;
+};
+
+export const configState: MsgpackCodec<ConfigState> = record({
+  revision: whole,
+  isDocument: flag,
+  problem: orNull(text),
+});
+
+export const configFiles = list(
+  record({ path: text, body: orNull(bytes) }),
+  limits.requestItemsMax,
+);
+
+export const configPrograms: MsgpackCodec<ConfigSurvey['programs']> = list(
+  record({
+    id: text,
+    name: text,
+    address: text,
+    node: text,
+    path: text,
+    isDocument: flag,
+    revision: whole,
+    verdict: enumOf(['accepts', 'rejects', 'silent']),
+    problem: orNull(text),
+  }),
+);
+
+export const unaskedNodes = list(record({ node: text, reason: text }));
+
+export const sizeOfConfigFiles = (files: ConfigQuery['files']): number =>
+  files.reduce((sum, { body, path }) => sum + path.length + (body?.length ?? 0), 0);
+
+/** A character of text takes up to three bytes. */
+export const sizeOfConfigProgram = ({ name, path, problem }: ConfigProgram): number =>
+  150 + path.length + 3 * (name.length + (problem?.length ?? 0));

@@ -1,0 +1,216 @@
+// The programs that follow a configuration through this node. Each belongs to its connection.
+import { limits } from '../../../../base/index.ts';
+import { ancestorPaths, type Path } from '../../../../core/paths/index.ts';
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
+import {
+  type ConfigProgram,
+  type ConfigQuery,
+  type ConfigState,
+  type NativeReply,
+  sizeOfConfigFiles,
+} from '../../../../protocol/native/index.ts';
+import type { NodeHandle } from '../../../node/index.ts';
+import type { Scope } from '../auth/scope.ts';
+import type { ClientConnection } from '../common/client-connection.ts';
+import { type ResponseGate, ResponseSlot } from '../flow/response-gate.ts';
+import { estimates } from '../memory/estimates.ts';
+
+export type FollowerConnection = {
+  readonly client: ClientConnection;
+  readonly programName: string;
+  readonly responseGate: ResponseGate;
+  readonly sendReply: (reply: NativeReply) => void;
+};
+
+/** Returns true if the file at `path`, or one below it, may be readable. */
+export const maySee = (scope: Scope | null, path: Path): boolean =>
+  scope === null || scope.mayRead(path) || scope.mayReadBelow(path);
+
+/** The library truncates its own, and a slice here would keep all of a longer text in memory. */
+const boundProblem = (problem: string | null): string | null =>
+  (problem?.length ?? 0) > limits.configProblemCharsMax ? 'its message is too long' : problem;
+
+type Answer = Pick<ConfigProgram, 'verdict' | 'problem'>;
+const silence: Answer = { verdict: 'silent', problem: null };
+
+export class Follower {
+  readonly id: string;
+  readonly path: Path;
+  readonly connection: FollowerConnection;
+  readonly #tag: number;
+  #state: ConfigState;
+  readonly #onAnswerByProbe = new Map<number, (answer: Answer) => void>();
+  #lastProbeId = 0;
+
+  constructor(
+    connection: FollowerConnection,
+    tag: number,
+    id: string,
+    path: Path,
+    state: ConfigState,
+  ) {
+    this.connection = connection;
+    this.#tag = tag;
+    this.id = id;
+    this.path = path;
+    this.#state = { ...state, problem: boundProblem(state.problem) };
+  }
+
+  get isRejecting(): boolean {
+    return this.#state.problem !== null;
+  }
+
+  notify(isStale: boolean): void {
+    this.connection.sendReply({ kind: 'configNotice', tag: this.#tag, isStale });
+  }
+
+  /** `probeId` is 0 unless the report answers a probe, whose verdict is then `problem`. */
+  onReport(state: ConfigState, probeId: number, problem: string | null): void {
+    this.#state = { ...state, problem: boundProblem(state.problem) };
+    const verdict = problem === null ? 'accepts' : 'rejects';
+    this.#onAnswerByProbe.get(probeId)?.({ verdict, problem: boundProblem(problem) });
+  }
+
+  /** Sends a probe once there is memory for it. Returns a function that ends it as silent. */
+  probe(query: ConfigQuery, onAnswer: (answer: Answer) => void): () => void {
+    const { client, responseGate, sendReply } = this.connection;
+    const probeId = ++this.#lastProbeId;
+    const send = (): void => {
+      if (!slot.reserve(estimates.responseItem + sizeOfConfigFiles(query.files))) return;
+      slot.release();
+      // The permissions may have changed during the wait.
+      if (client.getRefusal('read') !== null || client.hasUnconfirmedPermissions) return;
+      const files = query.files.filter(({ path }) => client.scope?.mayRead(path as Path) !== false);
+      sendReply({ kind: 'configProbe', tag: this.#tag, probeId, ...query, files });
+    };
+    const slot = new ResponseSlot(responseGate, send);
+    const finish = (answer: Answer): void => {
+      if (!this.#onAnswerByProbe.delete(probeId)) return;
+      slot.release();
+      onAnswer(answer);
+    };
+    this.#onAnswerByProbe.set(probeId, finish);
+    send();
+    return () => finish(silence);
+  }
+
+  describe(node: string, answer: Answer): ConfigProgram {
+    const { client, programName: name } = this.connection;
+    const { isDocument, revision } = this.#state;
+    const { id, path } = this;
+    return {
+      id,
+      name,
+      address: client.author.address,
+      node,
+      path,
+      isDocument,
+      revision,
+      ...answer,
+    };
+  }
+
+  /** The program may still be running, so it stays in the open surveys, as silent. */
+  endProbes(): void {
+    for (const finish of this.#onAnswerByProbe.values()) finish(silence);
+  }
+}
+
+const stalenessCheckMs = 1000;
+
+export class ConfigFollowers {
+  readonly #clock: Clock;
+  readonly #node: Pick<NodeHandle, 'stateAgeMs'>;
+  readonly #followersByPath = new Map<Path, Set<Follower>>();
+  #timer: Timer | null = null;
+  /** When the node's state was last known to be current, or `null` while nobody follows. */
+  #currentAtMs: number | null = null;
+  #isStale = false;
+
+  constructor(clock: Clock, node: Pick<NodeHandle, 'stateAgeMs'>) {
+    this.#clock = clock;
+    this.#node = node;
+  }
+
+  *#listAll(): Generator<Follower> {
+    for (const followers of this.#followersByPath.values()) yield* followers;
+  }
+
+  /** The programs that reject their stored configuration. */
+  countRejecting(): number {
+    let count = 0;
+    for (const follower of this.#listAll()) if (follower.isRejecting) count++;
+    return count;
+  }
+
+  add(follower: Follower): void {
+    if (this.#timer === null) this.#checkStaleness();
+    const { path } = follower;
+    this.#followersByPath.set(path, (this.#followersByPath.get(path) ?? new Set()).add(follower));
+    follower.notify(this.#isStale);
+  }
+
+  remove(follower: Follower): void {
+    const followers = this.#followersByPath.get(follower.path);
+    followers?.delete(follower);
+    if (followers?.size === 0) this.#followersByPath.delete(follower.path);
+    follower.endProbes();
+    if (this.#followersByPath.size > 0) return;
+    this.#timer?.cancel();
+    [this.#timer, this.#currentAtMs] = [null, null];
+  }
+
+  /** A watch stays open and quiet on a node that has lost the leader, so its program must be told. */
+  #checkStaleness(): void {
+    const nowMs = this.#clock.now();
+    const ageMs = this.#node.stateAgeMs(true);
+    if (ageMs !== null) this.#currentAtMs = nowMs - ageMs;
+    const isStale = this.#currentAtMs === null || nowMs - this.#currentAtMs > limits.configStaleMs;
+    if (isStale !== this.#isStale) for (const follower of this.#listAll()) follower.notify(isStale);
+    this.#isStale = isStale;
+    this.#timer = this.#clock.after(stalenessCheckMs, () => this.#checkStaleness());
+  }
+
+  /** Returns the followers that a query concerns, each with the files of an offer that are its own. */
+  #select({ files, isOffer }: ConfigQuery): Map<Follower, ConfigQuery['files']> {
+    const selected = new Map<Follower, ConfigQuery['files'][number][]>();
+    for (const file of files) {
+      const path = file.path as Path;
+      for (const above of [path, ...ancestorPaths(path)]) {
+        for (const follower of this.#followersByPath.get(above) ?? []) {
+          const { scope } = follower.connection.client;
+          if (isOffer ? scope?.mayRead(path) === false : !maySee(scope, path)) continue;
+          const own = selected.get(follower) ?? [];
+          selected.set(follower, own);
+          if (isOffer) own.push(file);
+        }
+      }
+    }
+    if (isOffer) return selected;
+    const asked = new Set(files.map(({ path }) => path));
+    for (const [path, followers] of this.#followersByPath) {
+      if (ancestorPaths(path).some((above) => asked.has(above)))
+        for (const follower of followers) selected.set(follower, []);
+    }
+    return selected;
+  }
+
+  /** Probes the followers that a query concerns, and resolves when all have answered or the time is up. */
+  probe(query: ConfigQuery, node: string): Promise<ConfigProgram[]> {
+    const selected = this.#select(query);
+    const programs: ConfigProgram[] = [];
+    if (selected.size === 0) return Promise.resolve(programs);
+    return new Promise((resolve) => {
+      const timer = this.#clock.after(query.waitMs, () => {
+        for (const giveUp of giveUps) giveUp();
+      });
+      const giveUps = Array.from(selected, ([follower, files]) =>
+        follower.probe({ ...query, files }, (answer) => {
+          if (programs.push(follower.describe(node, answer)) < selected.size) return;
+          timer.cancel();
+          resolve(programs);
+        }),
+      );
+    });
+  }
+}

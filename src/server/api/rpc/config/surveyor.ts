@@ -1,0 +1,189 @@
+// Puts a client's question about a configuration to the programs on every member and replica. The
+// client's node checks its permissions, and passes the question on as an operator.
+import { ClusterError, limits, truncateForMessage } from '../../../../base/index.ts';
+import { type Path, parsePath, pathSyntaxHint } from '../../../../core/paths/index.ts';
+import {
+  type ConfigProgram,
+  type ConfigQuery,
+  type ConfigSurvey,
+  sizeOfConfigFiles,
+  sizeOfConfigProgram,
+} from '../../../../protocol/native/index.ts';
+import type { NodeHandle } from '../../../node/index.ts';
+import type { Scope } from '../auth/scope.ts';
+import type { ClientConnection } from '../common/client-connection.ts';
+import type { ReplicaByConnection } from '../common/feed-readers.ts';
+import type { NodeInfo } from '../native/answers.ts';
+import { type ConfigFollowers, maySee } from './followers.ts';
+
+type SurveyorDeps = {
+  readonly node: NodeHandle;
+  readonly nodeInfo: NodeInfo;
+  readonly replicas: ReplicaByConnection;
+  readonly followers: ConfigFollowers;
+};
+
+/** A node needs time beyond that of its own replicas, so that it can report their silence. */
+const hopMs = 500;
+
+const verdictOrder = { rejects: 0, silent: 1, accepts: 2 } as const;
+
+export class ConfigSurveyor {
+  readonly #deps: SurveyorDeps;
+  #openCount = 0;
+
+  constructor(deps: SurveyorDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Surveys the whole cluster or, for a query that a node has passed on with `hopsLeft`, this node and its
+   * replicas.
+   *
+   * @throws ERR_ACCESS_DENIED; ERR_BAD_PATH; ERR_TOO_LARGE; ERR_OVERLOADED.
+   */
+  async survey(
+    client: ClientConnection,
+    given: ConfigQuery,
+    hopsLeft: number | null = null,
+  ): Promise<ConfigSurvey> {
+    const refusal =
+      client.getRefusal(hopsLeft === null ? 'read' : 'operate') ?? checkQuery(client, given);
+    if (refusal !== null) throw refusal;
+    const { isOffer, revision } = given;
+    const files = isOffer ? given.files : given.files.map(({ path }) => ({ path, body: null }));
+    const query = {
+      files,
+      isOffer,
+      revision,
+      waitMs: Math.min(given.waitMs, limits.configSurveyMsMax),
+    };
+    if (hopsLeft !== null)
+      return this.#merge(
+        await this.#surveyBranch(query, Math.min(hopsLeft, limits.configSurveyHopsMax)),
+      );
+    if (this.#openCount >= limits.configSurveysMax)
+      throw new ClusterError(
+        'ERR_OVERLOADED',
+        'Too many configurations are being checked; try again',
+      );
+    this.#openCount++;
+    try {
+      const { programs, unasked } = await this.#surveyCluster(query);
+      return { programs: programs.flatMap((program) => redact(program, client.scope)), unasked };
+    } finally {
+      this.#openCount--;
+    }
+  }
+
+  get #address(): string {
+    return this.#deps.nodeInfo.address();
+  }
+
+  async #surveyCluster(query: ConfigQuery): Promise<ConfigSurvey> {
+    const { node } = this.#deps;
+    const hops = limits.configSurveyHopsMax;
+    const members = [...node.status().raft.membership.addresses];
+    const others = members.filter(([id]) => id !== node.id).map(([, address]) => address);
+    const [own, rest] = await Promise.all([
+      this.#surveyBranch(query, hops),
+      Promise.all(others.map((address) => this.#passOn(address, query, hops))),
+    ]);
+    if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
+    return this.#merge([...own, ...rest]);
+  }
+
+  #surveyBranch(query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey[]> {
+    const { followers, replicas } = this.#deps;
+    const addresses = new Set(Array.from(replicas.values(), ({ address }) => address));
+    return Promise.all([
+      followers.probe(query, this.#address).then((programs) => ({ programs, unasked: [] })),
+      ...Array.from(addresses, async (address) =>
+        hopsLeft === 0
+          ? skip(address, 'its chain of replicas is too long')
+          : this.#passOn(address, query, hopsLeft - 1),
+      ),
+    ]);
+  }
+
+  async #passOn(address: string, query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey> {
+    const { surveyNode } = this.#deps.nodeInfo;
+    if (surveyNode === undefined) return skip(address, 'this node cannot connect to others');
+    try {
+      return await surveyNode(address, query, hopsLeft, query.waitMs + (hopsLeft + 1) * hopMs);
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      return skip(address, describeFailure(error));
+    }
+  }
+
+  /** A program that has just moved may be on two nodes. Its answer counts, not the silence of its old connection. */
+  #merge(surveys: readonly ConfigSurvey[]): ConfigSurvey {
+    const all = surveys.flatMap(({ programs }) => programs);
+    all.sort((a, b) => verdictOrder[a.verdict] - verdictOrder[b.verdict]);
+    const toKey = ({ address, id, path }: ConfigProgram): string => `${id} ${address} ${path}`;
+    const answered = new Set(all.filter(({ verdict }) => verdict !== 'silent').map(toKey));
+    const reasonByNode = new Map(
+      surveys.flatMap(({ unasked }) => unasked.map(({ node, reason }) => [node, reason])),
+    );
+    const programByKey = new Map<string, ConfigProgram>();
+    let bytesLeft: number = limits.configSurveyBytesMax;
+    for (const program of all) {
+      const key = toKey(program);
+      if (programByKey.has(key) || (program.verdict === 'silent' && answered.has(key))) continue;
+      bytesLeft -= sizeOfConfigProgram(program);
+      if (bytesLeft >= 0) programByKey.set(key, program);
+      else reasonByNode.set(program.node, 'it has too many programs to list');
+    }
+    const unasked = Array.from(reasonByNode, ([node, reason]) => ({ node, reason }));
+    return { programs: [...programByKey.values()], unasked };
+  }
+}
+
+const skip = (node: string, reason: string): ConfigSurvey => ({
+  programs: [],
+  unasked: [{ node, reason }],
+});
+
+function describeFailure({ code, message }: ClusterError): string {
+  if (code === 'ERR_UNKNOWN_VERB') return 'its release is too old';
+  return code === 'ERR_UNREACHABLE' || code === 'ERR_TIMEOUT'
+    ? 'it does not respond'
+    : message.slice(0, 200);
+}
+
+function checkQuery(
+  client: ClientConnection,
+  { files, isOffer }: ConfigQuery,
+): ClusterError | null {
+  const bytesMax = limits.valueBytesMax + limits.pathBytesMax;
+  if (files.length > limits.transactionOperationsMax || sizeOfConfigFiles(files) > bytesMax) {
+    return new ClusterError(
+      'ERR_TOO_LARGE',
+      `A check can have up to ${limits.transactionOperationsMax} files with ${limits.valueBytesMax} bytes in total`,
+    );
+  }
+  if (client.hasUnconfirmedPermissions)
+    return new ClusterError('ERR_NO_LEADER', 'This node cannot confirm the permissions yet');
+  for (const { path } of files) {
+    if (path.length > limits.pathBytesMax || parsePath(path) === null)
+      return new ClusterError(
+        'ERR_BAD_PATH',
+        `"${truncateForMessage(path)}" is not a valid path: ${pathSyntaxHint}`,
+      );
+    const refusal = isOffer
+      ? client.getWriteRefusal(path)
+      : client.scope?.checkVisible('path', path);
+    if (refusal) return refusal;
+  }
+  return null;
+}
+
+/** A program's message may quote any of its settings, so it is only for a client that may read them all. */
+function redact(program: ConfigProgram, scope: Scope | null): ConfigProgram[] {
+  const path = program.path as Path;
+  if (scope === null) return [program];
+  if (!maySee(scope, path)) return [];
+  const mayReadAll = program.isDocument ? scope.mayRead(path) : scope.mayReadAllIn(path);
+  return [mayReadAll ? program : { ...program, problem: null }];
+}
