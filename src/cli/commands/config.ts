@@ -1,6 +1,7 @@
 import { truncateForMessage } from '../../base/index.ts';
 import { type Flag, lastGiven, spellFlag } from '../arguments/flags.ts';
 import { numberValidator } from '../arguments/numbers.ts';
+import { forceFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
@@ -8,7 +9,9 @@ type Action = {
   readonly usage: string;
   readonly argumentCounts: readonly number[];
   readonly flagNames: readonly string[];
-  readonly load: () => Promise<(context: CommandContext, args: readonly string[]) => Promise<void>>;
+  readonly load: () => Promise<
+    (context: CommandContext, args: readonly string[]) => Promise<number | undefined>
+  >;
 };
 
 const actions: ReadonlyMap<string, Action> = new Map([
@@ -17,8 +20,8 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'apply <path> [file]',
       argumentCounts: [1, 2],
-      flagNames: ['dry-run', 'if-revision'],
-      load: async () => (await import('../config/apply.ts')).applyDocument,
+      flagNames: ['dry-run', 'force', 'if-revision', 'wait'],
+      load: async () => (await import('../config/apply.ts')).applyFile,
     },
   ],
   [
@@ -26,7 +29,7 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'set <path> <setting> <value>',
       argumentCounts: [2, 3],
-      flagNames: ['dry-run', 'if-revision', 'remove', 'type'],
+      flagNames: ['dry-run', 'force', 'if-revision', 'remove', 'type', 'wait'],
       load: async () => (await import('../config/set.ts')).setSetting,
     },
   ],
@@ -39,11 +42,22 @@ const actions: ReadonlyMap<string, Action> = new Map([
       load: async () => (await import('../config/get.ts')).getSetting,
     },
   ],
+  [
+    'status',
+    {
+      usage: 'status [path]',
+      argumentCounts: [0, 1],
+      flagNames: ['wait'],
+      load: async () => (await import('../config/status.ts')).showStatus,
+    },
+  ],
 ]);
 
 // biome-ignore format: one table row per line.
 const flags: readonly Flag[] = [
-  { name: 'dry-run', valuePlaceholder: null, description: 'apply, set: print the changed settings, and write nothing' },
+  { name: 'dry-run', valuePlaceholder: null, description: 'apply, set: print the changed settings and check them with the programs, but write nothing' },
+  { ...forceFlag, description: 'apply, set: write even if a program rejects the change or does not respond' },
+  { name: 'wait', valuePlaceholder: 'duration', description: 'how long programs may take to respond', shownDefault: '5s' },
   { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set: write only if the document was last written at this revision; 0 means that it must not exist', validate: numberValidator('if-revision') },
   { name: 'remove', valuePlaceholder: null, description: 'set: remove the setting or list item, and take no value' },
   { name: 'type', valuePlaceholder: 'type', description: "set: read the value as string or as json, whatever the setting's type" },
@@ -51,17 +65,23 @@ const flags: readonly Flag[] = [
 
 export const config: Subcommand = {
   name: 'config',
-  argumentNames: ['action', 'path', '[word...]'],
+  argumentNames: ['action', '[path]', '[word...]'],
   choicesByArgument: { action: [...actions.keys()] },
-  usage: 'apply|set|get <path> [arguments]',
+  usage: 'apply|set|get|status [path] [arguments]',
   flags,
-  summary: 'store a JSON, YAML or TOML document, and change its settings',
+  summary: 'change a configuration, and check it with the running programs',
   help: `Keeps a configuration as one file, which the library's "config" reads. The ending of <path> gives the format: .json or
 .jsonc for JSON with comments, .yaml, .yml or .toml. A document can have up to 1 MiB, and each change is one write.
 
   apply <path> [file]           parses the local <file>, or standard input, and stores it with its comments
   set <path> <setting> <value>  changes or adds one setting, and leaves all other text as it is
   get <path> [setting]          prints a string as it is, and any other value as JSON
+  status [path]                 lists each program with its revision, or with what it rejects
+
+apply and set first offer the change to the programs that follow <path>, which validate it with their own schemas. If one
+rejects it or does not respond, nothing is written. After the write, they wait until each program confirms that it uses it.
+
+<path> can also be a directory with a file for each setting. apply then writes what "doozer import" would, in one transaction.
 
 A <setting> is written like db.port or 'hosts[0].name', and 'hosts[]' is a new last item. A key with dots is found if it
 exists; to create one, write 'labels["example.com/tier"]'.
@@ -71,20 +91,26 @@ and otherwise as a string. "-" reads the value from standard input. Put "--" bef
 number.
 
 apply and set print the changed settings with "-" and "+", and hide likely secrets. With --json, they print {"path",
-"revision", "written", "changes"}. Each change has "setting" and "change", and "previous" and "value" unless it is "hidden".
-get prints {"path", "revision", "value"}. Exit status 1 if the document or the setting does not exist, or --if-revision fails.`,
+"revision", "written", "programs", "unasked", "changes"}. Each change has "setting" and "change", and "previous" and "value"
+unless it is "hidden". Each program, and each line of status, is {"id", "name", "address", "node", "path", "isDocument",
+"revision", "verdict", "problem"}. get prints {"path", "revision", "value"}.
+
+Exit status 1 if a program objects and nothing was written, if the document or the setting does not exist, if --if-revision
+fails, or if status finds a rejection. Exit status 3 if the command went ahead, but not every program has confirmed or a
+node could not be checked.`,
   examples: [
     'doozer config apply /config/shop.yaml shop.yaml',
     'doozer config set /config/shop.yaml db.port 6432',
     "doozer config set /config/shop.yaml 'origins[]' https://shop.example",
     'doozer config set /config/shop.yaml db.pool --remove',
     'doozer config get /config/shop.yaml db.port',
+    'doozer config status',
   ],
   run: async (context, [name = '', ...args]) => {
     const action = actions.get(name);
     if (action === undefined) {
       throw new CliError(
-        `doozer: unknown config action "${truncateForMessage(name)}"; use apply, set, set --remove or get`,
+        `doozer: unknown config action "${truncateForMessage(name)}"; use apply, set, set --remove, get or status`,
         status.usage,
       );
     }
@@ -102,6 +128,6 @@ get prints {"path", "revision", "value"}. Exit status 1 if the document or the s
         `doozer: config ${name} does not take ${spellFlag(stray.name)}`,
         status.usage,
       );
-    await (await action.load())(context, args);
+    return (await action.load())(context, args);
   },
 };

@@ -7,6 +7,7 @@ import type { FileContent } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
+import { warnIfRejected } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -95,9 +96,10 @@ type EditedFile = {
 };
 
 async function save(
-  { connect, printNotice, print }: CommandContext,
+  context: CommandContext,
   { body, draftPath, original, path }: EditedFile,
 ): Promise<void> {
+  const { connect, printNotice, print } = context;
   const client = await connect();
   const terms = {
     ifRevision: original?.revision ?? 0,
@@ -113,6 +115,7 @@ async function save(
     throw error;
   });
   await print(`${revision}\n`, { path, revision });
+  await warnIfRejected(context, [path]);
 }
 
 async function createDraftDirectory(): Promise<string> {

@@ -4,6 +4,7 @@ import { parsePath } from '../../core/paths/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { beginChange } from '../begin-change.ts';
+import { warnIfRejected } from '../config/programs.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import {
@@ -11,10 +12,11 @@ import {
   type ImportChange,
   measureChanges,
   planImport,
+  toStep,
 } from '../files/import-plan.ts';
 import { readLocalFile } from '../files/input.ts';
 import { directoryPrefix, formatFileCount, rejectClusterPath } from '../files/listing.ts';
-import { applySteps, type FileChangeStep, isAtomic, notAtomicReason } from '../files/steps.ts';
+import { applySteps, isAtomic, notAtomicReason } from '../files/steps.ts';
 import { formatDoozerCommand, withUndo } from '../files/undo-advice.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
@@ -184,10 +186,14 @@ another client writes an affected file meanwhile.`,
       if (terminal.isOutputTty && changes.length > screenLines) repeatUndo();
     });
     printNotice(`doozer: imported: ${summary}`);
+    await warnIfRejected(
+      context,
+      changes.map((change) => change.path),
+    );
   },
 };
 
-async function readInput(
+export async function readInput(
   context: CommandContext,
   file: string,
   path: string,
@@ -288,11 +294,6 @@ function findSuspicion(
     ? `looks like an error message, and has none of the keys in ${path}`
     : null;
 }
-
-const toStep = ({ body, path, existingRevision }: ImportChange): FileChangeStep =>
-  body === null
-    ? { remove: { path, revision: existingRevision } }
-    : { write: { path, body, revision: existingRevision } };
 
 function* formatChanges(changes: readonly ImportChange[], isJson: boolean): Generator<string> {
   for (const change of changes) {

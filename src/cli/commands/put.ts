@@ -5,6 +5,7 @@ import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
 import { leaseFlag } from '../arguments/shared-flags.ts';
+import { warnIfRejected } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
@@ -67,6 +68,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
       ...(ttlMs !== null && { ttlMs }),
     });
     await context.print(`${revision}\n`, { path, revision });
+    await warnIfRejected(context, [path]);
   },
 };
 

@@ -1,17 +1,20 @@
 import { formatShellCommand } from '../../base/index.ts';
 import { DocumentError, formatOfDocument } from '../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
+import { readInput } from '../commands/import.ts';
 import { readLocalFile } from '../files/input.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { applyToDirectory } from './directory.ts';
 import { toStoredBody } from './encoding.ts';
-import { parseBody, parseDocumentName, updateDocument } from './stored-document.ts';
+import { parseBody, updateDocument } from './stored-document.ts';
+import { findTarget } from './target.ts';
 
-export async function applyDocument(
+export async function applyFile(
   context: CommandContext,
   [given = '', file = '-']: readonly string[],
-): Promise<void> {
+): Promise<number> {
   if (
     !given.startsWith('/') &&
     formatOfDocument(given) !== null &&
@@ -23,9 +26,12 @@ export async function applyDocument(
       status.usage,
     );
   }
-  const name = parseDocumentName(given);
-  const { format, path } = name;
+  const name = await findTarget(context, given);
+  const { path } = name;
   rejectClusterPath(path);
+  if (name.format === null)
+    return applyToDirectory(context, path, await readInput(context, file, path));
+  const { format } = name;
   const source = file === '-' ? 'standard input' : file.replace(/^@/, '');
   const localFormat = formatOfDocument(source) ?? format;
   if (localFormat !== format) {
@@ -43,7 +49,7 @@ export async function applyDocument(
     throw new CliError(`Error: ${source}${separator} ${document.message}; nothing was written`);
   }
   const body = toStoredBody(bytes);
-  await updateDocument(context, name, (stored) => ({
+  return updateDocument(context, name, (stored) => ({
     body,
     document,
     warnings:

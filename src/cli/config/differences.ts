@@ -94,12 +94,18 @@ const shorten = (key: SettingKey): SettingKey =>
     ? `${key.slice(0, shownKeyLengthMax)}...`
     : key;
 
-export function describeDifference({
-  previous,
-  value,
-}: Difference): 'added' | 'changed' | 'removed' {
+function describeDifference({ previous, value }: Difference): 'added' | 'changed' | 'removed' {
   if (previous === null) return 'added';
   return value === null ? 'removed' : 'changed';
+}
+
+/** Returns text such as "1 added, 2 changed". */
+export function summariseDifferences(differences: readonly Difference[]): string {
+  const words = differences.map(describeDifference);
+  const counts = [...new Set(words)]
+    .sort()
+    .map((word) => `${words.filter((one) => one === word).length} ${word}`);
+  return counts.join(', ') || 'no setting has changed';
 }
 
 export function* formatDifferences(differences: readonly Difference[]): Generator<string> {

@@ -5,34 +5,27 @@ import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { setInDirectory } from './directory.ts';
 import { type Edit, EditError, editDocument } from './edit/edit-document.ts';
 import { encodeEdit } from './encoding.ts';
-import { noSuchSetting } from './get.ts';
 import { describeType, findModel, parseNewValue, type ValueType, valueTypes } from './new-value.ts';
 import {
+  describeNewSetting,
   type FoundSetting,
   findSetting,
   listKeysToSet,
+  noSuchSetting,
   parseSettingName,
-  suggestSetting,
 } from './setting-name.ts';
-import {
-  type DocumentName,
-  parseDocumentName,
-  requireValid,
-  updateDocument,
-} from './stored-document.ts';
+import { requireValid, updateDocument } from './stored-document.ts';
+import { type DocumentName, findTarget } from './target.ts';
 
 type PlannedEdit = { readonly edit: Edit; readonly warnings: readonly string[] };
 
 export async function setSetting(
   context: CommandContext,
   [given = '', setting = '', argument]: readonly string[],
-): Promise<void> {
-  const name = parseDocumentName(given);
-  const { format, path } = name;
-  rejectClusterPath(path);
-  const parts = parseSettingName(setting);
+): Promise<number> {
   const type = parseValueType(lastGiven(context.flags, 'type'));
   if (isFlagOn(context.flags, 'remove') !== (argument === undefined)) {
     throw new CliError(
@@ -42,8 +35,14 @@ export async function setSetting(
       status.usage,
     );
   }
+  const name = await findTarget(context, given);
+  const { path } = name;
+  rejectClusterPath(path);
   const text = argument === undefined ? null : await readValue(context, argument, path);
-  await updateDocument(context, name, async (stored) => {
+  if (name.format === null) return setInDirectory(context, path, setting, text);
+  const { format } = name;
+  const parts = parseSettingName(setting);
+  return updateDocument(context, name, async (stored) => {
     const { body, document } = requireValid(path, stored);
     const found = findSetting(document, parts);
     if (text === null && found.missing.length > 0) throw noSuchSetting(path, setting, found);
@@ -77,9 +76,7 @@ async function planSet(
   const model = findModel(found);
   const value = await parseNewValue(text, type, model, format);
   const setting = formatSettingName(keys);
-  const warnings: string[] = [];
-  const suggestion = suggestSetting(found);
-  if (suggestion !== '') warnings.push(`${setting} is a new setting${suggestion}`);
+  const warnings = describeNewSetting(found, keys);
   const [expected, actual] = [describeType(model), describeType(value.value)];
   if (type === null && model !== undefined && model !== null && expected !== actual)
     warnings.push(`${setting} becomes ${actual} instead of ${expected}`);

@@ -138,11 +138,23 @@ export function listKeysToSet({ keys, missing, value }: FoundSetting): SettingKe
 }
 
 /** Returns the end of a message about a missing setting, if it may be a typing error. */
-export function suggestSetting({ keys, missing: [first], value }: FoundSetting): string {
+function suggestSetting({ keys, missing: [first], value }: FoundSetting): string {
   if (first === undefined || !isMapping(value)) return '';
   const near = suggestName(
     first.text,
     Object.keys(value).filter((key) => key.length <= 64),
   );
   return near === null ? '' : `; did you mean ${formatSettingName([...keys, near])}?`;
+}
+
+export const noSuchSetting = (path: string, setting: string, found: FoundSetting): CliError =>
+  new CliError(
+    `Error: ${path} has no setting ${truncateForMessage(setting)}${suggestSetting(found)}`,
+    status.not,
+  );
+
+/** Returns a warning if the new setting at `keys` may be a typing error. */
+export function describeNewSetting(found: FoundSetting, keys: readonly SettingKey[]): string[] {
+  const suggestion = suggestSetting(found);
+  return suggestion === '' ? [] : [`${formatSettingName(keys)} is a new setting${suggestion}`];
 }

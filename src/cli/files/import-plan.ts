@@ -7,6 +7,7 @@ import type { DocumentContents } from '../formats/collector.ts';
 import { readListHistory } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
 import { checkMemory, requireMemory } from './memory-check.ts';
+import type { FileChangeStep } from './steps.ts';
 import { canMarkAsListImport, type ListHistory, StoredLists, splitPath } from './stored-lists.ts';
 
 export type ImportChange = {
@@ -25,6 +26,11 @@ export const describeChange = ({
   existingRevision,
 }: ImportChange): 'added' | 'changed' | 'deleted' =>
   body === null ? 'deleted' : existingRevision === 0 ? 'added' : 'changed';
+
+export const toStep = ({ body, path, existingRevision }: ImportChange): FileChangeStep =>
+  body === null
+    ? { remove: { path, revision: existingRevision } }
+    : { write: { path, body, revision: existingRevision } };
 
 /** Counts as `admin.usage` does, with both the old and the new value. */
 export const measureChanges = (changes: readonly ImportChange[]): ChangeSize => ({

@@ -8,6 +8,8 @@ export const status = {
   /** The requested item does not exist, or a transaction's comparisons failed. */
   not: 1,
   failed: 2,
+  /** `config` could not verify that every program uses the configuration. */
+  unconfirmed: 3,
   /** `lock --try` found the lock taken. */
   busy: 122,
   /** A lock or leadership was lost while a program ran under it. */

@@ -2,6 +2,7 @@
 import { describeGaps } from '../../core/undo/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
+import { warnIfRejected } from '../config/programs.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -76,6 +77,10 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     const conflicts = await applyPlan(context, commands, plan);
     await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
     reportOutcome(context, commands, plan, conflicts);
+    await warnIfRejected(
+      context,
+      plan.changes.map(({ path }) => path),
+    );
     await verifyKubernetesObjects(context, plan, revision);
     checkNoneBlockedByLease(plan);
     return conflicts.length === 0 ? status.done : status.mismatch;

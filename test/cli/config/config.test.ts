@@ -21,7 +21,8 @@ describe('apply', () => {
     await run(['config', 'apply', '/apply.yaml', save('shop.yml', first)]);
     const before = (await client().get('/apply.yaml')).revision;
     const second = 'db: {port: "5432", tls: {}}\nhosts: [z, a, b]\n';
-    const diff = '- db.port: 5432\n+ db.port: "5432"\n+ db.tls: {}\n+ hosts[0]: "z"\n- old: 1\n';
+    const diff =
+      '- db.port: 5432\n+ db.port: "5432"\n+ db.tls: {}\n+ hosts[0]: "z"\n- old: 1\nno program follows /apply.yaml, so no schema has checked it\n';
 
     expect(await run('config apply /apply.yaml --dry-run', second)).toMatchObject({
       status: 0,
@@ -83,7 +84,7 @@ describe('apply', () => {
   ])('rejects %s with %j', async (words, input, message) => {
     const { errors, status } = await run(`config apply ${words}`, input);
     expect(errors).toContain(message);
-    expect([status > 1, await read('/no.yaml')]).toEqual([true, undefined]);
+    expect([status > 0, await read('/no.yaml')]).toEqual([true, undefined]);
   });
 });
 

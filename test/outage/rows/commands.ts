@@ -138,6 +138,7 @@ export const commandRows: Rows = {
     'cp -r DIR/old DIR/new',
     'mv DIR/old DIR/new',
   ),
+  'config set DIR/ new value': commandWrite('config set DIR/ new value'),
   'import DIR': commandWrite('import DIR', '{"new":"value"}'),
   txn: commandWrite('txn', 'then\nset DIR/new "value"\n'),
 

@@ -1,0 +1,160 @@
+// Offers a change to the programs, writes it with a guard, and reports who uses it.
+import { ClusterError, limits } from '../../base/index.ts';
+import { type ConfigQuery, type ConfigSurvey, findObjection } from '../../protocol/native/index.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { writeBuffered } from '../files/buffered-output.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import {
+  type Difference,
+  formatDifferenceAsJson,
+  formatDifferences,
+  summariseDifferences,
+} from './differences.ts';
+import {
+  type Confirmation,
+  confirm,
+  formatFindings,
+  formatShare,
+  getWaitMs,
+  isUnanimous,
+  survey,
+  toStatusQuery,
+} from './programs.ts';
+
+export type ConfigChange = {
+  /** What the programs are offered. */
+  readonly files: ConfigQuery['files'];
+  /** The revision of the state that the change is based on. */
+  readonly revision: number;
+  readonly differences: readonly Difference[];
+  readonly warnings: readonly string[];
+  /** Resolves with the new revision. It is `null` if all is stored already. @throws ERR_REV_MISMATCH */
+  readonly write: (() => Promise<number>) | null;
+};
+
+/** Makes the change that `plan` returns, and starts again if another client writes first. Returns the exit status. */
+export async function makeChange(
+  context: CommandContext,
+  path: string,
+  plan: () => Promise<ConfigChange>,
+): Promise<number> {
+  const waitMs = getWaitMs(context);
+  for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
+    const change = await plan();
+    const { files, write } = change;
+    const paths = files.length === 0 ? [path] : files.map((file) => file.path);
+    const offered = await survey(
+      context,
+      write === null
+        ? toStatusQuery(paths, change.revision, waitMs)
+        : { files, isOffer: true, revision: change.revision, waitMs },
+    );
+    const outcome = { path, change, revision: change.revision, isWritten: false };
+    if (write === null) return reportUse(context, outcome, { ...offered, gone: [] });
+    const objection = findObjection(offered);
+    if (objection !== null && !context.isForced)
+      return refuse(context, outcome, objection, offered);
+    if (isFlagOn(context.flags, 'dry-run')) return reportDryRun(context, outcome, offered);
+    const revision = await write().catch((error: unknown) => {
+      if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
+      throw error;
+    });
+    if (revision === null) continue;
+    // Printed at once, because the user may interrupt the wait.
+    if (!context.isJson)
+      context.printNotice(
+        `doozer: wrote ${path} at revision ${revision}: ${summariseDifferences(change.differences)}`,
+      );
+    const confirmation = await confirm(context, toStatusQuery(paths, revision, waitMs), offered);
+    return reportUse(context, { ...outcome, revision, isWritten: true }, confirmation);
+  }
+  throw new CliError(
+    `Error: other clients keep changing ${path}, so nothing was written; try again`,
+    status.mismatch,
+  );
+}
+
+type Outcome = {
+  readonly path: string;
+  readonly change: ConfigChange;
+  readonly revision: number;
+  readonly isWritten: boolean;
+};
+
+/** Prints the warnings and the changed settings or, with --json, the whole result. */
+async function printChange(
+  { isJson, printNotice, terminal }: CommandContext,
+  { change: { differences, warnings }, isWritten, path, revision }: Outcome,
+  { gone = [], programs, unasked }: ConfigSurvey & Partial<Confirmation>,
+): Promise<void> {
+  for (const warning of warnings) printNotice(`doozer: warning: ${warning}`);
+  if (!isJson) return void (await writeBuffered(terminal, formatDifferences(differences)));
+  const all = [
+    ...programs,
+    ...gone.map((program) => ({ ...program, verdict: 'gone', problem: null })),
+  ];
+  const head = JSON.stringify({ path, revision, written: isWritten, programs: all, unasked });
+  await terminal.write(
+    `${head.slice(0, -1)},"changes":[${differences.map(formatDifferenceAsJson).join(',')}]}\n`,
+  );
+}
+
+async function refuse(
+  context: CommandContext,
+  outcome: Outcome,
+  objection: string,
+  offered: ConfigSurvey,
+): Promise<number> {
+  await printChange(context, outcome, offered);
+  context.printNotice(
+    `not written: ${objection}${formatFindings(offered)}\nTo write it anyway, add --force`,
+  );
+  return status.not;
+}
+
+const describeNobody = (path: string, { unasked }: ConfigSurvey): string =>
+  `no ${unasked.length === 0 ? '' : 'known '}program follows ${path}`;
+
+async function reportDryRun(
+  context: CommandContext,
+  outcome: Outcome,
+  offered: ConfigSurvey,
+): Promise<number> {
+  await printChange(context, outcome, offered);
+  context.printNotice(
+    `doozer: dry run, so nothing was written: ${summariseDifferences(outcome.change.differences)}`,
+  );
+  const line =
+    offered.programs.length === 0
+      ? `${describeNobody(outcome.path, offered)}, so no schema has checked it`
+      : `it is accepted by ${formatShare(offered)}`;
+  return conclude(context, line, offered);
+}
+
+async function reportUse(
+  context: CommandContext,
+  outcome: Outcome,
+  result: Confirmation,
+): Promise<number> {
+  const { isWritten, path, revision } = outcome;
+  await printChange(context, outcome, result);
+  if (!isWritten) context.printNotice(`doozer: ${path} is unchanged`);
+  const isSuperseded = result.programs.some(
+    (program) => program.verdict === 'accepts' && program.revision > revision,
+  );
+  const line =
+    result.programs.length + result.gone.length === 0
+      ? `${describeNobody(path, result)}, so no schema has checked it`
+      : `revision ${revision}${isSuperseded ? ' or a later one' : ''} is in use by ${formatShare(result)}`;
+  return conclude(context, line, result);
+}
+
+async function conclude(
+  context: CommandContext,
+  line: string,
+  result: ConfigSurvey,
+): Promise<number> {
+  if (!context.isJson) await context.terminal.write(`${line}${formatFindings(result)}\n`);
+  return isUnanimous(result) ? status.done : status.unconfirmed;
+}

@@ -1,0 +1,138 @@
+// Checks a change with the programs that follow its files, before and after it is written.
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError, formatCount, limits } from '../../base/index.ts';
+import { type Path, parentPath } from '../../core/paths/index.ts';
+import {
+  type ConfigProgram,
+  type ConfigQuery,
+  type ConfigSurvey,
+  findObjection,
+  formatPrograms,
+  listSurveyFindings,
+} from '../../protocol/native/index.ts';
+import { getDurationFlag, positiveMs } from '../arguments/durations.ts';
+import type { CommandContext } from '../subcommand.ts';
+
+export const getWaitMs = ({ flags }: CommandContext): number =>
+  Math.ceil(
+    getDurationFlag(flags, 'wait', { minMs: positiveMs, maxMs: limits.configSurveyMsMax }) ??
+      limits.configSurveyMs,
+  );
+
+export async function survey(
+  { connect }: CommandContext,
+  query: ConfigQuery,
+): Promise<ConfigSurvey> {
+  const { admin } = await connect();
+  try {
+    return await admin.surveyConfig(query);
+  } catch (error) {
+    if (!(error instanceof ClusterError) || error.code !== 'ERR_UNKNOWN_VERB') throw error;
+    const { address } = await admin.status();
+    return { programs: [], unasked: [{ node: address, reason: 'its release is too old' }] };
+  }
+}
+
+/** Returns the query for what the programs have made of the files at `paths`, as of `revision`. */
+export const toStatusQuery = (
+  paths: readonly string[],
+  revision: number,
+  waitMs: number,
+): ConfigQuery => ({
+  files: paths.map((path) => ({ path, body: null })),
+  isOffer: false,
+  revision,
+  waitMs,
+});
+
+/** A survey after a write. `gone` were there before it, and have disconnected without confirming it. */
+export type Confirmation = ConfigSurvey & { readonly gone: readonly ConfigProgram[] };
+
+/** A program that is moving to another node is back within this many pauses. */
+const reconnectPauses = 4;
+const reconnectPauseMs = 250;
+
+export async function confirm(
+  context: CommandContext,
+  query: ConfigQuery,
+  offered: ConfigSurvey,
+): Promise<Confirmation> {
+  /** A program that has confirmed may exit before the next attempt. */
+  const confirmed = new Map<string, ConfigProgram>();
+  for (let pausesLeft = reconnectPauses; ; pausesLeft--) {
+    const { programs, unasked } = await survey(context, query).catch((error: unknown) => {
+      // The write has succeeded, which an error would hide.
+      if (!(error instanceof ClusterError)) throw error;
+      return { programs: [], unasked: [{ node: 'of this command', reason: error.message }] };
+    });
+    for (const program of programs)
+      if (program.verdict === 'accepts') confirmed.set(program.id, program);
+    const byId = new Map([
+      ...confirmed,
+      ...programs.map((program) => [program.id, program] as const),
+    ]);
+    const gone = offered.programs.filter(({ id }) => !byId.has(id));
+    if (gone.length === 0 || pausesLeft === 0 || findObjection({ programs, unasked }) !== null)
+      return { programs: [...byId.values()], unasked, gone };
+    await sleep(reconnectPauseMs);
+  }
+}
+
+export const isUnanimous = ({
+  gone = [],
+  programs,
+  unasked,
+}: ConfigSurvey & Partial<Confirmation>): boolean =>
+  gone.length + unasked.length === 0 && programs.every(({ verdict }) => verdict === 'accepts');
+
+export function formatFindings(result: ConfigSurvey & Partial<Confirmation>): string {
+  const { gone = [] } = result;
+  const lines = listSurveyFindings(result);
+  if (gone.length > 0) lines.push(`disconnected before it confirmed (${formatPrograms(gone)})`);
+  return lines.map((line) => `\n  ${line}`).join('');
+}
+
+/** Returns text such as "2 of 3 programs", which counts those that accept. */
+export function formatShare({
+  gone = [],
+  programs,
+  unasked,
+}: ConfigSurvey & Partial<Confirmation>): string {
+  const acceptingCount = programs.filter(({ verdict }) => verdict === 'accepts').length;
+  const noun = unasked.length === 0 ? 'program' : 'known program';
+  return `${acceptingCount} of ${formatCount(programs.length + gone.length, noun)}`;
+}
+
+/** Advice is not worth a long wait. */
+const adviceWaitMs = 500;
+const adviceTimeoutMs = 2500;
+
+/** On a terminal, warns if a program rejects the configuration that includes the files just written. */
+export async function warnIfRejected(
+  context: CommandContext,
+  paths: readonly string[],
+): Promise<void> {
+  if (context.terminal.isOutputTty !== true || paths.length === 0) return;
+  const client = await context.connect();
+  const asked =
+    paths.length <= limits.transactionOperationsMax ? paths : [findCommonDirectory(paths)];
+  try {
+    const query = toStatusQuery(asked, client.floor, adviceWaitMs);
+    const { programs } = await client.admin.surveyConfig(query, { timeoutMs: adviceTimeoutMs });
+    if (!programs.some(({ verdict }) => verdict === 'rejects')) return;
+    const result = { programs, unasked: [] };
+    context.printNotice(
+      `doozer: warning: this is stored, but ${findObjection(result)} and may fail at the next start; "doozer config set" checks before it writes${formatFindings(result)}`,
+    );
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+  }
+}
+
+function findCommonDirectory([first = '/', ...others]: readonly string[]): string {
+  let common: string | null = parentPath(first as Path);
+  for (const path of others)
+    while (common !== null && common !== '/' && !path.startsWith(`${common}/`))
+      common = parentPath(common as Path);
+  return common ?? '/';
+}
