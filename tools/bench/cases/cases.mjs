@@ -1,5 +1,6 @@
 // All benchmark cases, in table order.
 import { backupCases } from './backup.mjs';
+import { configCase } from './config.mjs';
 import { deleteTreeCase } from './delete-tree.mjs';
 import { etcdApiCases } from './etcd-api.mjs';
 import { failoverCases } from './failover.mjs';
@@ -40,6 +41,7 @@ export const cases = [
   ...putCostCases,
   ...valueSizeCases,
   ...watchCases,
+  configCase,
   ...walkCases,
   deleteTreeCase,
   newMemberCase,
