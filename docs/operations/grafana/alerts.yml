@@ -101,6 +101,18 @@ groups:
           {
             summary: "The event loop of {{ $labels.instance }} repeatedly stalls for more than 0.3 s. Next: check CPU and memory",
           }
+      # The sum keeps the alert firing while a program moves to another node.
+      - alert: DoozerConfigRejected
+        expr: |
+          sum by (job, cluster) (
+            doozer_config_rejections{job="doozer"} * on (job, instance) group_left (cluster) doozer_info{job="doozer"}
+          ) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          {
+            summary: "Programs in cluster {{ $labels.cluster }} reject their stored configuration, and may fail at their next start. Next: doozer config status",
+          }
       # These two need the job to scrape the etcd port, which also serves all other metrics.
       - alert: DoozerEtcdCallsFail
         expr: |

@@ -103,6 +103,8 @@ export type ClusterStatus = {
   /** The time that the etcd history covers, if a limit has cut it shorter than Kubernetes expects. */
   readonly shortEtcdHistoryMs: number | null;
   readonly etcdMirror: NonNullable<Health['etcdMirror']> | null;
+  /** The programs on the responding members and replicas that reject their stored configuration. */
+  readonly configRejections: number;
 };
 
 /** Combines the responses of all nodes into the status of the cluster. */
@@ -149,6 +151,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   const olderMembers = listOlderMembers(survey);
   const isUpgrading = freshestHealth.upgradeWaits === true || olderMembers.length > 0;
   const upgradeBlockers = isUpgrading ? [...olderMembers, ...listBlockingReplicas(survey)] : [];
+  const addresses = [...members, ...replicas].map(({ address }) => address);
   const problems = [
     ...foreignNodeProblems(freshestHealth, strangers),
     ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
@@ -193,11 +196,22 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     shortEtcdHistoryMs: findShortHistoryMs(freshestHealth),
     etcdMirror: freshestHealth.etcdMirror ?? null,
     optionalSecurity: summariseOptionalSecurity(healths),
-    oldSecrets: oldSecretsOfNodes(
-      healths,
-      [...members, ...replicas].map(({ address }) => address),
-    ),
+    oldSecrets: oldSecretsOfNodes(healths, addresses),
+    configRejections: countConfigRejections(survey, addresses),
   };
+}
+
+/** Counts each node once, although the URI may name it by a second address. */
+function countConfigRejections(
+  { responsesByAddress }: ClusterSurvey,
+  addresses: readonly string[],
+): number {
+  let count = 0;
+  for (const address of new Set(addresses)) {
+    const answer = responsesByAddress.get(address);
+    if (answer?.kind === 'health') count += answer.health.configRejections ?? 0;
+  }
+  return count;
 }
 
 function memberStatus(

@@ -324,6 +324,17 @@ test('status names every node that an upgrade is waiting for', () => {
   expect(summarise(false, 3).upgradeBlockers).toEqual([]);
 });
 
+test('status adds up the rejected configurations, and counts a node with two addresses once', () => {
+  const survey = createSurvey(
+    health(0, { configRejections: 1, replicas: [{ address: 'n3:1', index: logIndex(9) }] }),
+    health(1, { configRejections: 2 }),
+    health(2, { configRejections: null }),
+    health(3, { configRejections: 4, nodeId: idD, replica: { source: 'n0:1', ageMs: 0 } }),
+  );
+  survey.responsesByAddress.set('alias:1', survey.responsesByAddress.get('n1:1'));
+  expect(summariseCluster(survey)).toMatchObject({ configRejections: 7, verdict: 'healthy' });
+});
+
 test('status is unhealthy for a cluster that a newer epoch has superseded', () => {
   const superseded = { name: 'superseded', cause: 'c', next: 'n' };
   const found = summariseCluster(

@@ -28,7 +28,8 @@ export const clusterStatus: Subcommand = {
   help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
 committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
 The last lines show how much of each quota the data uses. During a secret rotation, the summary also lists the
-clients that still use the old secret.
+clients that still use the old secret. It also counts the programs that reject their stored configuration, which
+does not affect the exit status.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
 there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
@@ -49,7 +50,7 @@ LEFTOVER copies of earlier data, and OTHER files. HELD is in addition to DATA: d
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
-"oldSecrets", "optionalSecurity", "memory", "disk", "shortEtcdHistoryMs" and "etcdMirror".`,
+"oldSecrets", "optionalSecurity", "memory", "disk", "shortEtcdHistoryMs", "etcdMirror" and "configRejections".`,
   run: async (context) => {
     const surveyed = await surveyCluster(context);
     const nodes = summariseCluster(surveyed);
@@ -111,6 +112,10 @@ function formatStatus(status: ClusterStatus): string {
       'warning',
       `the etcd history is at its limit and covers only ${formatElapsed(status.shortEtcdHistoryMs)}, but Kubernetes expects 5 minutes; raise the limit with \`doozer etcd history-limit\`, or the quotas (docs/operations/memory.md)`,
     ]);
+  }
+  if (status.configRejections > 0) {
+    const programs = formatCount(status.configRejections, 'program');
+    rows.push(['config', `rejected by ${programs}; run "doozer config status"`]);
   }
   const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;
   if (status.members.length === 0) return summary;

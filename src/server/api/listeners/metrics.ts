@@ -172,6 +172,7 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_client_memory_waiting', help: 'Connections that are waiting for memory', labels: ['stage'], read: ({ deps }) => byStage(deps, 'waitingCount') },
   { name: 'doozer_connections', help: 'Open client connections', read: ({ deps }) => sumPorts(deps, 'connections') },
   { name: 'doozer_waits', help: 'Active client waits and watches', read: ({ deps }) => deps.server.waitCounter.waitCount },
+  { name: 'doozer_config_rejections', help: 'Programs on this node that reject their stored configuration', read: ({ deps }) => deps.server.configRejectionCount },
   { name: 'doozer_peer_links', help: 'Number of members that this node is connected to', read: ({ deps }) => valueOrNone(deps.getPeerLinkStats()?.linked) },
   { name: 'doozer_clock_seconds', help: 'System clock of the machine, as Unix time', read: ({ deps }) => valueOrNone(deps.server.host && seconds(deps.server.host.wallClockMs())) },
   { name: 'doozer_backup_age_seconds', help: 'On the node that writes the backup: time since the latest backed-up change was committed; also grows when there are no writes',

@@ -170,3 +170,18 @@ tests:
       - expr: 'count by (instance) (ALERTS{alertname=~"DoozerEtcd.+",alertstate="firing"})'
         eval_time: 15m
         exp_samples: [{ labels: '{instance="a"}', value: 2 }]
+
+  - name: a program rejects its configuration, moves to another node, and gets a valid one
+    interval: 15s
+    input_series:
+      - { series: 'doozer_info{job="doozer",instance="a",cluster="one"}', values: 1x40 }
+      - { series: 'doozer_info{job="doozer",instance="b",cluster="one"}', values: 1x40 }
+      - { series: 'doozer_info{job="doozer",instance="c",cluster="two"}', values: 1x40 }
+      - { series: 'doozer_config_rejections{job="doozer",instance="a"}', values: 1x11 0x28 }
+      - { series: 'doozer_config_rejections{job="doozer",instance="b"}', values: 0x11 1x11 0x16 }
+      - { series: 'doozer_config_rejections{job="doozer",instance="c"}', values: 0x40 }
+    promql_expr_test:
+      - { expr: &rejected 'count by (cluster) (ALERTS{alertname="DoozerConfigRejected",alertstate="firing"})', eval_time: 30s, exp_samples: [] }
+      - { expr: *rejected, eval_time: 2m, exp_samples: [{ labels: '{cluster="one"}', value: 1 }] }
+      - { expr: *rejected, eval_time: 3m15s, exp_samples: [{ labels: '{cluster="one"}', value: 1 }] }
+      - { expr: *rejected, eval_time: 7m, exp_samples: [] }
