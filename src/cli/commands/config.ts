@@ -65,6 +65,8 @@ const flags: readonly Flag[] = [
 
 export const config: Subcommand = {
   name: 'config',
+  // The exit status follows the output.
+  outlivesReader: ([action]) => action !== 'get',
   argumentNames: ['action', '[path]', '[word...]'],
   choicesByArgument: { action: [...actions.keys()] },
   usage: 'apply|set|get|status [path] [arguments]',

@@ -20,6 +20,7 @@ import {
   isUnanimous,
   survey,
   toStatusQuery,
+  trySurvey,
 } from './programs.ts';
 
 export type ConfigChange = {
@@ -44,7 +45,7 @@ export async function makeChange(
     const change = await plan();
     const { files, write } = change;
     const paths = files.length === 0 ? [path] : files.map((file) => file.path);
-    const offered = await survey(
+    const offered = await (context.isForced ? trySurvey : survey)(
       context,
       write === null
         ? toStatusQuery(paths, change.revision, waitMs)

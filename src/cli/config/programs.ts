@@ -33,6 +33,14 @@ export async function survey(
   }
 }
 
+/** Like `survey`, for a command that goes on in any case. */
+export const trySurvey = (context: CommandContext, query: ConfigQuery): Promise<ConfigSurvey> =>
+  survey(context, query).catch((error: unknown) => {
+    if (!(error instanceof ClusterError) || (query.isOffer && error.code === 'ERR_ACCESS_DENIED'))
+      throw error;
+    return { programs: [], unasked: [{ node: 'of this command', reason: error.message }] };
+  });
+
 /** Returns the query for what the programs have made of the files at `paths`, as of `revision`. */
 export const toStatusQuery = (
   paths: readonly string[],
@@ -60,11 +68,8 @@ export async function confirm(
   /** A program that has confirmed may exit before the next attempt. */
   const confirmed = new Map<string, ConfigProgram>();
   for (let pausesLeft = reconnectPauses; ; pausesLeft--) {
-    const { programs, unasked } = await survey(context, query).catch((error: unknown) => {
-      // The write has succeeded, which an error would hide.
-      if (!(error instanceof ClusterError)) throw error;
-      return { programs: [], unasked: [{ node: 'of this command', reason: error.message }] };
-    });
+    // The write has succeeded, which an error would hide.
+    const { programs, unasked } = await trySurvey(context, query);
     for (const program of programs)
       if (program.verdict === 'accepts') confirmed.set(program.id, program);
     const byId = new Map([

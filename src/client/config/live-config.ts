@@ -38,6 +38,8 @@ export class LiveConfig<Value> {
   settled: Snapshot | null = null;
   readonly #deps: LiveConfigDeps<Value>;
   #wasDocument = false;
+  /** `error`, as the operator sees it. */
+  #problem = '';
   #lastWarning = '';
   #validating: Promise<void> | null = null;
   /** Aborted and replaced whenever a field has changed. */
@@ -49,7 +51,7 @@ export class LiveConfig<Value> {
   }
 
   get state(): ConfigState {
-    const problem = this.error && this.#deps.source.describeProblem(this.error);
+    const problem = this.error && this.#problem;
     return { revision: this.current?.revision ?? 0, isDocument: this.#wasDocument, problem };
   }
 
@@ -62,7 +64,7 @@ export class LiveConfig<Value> {
   /** Ends the updates with an error, after those that have arrived. */
   async fail(cause: unknown): Promise<void> {
     await this.#validating;
-    this.failure ??= this.#setError(cause);
+    this.failure ??= this.#setError(cause, []);
     this.#deps.closing.abort();
   }
 
@@ -84,7 +86,7 @@ export class LiveConfig<Value> {
       return null;
     } catch (error) {
       if (closing.signal.aborted) throw error;
-      return source.describeProblem(error);
+      return source.describeProblem(error, files);
     }
   }
 
@@ -121,7 +123,7 @@ export class LiveConfig<Value> {
         );
         this.#recordKind(snapshot.files);
       }
-      const error = this.#setError(cause);
+      const error = this.#setError(cause, snapshot.files);
       if (this.current !== null) return;
       this.failure = error;
       closing.abort();
@@ -151,9 +153,10 @@ export class LiveConfig<Value> {
       warnEachTime(`Cannot use the cache file ${cache?.file}: ${errorMessage(error)}`);
   }
 
-  #setError(cause: unknown): Error {
+  #setError(cause: unknown, files: readonly ConfigFile[]): Error {
     const error = cause instanceof Error ? cause : new Error(errorMessage(cause), { cause });
     this.error = error;
+    this.#problem = this.#deps.source.describeProblem(error, files);
     // An exception in the program's listener is its own, and must not end the updates.
     if (this.current !== null) void Promise.resolve(error).then(this.#deps.onError);
     return error;

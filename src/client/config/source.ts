@@ -1,10 +1,12 @@
 // Decides whether a configuration's files are a document or a directory, and parses them as such.
-import { errorMessage, formatShellCommand, limits } from '../../base/index.ts';
+import { decodeText, errorMessage, formatShellCommand, limits } from '../../base/index.ts';
 import {
   type DocumentFormat,
   documentEndings,
   formatOfDocument,
+  maskMessages,
 } from '../../core/documents/index.ts';
+import { findSecrets } from '../../core/secrets/index.ts';
 import { validateDocument } from './document.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
@@ -91,14 +93,14 @@ export class ConfigSource<Value> {
   }
 
   /** Formats an error for the operator, with a line for each issue and names relative to the configuration. */
-  describeProblem(error: unknown): string {
+  describeProblem(error: unknown, files: readonly ConfigFile[]): string {
     const issues =
       error instanceof InvalidValueError
         ? error.issues
-        : [{ path: '', message: errorMessage(error) }];
+        : [{ path: this.#path, message: errorMessage(error) }];
     const lines = issues.slice(0, problemLinesMax).map(({ message, path }) => {
       const name = path.slice(this.#path.length + 1);
-      const line = `${name && `${name}: `}${message}`;
+      const line = `${name && `${name}: `}${maskMessages([message], this.#listSecrets(files, path))[0]}`;
       const lengthMax = Math.floor(limits.configProblemCharsMax / (problemLinesMax + 1));
       const shown = line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
       // Half of a surrogate pair cannot be encoded.
@@ -106,5 +108,15 @@ export class ConfigSource<Value> {
     });
     const more = issues.length > lines.length ? [`and ${issues.length - lines.length} more`] : [];
     return [...lines, ...more].join('\n');
+  }
+
+  /** Returns the likely secrets in a directory's files at or below `path`. A document's errors have none. */
+  #listSecrets(files: readonly ConfigFile[], path: string): string[] {
+    return files
+      .filter((file) => file.path !== this.#path && `${file.path}/`.startsWith(`${path}/`))
+      .flatMap((file) => {
+        const text = decodeText(file.body) ?? '';
+        return findSecrets(file.path, text).map(({ end, start }) => text.slice(start, end));
+      });
   }
 }

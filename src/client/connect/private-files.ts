@@ -19,7 +19,7 @@ export const privateFiles: PrivateFiles = {
 
   async replace(file, text) {
     const directory = dirname(resolve(file));
-    await createDirectories(directory, 0o700);
+    createDirectories(directory, 0o700);
     // Several copies of a program may share the file.
     const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
     try {

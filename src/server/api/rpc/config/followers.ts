@@ -120,14 +120,14 @@ const stalenessCheckMs = 1000;
 
 export class ConfigFollowers {
   readonly #clock: Clock;
-  readonly #node: Pick<NodeHandle, 'stateAgeMs'>;
+  readonly #node: Pick<NodeHandle, 'stateAgeMs' | 'timeoutScale'>;
   readonly #followersByPath = new Map<Path, Set<Follower>>();
   #timer: Timer | null = null;
   /** When the node's state was last known to be current, or `null` while nobody follows. */
   #currentAtMs: number | null = null;
   #isStale = false;
 
-  constructor(clock: Clock, node: Pick<NodeHandle, 'stateAgeMs'>) {
+  constructor(clock: Clock, node: Pick<NodeHandle, 'stateAgeMs' | 'timeoutScale'>) {
     this.#clock = clock;
     this.#node = node;
   }
@@ -165,7 +165,8 @@ export class ConfigFollowers {
     const nowMs = this.#clock.now();
     const ageMs = this.#node.stateAgeMs(true);
     if (ageMs !== null) this.#currentAtMs = nowMs - ageMs;
-    const isStale = this.#currentAtMs === null || nowMs - this.#currentAtMs > limits.configStaleMs;
+    const staleMs = limits.configStaleMs * this.#node.timeoutScale;
+    const isStale = this.#currentAtMs === null || nowMs - this.#currentAtMs > staleMs;
     if (isStale !== this.#isStale) for (const follower of this.#listAll()) follower.notify(isStale);
     this.#isStale = isStale;
     this.#timer = this.#clock.after(stalenessCheckMs, () => this.#checkStaleness());
