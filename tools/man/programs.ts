@@ -32,6 +32,7 @@ const doozerStatuses = `  0    success
   2    any other error; the line on standard error begins with "Error: ". On a terminal it ends with the error's name
        from doozer-protocol(7), such as (ISDIR), plus a more specific code if the name is OTHER. In a file or pipe the
        name comes first, and details may follow it
+  3    config: not every program has confirmed the configuration, or a node could not be checked
   122  lock --try: the lock is held by another client
   123  elect and lock: the program was terminated because the lease was lost or about to expire
   126  elect and lock: the program cannot be run

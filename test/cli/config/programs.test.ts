@@ -223,7 +223,8 @@ describe('permissions', () => {
       JSON.parse(hidden.output).programs.map(({ problem }) => problem),
     ]).toEqual([1, [null, null]]);
     const { errors } = await run('config set /app level bad');
-    expect(errors).toContain('\\u001b[2J{"level":"bad","password":"(hidden)"}');
+    expect(errors).toContain('\\u001b[2J{"level":"bad"}');
+    expect(errors).toContain('"password":"(hidden)"');
     expect(errors.length).toBeLessThan(limits.configProblemCharsMax);
 
     expect(await run('config status', { secret: stranger })).toMatchObject({

@@ -94,7 +94,8 @@ export const longLivedRows: Record<string, LibraryRow> = {
     run: async ({ client, directory }) => {
       const config = await client.config(directory, anything, { onError: () => {} });
       const waitForChange = async () => {
-        while ((await config.waitForRevision(client.floor + 1)).a !== 'new');
+        for (let at = client.floor; (await config.waitForRevision(at)).a !== 'new'; at++);
+        return true;
       };
       return waitForChange().finally(config.close);
     },
