@@ -6,7 +6,7 @@ import { overheadBytes } from '../../core/tree/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { readListHistory } from './list-history.ts';
 import { directoryPrefix, obstacleError, walkPrefixResuming } from './listing.ts';
-import { checkMemory, requireMemory } from './memory-check.ts';
+import { checkMemory, setChecked } from './memory-check.ts';
 import type { FileChangeStep } from './steps.ts';
 import { canMarkAsListImport, type ListHistory, StoredLists, splitPath } from './stored-lists.ts';
 
@@ -53,8 +53,8 @@ type ImportPlan = {
   readonly isListImport: boolean;
 };
 
-/** The heap that planning and applying a change take, as measured on Node 20. */
-const bytesPerChange = 300;
+/** The heap that applying a planned change takes, as measured on Node 20. */
+const bytesPerChange = 130;
 
 /** A list replaces the previous list, and is merged into any other directory. */
 export async function planImport(
@@ -67,9 +67,10 @@ export async function planImport(
     throw obstacleError(directory, 'delete it or import elsewhere');
   const { files } = input;
   const writes = new Map<string, ImportChange>();
-  requireMemory(files.size * bytesPerChange);
-  for (const [path, body] of files)
-    writes.set(path, { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 });
+  for (const [path, body] of files) {
+    const change = { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 };
+    setChecked(writes, path, change);
+  }
   const others = new Set<string>();
   const deletions = new Map<string, ImportChange>();
   const lists = new StoredLists(input);
@@ -109,7 +110,7 @@ export async function planImport(
     if (earlier.length > 0) replacedLists.push(list);
     for (const change of earlier) deletions.set(change.path, change);
   }
-  requireMemory(((writes.size + deletions.size) * bytesPerChange) / 2);
+  checkMemory((writes.size + deletions.size) * bytesPerChange);
   const obstacles = findBlockingFiles(others, new Set(writes.keys()));
   for (const path of obstacles) {
     if (!deletions.has(path))

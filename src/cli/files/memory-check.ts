@@ -6,9 +6,10 @@ import { memoryLimits } from '../../io/system/index.ts';
 import { CliError } from '../output/cli-error.ts';
 
 const mib = 1024 * 1024;
-const itemsPerCheck = 1024;
+/** Measuring the heap is slow, so it is done once for this many bytes, or about 1,000 items. */
+const [bytesPerCheck, bytesPerItem] = [256 * 1024, 256];
 /** Garbage may fill this much more of the heap, so that collections are not forced in a row. */
-const garbageShare = 0.05;
+const garbageShare = 0.03;
 
 export class MemoryError extends CliError {
   constructor(heapBytes: number) {
@@ -20,16 +21,29 @@ export class MemoryError extends CliError {
 }
 
 let heapBytes: number | undefined;
-let itemCount = 0;
+let uncheckedBytes = 0;
 
 const measureOldGeneration = (): number =>
   getHeapSpaceStatistics()
     .filter(({ space_name: name }) => name !== 'new_space')
     .reduce((sum, space) => sum + space.space_used_size, 0);
 
-/** @throws MemoryError unless the heap has space for `bytes` more. */
-export function requireMemory(bytes: number): void {
-  heapBytes ??= memoryLimits().heapBytes;
+function findHeapLimit(): number {
+  // Otherwise V8 may abort at four fifths of the limit.
+  setFlagsFromString('--no-detect-ineffective-gcs-near-heap-limit');
+  return memoryLimits().heapBytes;
+}
+
+/**
+ * Call this for each item that is retained, or before a step that takes `bytes` of the heap at once.
+ *
+ * @throws MemoryError if the heap would be nearly full.
+ */
+export function checkMemory(bytes = 0): void {
+  uncheckedBytes += bytesPerItem + bytes;
+  if (uncheckedBytes < bytesPerCheck) return;
+  uncheckedBytes = 0;
+  heapBytes ??= findHeapLimit();
   const usedBytesMax = heapBytes * limits.importHeapShareMax - bytes;
   if (measureOldGeneration() <= usedBytesMax + heapBytes * garbageShare) return;
   setFlagsFromString('--expose-gc');
@@ -37,17 +51,22 @@ export function requireMemory(bytes: number): void {
   if (measureOldGeneration() > usedBytesMax) throw new MemoryError(heapBytes);
 }
 
+/** The heap that a map takes for each of its entries when it doubles its table. */
+const bytesPerMovedEntry = 56;
+
+/** Like `map.set`. @throws MemoryError */
+export function setChecked<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+  const isFull = (map.size & (map.size - 1)) === 0;
+  checkMemory(isFull && !map.has(key) ? map.size * bytesPerMovedEntry : 0);
+  map.set(key, value);
+}
+
 /** V8 joins strings by linking them, which takes this much of the heap for each piece. */
 export const bytesPerStringPiece = 32;
 
 /** Call this before code that rebuilds `text` around each `separator`. @throws MemoryError */
-export function requireMemoryForSplices(text: string | Buffer, separator: string): void {
+export function checkMemoryForSplices(text: string | Buffer, separator: string): void {
   let count = 0;
   for (let at = text.indexOf(separator); at >= 0; at = text.indexOf(separator, at + 1)) count++;
-  requireMemory(count * 2 * bytesPerStringPiece);
-}
-
-/** Call this for each small item that is retained. @throws MemoryError if the heap is nearly full. */
-export function checkMemory(): void {
-  if (++itemCount % itemsPerCheck === 0) requireMemory(0);
+  checkMemory(count * 2 * bytesPerStringPiece);
 }

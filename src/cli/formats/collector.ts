@@ -7,7 +7,7 @@ import {
   parsePath,
   valueBytesMaxAt,
 } from '../../core/paths/index.ts';
-import { checkMemory } from '../files/memory-check.ts';
+import { setChecked } from '../files/memory-check.ts';
 import { formatNames, listedNamesMax, NameSample } from '../output/name-list.ts';
 import { type DocumentEntry, InputError, quoteKey } from './format.ts';
 import { type Loss, lossExamplesMax } from './losses.ts';
@@ -154,7 +154,7 @@ export class DocumentCollector implements DocumentContents {
     const relative = key.replace(/^\//, '');
     if (!this.#options.escapesKeys) {
       if (isName(relative)) return relative;
-      this.keyErrorsByOffset.set(offset, describeInvalidKey(key));
+      setChecked(this.keyErrorsByOffset, offset, describeInvalidKey(key));
     }
     return relative
       .split('/')
@@ -180,9 +180,8 @@ export class DocumentCollector implements DocumentContents {
       );
     }
     this.#checkDuplicate(path, offset, this.#offsetsByCollection.get(path));
-    checkMemory();
-    this.files.set(path, body);
-    this.#offsetsByPath.set(path, offset);
+    setChecked(this.files, path, body);
+    setChecked(this.#offsetsByPath, path, offset);
   }
 
   /** Returns the reason for which a file cannot be written, or `null`. */
@@ -197,7 +196,7 @@ export class DocumentCollector implements DocumentContents {
 
   recordList(name: string, length: number, offset: number): void {
     if (length === 0) this.recordLoss('emptyList', name);
-    this.lengthByListPath.set(this.#recordCollection(name, offset), length);
+    setChecked(this.lengthByListPath, this.#recordCollection(name, offset), length);
   }
 
   recordMap(name: string, size: number, offset: number): void {
@@ -211,8 +210,7 @@ export class DocumentCollector implements DocumentContents {
     const path = `${this.pathPrefix}${name}`;
     const earlier = this.#offsetsByCollection.get(path) ?? this.#offsetsByPath.get(path);
     this.#checkDuplicate(path, offset, earlier);
-    checkMemory();
-    this.#offsetsByCollection.set(path, earlier ?? offset);
+    setChecked(this.#offsetsByCollection, path, earlier ?? offset);
     return path;
   }
 
@@ -224,7 +222,7 @@ export class DocumentCollector implements DocumentContents {
 
   recordDuplicate(name: string, earlierOffset: number, offset: number): void {
     if (!this.#duplicatesByOffset.has(offset))
-      this.#duplicatesByOffset.set(offset, { name, earlierOffset });
+      setChecked(this.#duplicatesByOffset, offset, { name, earlierOffset });
   }
 
   recordLoss(loss: Loss, name: string): void {
@@ -262,6 +260,9 @@ export class DocumentCollector implements DocumentContents {
           offsetsByDirectory.set(above, offset);
     }
     if (offsetsByDirectory.size > 0) this.#resolveDirectoryValues(offsetsByDirectory);
+    // The heap is needed for planning the import.
+    this.#offsetsByPath.clear();
+    this.#offsetsByCollection.clear();
     if (this.#duplicatesByOffset.size > 0) this.warnings.push(this.#describeDuplicates());
     if (this.#escapedKeys !== null) {
       this.warnings.push(

@@ -1,7 +1,7 @@
 // Selects the format of a document, and reads the files in it.
 import { basename } from 'node:path';
 import { decodeTextFile, limits } from '../../base/index.ts';
-import { MemoryError, requireMemoryForSplices } from '../files/memory-check.ts';
+import { checkMemoryForSplices, MemoryError } from '../files/memory-check.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import { DocumentCollector, type DocumentContents, type DocumentReadOptions } from './collector.ts';
@@ -95,7 +95,7 @@ export async function readDocument(
   { bytes, format: given, isFormatInferred = false, sourceName: source }: Document,
   options: DocumentReadOptions,
 ): Promise<Reading> {
-  requireMemoryForSplices(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), '\r');
+  checkMemoryForSplices(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length), '\r');
   const decoded = decodeTextFile(bytes);
   if (decoded.kind === 'invalid') throw lineError(source, decoded.line, decoded.reason);
   const { text } = decoded;
@@ -225,11 +225,12 @@ async function readUnnamed(
 }
 
 function invalidKeysError(source: string, collector: DocumentCollector): CliError {
-  const { size } = collector.keyErrorsByOffset;
-  const lines = [...collector.keyErrorsByOffset]
-    .sort(([a], [b]) => a - b)
-    .slice(0, limits.importReportedKeysMax)
-    .map(([offset, reason]) => `\n  line ${collector.lineAt(offset)}: ${reason}`);
+  const reasons = collector.keyErrorsByOffset;
+  const { size } = reasons;
+  const lines = Array.from(
+    Uint32Array.from(reasons.keys()).sort().subarray(0, limits.importReportedKeysMax),
+    (offset) => `\n  line ${collector.lineAt(offset)}: ${reasons.get(offset)}`,
+  );
   const more = size > lines.length ? `\n  and ${size - lines.length} more` : '';
   return new CliError(
     `Error: ${source} has ${size === 1 ? 'an invalid key' : `${size} invalid keys`}; nothing was written. A name consists of ASCII letters, digits and ". - _ : @ + = ~ ,"; --escape-keys writes other characters as =XX${lines.join('')}${more}`,

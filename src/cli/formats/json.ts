@@ -1,4 +1,4 @@
-import { requireMemoryForSplices } from '../files/memory-check.ts';
+import { checkMemoryForSplices } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { notAnObject, readConsulExport } from './consul.ts';
 import { isEtcdctlOutput, readEtcdctlOutput } from './etcdctl.ts';
@@ -16,7 +16,7 @@ import {
 import { checkJsonKeyCount, findProperty, type JsonNode, parseJsonTree } from './json-tree.ts';
 
 export function parseJson(text: string, collector: DocumentCollector): void {
-  requireMemoryForSplices(text, '\\');
+  checkMemoryForSplices(text, '\\');
   checkJsonKeyCount(text);
   const root = parseJsonTree(text);
   if (root.type === 'array') return readConsulExport(root, collector);

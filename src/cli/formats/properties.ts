@@ -1,7 +1,7 @@
 // Java's `.properties` format, with Spring's `#---` between documents. Keys keep their dots.
 import { Properties, type PropertiesNode, type PropertyNode } from 'properties-file/parser';
 import { limits } from '../../base/index.ts';
-import { requireMemory } from '../files/memory-check.ts';
+import { checkMemory } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { isMarker } from './export-markers.ts';
 import { encodeText, InputError, tooManyKeysError } from './format.ts';
@@ -15,7 +15,7 @@ function checkSize(text: string, collector: DocumentCollector): void {
   const keyStart = /^(?<!\\\n)[ \t\f]*(?!DOOZER_EXPORT_)[^\s#!]/gm;
   for (const { index } of collector.documentNumber === null ? text.matchAll(keyStart) : [])
     if (++keyCount > limits.importKeysMax) throw tooManyKeysError(index);
-  requireMemory(collector.lineAt(text.length) * bytesPerLine + text.length);
+  checkMemory(collector.lineAt(text.length) * bytesPerLine + text.length);
 }
 
 export function parseProperties(text: string, collector: DocumentCollector): void {

@@ -1,7 +1,7 @@
 import { type AST, ParseError, parseTOML } from 'toml-eslint-parser';
 import { limits } from '../../base/index.ts';
 import { typographicQuotes } from '../arguments/quoted.ts';
-import { requireMemory } from '../files/memory-check.ts';
+import { checkMemory } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { isMarker } from './export-markers.ts';
 import {
@@ -52,7 +52,7 @@ function checkSize(text: string): void {
       );
     }
   }
-  requireMemory(tokenCount * bytesPerToken + text.length * 10);
+  checkMemory(tokenCount * bytesPerToken + text.length * 10);
 }
 
 function parseTree(text: string): AST.TOMLTopLevelTable {

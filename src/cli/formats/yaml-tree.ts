@@ -1,24 +1,28 @@
 // Parses YAML in stages, because the library's trees take over a hundred times the size of the text.
 import { Composer, CST, type Document, Lexer, Parser } from 'yaml';
 import { limits } from '../../base/index.ts';
-import { bytesPerStringPiece, checkMemory, requireMemory } from '../files/memory-check.ts';
+import { bytesPerStringPiece, checkMemory } from '../files/memory-check.ts';
 import { tooDeepError, tooManyKeysError } from './format.ts';
 
-/** The heap that the composer takes for a scalar, alias or collection, as measured on Node 20. */
-const bytesPerNode = 220;
-/** The least that a key or item takes in both trees. */
-const bytesPerKeyMin = 400;
-/** Measuring the heap for each of many small documents would be slow. */
-const uncheckedBytesMax = 256 * 1024;
+/** The heap that the library takes, as measured on Node 20. */
+const heapBytes = { scalar: 150, pair: 40, collection: 320, flowItem: 400, keyMin: 400 };
 
 /** V8 copies a string up to this length, here with its quotes, instead of linking its pieces. */
 const copiedLengthMax = 14;
 
-/** The tokens that start a node, which may be empty. */
-const nodeTokens = new Set<string | null>([
-  ...['scalar', 'single-quoted-scalar', 'double-quoted-scalar', 'alias', 'explicit-key-ind'],
-  ...['seq-item-ind', 'map-value-ind', 'flow-seq-start', 'flow-map-start'],
-]);
+/** Estimates the heap that the composer needs for a token. */
+function measureNode(token: CST.Token | null | undefined): number {
+  // The library appends the characters of such a scalar one by one.
+  if (token?.type === 'double-quoted-scalar')
+    return (
+      heapBytes.scalar + Math.max(0, token.source.length - copiedLengthMax) * bytesPerStringPiece
+    );
+  if (!CST.isCollection(token)) return heapBytes.scalar;
+  let bytes = heapBytes.collection;
+  for (const { key, sep, value } of token.items)
+    bytes += measureNode(value) + (sep ? heapBytes.pair + measureNode(key) : 0);
+  return bytes;
+}
 
 /** Returns a function that gives the type of each lexeme in turn, or `null` for a scalar's text. */
 function createClassifier(): (lexeme: string) => CST.TokenType | null {
@@ -44,29 +48,20 @@ export function checkYamlKeyCount(text: string): void {
     if (flowDepth > limits.importDepthMax) throw tooDeepError(offset);
     if (type !== 'scalar' && type !== 'doc-mode') offset += lexeme.length;
   }
-  requireMemory(count * bytesPerKeyMin);
+  checkMemory(count * heapBytes.keyMin);
 }
 
-/** Yields the syntax tree of each document, if the heap has space for composing it. */
+/** Yields the syntax tree of each document, and the tokens between them. */
 function* parseTokens(text: string): Generator<CST.Token> {
   const parser = new Parser();
-  const classify = createClassifier();
-  let composedBytes = 0;
   for (const lexeme of new Lexer().lex(text)) {
-    const type = classify(lexeme);
-    if (nodeTokens.has(type)) composedBytes += bytesPerNode;
-    // The library appends the characters of such a scalar one by one.
-    if (type === 'double-quoted-scalar')
-      composedBytes += Math.max(0, lexeme.length - copiedLengthMax) * bytesPerStringPiece;
-    for (const token of parser.next(lexeme)) {
-      if (composedBytes > uncheckedBytesMax) requireMemory(composedBytes);
-      composedBytes = 0;
-      yield token;
-    }
+    yield* parser.next(lexeme);
+    const top = parser.stack.at(-1);
     if (parser.stack.length > limits.importDepthMax) throw tooDeepError(parser.offset);
-    checkMemory();
+    // The parser rewrites all items of a [list] in the step after its end.
+    const isListEnd = lexeme === ']' && top?.type === 'flow-collection';
+    checkMemory(isListEnd ? top.items.length * heapBytes.flowItem : 0);
   }
-  requireMemory(composedBytes);
   yield* parser.end();
 }
 
@@ -85,6 +80,7 @@ export function parseYamlDocuments(text: string): Document.Parsed[] {
   };
   const documents: Document.Parsed[] = [];
   for (const token of parseTokens(text)) {
+    if (token.type === 'document') checkMemory(measureNode(token.value));
     documents.push(...composer.next(token));
     if (token.type === 'error') break;
   }

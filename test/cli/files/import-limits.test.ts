@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { useRealNode } from '../real-node.ts';
 
 const { address } = useRealNode();
@@ -24,7 +25,7 @@ const tooMany = 'line 1: the document has more than 1000000 keys';
 const tooDeep = 'line 2: the document is nested too deeply';
 const noMemory = "needs more memory than the 48 MiB of Node's heap";
 
-it.each([
+const cases = [
   ['json', tooMany, () => `{"a": ${formatItems(limits.importKeysMax)}}`],
   ['yaml', tooMany, () => `a: ${formatItems(limits.importKeysMax + 1)}`],
   ['toml', tooMany, () => `a = ${formatItems(limits.importKeysMax)}`],
@@ -35,12 +36,19 @@ it.each([
   ['env', 'line 1: the path would have more', () => `${'a__'.repeat(3_000_000)}a=1`],
   ['json', noMemory, () => `{"a": ${formatItems(limits.importKeysMax - 1)}}`],
   ['yaml', noMemory, () => `a: ${formatItems(400_000)}`],
+  ['yaml', noMemory, () => `a: ${formatItems(70_000)}`],
+  ['yaml', noMemory, () => 'a: 1\n'.repeat(45_000)],
   ['yaml', noMemory, () => `a: "${'x'.repeat(3_000_000)}"`],
   ['toml', noMemory, () => `a = ${formatItems(400_000)}`],
   ['properties', noMemory, () => 'a=1\n'.repeat(900_000)],
-])('rejects %s with "%s" instead of exhausting the heap', async (format, message, createText) => {
-  expect(await importWithSmallHeap(format, createText())).toEqual({
-    status: 2,
-    errors: expect.stringContaining(message),
-  });
-});
+];
+
+it.each(cases.filter((_, row) => pickColumns([true, false], row).includes(true)))(
+  'rejects %s with "%s" instead of exhausting the heap',
+  async (format, message, createText) => {
+    expect(await importWithSmallHeap(format, createText())).toEqual({
+      status: 2,
+      errors: expect.stringContaining(message),
+    });
+  },
+);
