@@ -7,7 +7,6 @@ import {
   parseDocument,
 } from '../../core/documents/index.ts';
 import type { NameSample } from '../output/name-list.ts';
-import type { FormatName } from './document.ts';
 
 const labels = {
   emptyList: 'empty lists',
@@ -31,7 +30,7 @@ export function describeLosses(losses: ReadonlyMap<Loss, NameSample>): string {
 }
 
 type Origin = {
-  readonly format: FormatName;
+  readonly format: string;
   readonly bytes: Uint8Array;
   /** `null` if the input cannot be read again by name. */
   readonly file: string | null;
