@@ -354,6 +354,73 @@ describe('a client whose node is lost', () => {
   });
 });
 
+describe('a client without a majority', () => {
+  /** Repeats a read for 30 s while only the nodes in `up` run, and none of them serves it. */
+  async function struggle(upCount: number, options = {}) {
+    const { client, here, others, world } = await opened(5, options);
+    const up = [here, ...others].slice(0, upCount);
+    for (const node of up) node.mute = ({ kind }) => kind === 'rev';
+    for (const node of others.slice(upCount - 1)) node.die();
+    const read = async (): Promise<number> => client.rev({ timeoutMs: 300 }).catch(read);
+    const outcome = outcomeOf(read());
+    await world.clock.advance(6000);
+    const countHellos = () => up.reduce((sum, { hellos }) => sum + hellos, 0);
+    const [hellos, dials] = [countHellos(), world.dialled.length];
+    await world.clock.advance(24_000);
+    const later = { hellos: countHellos() - hellos, dials: world.dialled.length - dials };
+    const recover = () => world.clock.runUntil(() => outcome.of() !== 'pending', 10_000);
+    return { client, here, others, world, later, recover };
+  }
+
+  it('stays with the only node, reads locally, and resumes when that node recovers', async () => {
+    const { client, here, later, recover } = await struggle(1);
+    expect(here.hellos).toBe(2);
+    expect(later.dials).toBeLessThanOrEqual(24 * 4);
+    expect(await client.get('/a', { local: true })).toBe(null);
+    here.mute = () => false;
+    expect(await recover()).toBeLessThanOrEqual(310);
+  });
+
+  it('reads locally while it searches among silent nodes', async () => {
+    const { client, others, world } = await struggle(1);
+    for (const node of others) node.mood = 'frozen';
+    for (let i = 0; i < 4; i++)
+      expect(await world.outcomeAfter(1100, client.get('/a', { local: true }))).toBe(null);
+  });
+
+  it.each([1, 2])('finds a majority that forms without its %i nodes', async (upCount) => {
+    const { later, others, recover } = await struggle(upCount);
+    expect(later.hellos).toBeLessThanOrEqual(24);
+    for (const node of others) node.mood = 'up';
+    expect(await recover()).toBeLessThanOrEqual(2000 * upCount);
+  });
+
+  it('finds another node behind the same address', async () => {
+    const world = new World(2);
+    let [target] = world.nodes;
+    const { connect } = world.dial;
+    Object.assign(world.dial, { connect: (_, timeoutMs) => connect(target.address, timeoutMs) });
+    const client = world.client({ addresses: ['balancer:1'], onlyThese: true });
+    target.refuse = () => 'ERR_NO_LEADER';
+    const read = outcomeOf(client.rev({ timeoutMs: 60_000 }));
+    await world.clock.advance(10_000);
+    target = world.nodes[1];
+    await world.clock.advance(3500);
+    expect(read.of()).toBe(0);
+  });
+
+  it('fails over at once again after the cluster has served a request', async () => {
+    const { client, here, others, recover, world } = await struggle(1);
+    here.mute = () => false;
+    await recover();
+    for (const node of others) node.mood = 'up';
+    for (const _ of [1, 2]) {
+      world.connected().refuse = () => 'ERR_NO_LEADER';
+      expect(await world.outcomeAfter(100, client.rev())).toBe(0);
+    }
+  });
+});
+
 describe('a client that reaches the wrong cluster', () => {
   it('fails immediately if the secret is wrong', async () => {
     const world = new World();

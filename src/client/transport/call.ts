@@ -52,6 +52,8 @@ export type CallPlan<Kind extends RequestKind> = {
    * default depends on its kind.
    */
   readonly isPatient?: boolean;
+  /** A local read that accompanies another request. Its response must not hide that request's timeouts. */
+  readonly isIncidental?: boolean;
   readonly signal?: AbortSignal | undefined;
   /** Fails during an `Outage` instead of waiting for the timeout, unless it may have taken effect. */
   readonly failsInOutage?: boolean;
@@ -87,6 +89,9 @@ const nodeLocalCodes: ReadonlySet<ErrorCode> = new Set([
   'ERR_OUTCOME_UNKNOWN',
   'ERR_TIMEOUT',
 ]);
+
+/** The requests that need a majority although they can be repeated, apart from reads of files. */
+const majorityKinds: ReadonlySet<RequestKind> = new Set(['barrier', 'grant', 'keepAlive', 'rev']);
 
 /** Callers take ERR_STOPPED for a closed client and stop retrying, so a stopping node is reported as unreachable. */
 const toCallerError = (failure: ClusterError): ClusterError =>
@@ -125,6 +130,7 @@ type CallStage = 'numbering' | 'waiting' | 'sent' | 'pausing' | 'settled';
  */
 export class Call<Kind extends RequestKind> implements PendingRequest, NumberWaiter {
   readonly expectsPromptReply: boolean;
+  readonly isIncidental: boolean;
   readonly sizeBytes: number;
   readonly #deps: CallDeps;
   readonly #plan: CallPlan<Kind>;
@@ -156,6 +162,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#plan = plan;
     this.#retryRule = plan.retryRule ?? requestRules[plan.request.kind].retryRule;
     this.expectsPromptReply = !(plan.isPatient || requestRules[plan.request.kind].isPatient);
+    this.isIncidental = plan.isIncidental ?? false;
     this.sizeBytes = plan.sizeBytes ?? 0;
     this.#promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -223,6 +230,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
         connection,
       );
     } else if (reply.kind === requestRules[this.#plan.request.kind].replyKind) {
+      if (this.#needsMajority) this.#deps.connections.recordMajority();
       this.#markSettledAndCleanUp();
       this.#resolve(reply as ReplyTo<Kind>);
     } else {
@@ -258,6 +266,12 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
 
   get #isWrite(): boolean {
     return this.#retryRule === 'once' || this.#retryRule === 'session';
+  }
+
+  get #needsMajority(): boolean {
+    const freshness = this.#plan.freshness?.();
+    if (freshness !== undefined) return freshness.rev === null && freshness.least === null;
+    return this.#isWrite || majorityKinds.has(this.#plan.request.kind);
   }
 
   #failWhenOutage(): void {
@@ -415,7 +429,7 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
       const failure = first ?? second;
       if (failure !== null)
         return this.#fail(this.#createError(failure.code, failure.message, { cause: failure }));
-      const [code, reason] = connections.isConnected
+      const [code, reason] = connections.isSending
         ? (['ERR_TIMEOUT', 'too many earlier requests are in flight, so it was not sent'] as const)
         : (['ERR_UNREACHABLE', 'no connection'] as const);
       this.#fail(this.#createError(code, `${reason} within ${ms} ms`));

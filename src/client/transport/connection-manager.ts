@@ -5,6 +5,7 @@ import {
   type Lineage,
   limits,
   must,
+  type NodeId,
   type Prng,
 } from '../../base/index.ts';
 import type { Clock, Dial, Logger, Timer } from '../../io/interfaces/index.ts';
@@ -18,6 +19,7 @@ import { AddressBook } from './address-book.ts';
 import { type Connection, openConnection, type PendingRequest } from './connection.ts';
 import { Outage } from './outage.ts';
 import { retryDelayMs } from './retry-delay.ts';
+import { SwitchBackoff } from './switch-backoff.ts';
 
 /**
  * The interval between member list refreshes. An idle client also replaces a lost connection within
@@ -76,12 +78,15 @@ export class ConnectionManager {
   readonly #deps: ConnectionManagerDeps;
   readonly #options: ConnectionManagerOptions;
   readonly #addressBook: AddressBook;
+  readonly #switchBackoff: SwitchBackoff;
   /** Requests waiting for a connection or for capacity on it, in arrival order. */
   readonly #queuedRequests = new Set<PendingRequest>();
   #connection: Connection | null = null;
   /** Connections that accept no new requests and wait for their last responses. */
   readonly #retiredConnections = new Set<Connection>();
   #isDialling = false;
+  /** The search for a node to replace a connection that is still in use. New requests wait while it `isFresh`. */
+  #search: { readonly replaces: Connection; isFresh: boolean } | null = null;
   /** The delay before the next round of dialling. A new request cuts an idle delay short. */
   #scheduledRedial: { readonly timer: Timer; readonly isIdleDelay: boolean } | null = null;
   #failedDialRounds = 0;
@@ -103,6 +108,7 @@ export class ConnectionManager {
     this.#options = options;
     this.#expectedLineage = options.lineage;
     this.#addressBook = new AddressBook(options.addresses, deps.prng, options.preferredAddresses);
+    this.#switchBackoff = new SwitchBackoff(deps);
     if (options.isBackground) this.#dial();
   }
 
@@ -116,12 +122,23 @@ export class ConnectionManager {
     return this.#queuedRequests.size > 0 || isBackground || failsFast;
   }
 
+  /** The connection for new requests, or `null` if they must wait. */
+  get #usableConnection(): Connection | null {
+    const search = this.#search;
+    return search?.isFresh && search.replaces === this.#connection ? null : this.#connection;
+  }
+
   get isClosed(): boolean {
     return this.#closeController.signal.aborted;
   }
 
   get isConnected(): boolean {
     return this.#connection !== null;
+  }
+
+  /** False while new requests wait for a connection, or for the search for another node. */
+  get isSending(): boolean {
+    return this.#usableConnection !== null;
   }
 
   /** See `Connection.progressAtMs`. */
@@ -156,7 +173,7 @@ export class ConnectionManager {
   /** Sends the request now, or as soon as a connection has capacity. */
   submit(pending: PendingRequest): void {
     if (this.isClosed) return pending.onRefused(closed());
-    const connection = this.#connection;
+    const connection = this.#usableConnection;
     if (
       connection !== null &&
       (!needsCapacity(pending) || (connection.hasCapacity && !this.#queuedRequests.size))
@@ -176,6 +193,11 @@ export class ConnectionManager {
   /** Tries `address` first for the next connection. */
   preferLeader(address: string): void {
     if (!this.#options.isDiscoveryDisabled) this.#addressBook.preferLeader(address);
+  }
+
+  /** Records a response that a node without a majority could not have sent. */
+  recordMajority(): void {
+    this.#switchBackoff.reset();
   }
 
   /** Removes a request from the queue. */
@@ -253,6 +275,7 @@ export class ConnectionManager {
     addresses: readonly string[],
     timeoutMs: number,
     failedAfter: (tookMs: number) => void,
+    excludedNode: NodeId | null = null,
   ): Promise<DialOutcome<Connection>> {
     const { clock } = this.#deps;
     const { programName, clusterName, secret, secretAdvice } = this.#options;
@@ -263,7 +286,7 @@ export class ConnectionManager {
       connect: async (address) => {
         const startedMs = clock.now();
         try {
-          return this.#verifyCluster(
+          const connection = this.#verifyCluster(
             await openConnection(address, {
               ...this.#deps,
               hello,
@@ -272,6 +295,10 @@ export class ConnectionManager {
               timeoutMs,
             }),
           );
+          if (connection.welcome.nodeId !== excludedNode) return connection;
+          const failure = notServing(address);
+          connection.close(failure);
+          throw failure;
         } catch (error) {
           failedAfter(clock.now() - startedMs);
           throw error;
@@ -331,7 +358,7 @@ export class ConnectionManager {
     this.#deps.logger?.debug({ address, reason: error.message }, 'no connection');
     this.#addressBook.recordFailure(address);
     if (!(error instanceof ClusterError)) return;
-    this.#lastFailure = error;
+    if (this.#connection === null) this.#lastFailure = error;
     if (error.code === 'ERR_WRONG_CLUSTER') this.#addressBook.forget(address);
   }
 
@@ -352,7 +379,7 @@ export class ConnectionManager {
     this.#setAddressHints(members.map((member) => member.address));
     connection.start({
       onCapacity: () => this.#sendQueued(),
-      onUnhealthy: () => this.#retire(connection),
+      onUnhealthy: () => this.#onUnhealthy(connection),
       onMembers: (addresses) => this.#setAddressHints(addresses),
       onClosed: (failure) => this.#onDisconnected(connection, failure),
     });
@@ -379,17 +406,51 @@ export class ConnectionManager {
     });
   }
 
+  #onUnhealthy(connection: Connection): void {
+    if (this.#connection !== connection || this.#search?.replaces === connection) return;
+    const decision = this.#switchBackoff.recordFailure(connection.welcome.nodeId);
+    if (decision === 'search') void this.#searchForOtherNode(connection);
+    else if (decision === 'leave') {
+      this.#retire(connection);
+      this.#ensureConnecting();
+    }
+  }
+
+  /** Switches to another node if one responds, and otherwise keeps `current` for local reads and watches. */
+  async #searchForOtherNode(current: Connection): Promise<void> {
+    const { members, nodeId } = current.welcome;
+    // Any other address may lead to several nodes, as that of a load balancer does.
+    const ownAddress = members.find(({ id }) => id === nodeId)?.address;
+    const addresses = this.#addressBook.listBestFirst().filter((known) => known !== ownAddress);
+    if (addresses.length === 0 || this.isClosed) return;
+    const search = { replaces: current, isFresh: true };
+    this.#search = search;
+    const timer = this.#deps.clock.after(addresses.length * headStartMs, () => {
+      search.isFresh = false;
+      this.#sendQueued();
+    });
+    const { connectTimeoutMs } = this.#options;
+    const outcome = await this.#raceAddresses(addresses, connectTimeoutMs, () => {}, nodeId);
+    timer.cancel();
+    if (this.#search === search) this.#search = null;
+    if (outcome.kind === 'failed') return this.#sendQueued();
+    if (this.#connection !== current || this.isClosed) return outcome.connection.close(closed());
+    // The requests that `current` gives back must not start another round of dialling.
+    this.#isDialling = true;
+    this.#retire(current);
+    this.#isDialling = false;
+    this.#onConnected(outcome.connection);
+  }
+
   #retire(connection: Connection): void {
-    if (this.#connection !== connection) return;
     const { address } = connection;
     this.#deps.logger?.debug({ address }, 'connection retired');
     this.#connection = null;
     this.#retiredConnections.add(connection);
     this.#addressBook.recordFailure(address);
-    const failure = new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
+    const failure = notServing(address);
     connection.retire(failure);
     this.#deps.events.emit('disconnected', failure);
-    this.#ensureConnecting();
   }
 
   #onDisconnected(connection: Connection, failure: ClusterError): void {
@@ -405,7 +466,7 @@ export class ConnectionManager {
 
   #sendQueued(): void {
     for (const pending of this.#queuedRequests) {
-      const connection = this.#connection;
+      const connection = this.#usableConnection;
       if (connection === null) return;
       if (needsCapacity(pending) && !connection.hasCapacity) continue;
       this.#queuedRequests.delete(pending);
@@ -494,6 +555,9 @@ const overloaded = (): ClusterError =>
     'ERR_OVERLOADED',
     `Cannot send: ${limits.proposalsMax} requests are already waiting for a connection`,
   );
+
+const notServing = (address: string): ClusterError =>
+  new ClusterError('ERR_UNREACHABLE', `${address} is not serving requests`);
 
 const closed = (): ClusterError => new ClusterError('ERR_STOPPED', 'This client is closed');
 

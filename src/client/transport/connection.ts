@@ -24,6 +24,8 @@ export type PendingRequest = {
   readonly expectsPromptReply: boolean;
   /** Sends the request even when the connection is full, ahead of queued requests. */
   readonly isUrgent?: boolean;
+  /** See `CallPlan.isIncidental`. */
+  readonly isIncidental?: boolean;
   /** The approximate encoded size in bytes. */
   readonly sizeBytes: number;
   /** Builds the request to send over `connection` with `tag`. Called once for each attempt. */
@@ -235,15 +237,16 @@ export class Connection {
   }
 
   #onReply(reply: NativeReply): void {
-    if (reply.kind !== 'error' && reply.tag !== pingTag) this.#hasRecentTimeout = false;
+    // A reply without a pending request is a pong, or the response to an abandoned request.
+    const pending = this.#inFlight.get(reply.tag);
+    if (reply.kind !== 'error' && reply.tag !== pingTag && !pending?.isIncidental)
+      this.#hasRecentTimeout = false;
     if (isShutdownNotice(reply)) {
       return this.close(connectionLost(this.address, reply.detail), 'no');
     }
     if (reply.tag === pingTag && reply.kind === 'members') {
       return this.#handlers?.onMembers([...reply.membership.addresses.values()]);
     }
-    // A reply without a pending request is a pong, or the response to an abandoned request.
-    const pending = this.#inFlight.get(reply.tag);
     if (pending?.onReply(this.#withAdvice(reply)) === 'done') this.#removeRequest(reply.tag);
   }
 
