@@ -60,6 +60,7 @@ export type {
   ClientOptions,
   CloseOptions,
   Counted,
+  CountedInWindow,
   CountOptions,
   Created,
   DeleteTreeOptions,
@@ -82,5 +83,6 @@ export type {
   ReadOptions,
   WaitOptions,
   WatchOptions,
+  WindowOptions,
 } from './types.ts';
 export { setWarningHandler } from './warnings.ts';

@@ -30,6 +30,7 @@ import {
   type DeleteOptions,
   parseCountOptions,
   parseSetArguments,
+  parseWindowOptions,
   parseWriteArguments,
   type SetTerms,
 } from './arguments/write-arguments.ts';
@@ -65,6 +66,8 @@ import {
   toLiveLeaseId,
 } from './leases/lease.ts';
 import type { ClientLeases } from './leases/leases.ts';
+import { checkExpiryDuring } from './leases/permanent-counters.ts';
+import { countInWindow } from './leases/window-count.ts';
 import {
   type CampaignOptions,
   campaign,
@@ -94,6 +97,7 @@ import { withTimeout } from './transport/with-timeout.ts';
 import type {
   CallOptions,
   Counted,
+  CountedInWindow,
   CountOptions,
   Created,
   DeleteTreeOptions,
@@ -105,6 +109,7 @@ import type {
   ReadOptions,
   WaitOptions,
   WatchOptions,
+  WindowOptions,
 } from './types.ts';
 
 /**
@@ -437,7 +442,7 @@ export class Namespace {
   /**
    * Atomically adds `delta` to the integer in the file at `path`, and returns the sum and the
    * revision. A missing file counts as 0. With a `ttl`, a new counter is deleted after that time, and
-   * an existing one keeps its expiry.
+   * an existing one keeps its expiry. If it has none, the client warns; see `countInWindow`.
    *
    * @throws The same errors as `set`; ERR_BAD_ARGUMENT if the file does not contain an integer,
    * or the sum is not a safe integer.
@@ -449,8 +454,28 @@ export class Namespace {
     const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: guard } as const;
     const { revision, value } = await (ttlMs === null
       ? this.#requests.send(action, request, captured)
-      : countExpiring(this.#components, { action, request, ttlMs }, captured));
+      : checkExpiryDuring(this.#requests, request.path, captured, () =>
+          countExpiring(this.#components, { action, request, ttlMs }, captured),
+        ));
     return { value, revision };
+  }
+
+  /**
+   * Like `count` with a `ttl`, for rate limits. It also returns the time until the counter expires, and
+   * gives the `ttl` to an existing counter that has no expiry, as after a `set` to 0.
+   *
+   * @throws The same errors as `count` and `get`.
+   */
+  async countInWindow(
+    path: string,
+    delta: number,
+    options: WindowOptions,
+  ): Promise<CountedInWindow> {
+    const { options: captured, ttlMs } = parseWindowOptions(options);
+    const action = `Cannot count ${checkString(path, 'path')}`;
+    checkInteger(delta, 'delta');
+    const request = { kind: 'count', path: this.#prefix.prepend(path), delta, rev: -1 } as const;
+    return await countInWindow(this.#components, { action, request, ttlMs }, captured);
   }
 
   /**

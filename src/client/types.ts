@@ -28,6 +28,8 @@ export type ClientDeps = {
   readonly lockContext?: LockContext;
   /** Without it, `register` publishes a wildcard address as it is. */
   readonly listReachable?: ListReachable;
+  /** Without it, a program that has read a registration's `lost` signal counts as listening to it. */
+  readonly hasAbortListener?: (signal: AbortSignal) => boolean;
   /** Says how to give a secret. It is appended to a denial if the client has none. */
   readonly secretAdvice?: string;
   /** Without it, `config` ignores its `cacheFile`. */
@@ -199,6 +201,15 @@ export type Created = { readonly path: string; readonly revision: number };
 
 /** The new value of a counter, and the revision of the write. */
 export type Counted = { readonly value: number; readonly revision: number };
+
+/** The result of `Namespace.countInWindow`. */
+export type CountedInWindow = Counted & {
+  /** The milliseconds until the counter expires, or the whole `ttl` if the client cannot find that out. */
+  readonly leftMs: number;
+};
+
+/** The options of `Namespace.countInWindow`: the window's length, from 1 s to 24 h, as in `'10m'` or in milliseconds. */
+export type WindowOptions = CallOptions & ({ readonly ttl: string } | { readonly ttlMs: number });
 
 /** The options of `Namespace.count`. */
 export type CountOptions = CallOptions & {

@@ -17,6 +17,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   delete: (client, bounds) => client.delete('/a', -1, bounds),
   nop: (client, bounds) => client.nop(bounds),
   keys: (client, bounds) => client.keys('a').next(bounds),
+  countInWindow: (client, bounds) => client.countInWindow('/a', 1, { ttl: '1m', ...bounds }),
   createNumbered: (client, bounds) => client.createNumbered('/a/', '', bounds),
   create: (client, bounds) => client.create('/a/', '', bounds),
   count: (client, bounds) => client.count('/a', 1, bounds),

@@ -188,12 +188,17 @@ test('a job whose worker died is run by another one', async () => {
 test('the rate limiter allows only the limit out of a burst, and its counter expires', async () => {
   const request = (max = '3') => run('limit', 'Eve <eve@example.com>', max).ended;
   const results = await Promise.all(Array.from({ length: 5 }, () => request()));
-  expect(results.sort()).toEqual([...Array(3).fill('allowed\n0'), ...Array(2).fill('too many\n0')]);
+  const denied = expect.stringMatching(/^too many; retry after ([1-5]?[0-9]|60) s\n0$/);
+  expect(results.sort()).toEqual([...Array(3).fill('allowed\n0'), denied, denied]);
   // The process that created the counter has exited.
   const [counter] = await client.walk('/rate/**').toArray();
   expect((await client.lease(counter.lease)).lengthMs).toBe(60_000);
   await client.revoke(counter.lease);
   expect(await request()).toBe('allowed\n0');
+  await client.set(counter.path, '9');
+  expect(await request()).toBe('too many; retry after 60 s\n0');
+  expect((await client.get(counter.path)).lease).not.toBe(0);
+  expect(await request()).toEqual(denied);
   expect(await request('many')).toMatch(/^usage: .*\n1$/);
   await client.set(counter.path, 'no number');
   expect(await request()).toMatch(/^denied: .*\n1$/);

@@ -1,5 +1,5 @@
 // Limits a user's requests per minute across all machines. Each allowed request costs one write, which suits logins or
-// emails. For thousands per second, reserve a batch with one `count` and hand it out locally. Each counter takes one of the
+// emails. For thousands per second, reserve a batch with one count and hand it out locally. Each counter takes one of the
 // cluster's 100,000 leases for a minute, so count by a name that a visitor cannot change freely.
 //
 //   npx tsx limit.mts ada 5
@@ -12,21 +12,24 @@ if (!/^[0-9]+$/.test(max)) {
   process.exit(1);
 }
 
-/** Counts a request of the user `name`, and returns whether it is within the limit. */
-async function isAllowed(client: Client, name: string, limit: number): Promise<boolean> {
+/** Counts a request of the user `name`. Returns `null` if it is allowed, or else the seconds for a `Retry-After` header. */
+async function checkLimit(client: Client, name: string, limit: number): Promise<number | null> {
   // A path has a limited length and allows only some characters, unlike a user name.
   const counter = `/rate/${createHash('sha256').update(name).digest('hex')}`;
   // A flood of requests beyond the limit causes no writes.
-  if (Number((await client.get(counter))?.text() ?? 0) >= limit) return false;
-  // The counter is deleted a minute after the request that created it.
-  const { value } = await client.count(counter, 1, { ttl: '1m' });
-  return value <= limit;
+  const file = await client.get(counter);
+  const lease = file?.lease && Number(file.text()) >= limit ? await client.lease(file.lease) : null;
+  if (lease !== null) return Math.ceil(lease.leftMs / 1000);
+  // The counter is deleted a minute after its first count. If it has lost its expiry, as by a reset to 0, it gets a new one.
+  const { value, leftMs } = await client.countInWindow(counter, 1, { ttl: '1m' });
+  return value <= limit ? null : Math.ceil(leftMs / 1000);
 }
 
 let client: Client | undefined;
 try {
   client = await connect();
-  console.log((await isAllowed(client, user, Number(max))) ? 'allowed' : 'too many');
+  const seconds = await checkLimit(client, user, Number(max));
+  console.log(seconds === null ? 'allowed' : `too many; retry after ${seconds} s`);
 } catch (error) {
   if (!(error instanceof ClusterError)) throw error;
   // Without the cluster the count is unknown. This program denies the request; yours may prefer to allow it.

@@ -272,6 +272,12 @@ export const countRules = {
   explainRejected: adviseOnCondition,
 } as const satisfies OptionRules;
 
+export const windowRules = {
+  names: ['ttl', 'ttlMs', ...callOptionNames],
+  explainRejected: (name, value) =>
+    name === 'guard' || isCondition(name, value) ? useCompareAdvice : undefined,
+} as const satisfies OptionRules;
+
 export const grantRules = { names: ['keep', ...callOptionNames] } as const satisfies OptionRules;
 
 export const campaignRules = {

@@ -1,6 +1,6 @@
 import { errorMessage, limits, parseLongDuration, truncateForMessage } from '../../base/index.ts';
 import type { LeaseOptions } from '../leases/lease.ts';
-import type { CallOptions, CountOptions } from '../types.ts';
+import type { CallOptions, CountOptions, WindowOptions } from '../types.ts';
 import { warn } from '../warnings.ts';
 import { checkInteger, checkLeaseLength } from './arguments.ts';
 import {
@@ -10,6 +10,7 @@ import {
   isCondition,
   type OptionRules,
   setRules,
+  windowRules,
   writeRules,
 } from './options.ts';
 
@@ -89,6 +90,18 @@ export function parseCountOptions(given: CountOptions): {
     warn(`A counter will not expire, because its time to live is invalid. ${errorMessage(error)}`);
     return { ...parsed, ttlMs: null };
   }
+}
+
+/** Parses the options of `Namespace.countInWindow`. */
+export function parseWindowOptions(given: WindowOptions): {
+  readonly ttlMs: number;
+  readonly options: CallOptions;
+} {
+  const named: Omit<CountOptions, 'guard'> = given ?? {};
+  const { ttl, ttlMs, ...options } = captureOptions(named, windowRules);
+  if ((ttl === undefined) === (ttlMs === undefined))
+    throw new TypeError('Pass the length of the window as one of "ttl", "ttlMs"');
+  return { options, ttlMs: ttlMs === undefined ? parseTtl(ttl) : checkLeaseLength(ttlMs, 'ttlMs') };
 }
 
 /** Rejects a number, which means seconds in etcd and milliseconds in most Node libraries. */

@@ -72,6 +72,7 @@ export type {
   ConfigOptions,
   ConfigStatus,
   Counted,
+  CountedInWindow,
   CountOptions,
   Created,
   Decision,
@@ -132,6 +133,7 @@ export type {
   WaitOptions,
   WalkedFile,
   WatchOptions,
+  WindowOptions,
 } from '../index.ts';
 export {
   count,

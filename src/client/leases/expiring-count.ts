@@ -5,9 +5,9 @@ import type { Requests } from '../transport/requests.ts';
 import type { CallOptions, Counted } from '../types.ts';
 import type { ClientLeases } from './leases.ts';
 
-type Deps = { readonly requests: Requests; readonly leases: ClientLeases };
+export type CountDeps = { readonly requests: Requests; readonly leases: ClientLeases };
 
-type ExpiringCount = {
+export type ExpiringCount = {
   readonly action: string;
   /** Its path is in the whole tree. */
   readonly request: OperationOf<'count'>;
@@ -22,7 +22,7 @@ const hasCode = (error: unknown, code: ErrorCode): boolean =>
   error instanceof ClusterError && error.code === code;
 
 export function countExpiring(
-  deps: Deps,
+  deps: CountDeps,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<Counted> {
@@ -43,7 +43,7 @@ export function countExpiring(
 
 /** Uses only requests that every release has. Exactly one of them counts. */
 async function countInSteps(
-  deps: Deps,
+  deps: CountDeps,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<Counted> {
@@ -59,24 +59,37 @@ async function countInSteps(
   }
 }
 
-async function createOrCount(
-  deps: Deps,
+function createOrCount(
+  deps: CountDeps,
   given: ExpiringCount,
   options: CallOptions,
 ): Promise<Counted> {
-  const { action, request, ttlMs } = given;
-  // The leader ends a single-file lease that has no file, so a client that dies leaks none.
-  const grant = { kind: 'grant', lengthMs: ttlMs, window: fileLeaseWindow } as const;
-  const { lease } = await deps.requests.send(action, grant, options);
-  const revoke = () => deps.leases.release(lease, options).catch(() => undefined);
+  const { request } = given;
   // Normalises -0, like the cluster.
   const value = request.delta + 0;
-  const create = put(request.path, String(value), { guard: request.rev, lease });
-  try {
+  return withCounterLease(deps, given, options, async (lease) => {
+    const create = put(request.path, String(value), { guard: request.rev, lease });
     const { succeeded, results, revision } = await countIfExists(deps, given, [create], options);
-    if (!succeeded) return { value, revision };
-    await revoke();
-    return results[0] as Counted;
+    const result = succeeded ? (results[0] as Counted) : { value, revision };
+    return { isLeaseUsed: !succeeded, result };
+  });
+}
+
+/** Grants a lease for the counter, and revokes it unless `write` has used it. */
+export async function withCounterLease<Result>(
+  { leases, requests }: CountDeps,
+  { action, ttlMs }: ExpiringCount,
+  options: CallOptions,
+  write: (lease: number) => Promise<{ readonly isLeaseUsed: boolean; readonly result: Result }>,
+): Promise<Result> {
+  // The leader ends a single-file lease that has no file, so a client that dies leaks none.
+  const grant = { kind: 'grant', lengthMs: ttlMs, window: fileLeaseWindow } as const;
+  const { lease } = await requests.send(action, grant, options);
+  const revoke = () => leases.release(lease, options).catch(() => undefined);
+  try {
+    const { isLeaseUsed, result } = await write(lease);
+    if (!isLeaseUsed) await revoke();
+    return result;
   } catch (error) {
     // After an unknown outcome, revoking could delete a counter that other clients have added to.
     if (error instanceof ClusterError && error.effect === 'none') await revoke();
@@ -85,7 +98,7 @@ async function createOrCount(
 }
 
 async function countIfExists(
-  { requests }: Deps,
+  { requests }: CountDeps,
   { action, request }: ExpiringCount,
   ifFalse: readonly OperationOf<'set'>[],
   options: CallOptions,

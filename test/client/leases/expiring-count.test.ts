@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { isSingleFileLease } from '../../../src/core/tree/index.ts';
 import { collectWarnings } from '../warnings.ts';
-import { World } from '../world.ts';
+import { outcomeOf, World } from '../world.ts';
 
 async function connect(behaviourVersion: number) {
   const world = new World(1);
@@ -23,7 +23,7 @@ describe.each([
   { version: 7, kind: 'expiringCount', first: ['expiringCount'] },
   { version: 6, kind: 'transact', first: ['transact', 'grant', 'transact'] },
 ] as const)('under behaviour version $version', ({ version, kind, first }) => {
-  it('sets the expiry once, and needs one request for an existing counter', async () => {
+  it('sets the expiry once, and needs one write for an existing counter', async () => {
     const { client, node, listLeases } = await connect(version);
     const app = client.namespace('/app');
     const created = await app.count('/n', -2, { ttl: '1m' });
@@ -32,8 +32,48 @@ describe.each([
       { value: -2, revision: next.revision - 1 },
       { value: 3, revision: client.floor },
     ]);
-    expect(node.requests.map((request) => request.kind)).toEqual([...first, kind]);
+    expect(node.requests.map((request) => request.kind)).toEqual(['stat', ...first, 'stat', kind]);
     expect(listLeases()).toEqual([[60_000, '/app/n']]);
+  });
+
+  it.each([
+    ['a reset', (client) => client.set('/n', '0')],
+    ['a late decrement', (client) => client.count('/n', -1)],
+  ])('warns once of a counter that is permanent after %s', async (_, write) => {
+    const warnings = collectWarnings();
+    const { client, node, listLeases } = await connect(version);
+    for (const _ of [1, 2]) await client.count('/fine', 1, { ttl: '1m' });
+    await write(client);
+    await client.count('/n', 1, { ttl: '1m' });
+    expect(warnings).toEqual([expect.stringMatching(/"\/n" does not expire.*countInWindow/)]);
+    expect(listLeases()).toEqual([[60_000, '/fine']]);
+    node.requests.length = 0;
+    await client.count('/n', 1, { ttl: '1m' });
+    expect(node.count('stat')).toBe(0);
+  });
+
+  it('gives a permanent counter one lease, and loses no concurrent count in a window', async () => {
+    const { client, world, listLeases } = await connect(version);
+    await client.set('/app/n', '10');
+    const counts = await Promise.all(
+      [2, 3, 4, 5].map((seed) =>
+        world.client({}, seed).namespace('/app').countInWindow('/n', 1, { ttl: '1m' }),
+      ),
+    );
+    expect(counts.map(({ value }) => value).sort()).toEqual([11, 12, 13, 14]);
+    expect(listLeases()).toEqual([[60_000, '/app/n']]);
+  });
+
+  it('returns the time that is left of a window, without extending it', async () => {
+    const { client, node, world, listLeases } = await connect(version);
+    const count = () => client.countInWindow('/n', 1, { ttlMs: 60_000 });
+    expect(await count()).toEqual({ value: 1, revision: client.floor, leftMs: 60_000 });
+    world.cluster.leftMs = () => 1234;
+    expect(await count()).toMatchObject({ value: 2, leftMs: 1234 });
+    expect(node.of('keepAlive').map(({ renew }) => renew)).toEqual([false]);
+    node.refuse = ({ kind }) => (kind === 'keepAlive' ? 'ERR_ACCESS_DENIED' : null);
+    expect(await count()).toMatchObject({ value: 3, leftMs: 60_000 });
+    expect(listLeases()).toEqual([[60_000, '/n']]);
   });
 
   it('leaves one lease after concurrent first counts', async () => {
@@ -68,6 +108,54 @@ describe.each([
       expect([world.cluster.textAt('/n'), listLeases()]).toEqual(['1', [[60_000, '/n']]]);
     },
   );
+});
+
+it('does not make a file expire that is no counter', async () => {
+  const { client, listLeases } = await connect(7);
+  await expect(client.countInWindow('/else', 1, { ttl: '1m' })).rejects.toMatchObject({
+    code: 'ERR_BAD_ARGUMENT',
+  });
+  expect(listLeases()).toEqual([]);
+});
+
+it('counts once and warns if other writes defeat every repair', async () => {
+  const warnings = collectWarnings();
+  const { client, node, world, listLeases } = await connect(7);
+  await client.set('/n', '0');
+  node.refuse = ({ kind }) => {
+    if (kind === 'transact') world.cluster.set('/n', '5');
+    return null;
+  };
+  expect((await client.countInWindow('/n', 1, { ttl: '1m' })).value).toBe(6);
+  expect([warnings, listLeases()]).toEqual([[expect.stringMatching('other writes')], []]);
+});
+
+it.each([undefined, {}, { ttl: 60 }, { ttl: '1m', ttlMs: 5000 }, { ttl: '1m', guard: 0 }])(
+  'rejects a window with the options %j',
+  async (options) => {
+    const { client } = await connect(7);
+    await expect(client.countInWindow('/n', 1, options)).rejects.toThrow(TypeError);
+  },
+);
+
+it('checks the expiry of one count at a time, and not after a denial', async () => {
+  const { client, node } = await connect(7);
+  const count = () => client.count('/n', 1, { ttl: '1m' });
+  await Promise.all([count(), count(), count()]);
+  expect(node.count('stat')).toBe(1);
+  node.refuse = ({ kind }) => (kind === 'stat' ? 'ERR_ACCESS_DENIED' : null);
+  expect([(await count()).value, (await count()).value, node.count('stat')]).toEqual([4, 5, 2]);
+});
+
+it('leaves a node at which counts time out, although it answers their checks', async () => {
+  const { client, node, world } = await connect(7);
+  node.mute = ({ kind }) => kind === 'expiringCount';
+  for (const _ of [1, 2]) {
+    outcomeOf(client.count('/n', 1, { ttl: '1m', timeoutMs: 100 }));
+    await world.clock.advance(110);
+  }
+  await client.open();
+  expect(node.hellos).toBe(2);
 });
 
 it('counts in steps if the node rejects the request', async () => {

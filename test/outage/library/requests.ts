@@ -80,6 +80,19 @@ export const requestRows: Record<string, LibraryRow> = {
       return value === 1;
     },
   }),
+  'Namespace.countInWindow': writing(
+    (client, path) => client.countInWindow(path, 1, { ttl: '1h' }),
+    {
+      prepare: (client, path) => client.set(path, '0'),
+      hasHappened: async (observer, path) => {
+        const file = await observer.get(path);
+        if (file === null || (file.text() === '0' && file.lease === 0)) return false;
+        assert.equal(file.text(), '1', 'one call did not count exactly once');
+        assert.notEqual(file.lease, 0, 'the counter does not expire');
+        return true;
+      },
+    },
+  ),
   'Namespace.count (ttl)': writing((client, path) => client.count(path, 1, { ttl: '1h' }), {
     hasHappened: async (observer, path) => {
       const file = await observer.get(path);
