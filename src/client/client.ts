@@ -74,6 +74,7 @@ export class Client extends Namespace {
   readonly #registrations = new Set<ActiveRegistration>();
   readonly #onClosed: (() => void) | undefined;
   readonly #listReachable: ListReachable;
+  readonly #hasAbortListener: ClientDeps['hasAbortListener'];
   #drainPromise: Promise<void> | null = null;
   #closePromise: Promise<void> | null = null;
 
@@ -92,6 +93,7 @@ export class Client extends Namespace {
     this.admin = new Admin(components.requests);
     this.#onClosed = deps.closed;
     this.#listReachable = deps.listReachable ?? ((address) => [address]);
+    this.#hasAbortListener = deps.hasAbortListener;
   }
 
   /** True while the client has a connection to a node. That node may still lack a majority. */
@@ -206,7 +208,8 @@ export class Client extends Namespace {
     checkOptionNames(instance, instanceRules);
     const checked = validateInstance(service, instance, address);
     const { keepAlives, leases } = this.#components;
-    const deps = { ...this.#requests.deps, keepAlives, leases, listReachable };
+    const hasAbortListener = this.#hasAbortListener;
+    const deps = { ...this.#requests.deps, keepAlives, leases, listReachable, hasAbortListener };
     const registered = new ActiveRegistration(this, deps, service, checked);
     this.#registrations.add(registered);
     onAbort(registered.ended, () => this.#registrations.delete(registered));

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { channel, tracingChannel } from 'node:diagnostics_channel';
+import { getEventListeners } from 'node:events';
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
@@ -247,12 +248,22 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     warn: emitWarning,
     lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
     listReachable: (address: string) => listReachableAddresses(address),
+    hasAbortListener,
     secretAdvice: adviseOnSecret(process.env),
     privateFiles,
   };
   const client = new Client(deps, { client: getProgramName(process.argv), ...options });
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);
   return client;
+}
+
+function hasAbortListener(signal: AbortSignal): boolean {
+  try {
+    return getEventListeners(signal, 'abort').length > 0;
+  } catch {
+    // Node cannot inspect the signals of a test environment such as jsdom.
+    return true;
+  }
 }
 
 const steadyMs = () => performance.now();

@@ -27,7 +27,7 @@ import type { Lease, LeaseOptions } from '../leases/lease.ts';
 import type { ClientLeases } from '../leases/leases.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import { retryDelayMs } from '../transport/retry-delay.ts';
-import type { EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
+import type { ClientDeps, EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
 import { type ListReachable, resolveInstanceAddress } from './instance-address.ts';
 
@@ -61,8 +61,8 @@ export type Registration = {
   /**
    * Aborted, with the error as its reason, when the instance is no longer registered: it or its
    * client was closed, or a request failed permanently, as when the client lacks write permission
-   * or another cluster has replaced this one. If the program has never read this property, such a
-   * failure causes a process warning.
+   * or another cluster has replaced this one. If this signal has no listener, such a failure
+   * causes a process warning.
    */
   readonly lost: AbortSignal;
   /**
@@ -88,6 +88,7 @@ type RegistrationDeps = {
   readonly keepAlives: Pick<ClientKeepAlives, 'add' | 'remove'>;
   readonly leases: Pick<ClientLeases, 'release'>;
   readonly listReachable: ListReachable;
+  readonly hasAbortListener?: ClientDeps['hasAbortListener'];
 };
 
 /** The timeout for each of the two requests that deregister an instance. */
@@ -138,6 +139,8 @@ export class ActiveRegistration implements Registration {
   readonly service: string;
   readonly #client: RegistrationClient;
   readonly #deps: RegistrationDeps;
+  readonly #endController = new AbortController();
+  /** Separate from `ended`, so that all its listeners are the program's. */
   readonly #lostController = new AbortController();
   #id: string;
   #instance: Instance;
@@ -174,12 +177,12 @@ export class ActiveRegistration implements Registration {
 
   get lost(): AbortSignal {
     this.#isObserved = true;
-    return this.ended;
+    return this.#lostController.signal;
   }
 
   /** Like `lost`, for the library's own use. */
   get ended(): AbortSignal {
-    return this.#lostController.signal;
+    return this.#endController.signal;
   }
 
   report(state: InstanceState, reason = ''): void {
@@ -243,8 +246,14 @@ export class ActiveRegistration implements Registration {
   }
 
   readonly #failInBackground = (cause: unknown): void => {
-    if (!this.#isEnded && !this.#isObserved && getErrorCode(cause) !== 'ERR_STOPPED')
-      warnEachTime(`${this.service} ${this.#id} is no longer registered: ${errorMessage(cause)}`);
+    const code = getErrorCode(cause);
+    const hasListener = this.#isObserved && (this.#deps.hasAbortListener?.(this.lost) ?? true);
+    if (!this.#isEnded && !hasListener && code !== 'ERR_STOPPED') {
+      const remedy = code === 'ERR_WRONG_CLUSTER' ? 'connect and register' : 'register';
+      warnEachTime(
+        `${this.service} ${this.#id} is no longer registered: ${errorMessage(cause)}; listen to the registration's "lost" signal, and ${remedy} again`,
+      );
+    }
     this.#fail(cause);
   };
 
@@ -265,7 +274,7 @@ export class ActiveRegistration implements Registration {
   }
 
   get #isEnded(): boolean {
-    return this.#lostController.signal.aborted;
+    return this.ended.aborted;
   }
 
   get #desiredBody(): string {
@@ -426,6 +435,7 @@ export class ActiveRegistration implements Registration {
 
   #end(cause: unknown): void {
     if (this.#isEnded) return;
+    this.#endController.abort(cause);
     this.#lostController.abort(cause);
     if (this.#leaseId !== 0) this.#deps.keepAlives.remove(leaseId(this.#leaseId));
     this.#wakeSyncLoop();

@@ -4,6 +4,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { startNode } from '../../../src/server/embed/index.ts';
 import { until } from '../../support/until.ts';
 import { connected, silentPort } from '../fake-server.ts';
+import { collectWarnings } from '../warnings.ts';
 
 it('connects in the background, and fails requests while no node responds', async () => {
   const { address, close } = await silentPort();
@@ -41,4 +42,20 @@ it('says how to give a secret only to a client that has none', async () => {
   vi.stubEnv('DOOZER_SECRET', 'the write secret');
   expect(await deny()).toMatch(/; DOOZER_SECRET is set, but is not read$/);
   expect(await deny({ secret: 'the read secret' })).not.toMatch(/has no secret/);
+});
+
+it('warns of a registration that another cluster has ended, unless its signal has a listener', async () => {
+  const warnings = collectWarnings();
+  const first = await startNode();
+  const client = await connected(first.address);
+  const register = (service) => client.register(service, { address: '10.0.0.1:80', id: 'a' });
+  const signals = [(await register('polled')).lost, (await register('heard')).lost];
+  signals[1].addEventListener('abort', () => {});
+  await first.stop();
+  const second = await startNode({ listen: first.address });
+  onTestFinished(() => second.stop());
+  await until(async () => signals.every(({ aborted }) => aborted), 'the registrations have ended');
+  expect(warnings).toEqual([
+    expect.stringMatching(/^polled a is no longer registered: .* connect and register again$/),
+  ]);
 });
