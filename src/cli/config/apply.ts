@@ -1,7 +1,7 @@
 import { formatShellCommand } from '../../base/index.ts';
 import { DocumentError, formatOfDocument } from '../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
-import { readInput } from '../commands/import.ts';
+import { readInput } from '../files/import-input.ts';
 import { readLocalFile } from '../files/input.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';

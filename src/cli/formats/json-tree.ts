@@ -1,7 +1,7 @@
 // Parses JSON into a tree that keeps offsets, duplicate keys and the source text of numbers.
 import { type JSONVisitor, type ParseError, printParseErrorCode, visit } from 'jsonc-parser';
 import { limits } from '../../base/index.ts';
-import { typographicQuotes } from '../arguments/quoted.ts';
+import { explainJsonError } from '../../core/documents/index.ts';
 import { checkMemory } from '../files/memory-check.ts';
 import { InputError, quoteKey, tooDeepError, tooManyKeysError, withDepthCheck } from './format.ts';
 
@@ -16,22 +16,6 @@ export type JsonNode = {
   /** The contents of a string, or the source text of another scalar, which is never rounded. */
   readonly text: string;
   readonly children: JsonNode[] | undefined;
-};
-
-const causes: Readonly<Record<string, string>> = {
-  CloseBraceExpected: 'a closing "}" is missing',
-  CloseBracketExpected: 'a closing "]" is missing',
-  ColonExpected: 'expected ":" after the key',
-  CommaExpected: 'a comma is missing before this item',
-  EndOfFileExpected: 'there is more text after the end of the document',
-  InvalidCharacter: 'a string contains a control character; write a tab as \\t',
-  InvalidEscapeCharacter: 'a string contains an invalid escape; write a backslash as \\\\',
-  InvalidNumberFormat: 'the number is incomplete; put it in double quotes',
-  InvalidUnicode: '\\u needs four hexadecimal digits; write a backslash as \\\\',
-  PropertyNameExpected: 'expected a key in double quotes',
-  UnexpectedEndOfComment: 'a comment is not closed',
-  UnexpectedEndOfString: 'a string is not closed on its line',
-  ValueExpected: 'expected a value',
 };
 
 /** Allows comments and trailing commas. @throws InputError at the first mistake. */
@@ -95,16 +79,9 @@ export function parseJsonTree(text: string): JsonNode {
 }
 
 function describeError(text: string, { error, length, offset }: ParseError): string {
-  const token = text.slice(offset, offset + length);
-  if (token.startsWith('\u00a0'))
-    return 'there is a no-break space; replace it with an ordinary space';
-  if (new RegExp(`^['${typographicQuotes}]`).test(token))
-    return `strings need straight double quotes, not ${token[0]}`;
-  if (/^[0-9]/.test(token) && text[offset - 1] === '0')
-    return 'a number with a leading zero needs double quotes';
   return (
-    causes[printParseErrorCode(error)] ??
-    `unexpected ${quoteKey(token)}; keys and text need double quotes`
+    explainJsonError(text, printParseErrorCode(error), offset) ??
+    `unexpected ${quoteKey(text.slice(offset, offset + length))}; keys and text need double quotes`
   );
 }
 

@@ -3,6 +3,7 @@
 // may be a secret.
 export { decodeDocument, documentEndings, formatOfDocument, parseDocument } from './document.ts';
 export { DocumentError } from './document-error.ts';
+export { explainJsonError } from './json-errors.ts';
 export { findSecretSettings, maskMessages } from './secret-settings.ts';
 export {
   type DocumentFormat,

@@ -33,6 +33,9 @@ export const notesTestedElsewhere: readonly (readonly [
   test: string,
 ])[] = [
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
+  ['rejects what it used to misread', 'several schema libraries', 'client/config/directory-rules'],
+  ['also runs on [offered values]', 'a node that relays offers', 'cli/config/programs'],
+  ['reads a `.toml` file as TOML', 'a release that reads TOML', 'cli/files/import-warnings'],
   ['An etcd call that may have written', 'a write that stalls', 'server/api/etcd/at-most-once'],
   ['[starts one revision later]', 'a snapshot of etcd', 'cli/doozer-etcd/restored-watches'],
   ['for a mirror that stays behind etcd', 'a running etcd', 'cli/etcd-mirror/behind'],
