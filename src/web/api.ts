@@ -112,6 +112,10 @@ async function requestJson<T>(url: string, init: RequestInit, change: Change | n
 export const getJson = <T>(url: string, signal?: AbortSignal): Promise<T> =>
   requestJson(url, signal ? { signal } : {}, null);
 
+/** Sends a value to a route of the web port that does not write. */
+export const postBytes = <T>(url: string, body: Uint8Array<ArrayBuffer>): Promise<T> =>
+  requestJson(url, { method: 'POST', body }, null);
+
 type ApiOptions = { readonly body?: string; readonly change?: Change | undefined };
 
 /** Writes through a route of the HTTP API, such as `/v1/transaction`. Editing must be enabled. */

@@ -11,6 +11,7 @@ import { History } from './history.tsx';
 import { Link } from './link.tsx';
 import type { Model } from './model.ts';
 import { isPath, toUrl } from './paths.ts';
+import { renderPrograms } from './programs.tsx';
 import { renderFacts } from './reports/report-parts.tsx';
 import { Breadcrumbs } from './tree.tsx';
 import { explainPath } from './words.ts';
@@ -117,6 +118,7 @@ function renderFile(
     <>
       <FileActions path={path} file={file} isText={formatBody(file).text !== null} page={page} />
       {file.etcd === null ? renderMetadata(file) : renderEtcdMetadata(file, file.etcd)}
+      {renderPrograms(path, file.changed)}
       <Body key={path} path={path} file={file} form={form} setForm={setForm} />
     </>
   );

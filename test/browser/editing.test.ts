@@ -1,8 +1,10 @@
 // Editing and history in the web view, in a real browser and against a real node.
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
 import { accessFile } from '../server/api/rpc/support/accounts.ts';
+import { until } from '../support/until.ts';
 import { Chromium, hasBrowser } from './support/browser.ts';
 import { expectAccessible, navigate, secrets, TestConsole } from './support/console.ts';
 
@@ -50,6 +52,31 @@ async function save(page: Page, path: string, label = 'Save'): Promise<void> {
   await waitForNotice(page, `Saved ${path} `);
   await page.waitForSelector('#editor', { state: 'detached' });
 }
+
+const workers = z.object({ workers: z.number(`expected ${markup}\u001b[1m\u202e`) });
+
+/** Starts a program, and resolves with it once the node lists it. */
+async function follow(path: string, name: string, schema = workers) {
+  const client = await site.node.connect(name);
+  onTestFinished(() => client.close());
+  const config = await client.config(path, schema, { onError: () => {} });
+  const query = { files: [{ path, body: null }], isOffer: false, revision: 0, waitMs: 5000 };
+  await until(async () =>
+    (await client.admin.surveyConfig(query)).programs.some((program) => program.name === name),
+  );
+  return { client, config };
+}
+
+async function replaceAndSave(page: Page, text: string): Promise<void> {
+  await page.waitForSelector('#editor:focus');
+  await page.keyboard.press('Control+a');
+  await page.keyboard.insertText(text);
+  await page.keyboard.press('Control+Enter');
+  await confirm(page, 'Save');
+}
+
+const waitForPrograms = (page: Page, text: string) =>
+  page.waitForSelector(`.programs:has-text("${text}")`);
 
 /** Forwards the page's stream, and lets a test repeat the node's welcome with another cluster id. */
 async function interceptStream(page: Page) {
@@ -390,6 +417,111 @@ describe.runIf(hasBrowser)('the console', () => {
     await navigate(page, '/left/password/');
     await page.waitForSelector('#selected > .secret');
     expect(await page.locator('#editor').count()).toBe(0);
+  });
+
+  test("asks a document's programs before it saves, and shows who uses it", async () => {
+    const first = await set('/shop.yaml', 'workers: 4');
+    const { config } = await follow('/shop.yaml', 'shop');
+    await follow('/shop.yaml', 'lax', z.object({}));
+    const page = await open('/shop.yaml/');
+    await waitForPrograms(page, `Revision ${first} is in use by 2 of 2 programs.`);
+
+    await press(page, 'Edit');
+    await replaceAndSave(page, 'workers: four');
+    await page.waitForSelector('dialog:has(.objection) .cancel:focus');
+    const reason = `workers: expected ${markup}\\u001b[1m\\u202e`;
+    const objection = `Not saved: 1 of 2 programs rejects it.${reason} (shop on 127.0.0.1)`;
+    expect(await page.textContent('dialog .objection')).toBe(objection);
+    await expectAccessible(page);
+    await page.keyboard.press('Enter');
+    expect(await page.textContent('.editor .objection')).toBe(objection);
+    expect(await readEditor(page)).toBe('workers: four');
+    expect(await readText('/shop.yaml')).toBe('workers: 4');
+
+    await replaceAndSave(page, 'workers: five');
+    await confirm(page, 'Save anyway');
+    await waitForPrograms(page, 'is in use by 1 of 2 programs.');
+    const { revision } = await site.client.get('/shop.yaml');
+    expect(await page.locator('.programs .message > ul > li').allTextContents()).toEqual([
+      `shop on 127.0.0.1: still at revision ${first}, and rejects the stored value${reason}`,
+      `lax on 127.0.0.1: revision ${revision}`,
+    ]);
+    expect(await page.locator('img').count()).toBe(0);
+    await expectAccessible(page);
+
+    await press(page, 'Edit');
+    await replaceAndSave(page, 'workers: 8');
+    await waitForPrograms(page, 'is in use by 2 of 2 programs.');
+    expect(config.value.workers).toBe(8);
+    const latest = await set('/shop.yaml', 'workers: 9');
+    await waitForPrograms(page, `Revision ${latest} is in use by 2 of 2 programs.`);
+    await waitForPrograms(await open('/shop.yaml/', secrets.ro), 'in use by 2 of 2 programs.');
+  });
+
+  test('checks a new file and an upload in a directory, and misses a program that has left', async () => {
+    await set('/app/name', 'x');
+    const { client } = await follow('/app', 'app', workers.partial());
+    const page = await open('/app/workers/');
+    await press(page, 'Create this file');
+    await replaceAndSave(page, 'four');
+    await page.waitForSelector('dialog :text("Not saved: 1 of 1 program rejects it")');
+    await confirm(page, 'Cancel');
+    expect(await read('/app/workers')).toBeNull();
+    await replaceAndSave(page, '4');
+    await waitForPrograms(page, 'app on 127.0.0.1, following /app: revision');
+
+    const upload = async (text: string) => {
+      const [chooser] = await Promise.all([
+        page.waitForEvent('filechooser'),
+        press(page, 'Upload'),
+      ]);
+      await chooser.setFiles({ name: 'a', mimeType: 'text/plain', buffer: Buffer.from(text) });
+      await confirm(page, 'Save');
+    };
+    await upload('five');
+    await page.waitForSelector('dialog .objection');
+    await confirm(page, 'Cancel');
+    expect(await readText('/app/workers')).toBe('4');
+
+    const leave = async (route) => {
+      await client.close();
+      await route.continue();
+    };
+    await page.route('**/v1/transaction', leave, { times: 1 });
+    await upload('5');
+    await waitForPrograms(page, 'in use by 0 of 1 program.');
+    await press(page, 'Ask again');
+    await waitForPrograms(page, 'No program follows this file.');
+  });
+
+  test('asks once about a file that nobody follows, and lets the user save if the check fails', async () => {
+    await set('/ordinary', '0');
+    const page = await chromium.page({});
+    await page.clock.install();
+    let surveyCount = 0;
+    page.on('request', (request) => (surveyCount += Number(request.url().includes('$programs'))));
+    await page.goto(`${site.at}/ordinary/`);
+    await page.fill('#secret', secrets.rw);
+    await Promise.all([page.waitForResponse(/\$programs/), page.keyboard.press('Enter')]);
+    for (const text of ['one', 'two', 'three']) {
+      await set('/ordinary', text);
+      await page.waitForSelector(`.body:has-text("${text}")`);
+      await page.clock.runFor(700);
+    }
+    expect([surveyCount, await page.locator('.programs').count()]).toEqual([1, 0]);
+
+    await press(page, 'Edit');
+    await replaceAndSave(page, 'checked');
+    await waitForNotice(page, 'No program follows it, so no schema has checked it.');
+    await page.route(/\$offer/, (route) => route.abort('connectionreset'));
+    await press(page, 'Edit');
+    await replaceAndSave(page, 'unchecked');
+    expect(await page.textContent('dialog .objection')).toMatch(/failed.The node did not respond/);
+    expect(await readText('/ordinary')).toBe('checked');
+    await confirm(page, 'Save anyway');
+    await page.waitForSelector('#editor', { state: 'detached' });
+    expect(await readText('/ordinary')).toBe('unchecked');
+    expect(await page.textContent('.notice')).toMatch(/^Saved \/ordinary at revision \d+\.$/);
   });
 
   test('shows no controls for writing to a read-only secret', async () => {

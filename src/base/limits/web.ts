@@ -58,6 +58,8 @@ export const webLimits = {
   webPastRevisions: 2000,
   /** A history offers to undo a change without an id if it overwrote or deleted this many files. Fewer look routine. */
   webUnnamedChangeFilesMin: 10,
+  /** The groups of like programs that a file's page lists. It counts the rest. */
+  webProgramGroups: 10,
   /** Files that are counted for the confirmation of a recursive deletion. It then says "more than". */
   webCountedFilesMax: 100_000,
   /**

@@ -8,6 +8,13 @@ import { formatJson } from '../format.ts';
 import type { CodeEditor } from '../on-demand/code-editor.ts';
 import { isSameBody, readPath } from '../stored.ts';
 import { describeControlCharacter, describeEncoding, fromEditorText } from '../text.ts';
+import {
+  confirmCheckedSave,
+  type Objection,
+  renderObjection,
+  type Saved,
+  toSaved,
+} from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts } from './drafts.ts';
 import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
@@ -22,11 +29,16 @@ type EditorProps = {
   readonly card: FileCard | null;
   readonly onClose: () => void;
 };
-type EditorState = { readonly check: SyntaxCheck; readonly problem: string };
+type EditorState = {
+  readonly check: SyntaxCheck;
+  readonly problem: string;
+  /** Stays until the next review, so that the user can read it while correcting the text. */
+  readonly objection: Objection | null;
+};
 
 export class Editor extends Component<EditorProps, EditorState> {
   editor = createRef<CodeEditor>();
-  override state: EditorState = { check: unchecked('Checking…'), problem: '' };
+  override state: EditorState = { check: unchecked('Checking…'), problem: '', objection: null };
   encoding = describeEncoding(this.draft.original);
   timer = 0;
   isReviewing = false;
@@ -103,22 +115,23 @@ export class Editor extends Component<EditorProps, EditorState> {
     if (isSameBody(bytes, draft.base.bytes))
       return this.setState({ problem: 'There are no changes to save.' });
     this.isReviewing = true;
-    const isSaved = await this.confirmSave(bytes, check);
+    const { isSaved, objection } = await this.confirmSave(bytes, check);
     this.isReviewing = false;
     if (isSaved) return this.close();
-    this.setState({ problem: '' });
+    this.setState({ problem: '', objection });
     this.editor.current?.focus();
   };
 
-  /** Shows the diff, and resolves with true if the file then has these bytes. */
-  async confirmSave(bytes: Uint8Array, check: SyntaxCheck): Promise<boolean> {
+  /** Shows the diff, and resolves with `isSaved` if the file then has these bytes. */
+  confirmSave(bytes: Uint8Array<ArrayBuffer>, check: SyntaxCheck) {
     const { path, base, replaced } = this.draft;
     const { error } = check;
     const binaryWarning = describeControlCharacter(this.draft.text);
     const isDoubtful = error !== null || binaryWarning !== null;
     const overwrites = replaced !== null && base.bytes !== null;
-    let isSaved = false;
-    await confirmAction({
+    return confirmCheckedSave({
+      path,
+      bytes,
       title: `${base.bytes === null ? 'Create' : 'Save'} ${formatPath(path)}`,
       body: (
         <>
@@ -137,22 +150,16 @@ export class Editor extends Component<EditorProps, EditorState> {
       action: overwrites ? 'Overwrite' : isDoubtful ? 'Save anyway' : 'Save',
       isDestructive: overwrites || isDoubtful,
       isWide: true,
-      run: async () => {
-        const notice = await this.save(bytes);
-        isSaved = notice !== null;
-        return notice;
-      },
+      write: () => this.save(bytes),
     });
-    return isSaved;
   }
 
-  /** Returns the notice of success, or `null` after a conflict, which it records in the draft. */
-  async save(bytes: Uint8Array): Promise<string | null> {
+  /** Returns `null` after a conflict, which it records in the draft. */
+  async save(bytes: Uint8Array): Promise<Saved | null> {
     const { draft } = this;
     try {
       await this.verifyBase();
-      const revision = await writeFile(draft.path, bytes, draft.base);
-      return `Saved ${formatPath(draft.path)} at ${formatRevision(this.draft.path, revision)}.`;
+      return toSaved(draft.path, await writeFile(draft.path, bytes, draft.base));
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       if (error.outcome === 'unknown') draft.isInDoubt = true;
@@ -160,8 +167,11 @@ export class Editor extends Component<EditorProps, EditorState> {
     }
     const { version } = await readPath(draft.path);
     // An earlier attempt whose response was lost ends here.
-    if (isSameBody(version.bytes, bytes))
-      return `${draft.path} already has your text, at ${formatRevision(this.draft.path, version.revision)}.`;
+    if (isSameBody(version.bytes, bytes)) {
+      const { revision } = version;
+      const notice = `${draft.path} already has your text, at ${formatRevision(draft.path, revision)}.`;
+      return { revision, notice };
+    }
     draft.replaced ??= draft.base;
     draft.base = version;
     draft.isInDoubt = false;
@@ -211,7 +221,7 @@ export class Editor extends Component<EditorProps, EditorState> {
   render() {
     const { base, isInDoubt, path, replaced } = this.draft;
     const start = replaced ?? base;
-    const { check, problem } = this.state;
+    const { check, objection, problem } = this.state;
     const { language, error, summary } = check;
     const { card } = this.props;
     const isOutdated =
@@ -245,6 +255,7 @@ export class Editor extends Component<EditorProps, EditorState> {
         <p class="message bad" role="alert">
           {problem}
         </p>
+        {objection !== null && renderObjection(objection)}
         <div class="buttons">
           <button
             type="button"

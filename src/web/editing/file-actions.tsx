@@ -3,13 +3,14 @@ import { formatByteSize, limits } from '../../base/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
-import { formatEtcdKey, formatEtcdName, formatPath, formatRevision } from '../etcd-keys.ts';
+import { formatEtcdKey, formatEtcdName, formatPath } from '../etcd-keys.ts';
 import { formatCount } from '../format.ts';
 import { baseName, isControlPath, isPath, joinPath } from '../paths.ts';
 import { toReportUrl } from '../reports/reports.ts';
 import { canWrite, canWriteBelow, session } from '../session.ts';
 import { readPath, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
+import { confirmCheckedSave, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { Draft, drafts } from './drafts.ts';
 import { exportDirectory, saveAs } from './export.tsx';
@@ -84,14 +85,20 @@ function chooseFile(): Promise<File | undefined> {
   });
 }
 
-async function confirmUpload(path: string, base: Version, bytes: Uint8Array): Promise<boolean> {
+async function confirmUpload(
+  path: string,
+  base: Version,
+  bytes: Uint8Array<ArrayBuffer>,
+): Promise<boolean> {
   const [original, text] = [base.bytes && decodeExactly(base.bytes), decodeExactly(bytes)];
   const check =
     text === null
       ? unchecked('')
       : await checkSyntax({ path, original: original ?? '', text: toEditorText(text) });
   const { error } = check;
-  return confirmAction({
+  const { isSaved } = await confirmCheckedSave({
+    path,
+    bytes,
     title: `${base.bytes === null ? 'Create' : 'Replace'} ${formatPath(path)}`,
     body: (
       <>
@@ -102,9 +109,9 @@ async function confirmUpload(path: string, base: Version, bytes: Uint8Array): Pr
     action: error === null ? 'Save' : 'Save anyway',
     isDestructive: error !== null,
     isWide: text !== null,
-    run: async () =>
-      `Saved ${formatPath(path)} at ${formatRevision(path, await writeFile(path, bytes, base))}.`,
+    write: async () => toSaved(path, await writeFile(path, bytes, base)),
   });
+  return isSaved;
 }
 
 async function upload(path: string): Promise<void> {

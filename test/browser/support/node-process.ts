@@ -54,8 +54,8 @@ export class NodeProcess {
   }
 
   /** Returns a new client that may write. */
-  async connect(): Promise<Client> {
-    const client = await connect({ addresses: [this.address], secret: this.#secret });
+  async connect(name?: string): Promise<Client> {
+    const client = await connect({ addresses: [this.address], secret: this.#secret, client: name });
     this.#clients.push(client);
     return client;
   }

@@ -4,7 +4,7 @@
 // permission checks and limits. A request is authorised before its parameters and body are parsed,
 // and only status 504 means that a write may have been applied.
 // `RequestPipeline` and `SocketMemory` put the HTTP/1 requests of every port on the memory account.
-export { discardBody, receiveBody } from './body.ts';
+export { discardBody, readBody, receiveBody } from './body.ts';
 export { type BrowserRules, checkOrigin, getHostRefusal } from './browsers.ts';
 export { type ConnectionRejection, HttpApi, isApiPath, sendProblem } from './http-api.ts';
 export { MeteredResponse, RequestPipeline } from './pipeline.ts';

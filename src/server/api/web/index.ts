@@ -13,6 +13,7 @@ export type { LiveViewDeps, WebStream } from './live-view.ts';
 export { LiveView } from './live-view.ts';
 export type { ListRow, WebMessage, WebRequest } from './messages.ts';
 export { PathFilter } from './path-filter.ts';
+export { toProgramReport } from './program-report.ts';
 export { reportNames } from './reports/types.ts';
 export type {
   Excerpt,

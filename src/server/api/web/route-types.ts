@@ -104,3 +104,29 @@ export type ReplacedPage = {
   }[];
   readonly next: number | null;
 };
+
+type ProgramState = {
+  /** Such as "shop on 10.0.0.1, 10.0.0.2". */
+  readonly label: string;
+  readonly revision: number;
+  readonly verdict: 'accepts' | 'rejects' | 'silent';
+};
+
+/** Programs with the same name and answer, which follow `path`: the file, or a directory above it. */
+export type ProgramGroup = ProgramState & {
+  readonly count: number;
+  readonly path: string;
+  readonly problems: readonly string[];
+};
+
+/** The answers of the programs that follow a file. No text has control characters. */
+export type ProgramReport = {
+  readonly programs: readonly (ProgramState & { readonly id: string })[];
+  /** The first `limits.webProgramGroups`. */
+  readonly groups: readonly ProgramGroup[];
+  /** Why an offer must not be saved, with the details in `findings`. */
+  readonly objection: string | null;
+  readonly findings: readonly string[];
+  /** A line for each node whose programs are unknown. */
+  readonly unasked: readonly string[];
+};

@@ -20,7 +20,7 @@ export type ConsoleApiDeps = {
  * Returns true for a request from the console's scripts. A page of another origin cannot add this
  * header without a CORS preflight, which the web port never grants.
  */
-const isConsoleRequest = ({ headers }: IncomingMessage): boolean =>
+export const isConsoleRequest = ({ headers }: IncomingMessage): boolean =>
   headers['doozer-console'] !== undefined &&
   (headers['sec-fetch-site'] ?? 'same-origin') === 'same-origin';
 

@@ -39,6 +39,7 @@ import { ConsoleApi, consoleApiPath } from './console-api.ts';
 import { fileRoutes } from './file-routes.ts';
 import { serveJsonRoute } from './json-route.ts';
 import { type PageEntry, type PageMember, pageHeaders, renderPlainPage } from './plain-page.ts';
+import { offerPath, programsPath, serveProgramRoute } from './program-routes.ts';
 import { respondWithScan, type ScanResult } from './scan-response.ts';
 import { renderShell, shellHeaders } from './shell.ts';
 import { TicketStore } from './ticket-store.ts';
@@ -128,8 +129,10 @@ export class WebListener {
       clock,
       memory: server.memory,
       errors,
-      findApiHandler: (path) =>
-        path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined,
+      findApiHandler: (path) => {
+        if (this.#isOffer(path)) return (request, response) => this.#handlePage(request, response);
+        return path.startsWith(`${consoleApiPath}/v1/`) ? this.#consoleApi?.onRequest : undefined;
+      },
       upgradeHandlerByPath: new Map(),
       findPageUpgradeHandler: this.#sockets.findUpgradeHandler,
       getNotReadyReason: (excluded) => deps.server.notReadyReason(excluded),
@@ -179,13 +182,19 @@ export class WebListener {
     return server.requiresSecret ? null : getHostRefusal(parseTarget(request).host, allowedHosts);
   }
 
+  /** An offer is the page's only request with a body, apart from its writes. */
+  #isOffer(path: string): boolean {
+    return path === offerPath && this.#consoleApi !== null;
+  }
+
   #handlePage(request: IncomingMessage, response: ServerResponse): void {
     const refusal = this.#getHostRefusal(request);
     if (refusal !== null) return sendText(response, 403, `${refusal}\n`);
     const path = getRequestPath(request);
     const handler = this.#findHandler(path, (request.url ?? '').endsWith('?plain'));
-    if (request.method !== 'GET' && request.method !== 'HEAD') {
-      response.setHeader('allow', 'GET, HEAD');
+    const methods = this.#isOffer(path) ? ['POST'] : ['GET', 'HEAD'];
+    if (!methods.includes(request.method ?? '')) {
+      response.setHeader('allow', methods.join(', '));
       sendText(response, 405, '');
     } else if (path.startsWith('/$events/')) {
       // As in doozerd, a stream path requires a WebSocket upgrade.
@@ -227,6 +236,10 @@ export class WebListener {
     if (path === ticketPath)
       return this.#withAuthentication((_, response, permissions) =>
         this.#sendTicket(response, permissions),
+      );
+    if (path === programsPath || this.#isOffer(path))
+      return this.#withAuthentication((request, response, permissions) =>
+        serveProgramRoute(this.#deps.server, request, response, permissions),
       );
     const route = fileRoutes.get(path) ?? bulkRoutes.get(path) ?? undoRoutes.get(path);
     if (route !== undefined) {

@@ -38,6 +38,8 @@ export type {
   FilePage,
   FilePreview,
   PreviewPage,
+  ProgramGroup,
+  ProgramReport,
   ReplacedPage,
   SearchPage,
   UndoRow,

@@ -3,8 +3,10 @@
 import { request } from 'node:http';
 import { connect } from 'node:net';
 import { afterEach, expect, test } from 'vitest';
+import { z } from 'zod';
 import { limits } from '../../../../../src/base/index.ts';
 import { del } from '../../../../../src/client/connect/index.ts';
+import { until } from '../../../../support/until.ts';
 import { TestNodes } from '../../../daemon/support/test-nodes.ts';
 import { basic } from '../../listeners/support/web.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
@@ -44,6 +46,8 @@ test('without --web-edit, the port accepts no write and protects the page itself
   const { client, send, put, get } = await start({ secrets });
   expect(await put(bearer(secrets.rw))).toBe(405);
   expect((await send('PUT', '/v1/tree/a', bearer(secrets.rw))).status).toBe(405);
+  expect((await send('POST', '/$offer?path=/a', bearer(secrets.rw))).status).toBe(405);
+  expect((await get('/$programs?path=/a&revision=1', bearer(secrets.ro))).programs).toEqual([]);
   expect(await client.get('/a')).toBeNull();
   for (const path of ['/', '/$web/main.js', '/$ticket', '/$history?path=/', '/$file?path=/']) {
     const { status, headers } = await send('GET', path, fromConsole);
@@ -91,6 +95,53 @@ test("a write needs the user's own secret, and only the empty page is public", a
   ]);
   expect(await put(bearer(secrets.ro))).toBe(403);
   expect(await put({ ...bearer(secrets.rw), host: 'any.example' })).toBe(201);
+});
+
+test('an offer needs the console, a known host name and a value that could be stored', async () => {
+  const { node, send } = await start({ webEdit: true });
+  for (const [method, path] of [
+    ['POST', '/$offer?path=/a'],
+    ['GET', '/$programs?path=/a&revision=1'],
+  ]) {
+    expect((await send(method, path, fromConsole)).status).toBe(200);
+    expect((await send(method, path.replace('/a', 'a'), fromConsole)).status).toBe(400);
+    for (const headers of [
+      {},
+      { ...fromConsole, 'sec-fetch-site': 'same-site' },
+      { ...fromConsole, host: 'rebound.example' },
+    ])
+      expect((await send(method, path, headers)).status, JSON.stringify(headers)).toBe(403);
+  }
+  const offer = async (length) => {
+    const init = { method: 'POST', headers: fromConsole, body: new Uint8Array(length) };
+    return (await fetch(`http://${node.webAddress}/$offer?path=/a`, init)).status;
+  };
+  expect(await offer(limits.valueBytesMax)).toBe(200);
+  expect(await offer(limits.valueBytesMax + 1)).toBe(413);
+});
+
+test("the programs' answers follow the user's permissions", async () => {
+  const { client, send, get } = await start({ webEdit: true, secrets });
+  await client.set(
+    '/ctl/access/app',
+    accessFile({ write: ['/shop/workers'], read: ['/shop/workers'] }, 'app.one'),
+    -1,
+  );
+  const revision = await client.set('/shop/workers', '4', -1);
+  await client.config('/shop', z.object({ workers: z.number('a private reason') }));
+  const list = `/$programs?path=/shop/workers&revision=${revision}`;
+  await until(async () => (await get(list, bearer(secrets.ro))).programs.length === 1);
+  const offer = (secret, path = '/shop/workers') =>
+    send('POST', `/$offer?path=${path}`, bearer(secret));
+
+  expect((await offer(secrets.rw)).text).toContain('a private reason');
+  const { text } = await offer('app.one');
+  expect(JSON.parse(text).objection).toBe('1 of 1 program rejects it');
+  expect(text).not.toContain('a private reason');
+  expect((await offer(secrets.ro)).status).toBe(403);
+  expect((await offer('app.one', '/shop/other')).status).toBe(403);
+  expect((await send('GET', list.replace('workers', 'other'), bearer('app.one'))).status).toBe(403);
+  expect((await send('GET', list, fromConsole)).status).toBe(401);
 });
 
 test('the history is paged, says where it ends, and omits unreadable files', async () => {

@@ -1,0 +1,93 @@
+// Confirms a save, and first offers the value to the programs that follow the file.
+import { errorMessage } from '../../base/index.ts';
+import type { ProgramReport } from '../../server/api/web/page-types/index.ts';
+import { postBytes } from '../api.ts';
+import { formatPath, formatRevision } from '../etcd-keys.ts';
+import { expectConfirmation, renderLines } from '../programs.tsx';
+import { type Confirmation, confirmAction } from './confirm.tsx';
+
+/** Why a value was not saved. */
+export type Objection = { readonly summary: string; readonly details: readonly string[] };
+
+/** `report` is `null` if the check itself failed. */
+type Check = { readonly report: ProgramReport | null; readonly objection: Objection | null };
+
+export type Saved = { readonly revision: number; readonly notice: string };
+
+export const toSaved = (path: string, revision: number): Saved => ({
+  revision,
+  notice: `Saved ${formatPath(path)} at ${formatRevision(path, revision)}.`,
+});
+
+type Save = Omit<Confirmation, 'run'> & {
+  readonly path: string;
+  readonly bytes: Uint8Array<ArrayBuffer>;
+  /** Resolves with `null` if it wrote nothing, and the dialog should close. */
+  readonly write: () => Promise<Saved | null>;
+};
+
+async function offer({ bytes, path }: Save): Promise<Check> {
+  try {
+    const url = `/$offer?path=${encodeURIComponent(path)}`;
+    const report = await postBytes<ProgramReport>(url, bytes);
+    const { findings, objection: summary, unasked } = report;
+    const details = [...findings, ...unasked];
+    return { report, objection: summary === null ? null : { summary, details } };
+  } catch (error) {
+    const summary = 'the check with the programs that may follow this file failed';
+    return { report: null, objection: { summary, details: [errorMessage(error)] } };
+  }
+}
+
+export const renderObjection = ({ details, summary }: Objection) => (
+  <div class="message bad objection">
+    <b>Not saved: {summary}.</b>
+    {renderLines(details)}
+  </div>
+);
+
+/** Resolves when the last dialog has closed, with the objection if that is why nothing was saved. */
+export async function confirmCheckedSave(
+  save: Save,
+): Promise<{ isSaved: boolean; objection: Objection | null }> {
+  const state = { check: null as Check | null, isSaved: false, isCancelled: false };
+  const write = async ({ report }: Check): Promise<string | null> => {
+    const saved = await save.write();
+    if (saved === null) return null;
+    state.isSaved = true;
+    expectConfirmation(save.path, saved.revision, report);
+    return report?.programs.length === 0 && report.unasked.length === 0
+      ? `${saved.notice} No program follows it, so no schema has checked it.`
+      : saved.notice;
+  };
+  state.isCancelled = !(await confirmAction({
+    ...save,
+    run: async (_, showProgress) => {
+      showProgress('Checking with the programs…');
+      // A second attempt may follow a write with an unknown outcome, and must not report "Not saved".
+      state.check ??= await offer(save);
+      showProgress('');
+      return state.isCancelled || state.check.objection !== null ? null : write(state.check);
+    },
+  }));
+  const { check } = state;
+  if (state.isCancelled || !check?.objection) return { isSaved: state.isSaved, objection: null };
+  let objection: Objection | null = check.objection;
+  await confirmAction({
+    title: `Save ${formatPath(save.path)} anyway?`,
+    body: (
+      <>
+        {renderObjection(check.objection)}
+        <p>A program that rejects the value keeps its last one, and may fail at its next start.</p>
+      </>
+    ),
+    action: 'Save anyway',
+    isDestructive: true,
+    run: () => {
+      // The write may be applied even if it fails.
+      objection = null;
+      return write(check);
+    },
+  });
+  return { isSaved: state.isSaved, objection };
+}
