@@ -181,7 +181,15 @@ tests:
       - { series: 'doozer_config_rejections{job="doozer",instance="b"}', values: 0x11 1x11 0x16 }
       - { series: 'doozer_config_rejections{job="doozer",instance="c"}', values: 0x40 }
     promql_expr_test:
-      - { expr: &rejected 'count by (cluster) (ALERTS{alertname="DoozerConfigRejected",alertstate="firing"})', eval_time: 30s, exp_samples: [] }
+      - {
+          expr: &rejected 'count by (cluster) (ALERTS{alertname="DoozerConfigRejected",alertstate="firing"})',
+          eval_time: 30s,
+          exp_samples: [],
+        }
       - { expr: *rejected, eval_time: 2m, exp_samples: [{ labels: '{cluster="one"}', value: 1 }] }
-      - { expr: *rejected, eval_time: 3m15s, exp_samples: [{ labels: '{cluster="one"}', value: 1 }] }
+      - {
+          expr: *rejected,
+          eval_time: 3m15s,
+          exp_samples: [{ labels: '{cluster="one"}', value: 1 }],
+        }
       - { expr: *rejected, eval_time: 7m, exp_samples: [] }
