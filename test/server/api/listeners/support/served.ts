@@ -66,7 +66,7 @@ export class ServedNode {
       isMemberMachine: options.isMemberMachine,
       shouldRethrow: options.shouldRethrow ?? true,
       nodeInfo: {
-        address: () => this.listener.address(),
+        address: options.nodeAddress ?? (() => this.listener.address()),
         version: 'test',
         ...(options.host && { host: options.host }),
       },

@@ -8,14 +8,15 @@ import { realClock, ServedNode, type ServedNodeOptions } from './served.ts';
 export async function openWeb(
   options: ServedNodeOptions = {},
 ): Promise<{ served: ServedNode; web: WebListener; at: string }> {
-  const served = new ServedNode(options);
+  const nodeAddress = () => '127.0.0.1:8046';
+  const served = new ServedNode({ ...options, nodeAddress });
   const web = new WebListener({
     address: '127.0.0.1:0',
     server: served.server,
     metrics: null,
     clock: realClock,
     logger: silentLogger,
-    nodeAddress: () => '127.0.0.1:8046',
+    nodeAddress,
   });
   await web.start();
   onTestFinished(() => web.stop());
