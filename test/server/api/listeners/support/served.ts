@@ -45,6 +45,8 @@ export type ServedNodeOptions = Partial<
   > & {
     readonly host?: Host;
     readonly clock?: Clock;
+    /** For a node whose main port is not started. */
+    readonly nodeAddress?: () => string;
   };
 
 /** A fake node behind a real listener on a free loopback port. */
