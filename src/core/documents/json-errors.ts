@@ -18,7 +18,7 @@ const causes: Readonly<Record<string, string>> = {
 export function explainJsonError(text: string, code: string, offset: number): string | null {
   const first = text.charAt(offset);
   if (first === '\u00a0') return 'there is a no-break space; replace it with an ordinary space';
-  if (/['\u00ab\u00bb\u2018-\u201f]/.test(first))
+  if (/['\u00ab\u00bb\u2018-\u201f\u2039\u203a\uff02]/.test(first))
     return `strings need straight double quotes, not ${first}`;
   if (first === '#') return 'a comment starts with "//", not "#"';
   if (/[0-9]/.test(first) && text[offset - 1] === '0')
