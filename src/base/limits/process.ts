@@ -76,8 +76,8 @@ export const processLimits = {
   importDepthMax: 4096,
   /** The characters of a TOML value, which the parser puts on the stack. A longer one is rejected. */
   importTomlValueLengthMax: 100_000,
-  /** The part of the heap that an import may fill before it is rejected. Above it, V8 may abort. */
-  importHeapShareMax: 0.9,
+  /** The share of the heap that an import may fill before it is rejected. Above it, V8 may abort. */
+  importHeapPercentMax: 90,
   /** The memory in which `doozer export --lists` sorts a list. A larger one is printed as a map. */
   exportListBytesMax: 64 * mib,
   /** The invalid keys that the error of `doozer import` lists. Further ones are only counted. */

@@ -88,8 +88,8 @@ rejects it or does not respond, nothing is written. After the write, they wait u
 A <setting> is written like db.port or 'hosts[0].name', and 'hosts[]' is a new last item. A key with dots is found if it
 exists; to create one, write 'labels["example.com/tier"]'.
 
-A string stays a string, and so does a new item in a list of strings. Any other <value> is read as JSON if it is valid JSON,
-and otherwise as a string. "-" reads the value from standard input. Put "--" before a value that starts with "-" and is not a
+A string stays a string, and so does a new item in a list of strings, or a new secret. Any other <value> is read as JSON if it
+is valid JSON, and otherwise as a string. "-" reads the value from standard input. Put "--" before a value that starts with "-" and is not a
 number.
 
 apply and set print the changed settings with "-" and "+", and hide likely secrets. With --json, they print {"path",

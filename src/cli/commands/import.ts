@@ -1,4 +1,5 @@
 import { limits } from '../../base/index.ts';
+import { formatOfDocument } from '../../core/documents/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { beginChange } from '../begin-change.ts';
@@ -118,6 +119,10 @@ another client writes an affected file meanwhile.`,
     const prompt = file === '-' ? terminal.findTtyPrompt?.() : undefined;
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
+    if (formatOfDocument(path) !== null)
+      printNotice(
+        `doozer: warning: this makes ${path} a directory; to store one document under that name, use "doozer config apply"`,
+      );
     const client = await context.connect();
     const { changes, isListImport, mergedLists, replacedLists } = await planImport(
       client,

@@ -3,6 +3,7 @@ import type { ChangeSize } from '../../client/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
+import { warnIfRejected } from '../config/programs.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
 import { listFiles, rejectClusterPath } from '../files/listing.ts';
@@ -80,6 +81,7 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
         context.printNotice(await describeMissingPath(context, path));
       worst = Math.max(worst, result ?? (isForced ? status.done : status.not));
     }
+    if (hasDeleted) await warnIfRejected(context, paths);
     return worst;
   },
 };

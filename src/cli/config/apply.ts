@@ -6,7 +6,7 @@ import { readLocalFile } from '../files/input.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { applyToDirectory } from './directory.ts';
+import { applyToDirectory, rejectForgottenName } from './directory.ts';
 import { toStoredBody } from './encoding.ts';
 import { parseBody, updateDocument } from './stored-document.ts';
 import { findTarget } from './target.ts';
@@ -29,8 +29,10 @@ export async function applyFile(
   const name = await findTarget(context, given);
   const { path } = name;
   rejectClusterPath(path);
-  if (name.format === null)
+  if (name.format === null) {
+    if (!given.endsWith('/')) await rejectForgottenName(context, path);
     return applyToDirectory(context, path, await readInput(context, file, path));
+  }
   const { format } = name;
   const source = file === '-' ? 'standard input' : file.replace(/^@/, '');
   const localFormat = formatOfDocument(source) ?? format;

@@ -34,6 +34,9 @@ export type ConfigChange = {
   readonly write: (() => Promise<number>) | null;
 };
 
+/** A forced change does not depend on the answers. Its offer only finds the programs that must confirm it. */
+const forcedOfferMs = 200;
+
 /** Makes the change that `plan` returns, and starts again if another client writes first. Returns the exit status. */
 export async function makeChange(
   context: CommandContext,
@@ -41,6 +44,8 @@ export async function makeChange(
   plan: () => Promise<ConfigChange>,
 ): Promise<number> {
   const waitMs = getWaitMs(context);
+  const isDryRun = isFlagOn(context.flags, 'dry-run');
+  const offerMs = context.isForced && !isDryRun ? Math.min(waitMs, forcedOfferMs) : waitMs;
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
     const change = await plan();
     const { files, write } = change;
@@ -49,14 +54,17 @@ export async function makeChange(
       context,
       write === null
         ? toStatusQuery(paths, change.revision, waitMs)
-        : { files, isOffer: true, revision: change.revision, waitMs },
+        : { files, isOffer: true, revision: change.revision, waitMs: offerMs },
     );
     const outcome = { path, change, revision: change.revision, isWritten: false };
-    if (write === null) return reportUse(context, outcome, { ...offered, gone: [] });
     const objection = findObjection(offered);
+    if (write === null) {
+      const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
+      return objection === null || context.isForced ? exitStatus : status.not;
+    }
     if (objection !== null && !context.isForced)
       return refuse(context, outcome, objection, offered);
-    if (isFlagOn(context.flags, 'dry-run')) return reportDryRun(context, outcome, offered);
+    if (isDryRun) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
       throw error;

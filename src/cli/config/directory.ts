@@ -1,7 +1,13 @@
 // `doozer config` on a directory, whose settings are files of text.
-import { ClusterError, decodeText, limits, utf8 } from '../../base/index.ts';
+import { ClusterError, decodeText, limits, truncateForMessage, utf8 } from '../../base/index.ts';
 import type { WalkedFile } from '../../client/index.ts';
-import { formatSettingName, isCollection } from '../../core/documents/index.ts';
+import {
+  formatOfDocument,
+  formatSettingName,
+  isCollection,
+  isMapping,
+  type SettingKey,
+} from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
@@ -16,8 +22,10 @@ import { type ConfigChange, makeChange } from './change.ts';
 import { listDifferences } from './differences.ts';
 import {
   describeNewSetting,
+  type FoundSetting,
   findSetting,
   listKeysToSet,
+  type NamePart,
   noSuchSetting,
   parseSettingName,
 } from './setting-name.ts';
@@ -75,10 +83,18 @@ export async function readDirectory(
 }
 
 /** In a directory, a slash separates names like a dot. */
-export const parseDirectorySetting = (setting: string): ReturnType<typeof parseSettingName> =>
+export const parseDirectorySetting = (setting: string): NamePart[] =>
   parseSettingName(setting.replaceAll('/', '.'));
 
 type FileChange = ImportChange & { readonly lease?: number };
+
+function describeBlanks(changes: readonly FileChange[]): string[] {
+  const blank = changes.filter(({ body }) => body !== null && decodeText(body)?.trim() === '');
+  if (blank.length === 0) return [];
+  return [
+    `a program whose schema rejects a blank treats it as not set, and uses its default: ${formatNames(blank.map(({ path }) => path))}`,
+  ];
+}
 
 async function toConfigChange(
   context: CommandContext,
@@ -113,9 +129,53 @@ async function toConfigChange(
       toSettings(directory, before, false),
       toSettings(directory, changes, false),
     ),
-    warnings,
+    warnings: [...warnings, ...describeBlanks(changes)],
     write: changes.length === 0 ? null : async () => (await client.transact({ ifTrue })).revision,
   };
+}
+
+/** Returns the changes that leave exactly `wanted` of the `existing` files. */
+function listChanges(
+  existing: readonly WalkedFile[],
+  wanted: ReadonlyMap<string, Uint8Array>,
+): FileChange[] {
+  const fileByPath = new Map(existing.map((file) => [file.path, file]));
+  const changes = Array.from(new Set([...fileByPath.keys(), ...wanted.keys()]), (path) => {
+    const { body: previousBody = null, lease = 0, revision = 0 } = fileByPath.get(path) ?? {};
+    const previousBytes = previousBody?.length ?? 0;
+    return {
+      path,
+      body: wanted.get(path) ?? null,
+      existingRevision: revision,
+      previousBody,
+      previousBytes,
+      lease,
+    };
+  });
+  // A file may take the place of a directory that the same transaction empties.
+  return changes
+    .filter(
+      ({ body, previousBody }) =>
+        !body || !previousBody || Buffer.compare(body, previousBody) !== 0,
+    )
+    .sort((a, b) => Number(a.body !== null) - Number(b.body !== null));
+}
+
+const selectAt = (files: readonly WalkedFile[], path: string): WalkedFile[] =>
+  files.filter((file) => `${file.path}/`.startsWith(directoryPrefix(path)));
+
+/** Removes an item, and renumbers the later ones so that an index stays a position. */
+function removeItem(files: readonly WalkedFile[], list: string, index: number): FileChange[] {
+  const prefix = directoryPrefix(list);
+  const existing = selectAt(files, list);
+  const wanted = existing.flatMap(({ body, path }) => {
+    const [name, ...rest] = path.slice(prefix.length).split('/');
+    const own = Number(name);
+    return own === index
+      ? []
+      : [[prefix + [own > index ? own - 1 : own, ...rest].join('/'), body] as const];
+  });
+  return listChanges(existing, new Map(wanted));
 }
 
 /** Sets a file to `text`, or removes a file or a subdirectory for `null`. */
@@ -126,37 +186,64 @@ export function setInDirectory(
   text: string | null,
 ): Promise<number> {
   const parts = parseDirectorySetting(setting);
+  const toPath = (keys: readonly SettingKey[]): string =>
+    keys.length === 0 ? directory : directoryPrefix(directory) + keys.join('/');
   return makeChange(context, directory, async () => {
     const { document, files } = await readDirectory(context, directory);
-    const found = findSetting(document, parts);
+    const found = findInDirectory(document, parts);
     if (text === null && found.missing.length > 0) throw noSuchSetting(directory, setting, found);
     const keys = listKeysToSet(found);
-    const path = directoryPrefix(directory) + keys.join('/');
-    if (parsePath(path) === null)
-      throw new ClusterError(
-        'ERR_BAD_PATH',
-        `${formatSettingName(keys)} is not a valid name in a directory: ${pathSyntaxHint}`,
-      );
-    if (text !== null && found.missing.length === 0 && isCollection(found.value))
+    const [path, parent, last] = [toPath(keys), toPath(keys.slice(0, -1)), keys.at(-1)];
+    const existing = selectAt(files, path);
+    if (text !== null) {
+      checkSettable(path, found);
+      const changes = listChanges(existing, new Map([[path, utf8(text)]]));
+      return toConfigChange(context, directory, changes, describeNewSetting(found, keys));
+    }
+    if (
+      typeof last === 'number' &&
+      selectAt(files, parent).length === existing.length &&
+      !context.isForced
+    ) {
       throw new CliError(
-        `Error: ${path} is a directory; set the files in it one by one, or use "doozer config apply"`,
+        `Error: a directory cannot keep an empty list, so programs would get their default for ${parent}; nothing was written. Use a document, or add --force`,
       );
-    const body = text === null ? null : utf8(text);
-    const existing = files.filter((file) => file.path === path || file.path.startsWith(`${path}/`));
-    const changes = existing.map((file) => ({
-      path: file.path,
-      body,
-      existingRevision: file.revision,
-      previousBody: file.body,
-      previousBytes: file.body.length,
-      lease: file.lease,
-    }));
-    const isSame =
-      body !== null && existing[0] !== undefined && Buffer.compare(existing[0].body, body) === 0;
-    const created = { path, body, existingRevision: 0, previousBody: null, previousBytes: 0 };
-    const all = existing.length === 0 ? [created] : changes;
-    return toConfigChange(context, directory, isSame ? [] : all, describeNewSetting(found, keys));
+    }
+    // Without brackets the number may be an id, which must not change.
+    const isItem = typeof last === 'number' && parts.at(-1)?.kind === 'index';
+    const changes = isItem ? removeItem(files, parent, last) : listChanges(existing, new Map());
+    return toConfigChange(context, directory, changes, []);
   });
+}
+
+/** Like `findSetting`. @throws CliError for an index into numbers with gaps, where a position is not a name. */
+export function findInDirectory(settings: object, parts: readonly NamePart[]): FoundSetting {
+  for (const [i, { kind }] of parts.entries()) {
+    const { keys, missing, value } =
+      kind === 'index' ? findSetting(settings, parts.slice(0, i)) : {};
+    if (missing?.length !== 0 || !isMapping(value) || Object.keys(value).length === 0) continue;
+    throw new CliError(
+      `Error: the names in ${formatSettingName(keys ?? []) || 'the directory'} are not 0, 1 and so on; name a file with a dot, as in hosts.3, or store the whole list with "doozer config apply"`,
+    );
+  }
+  return findSetting(settings, parts);
+}
+
+function checkSettable(path: string, { missing, value }: FoundSetting): void {
+  if (parsePath(path) === null)
+    throw new ClusterError(
+      'ERR_BAD_PATH',
+      `${JSON.stringify(truncateForMessage(path))} is not a valid path: ${pathSyntaxHint}`,
+    );
+  if (missing.length > 0) return;
+  if (isCollection(value))
+    throw new CliError(
+      `Error: ${path} is a directory; set the files in it one by one, or use "doozer config apply"`,
+    );
+  if (formatOfDocument(path) !== null)
+    throw new CliError(
+      `Error: ${path} is a document; nothing was written. To change it, give its own path`,
+    );
 }
 
 /** Writes what `doozer import` would, if that is one transaction. */
@@ -179,4 +266,20 @@ export function applyToDirectory(
           ];
     return toConfigChange(context, directory, plan.changes, warnings);
   });
+}
+
+/** Without a trailing slash, a directory of documents is more likely a path whose last part was forgotten. */
+export async function rejectForgottenName(
+  { connect }: CommandContext,
+  directory: string,
+): Promise<void> {
+  const prefix = directoryPrefix(directory);
+  for await (const { path } of (await connect()).walk(`${prefix}*.*`, {
+    limit: limits.configFilesMax,
+  })) {
+    if (formatOfDocument(path) === null) continue;
+    throw new CliError(
+      `Error: ${directory} is a directory with documents, such as ${path}; nothing was written. Give the document's path or, to store a file for each setting there, write ${prefix}`,
+    );
+  }
 }

@@ -1,7 +1,7 @@
 import { utf8 } from '../../base/index.ts';
 import { formatSettingValue } from '../../core/documents/index.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { parseDirectorySetting, readDirectory } from './directory.ts';
+import { findInDirectory, parseDirectorySetting, readDirectory } from './directory.ts';
 import { findSetting, noSuchSetting, parseSettingName } from './setting-name.ts';
 import { readStored, requireValid } from './stored-document.ts';
 import { findTarget } from './target.ts';
@@ -20,7 +20,7 @@ export async function getSetting(
     target.format === null
       ? await readDirectory(context, path)
       : requireValid(path, await readStored(context, target));
-  const found = findSetting(document, parts);
+  const found = (format === null ? findInDirectory : findSetting)(document, parts);
   if (found.missing.length > 0) throw noSuchSetting(path, setting ?? '', found);
   const { value } = found;
   if (context.isJson) {

@@ -32,6 +32,12 @@ export function describeType(value: unknown): string {
   return typeof value === 'bigint' ? 'a number' : `a ${typeof value}`;
 }
 
+/** As strings, all of these would be truthy. */
+const booleanByWord: ReadonlyMap<string, boolean> = new Map([
+  ...['true', 'yes', 'on'].map((word) => [word, true] as const),
+  ...['false', 'no', 'off'].map((word) => [word, false] as const),
+]);
+
 /** A string stays a string. Otherwise `text` is JSON if it can be, and else a string. @throws CliError */
 export async function parseNewValue(
   text: string,
@@ -41,6 +47,11 @@ export async function parseNewValue(
 ): Promise<NewValue> {
   if (type === 'string' || (type === null && typeof model === 'string')) return { value: text };
   const literal = text.trim();
+  const word =
+    typeof model === 'boolean' && type === null
+      ? booleanByWord.get(literal.toLowerCase())
+      : undefined;
+  if (word !== undefined) return { value: word };
   const isDate = format === 'toml' && model instanceof Date && /^\d[\d:.TZ +-]*$/i.test(literal);
   const parsed = await (isDate
     ? parseItem('toml', `v = ${literal}`)
@@ -49,6 +60,8 @@ export async function parseNewValue(
   if (!(parsed instanceof DocumentError) && parsed.length === 1) {
     const [value] = parsed;
     if (isCollection(value)) return { value };
+    if (typeof value === 'number' && !Number.isFinite(value))
+      throw new CliError('Error: the number is too large; to store it as text, add --type string');
     // The patterns exclude `1 // one` and `1,`, which the parser accepts in a list.
     if (!needsCollection && (isDate || /^-?\d[\d.e+-]*$/i.test(literal))) return { value, literal };
     if (!needsCollection && /^(?:true|false|null|".*")$/.test(literal)) return { value };

@@ -10,12 +10,12 @@ import {
   formatPrograms,
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
-import { getDurationFlag, positiveMs } from '../arguments/durations.ts';
+import { getDurationFlag } from '../arguments/durations.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export const getWaitMs = ({ flags }: CommandContext): number =>
   Math.ceil(
-    getDurationFlag(flags, 'wait', { minMs: positiveMs, maxMs: limits.configSurveyMsMax }) ??
+    getDurationFlag(flags, 'wait', { minMs: 1, maxMs: limits.configSurveyMsMax }) ??
       limits.configSurveyMs,
   );
 
@@ -127,7 +127,7 @@ export async function warnIfRejected(
     if (!programs.some(({ verdict }) => verdict === 'rejects')) return;
     const result = { programs, unasked: [] };
     context.printNotice(
-      `doozer: warning: this is stored, but ${findObjection(result)} and may fail at the next start; "doozer config set" checks before it writes${formatFindings(result)}`,
+      `doozer: warning: the change is made, but ${findObjection(result)} and may fail at the next start; "doozer config set" checks before it writes${formatFindings(result)}`,
     );
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;

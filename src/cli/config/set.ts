@@ -1,5 +1,10 @@
 import { decodeText } from '../../base/index.ts';
-import { decodeDocument, formatSettingName, parseDocument } from '../../core/documents/index.ts';
+import {
+  decodeDocument,
+  findSecretSettings,
+  formatSettingName,
+  parseDocument,
+} from '../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { rejectClusterPath } from '../files/listing.ts';
@@ -31,7 +36,7 @@ export async function setSetting(
     throw new CliError(
       argument === undefined
         ? "doozer: the value is missing; use: doozer config set <path> <setting> <value>, with '' for an empty one, or --remove"
-        : 'doozer: --remove takes no value; name a list item by its index, as in hosts.0',
+        : "doozer: --remove takes no value; name a list item by its index, as in 'hosts[0]'",
       status.usage,
     );
   }
@@ -49,18 +54,24 @@ export async function setSetting(
     const { edit, warnings }: PlannedEdit =
       text === null
         ? { edit: { kind: 'remove', keys: found.keys }, warnings: [] }
-        : await planSet(name, found, text, type);
-    const edited = await editDocument(format, decodeDocument(body), edit).catch(
-      (error: unknown) => {
-        if (!(error instanceof EditError)) throw error;
-        throw new CliError(
-          `Error: cannot change ${formatSettingName(edit.keys)} in place: ${error.message}. Nothing was written; use "doozer edit" or "doozer config apply"`,
-        );
-      },
-    );
+        : await planSet(name, found, text, type, argument === '-');
+    const source = decodeDocument(body);
+    // Parsing a large YAML document takes seconds.
+    const parsed = new Map([[source, Promise.resolve(document)]]);
+    const parse = (one: string): Promise<object> => {
+      const result = parsed.get(one) ?? parseDocument(format, one);
+      parsed.set(one, result);
+      return result;
+    };
+    const edited = await editDocument(format, source, edit, parse).catch((error: unknown) => {
+      if (!(error instanceof EditError)) throw error;
+      throw new CliError(
+        `Error: cannot change ${formatSettingName(edit.keys)} in place: ${error.message}. Nothing was written; use "doozer edit" or "doozer config apply"`,
+      );
+    });
     return {
       body: encodeEdit(body, edited),
-      document: await parseDocument(format, edited),
+      document: await parse(edited),
       warnings,
     };
   });
@@ -71,18 +82,30 @@ async function planSet(
   found: FoundSetting,
   text: string,
   type: ValueType | null,
+  isFromInput: boolean,
 ): Promise<PlannedEdit> {
   const keys = listKeysToSet(found);
-  const model = findModel(found);
+  // A new password may look like a number or have quotes, and the output would hide a change to it.
+  const isSecret =
+    findSecretSettings('', { [String(keys.at(-1))]: text }).length > 0 && !/^\s*[[{]/.test(text);
+  const model = findModel(found) ?? (isFromInput || isSecret ? text : undefined);
   const value = await parseNewValue(text, type, model, format);
   const setting = formatSettingName(keys);
   const warnings = describeNewSetting(found, keys);
   const [expected, actual] = [describeType(model), describeType(value.value)];
-  if (type === null && model !== undefined && model !== null && expected !== actual)
+  if (type === null && model !== undefined && expected !== actual)
     warnings.push(`${setting} becomes ${actual} instead of ${expected}`);
-  if (type === null && typeof model === 'string' && /^\s*(?:\[\s*["\]]|\{\s*["}]|null$)/.test(text))
+  if (type === null && typeof model === 'string' && isLikelyJson(text, model))
     warnings.push(`${setting} stays a string; to store the value as JSON, add --type json`);
   return { edit: { kind: 'set', keys, ...value }, warnings };
+}
+
+/** A string may itself be the result of a mistake, as after `workers four`, and its repair is not one. */
+function isLikelyJson(text: string, model: string): boolean {
+  const scalar = /^(?:true|false|-?\d[\d.]*)$/;
+  return (
+    /^\s*(?:\[\s*["\]]|\{\s*["}]|null$)/.test(text) || (scalar.test(text) && !scalar.test(model))
+  );
 }
 
 function parseValueType(text: string | null): ValueType | null {

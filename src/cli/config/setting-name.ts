@@ -5,7 +5,7 @@ import { suggestName } from '../arguments/suggest-name.ts';
 import { CliError, status } from '../output/cli-error.ts';
 
 /** Consecutive `bare` parts may form one key with dots. An `index` without text is a new last item. */
-type NamePart = { readonly kind: 'bare' | 'quoted' | 'index'; readonly text: string };
+export type NamePart = { readonly kind: 'bare' | 'quoted' | 'index'; readonly text: string };
 
 const quoted = /"(?:[^"\\]|\\.)*"|'[^']*'/.source;
 const partPattern = new RegExp(
@@ -127,6 +127,12 @@ export function listKeysToSet({ keys, missing, value }: FoundSetting): SettingKe
     throw new CliError(
       `Error: ${place} is a mapping, not a list; write a key in quotes, as in ["0"]`,
     );
+  const names = first.kind === 'bare' ? first.text.split('/') : [];
+  if (names.length > 1 && Object.hasOwn(value, names[0] ?? ''))
+    throw ambiguity([
+      [...keys, ...names, ...rest],
+      [...keys, first.text, ...rest],
+    ]);
   const joined = listJoinedKeys(missing);
   if (joined.length > 1 && Object.keys(value).some((key) => key.startsWith(`${first.text}.`))) {
     throw ambiguity([

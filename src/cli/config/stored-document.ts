@@ -1,4 +1,5 @@
 // Reads a document from the cluster, and writes its next version with a guard on the revision.
+import { limits } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import {
   DocumentError,
@@ -79,7 +80,12 @@ export function updateDocument(
     const { body, document, warnings } = await create(stored);
     const previous =
       stored === null || stored.document instanceof DocumentError ? null : stored.document;
-    const terms = { ifRevision: revision, ...(stored?.lease ? { lease: stored.lease } : {}) };
+    // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
+    const isOversized = 2 * path.length + body.length > limits.transactionBytesMax;
+    const terms = {
+      ...(isOversized ? { guard: revision } : { ifRevision: revision }),
+      ...(stored?.lease ? { lease: stored.lease } : {}),
+    };
     const isSame = stored !== null && Buffer.compare(stored.body, body) === 0;
     return {
       files: [{ path, body }],

@@ -44,7 +44,7 @@ export function checkMemory(bytes = 0): void {
   if (uncheckedBytes < bytesPerCheck) return;
   uncheckedBytes = 0;
   heapBytes ??= findHeapLimit();
-  const usedBytesMax = heapBytes * limits.importHeapShareMax - bytes;
+  const usedBytesMax = (heapBytes * limits.importHeapPercentMax) / 100 - bytes;
   if (measureOldGeneration() <= usedBytesMax + heapBytes * garbageShare) return;
   setFlagsFromString('--expose-gc');
   runInNewContext('gc()');

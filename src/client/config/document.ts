@@ -4,10 +4,11 @@ import {
   decodeDocument,
   findSecretSettings,
   formatSettingName,
+  type Mapping,
   maskMessages,
   parseDocument,
 } from '../../core/documents/index.ts';
-import { InvalidValueError, listIssuePath, type Schema } from './schema.ts';
+import { InvalidValueError, listIssuePath, type Schema, type SchemaIssue } from './schema.ts';
 import type { NextTurn } from './turns.ts';
 
 export type StoredDocument = {
@@ -38,9 +39,18 @@ export async function validateDocument<Value>(
   if (!result.issues) return result.value;
   const issues = Array.from(result.issues);
   await nextTurn();
+  const secrets = new Set(findSecretSettings(path, document));
+  const findValue = (issue: SchemaIssue): unknown =>
+    listIssuePath(issue).reduce<unknown>(
+      (value, key) => (value as Mapping | undefined)?.[key],
+      document,
+    );
   const messages = maskMessages(
-    issues.map(({ message }) => message),
-    findSecretSettings(path, document),
+    issues.map((issue) => ({
+      message: issue.message,
+      isAboutSecret: secrets.has(findValue(issue)),
+    })),
+    [...secrets],
   );
   throw new InvalidValueError(
     issues.map((issue, i) => {

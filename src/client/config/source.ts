@@ -66,7 +66,7 @@ export class ConfigSource<Value> {
     if (files.length === 0 && format !== null) return this.#parseMissingDocument(onWarning);
     if (files.length > limits.configFilesMax)
       throw this.#reject(`it has more than ${limits.configFilesMax} files; use follow instead`);
-    if (files.length === 0 && (await isFile(path || '/'))) {
+    if (body !== undefined || (files.length === 0 && (await isFile(path || '/')))) {
       throw this.#reject(
         `it is a file, not a directory; for a document, use a name that ends in ${documentEndings}`,
       );
@@ -100,7 +100,9 @@ export class ConfigSource<Value> {
         : [{ path: this.#path, message: errorMessage(error) }];
     const lines = issues.slice(0, problemLinesMax).map(({ message, path }) => {
       const name = path.slice(this.#path.length + 1);
-      const line = `${name && `${name}: `}${maskMessages([message], this.#listSecrets(files, path))[0]}`;
+      const secrets = this.#listSecrets(files, path);
+      const [masked] = maskMessages([{ message, isAboutSecret: secrets.length > 0 }], secrets);
+      const line = `${name && `${name}: `}${masked}`;
       const lengthMax = Math.floor(limits.configProblemCharsMax / (problemLinesMax + 1));
       const shown = line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
       // Half of a surrogate pair cannot be encoded.

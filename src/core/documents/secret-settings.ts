@@ -48,13 +48,23 @@ function printLeaves(document: object): { readonly leaves: Leaf[]; readonly text
 /** Each secret is searched in each message. Beyond this much text to search, whole messages are hidden. */
 const searchedCharsMax = 50_000_000;
 
+/** How valibot and ArkType end a message with the value, which a transformation may have changed. */
+const receivedValue = /(?<=\b(?:received|was) )(?:".*"|-?\d[\w.+-]*)/is;
+
 /** Hides `secrets` in the messages of a schema, which may quote the values that it rejects. */
-export function maskMessages(messages: readonly string[], secrets: readonly unknown[]): string[] {
+export function maskMessages(
+  issues: readonly { readonly message: string; readonly isAboutSecret: boolean }[],
+  secrets: readonly unknown[],
+): string[] {
   const forms = [...new Set(secrets.flatMap(listForms))].sort((a, b) => b.length - a.length);
   let charsLeft = searchedCharsMax;
-  return messages.map((message) => {
+  return issues.map(({ isAboutSecret, message }) => {
     charsLeft -= forms.length * message.length;
-    return charsLeft < 0 ? secretMask : forms.reduce(maskWord, message);
+    if (charsLeft < 0) return secretMask;
+    return forms.reduce(
+      maskWord,
+      isAboutSecret ? message.replace(receivedValue, secretMask) : message,
+    );
   });
 }
 

@@ -17,6 +17,7 @@ export function parseToml(text: string): unknown {
     return mapping;
   };
   const table = parseTable(text);
+  rejectImpossibleDates(text);
   return Object.keys(table).length === 0 ? undefined : copy(table, 0);
 }
 
@@ -29,5 +30,21 @@ function parseTable(text: string): object {
     const [cause = ''] = error.message.replace('Invalid TOML document: ', '').split('\n');
     const advice = cause === 'invalid value' ? '; put text in double quotes' : '';
     throw new DocumentError(error.line, `invalid TOML: ${cause}${advice}`);
+  }
+}
+
+/**
+ * The library reads 30 February as a day in March. It rejects day 99, but only in a date, so that
+ * replacement tells a date from the same text in a string or a comment.
+ */
+function rejectImpossibleDates(text: string): void {
+  const marked = text.replace(/\d{4}-\d\d-(?:29|3[01])/g, (day) =>
+    new TomlDate(day).toJSON()?.startsWith(day) ? day : `${day.slice(0, -2)}99`,
+  );
+  try {
+    if (marked !== text) parseTable(marked);
+  } catch (error) {
+    // Two keys may have become the same.
+    if (!(error instanceof DocumentError) || error.message.includes('date')) throw error;
   }
 }

@@ -3,9 +3,10 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
 import { useRealNode } from '../real-node.ts';
 
-const { client, run } = useRealNode();
+const { client, fill, read: readDirectory, run } = useRealNode();
 
 const read = async (path) => (await client().get(path))?.buffer().toString();
 
@@ -91,6 +92,8 @@ describe('apply', () => {
 const stored = {
   version: '1.10',
   workers: 4,
+  isOn: true,
+  name: 'shop',
   none: null,
   pins: ['1'],
   db: { port: 1, 'pool.size': 2 },
@@ -110,6 +113,8 @@ describe('set', () => {
     [['version', '2', '--type', 'json'], { version: 2 }],
     [['.workers', '-8'], { workers: -8 }],
     [['workers', '8', '--type', 'string'], { workers: '8' }],
+    [['isOn', 'Off'], { isOn: false }],
+    [['password', '12345e10'], { password: '12345e10' }],
     [['new', '007'], { new: '007' }],
     [['new', '1,'], { new: '1,' }],
     [['new', 'true'], { new: true }],
@@ -133,6 +138,7 @@ describe('set', () => {
   test.each([
     [['workers', 'four'], 'workers becomes a string instead of a number'],
     [['db.prot', '2'], 'db.prot is a new setting; did you mean db.port?'],
+    [['name', '2'], 'name stays a string; to store the value as JSON, add --type json'],
     [['version', '["a"]'], 'version stays a string'],
   ])('%j warns', async (words, message) => {
     expect(await set(...words)).toMatchObject({
@@ -146,6 +152,8 @@ describe('set', () => {
     [['db.pool.max', '3'], `ambiguous; write '["db"]["pool.max"]' or '["db"]["pool"]["max"]'`],
     [['new.0', '3'], `ambiguous; write '["new"][0]' or '["new"]["0"]'`],
     [['pins', 'a,b'], 'not a list in JSON'],
+    [['db/port', '2'], 'ambiguous'],
+    [['workers', '1e5000'], 'too large'],
     [['pins', '1'], 'not a list in JSON'],
     [['new', '[a]'], 'not JSON'],
     [['pins[5]', 'a'], 'pins is a list of length 1'],
@@ -181,6 +189,13 @@ describe('set', () => {
     expect(await read('/date.toml')).toBe('from = 2031-02-03\n');
   });
 
+  test('changes a document of the largest size', async () => {
+    await client().set('/largest.json', '{"a": 1}'.padEnd(limits.valueBytesMax));
+    expect((await run('config set /largest.json a 2')).status).toBe(0);
+    expect((await run('config set /largest.json a 10')).status).toBe(2);
+    expect(await client().getJson('/largest.json')).toEqual({ a: 2 });
+  });
+
   test('loses no concurrent change, and keeps the lease', async () => {
     const { id: lease } = await client().grant(60_000, { keep: false });
     await client().set('/race.json', '[]', { lease });
@@ -200,4 +215,42 @@ test('get prints a string as it is, and anything else as JSON', async () => {
   await client().set('/get.yaml', 'a: {');
   expect((await run('config get /get.yaml')).errors).toContain('/get.yaml is invalid: line 1');
   expect((await run('config get /none.yaml')).status).toBe(1);
+});
+
+describe('in a directory', () => {
+  test('an index is a position, and a list does not silently become its default', async () => {
+    await fill('/list', {
+      'hosts/0': 'a',
+      'hosts/1/name': 'b',
+      'hosts/2': 'c',
+      'ids/0': 'x',
+      'ids/1': 'y',
+    });
+    await run('config set /list hosts[0] --remove');
+    await run('config set /list hosts[1] --remove');
+    await run('config set /list ids.0 --remove');
+    const left = { 'hosts/0/name': 'b', 'ids/1': 'y' };
+    expect(await readDirectory('/list')).toEqual(left);
+    expect((await run('config set /list hosts[0] --remove')).errors).toContain(
+      'cannot keep an empty list',
+    );
+    expect((await run('config set /list ids[0] z')).errors).toContain('are not 0, 1 and so on');
+    expect(await readDirectory('/list')).toEqual(left);
+  });
+
+  test('a blank causes a warning', async () => {
+    const { errors } = await run(['config', 'set', '/blank/', 'key', '']);
+    expect(errors).toContain('uses its default: /blank/key');
+  });
+
+  test('a path without the name of its document changes nothing', async () => {
+    await fill('/documents', { 'shop.yaml': 'a: 1' });
+    expect((await run('config set /documents shop.yaml new.yaml')).errors).toContain(
+      'is a document',
+    );
+    expect((await run('config apply /documents', 'a: 2')).errors).toContain(
+      'a directory with documents',
+    );
+    expect(await readDirectory('/documents')).toEqual({ 'shop.yaml': 'a: 1' });
+  });
 });

@@ -142,7 +142,6 @@ it.each([
   ['toml', 'a = 1\n', remove(['a']), 'the result would be invalid: the document is empty'],
   ['toml', '[[a]]\n', set(['a', 0], 1), 'an item of an array of tables must be a mapping'],
   ['toml', `a = "${'x'.repeat(900_000)}"`, set(['b'], 1), 'a string that is too long for the editor'],
-  ['toml', 'a = 1\nb = 2021-02-30\n', set(['a'], 2), 'line 2 is not standard TOML'],
   ['json', '{}', set(Array(10_000).fill('a'), 1), 'at most 100 levels deep'],
   ['json', '{}', set(['a'], Number.NaN), 'a number in JSON must be finite'],
   ['json', '{}', set(['a'], new Date(0)), 'there are no dates or binary values in JSON'],

@@ -169,11 +169,20 @@ test('apply to a directory is one checked transaction', async () => {
   );
 });
 
+test('a file in the place of an empty directory is rejected', async () => {
+  await follow('/empty/db', z.object({}));
+  expect((await run('config set /empty/ db 5')).errors).toContain('it is a file, not a directory');
+  await operator.set('/empty/db', '5');
+  expect((await run('config status /empty')).output).toContain(
+    'rejects the stored value: it is a file',
+  );
+});
+
 test('put, import and undo warn on a terminal only, and keep their results', async () => {
   await operator.set('/warned/workers', '4');
   await follow('/warned', workers, { node: 2 });
   const warning = expect.stringMatching(
-    /warning: this is stored, but 1 of 1 program rejects it.*\n {2}workers: /,
+    /warning: the change is made, but 1 of 1 program rejects it.*\n {2}workers: /,
   );
   const tty = { isOutputTty: true };
   expect(await run('put /warned/workers x')).toMatchObject({ status: 0, errors: '' });

@@ -97,6 +97,7 @@ describe('an error names the line, and quotes no value', () => {
       'a = 1\nb = hunter2',
       'line 2: invalid TOML: invalid value; put text in double quotes',
     ],
+    ['toml', 'a = "2030-02-30"\nb = 2030-02-29T10:00:00Z', 'line 2: invalid TOML: invalid date'],
     ['toml', 'a = "hunter2"\na = 2', 'line 2: invalid TOML: trying to redefine'],
   ])('%s %j', async (format, text, message) => {
     const error = await parseDocument(format, text).catch((thrown) => thrown);
@@ -161,8 +162,15 @@ test('secrets are found by name, by form and by their neighbours', () => {
   expect(findSecretSettings('/secrets/shop.yaml', { a: 'b' })).toEqual(['b']);
 });
 
-test('a message hides whole secrets, also escaped ones', () => {
-  expect(maskMessages(['received "a\\"b", e and 12n; expected'], ['a"b', 'e', 12n])).toEqual([
-    'received "(hidden)", (hidden) and (hidden); expected',
+test('a message hides whole secrets, also escaped and transformed ones', () => {
+  const issues = [
+    { message: 'got "a\\"b", e and 12n; expected', isAboutSecret: false },
+    { message: 'Expected /^x/ but received "lower"', isAboutSecret: true },
+    { message: 'Expected /^x/ but received "other"', isAboutSecret: false },
+  ];
+  expect(maskMessages(issues, ['a"b', 'e', 12n, 'LOWER'])).toEqual([
+    'got "(hidden)", (hidden) and (hidden); expected',
+    'Expected /^x/ but received (hidden)',
+    issues[2].message,
   ]);
 });

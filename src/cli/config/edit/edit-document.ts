@@ -27,6 +27,7 @@ export async function editDocument(
   format: DocumentFormat,
   text: string,
   edit: Edit,
+  parse = (source: string): Promise<object> => parseDocument(format, source),
 ): Promise<string> {
   if (edit.keys.length > limits.documentDepthMax)
     throw new EditError(`a setting can be nested at most ${limits.documentDepthMax} levels deep`);
@@ -47,12 +48,12 @@ export async function editDocument(
   let reason = '';
   for (const attempt of attempts) {
     const { splices, masks = [] } = editor(terminated, attempt);
-    const before = await parseDocument(format, applySplices(text, masks));
+    const before = await parse(applySplices(text, masks));
     const expected = applyEdit(before, edit.keys, edit);
     const result = render(splices);
     try {
-      let actual = await parseDocument(format, result);
-      if (masks.length > 0) actual = await parseDocument(format, render([...masks, ...splices]));
+      let actual = await parse(result);
+      if (masks.length > 0) actual = await parse(render([...masks, ...splices]));
       if (isSameValue(actual, expected)) return result;
       reason = 'the edited text would have another value; change the whole document instead';
     } catch (error) {
