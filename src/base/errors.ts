@@ -152,8 +152,14 @@ const isError = (value: unknown): value is Error =>
   value instanceof Error || Object.prototype.toString.call(value) === '[object Error]';
 
 /** Returns the message of an error, or any other value as a string. */
-export const errorMessage = (error: unknown): string =>
-  isError(error) ? error.message : String(error);
+export function errorMessage(error: unknown): string {
+  try {
+    return isError(error) ? error.message : String(error);
+  } catch {
+    // An object without a prototype has no `toString`.
+    return 'an unprintable value was thrown';
+  }
+}
 
 /** Returns the `code` of an error, such as `ENOENT`, or an empty string if it has none. */
 export const getErrorCode = (error: unknown): string =>

@@ -6,16 +6,21 @@ import { warnEachTime } from '../warnings.ts';
 import type { ConfigFile, Snapshot } from './snapshot.ts';
 
 const formatVersion = 1;
+const fileStart = '{"doozerConfigCache":';
 
 export class ConfigCache {
   readonly file: string;
   readonly #disk: PrivateFiles;
   /** The configuration's path in the whole tree. */
   readonly #path: string;
-  #isWritable = true;
+  /** Its path for this client, which may use a namespace, without a trailing slash. */
+  readonly #ownPath: string;
+  /** The option may name another file by mistake, so only a file that is known to be this cache is replaced. */
+  #isWritable = false;
   #lastWarning = '';
 
-  constructor(disk: PrivateFiles, file: string, path: string) {
+  constructor(disk: PrivateFiles, file: string, path: string, ownPath: string) {
+    this.#ownPath = ownPath.replace(/\/$/, '');
     this.#disk = disk;
     this.file = file;
     this.#path = path;
@@ -25,11 +30,11 @@ export class ConfigCache {
   async read(): Promise<Snapshot | null> {
     try {
       const text = await this.#disk.read(this.file);
+      const { doozerConfigCache, files, path = this.#path } = parseRecord(text ?? '') ?? {};
+      // A crash of the machine can leave a file that is cut short or has only zeros.
+      const start = (text ?? '').slice(0, fileStart.length).replace(/\0+$/, '');
+      this.#isWritable = fileStart.startsWith(start) && path === this.#path;
       if (text === null || text === '') return null;
-      const { doozerConfigCache, files, path } = parseRecord(text) ?? {};
-      // The option may name another file by mistake, such as the program's own configuration.
-      this.#isWritable =
-        text.startsWith('{"doozerConfigCache":') && (path ?? this.#path) === this.#path;
       if (!this.#isWritable)
         throw new Error(
           `it is not a cache of ${this.#path}, and stays as it is; choose another file`,
@@ -44,17 +49,21 @@ export class ConfigCache {
   }
 
   #parseFile(file: unknown): ConfigFile {
-    const { base64, path, revision } = isRecord(file) ? file : {};
-    if (typeof path !== 'string' || typeof base64 !== 'string' || !Number.isSafeInteger(revision))
+    const { base64, name, revision } = isRecord(file) ? file : {};
+    if (typeof name !== 'string' || typeof base64 !== 'string' || !Number.isSafeInteger(revision))
       throw new Error('it is damaged');
-    return { path, body: this.#disk.fromBase64(base64), revision: revision as number };
+    return {
+      path: this.#ownPath + name,
+      body: this.#disk.fromBase64(base64),
+      revision: revision as number,
+    };
   }
 
   /** Warns instead of failing, because the program has its value. */
   async write({ files }: Snapshot): Promise<void> {
     if (!this.#isWritable) return;
     const encoded = files.map(({ body, path, revision }) => ({
-      path,
+      name: path.slice(this.#ownPath.length),
       revision,
       base64: this.#disk.toBase64(body),
     }));

@@ -24,7 +24,7 @@ export type ConfigStatus = {
   /** The revision at which the document, or the newest file of the directory, was written. 0 without files. */
   readonly revision: number;
   /**
-   * False while the stored value is invalid, during an outage, and after `close`. An outage shows
+   * False while the stored value is invalid or being validated, during an outage, and after `close`. An outage shows
    * within a few seconds.
    */
   readonly isCurrent: boolean;
@@ -104,7 +104,7 @@ export async function openConfig<Value>(
   const { cacheFile, signal } = options;
   const cache =
     cacheFile !== undefined && privateFiles
-      ? new ConfigCache(privateFiles, cacheFile, fullPath)
+      ? new ConfigCache(privateFiles, cacheFile, fullPath, path)
       : null;
   const cached = cache && (await cache.read());
   const closing = new AbortController();
@@ -210,7 +210,8 @@ class OpenConfig<Value> {
 
   get status(): ConfigStatus {
     const { closing, live, reporter } = this.#parts;
-    const isFollowing = live.settled?.origin === 'cluster' && !closing.signal.aborted;
+    const isFollowing =
+      live.settled?.origin === 'cluster' && live.settled === live.latest && !closing.signal.aborted;
     return {
       revision: live.current?.revision ?? 0,
       isCurrent: isFollowing && live.error === null && reporter.isInContact,

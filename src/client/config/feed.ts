@@ -101,20 +101,19 @@ export class ConfigFeed<Value> {
   /** Returns the reason for which the program rejects the offered or the stored files, or `null`. */
   async answer({ files, isOffer, revision, waitMs }: ConfigQuery): Promise<string | null> {
     const { clock, live, prefix, source } = this.#deps;
-    const offered = files.map((file) => prefix.strip(file)).filter(source.isOwn);
+    const offered = files.map((file) => prefix.strip(file));
     const written = offered.flatMap(({ body, path }) =>
       body === null ? [] : [{ path, body, revision }],
     );
-    // A document replaces everything, so the stored files do not matter.
+    // A file at the configuration's own path replaces everything, so the stored files do not matter.
     if (source.findDocument(written) !== undefined) return live.judge(written);
     const expiry = new AbortController();
     const timer = clock.after(waitMs, () => expiry.abort());
     await this.catchUp(revision, expiry.signal).finally(() => timer.cancel());
-    if (!isOffer) return live.state.problem;
+    const stored = live.settled?.files ?? [];
+    // The watch of a directory does not see a file that has taken its place.
+    if (!isOffer) return live.state.problem ?? (stored.length === 0 ? live.judge([]) : null);
     const replaced = new Set(offered.map(({ path }) => path));
-    return live.judge([
-      ...(live.settled?.files ?? []).filter(({ path }) => !replaced.has(path)),
-      ...written,
-    ]);
+    return live.judge([...stored.filter(({ path }) => !replaced.has(path)), ...written]);
   }
 }

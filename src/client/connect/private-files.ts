@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { open, readFile, rename, rm, stat } from 'node:fs/promises';
+import { open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { getErrorCode } from '../../base/index.ts';
 import { createDirectories } from '../../io/directories/index.ts';
@@ -17,8 +17,10 @@ export const privateFiles: PrivateFiles = {
     }
   },
 
-  async replace(file, text) {
-    const directory = dirname(resolve(file));
+  async replace(given, text) {
+    // A symbolic link stays.
+    const file = await realpath(given).catch(() => resolve(given));
+    const directory = dirname(file);
     createDirectories(directory, 0o700);
     // Several copies of a program may share the file.
     const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;

@@ -1,5 +1,5 @@
 // How `config` starts during trouble, and what it says about its revision.
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { z } from 'zod';
@@ -99,6 +99,7 @@ test.each([
     'is not a cache of',
     true,
   ],
+  ['a cache of zeros', '\0'.repeat(100), 'it is damaged', false],
   ['a damaged cache', '{"doozerConfigCache":1,"pa', 'it is damaged', false],
 ])('%s is not used', async (_, text, message, isKept) => {
   const cacheFile = join(nodes.folder, 'own');
@@ -108,6 +109,33 @@ test.each([
   using config = await client.config('/own.yaml', schema, { cacheFile });
   expect([config.value, warnings]).toEqual([{ workers: 2 }, [expect.stringContaining(message)]]);
   expect(readFileSync(cacheFile, 'utf8') === text).toBe(isKept);
+});
+
+test('a cache behind a link serves a client with another namespace', async () => {
+  const [target, cacheFile] = [join(nodes.folder, 'target'), join(nodes.folder, 'link')];
+  writeFileSync(target, '');
+  symlinkSync(target, cacheFile);
+  collectWarnings();
+  await client.set('/space/app/workers', '7');
+  (await client.namespace('/space').config('/app/', schema, { cacheFile })).close();
+  await client.set('/space/app/workers', 'x');
+  using config = await client.config('/space/app', schema, {
+    cacheFile: target,
+    onError: () => {},
+  });
+  expect(config.value).toEqual({ workers: 7 });
+});
+
+test('a schema that throws an unprintable value fails only its update', async () => {
+  await client.set('/thrown.json', '{}');
+  const throwing = schema.refine(({ workers }) => {
+    if (workers === 1) return true;
+    throw Object.create(null);
+  });
+  using config = await client.config('/thrown.json', throwing, { onError: () => {} });
+  await expect(
+    config.waitForRevision(await client.set('/thrown.json', '{"workers": 2}')),
+  ).rejects.toThrow('unprintable');
 });
 
 test('without a majority, a program starts from its node, and is current again afterwards', async () => {

@@ -18,7 +18,9 @@ describe('the table', () => {
       ...allSubcommands.map(({ name }) => `doozer ${name}`),
       ...doozerdCommands.map(({ name }) => `doozerd ${name}`),
     ];
-    expect(commands.filter((name) => !used.has(name))).toEqual([]);
+    // No release has these yet. Each needs a row once one does.
+    const unreleased = ['doozer config'];
+    expect(commands.filter((name) => !used.has(name))).toEqual(unreleased);
   });
 
   it('covers every upgrade note, and names only notes and tests that exist', () => {
