@@ -20,7 +20,7 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'apply <path> [file]',
       argumentCounts: [1, 2],
-      flagNames: ['dry-run', 'force', 'if-revision', 'wait'],
+      flagNames: ['dry-run', 'force', 'if-revision', 'ignore-silent', 'wait'],
       load: async () => (await import('../config/apply.ts')).applyFile,
     },
   ],
@@ -29,7 +29,7 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'set <path> <setting> <value>',
       argumentCounts: [2, 3],
-      flagNames: ['dry-run', 'force', 'if-revision', 'remove', 'type', 'wait'],
+      flagNames: ['dry-run', 'force', 'if-revision', 'ignore-silent', 'remove', 'type', 'wait'],
       load: async () => (await import('../config/set.ts')).setSetting,
     },
   ],
@@ -57,6 +57,7 @@ const actions: ReadonlyMap<string, Action> = new Map([
 const flags: readonly Flag[] = [
   { name: 'dry-run', valuePlaceholder: null, description: 'apply, set: print the changed settings and check them with the programs, but write nothing' },
   { ...forceFlag, description: 'apply, set: write even if a program rejects the change or does not respond' },
+  { name: 'ignore-silent', valuePlaceholder: null, description: 'apply, set: write even if a program does not respond, provided that none rejects the change' },
   { name: 'wait', valuePlaceholder: 'duration', description: 'how long programs may take to respond', shownDefault: '5s' },
   { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set: write only if the document was last written at this revision; 0 means that it must not exist', validate: numberValidator('if-revision') },
   { name: 'remove', valuePlaceholder: null, description: 'set: remove the setting or list item, and take no value' },

@@ -17,6 +17,7 @@ import {
   formatFindings,
   formatShare,
   getWaitMs,
+  hasRejection,
   isUnanimous,
   survey,
   toStatusQuery,
@@ -57,13 +58,14 @@ export async function makeChange(
         : { files, isOffer: true, revision: change.revision, waitMs: offerMs },
     );
     const outcome = { path, change, revision: change.revision, isWritten: false };
-    const objection = findObjection(offered);
+    const isOverridden =
+      context.isForced || (isFlagOn(context.flags, 'ignore-silent') && !hasRejection(offered));
+    const objection = isOverridden ? null : findObjection(offered);
     if (write === null) {
       const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
-      return objection === null || context.isForced ? exitStatus : status.not;
+      return objection === null ? exitStatus : status.not;
     }
-    if (objection !== null && !context.isForced)
-      return refuse(context, outcome, objection, offered);
+    if (objection !== null) return refuse(context, outcome, objection, offered);
     if (isDryRun) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
@@ -116,8 +118,9 @@ async function refuse(
   offered: ConfigSurvey,
 ): Promise<number> {
   await printChange(context, outcome, offered);
+  const flag = hasRejection(offered) ? '--force' : '--ignore-silent';
   context.printNotice(
-    `not written: ${objection}${formatFindings(offered)}\nTo write it anyway, add --force`,
+    `not written: ${objection}${formatFindings(offered)}\nTo write it anyway, add ${flag}`,
   );
   return status.not;
 }

@@ -83,6 +83,9 @@ export async function confirm(
   }
 }
 
+export const hasRejection = ({ programs }: ConfigSurvey): boolean =>
+  programs.some(({ verdict }) => verdict === 'rejects');
+
 export const isUnanimous = ({
   gone = [],
   programs,
@@ -124,8 +127,8 @@ export async function warnIfRejected(
   try {
     const query = toStatusQuery(asked, client.floor, adviceWaitMs);
     const { programs } = await client.admin.surveyConfig(query, { timeoutMs: adviceTimeoutMs });
-    if (!programs.some(({ verdict }) => verdict === 'rejects')) return;
     const result = { programs, unasked: [] };
+    if (!hasRejection(result)) return;
     context.printNotice(
       `doozer: warning: the change is made, but ${findObjection(result)} and may fail at the next start; "doozer config set" checks before it writes${formatFindings(result)}`,
     );

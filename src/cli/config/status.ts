@@ -3,7 +3,7 @@ import { parsePathArgument } from '../arguments/path-argument.ts';
 import { formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { getWaitMs, isUnanimous, survey, toStatusQuery } from './programs.ts';
+import { getWaitMs, hasRejection, isUnanimous, survey, toStatusQuery } from './programs.ts';
 
 const toSortKey = ({ address, name, path }: ConfigProgram): string =>
   `${path}\0${name}\0${address}`;
@@ -46,6 +46,6 @@ export async function showStatus(
   }
   for (const { node, reason } of result.unasked)
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
-  if (programs.some(({ verdict }) => verdict === 'rejects')) return status.not;
+  if (hasRejection(result)) return status.not;
   return isUnanimous(result) ? status.done : status.unconfirmed;
 }

@@ -8,6 +8,14 @@ import type { ConfigFile, Snapshot } from './snapshot.ts';
 const formatVersion = 1;
 const fileStart = '{"doozerConfigCache":';
 
+type CacheOptions = {
+  readonly disk: PrivateFiles;
+  readonly file: string;
+  readonly path: string;
+  readonly ownPath: string;
+  readonly getClusterId: () => string | null;
+};
+
 export class ConfigCache {
   readonly file: string;
   readonly #disk: PrivateFiles;
@@ -17,34 +25,51 @@ export class ConfigCache {
   readonly #ownPath: string;
   /** The option may name another file by mistake, so only a file that is known to be this cache is replaced. */
   #isWritable = false;
+  readonly #getClusterId: () => string | null;
+  #atStart: { readonly snapshot: Snapshot; readonly cluster: unknown } | null = null;
   #lastWarning = '';
 
-  constructor(disk: PrivateFiles, file: string, path: string, ownPath: string) {
+  constructor({ disk, file, getClusterId, ownPath, path }: CacheOptions) {
+    this.#getClusterId = getClusterId;
     this.#ownPath = ownPath.replace(/\/$/, '');
     this.#disk = disk;
     this.file = file;
     this.#path = path;
   }
 
-  /** Returns `null` if there is no usable cache. */
-  async read(): Promise<Snapshot | null> {
+  /** What `load` has found, unless the client has since reached another cluster than the one that wrote it. */
+  get snapshot(): Snapshot | null {
+    const clusterId = this.#getClusterId();
+    if (this.#atStart === null) return null;
+    return clusterId === null || clusterId === this.#atStart.cluster
+      ? this.#atStart.snapshot
+      : null;
+  }
+
+  /** Warns if the file is not usable. */
+  async load(): Promise<void> {
     try {
       const text = await this.#disk.read(this.file);
-      const { doozerConfigCache, files, path = this.#path } = parseRecord(text ?? '') ?? {};
+      const {
+        cluster,
+        doozerConfigCache,
+        files,
+        path = this.#path,
+      } = parseRecord(text ?? '') ?? {};
       // A crash of the machine can leave a file that is cut short or has only zeros.
       const start = (text ?? '').slice(0, fileStart.length).replace(/\0+$/, '');
       this.#isWritable = fileStart.startsWith(start) && path === this.#path;
-      if (text === null || text === '') return null;
+      if (text === null || text === '') return;
       if (!this.#isWritable)
         throw new Error(
           `it is not a cache of ${this.#path}, and stays as it is; choose another file`,
         );
       if (doozerConfigCache !== formatVersion || !Array.isArray(files))
         throw new Error('it is damaged');
-      return { files: files.map((file) => this.#parseFile(file)), through: 0, origin: 'cache' };
+      const parsed = files.map((file) => this.#parseFile(file));
+      this.#atStart = { cluster, snapshot: { files: parsed, through: 0, origin: 'cache' } };
     } catch (error) {
       this.#warn(`Cannot use the cache file ${this.file}: ${errorMessage(error)}`);
-      return null;
     }
   }
 
@@ -67,7 +92,12 @@ export class ConfigCache {
       revision,
       base64: this.#disk.toBase64(body),
     }));
-    const content = { doozerConfigCache: formatVersion, path: this.#path, files: encoded };
+    const content = {
+      doozerConfigCache: formatVersion,
+      cluster: this.#getClusterId(),
+      path: this.#path,
+      files: encoded,
+    };
     try {
       await this.#disk.replace(this.file, `${JSON.stringify(content)}\n`);
       this.#lastWarning = '';

@@ -102,11 +102,18 @@ export async function openConfig<Value>(
   const { client, clock, prefix, privateFiles } = deps;
   const fullPath = prefix.prepend(path).replace(/(?<=.)\/$/, '');
   const { cacheFile, signal } = options;
+  const getClusterId = (): string | null => deps.connections.clusterId;
   const cache =
     cacheFile !== undefined && privateFiles
-      ? new ConfigCache(privateFiles, cacheFile, fullPath, path)
+      ? new ConfigCache({
+          disk: privateFiles,
+          file: cacheFile,
+          path: fullPath,
+          ownPath: path,
+          getClusterId,
+        })
       : null;
-  const cached = cache && (await cache.read());
+  if (cache !== null) await cache.load();
   const closing = new AbortController();
   for (const each of [signal, bounds.signal]) if (each) forwardAbort(closing, each);
   const source = new ConfigSource(path, schema, {
@@ -131,7 +138,6 @@ export async function openConfig<Value>(
     source,
     closing,
     cache,
-    cached,
     onError,
     onSettled: () => reporter.report(),
   });
@@ -145,7 +151,7 @@ export async function openConfig<Value>(
   const starting = new AbortController();
   forwardAbort(starting, closing.signal);
   void feed.follow();
-  startFallbacks(parts, options, cached, starting.signal);
+  startFallbacks(parts, options, cache, starting.signal);
   const isStarted = await live.waitUntil(() => live.current !== null && live.settled !== null);
   starting.abort();
   if (!isStarted) throw live.failure ?? toEndError(path, closing.signal);
@@ -165,25 +171,26 @@ export async function openConfig<Value>(
 function startFallbacks<Value>(
   { deps: { clock }, feed, live, path }: ConfigParts<Value>,
   { local, timeoutMs = Number.POSITIVE_INFINITY }: ConfigOptions,
-  cached: Snapshot | null,
+  cache: ConfigCache | null,
   signal: AbortSignal,
 ): void {
   const after = (delayMs: number, task: () => unknown): void => {
     void pause(clock, delayMs, signal).then(() => signal.aborted || task());
   };
-  const offer = (snapshot: Snapshot): void => {
-    if (!signal.aborted && (live.latest?.origin ?? 'cache') === 'cache') live.accept(snapshot);
+  const offer = (snapshot: Snapshot | null): void => {
+    if (snapshot !== null && !signal.aborted && (live.latest?.origin ?? 'cache') === 'cache')
+      live.accept(snapshot);
   };
   if (local === true) {
-    // The node's copy must not undo a change that this program has already used.
-    const atLeast = findRevision(cached?.files ?? []);
-    after(Math.min(limits.configLocalAfterMs, timeoutMs / 3), () =>
+    after(Math.min(limits.configLocalAfterMs, timeoutMs / 3), () => {
+      // The node's copy must not undo a change that this program has already used.
+      const atLeast = findRevision(cache?.snapshot?.files ?? []);
       // The watch reports a lasting error.
-      feed.readLocal(atLeast, signal).then(offer, () => {}),
-    );
+      return feed.readLocal(atLeast, signal).then(offer, () => {});
+    });
   }
-  if (cached !== null)
-    after(Math.min(limits.configCacheAfterMs, (2 * timeoutMs) / 3), () => offer(cached));
+  if (cache !== null)
+    after(Math.min(limits.configCacheAfterMs, (2 * timeoutMs) / 3), () => offer(cache.snapshot));
   after(limits.configWaitWarningMs, () => {
     if (live.latest?.origin === 'cluster') return;
     warnEachTime(

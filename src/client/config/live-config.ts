@@ -12,8 +12,6 @@ type LiveConfigDeps<Value> = {
   readonly source: ConfigSource<Value>;
   readonly closing: AbortController;
   readonly cache: ConfigCache | null;
-  /** What the cache held at the start. */
-  readonly cached: Snapshot | null;
   readonly onError: (error: Error) => void;
   /** Called after each snapshot has been validated. */
   readonly onSettled: () => void;
@@ -47,7 +45,6 @@ export class LiveConfig<Value> {
 
   constructor(deps: LiveConfigDeps<Value>) {
     this.#deps = deps;
-    this.#recordKind(deps.cached?.files ?? []);
   }
 
   get state(): ConfigState {
@@ -104,7 +101,10 @@ export class LiveConfig<Value> {
   }
 
   async #validate(snapshot: Snapshot): Promise<void> {
-    const { cache, cached, closing, path } = this.#deps;
+    const { cache, closing, path } = this.#deps;
+    const cached = this.current === null ? (cache?.snapshot ?? null) : null;
+    // A document that was deleted while the program was down is an error too.
+    this.#recordKind(cached?.files ?? []);
     const { error: earlier, settled } = this;
     // When the cluster responds again, it usually confirms what the program started from.
     const isConfirmed =
@@ -116,7 +116,7 @@ export class LiveConfig<Value> {
     } catch (cause) {
       if (closing.signal.aborted) return;
       if (snapshot.origin === 'cache') return this.#warnOfInvalidCache(cause);
-      if (this.current === null && cached !== null) {
+      if (cached !== null) {
         await this.#use(cached).then(
           () => warnEachTime(`${path} is invalid, so the program starts from ${cache?.file}`),
           (error: unknown) => this.#warnOfInvalidCache(error),

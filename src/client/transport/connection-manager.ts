@@ -156,6 +156,11 @@ export class ConnectionManager {
     return this.#welcomeRevision;
   }
 
+  /** The id of the cluster that this client belongs to, or `null` if that is not known yet. */
+  get clusterId(): string | null {
+    return this.#expectedLineage?.clusterId ?? null;
+  }
+
   /** The last connection error, if any. */
   get lastFailure(): ClusterError | null {
     return this.#lastFailure;

@@ -126,12 +126,23 @@ test('silence is not consent', async () => {
   expect(refused.errors).toContain(
     'not written: 1 of 1 program did not respond\n  no response in time (shop on',
   );
-  const forced = await run('config set /slow.json workers 5 --wait 200ms --force');
+  const forced = await run('config set /slow.json workers 5 --wait 200ms --ignore-silent');
   expect([refused.status, forced.status, forced.output]).toEqual([
     1,
     3,
     expect.stringContaining('in use by 0 of 1 program'),
   ]);
+});
+
+test('--ignore-silent does not override a rejection', async () => {
+  await operator.set('/both.json', '{"workers": 4}');
+  await follow(
+    '/both.json',
+    z.any().refine((value) => value.workers === 4 || new Promise(() => {})),
+  );
+  await follow('/both.json', workers);
+  const { errors, status } = await run('config set /both.json workers x --wait 1s --ignore-silent');
+  expect([status, errors]).toEqual([1, expect.stringContaining('1 of 2 programs rejects it')]);
 });
 
 test('a program that disconnects between the offer and the write is not counted as using it', async () => {

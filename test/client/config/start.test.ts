@@ -126,6 +126,15 @@ test('a cache behind a link serves a client with another namespace', async () =>
   expect(config.value).toEqual({ workers: 7 });
 });
 
+test("another cluster's cache is not used", async () => {
+  const cacheFile = join(nodes.folder, 'moved');
+  await client.set('/moved.yaml', 'workers: 2');
+  (await client.config('/moved.yaml', schema, { cacheFile })).close();
+  const other = await nodes.client(await nodes.start('other', { dataDirectory: null }));
+  await other.set('/moved.yaml', 'workers: x');
+  await expect(other.config('/moved.yaml', schema, { cacheFile })).rejects.toThrow('Invalid value');
+});
+
 test('a schema that throws an unprintable value fails only its update', async () => {
   await client.set('/thrown.json', '{}');
   const throwing = schema.refine(({ workers }) => {
