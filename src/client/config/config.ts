@@ -139,7 +139,7 @@ export async function openConfig<Value>(
     closing,
     cache,
     onError,
-    onSettled: () => reporter.report(),
+    onSettled: () => reporter.onStateChanged(),
   });
   const feed = new ConfigFeed({ client, clock, prefix, path, source, live, closing });
   const reporter: ConfigReporter = new ConfigReporter(deps, {

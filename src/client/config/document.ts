@@ -1,4 +1,6 @@
+import { sameBytes } from '../../base/index.ts';
 import {
+  copySettings,
   DocumentError,
   type DocumentFormat,
   decodeDocument,
@@ -17,6 +19,29 @@ export type StoredDocument = {
   readonly format: DocumentFormat;
 };
 
+/** A smaller document takes a few milliseconds at most. */
+const singleTurnBytesMax = 4096;
+
+/** Parses the versions of one document. A version that was offered is not parsed again when it is stored. */
+export class DocumentParser {
+  #last: { readonly body: Uint8Array; readonly document: object } | null = null;
+
+  /** Returns a copy, because a schema may change its input. @throws InvalidValueError */
+  async parse({ body, format, path }: StoredDocument, nextTurn: NextTurn): Promise<object> {
+    try {
+      if (this.#last === null || !sameBytes(this.#last.body, body))
+        this.#last = {
+          body,
+          document: await parseDocument(format, decodeDocument(body), nextTurn),
+        };
+      return copySettings(this.#last.document) as object;
+    } catch (error) {
+      if (!(error instanceof DocumentError)) throw error;
+      throw new InvalidValueError([{ path, message: error.message }]);
+    }
+  }
+}
+
 /**
  * Parses a document, and validates the parser's value once.
  *
@@ -24,16 +49,13 @@ export type StoredDocument = {
  */
 export async function validateDocument<Value>(
   schema: Schema<Value>,
-  { body, format, path }: StoredDocument,
-  nextTurn: NextTurn,
+  stored: StoredDocument,
+  parser: DocumentParser,
+  yieldTurn: NextTurn,
 ): Promise<Value> {
-  let document: object;
-  try {
-    document = await parseDocument(format, decodeDocument(body), nextTurn);
-  } catch (error) {
-    if (!(error instanceof DocumentError)) throw error;
-    throw new InvalidValueError([{ path, message: error.message }]);
-  }
+  const { body, path } = stored;
+  const nextTurn = body.length > singleTurnBytesMax ? yieldTurn : () => Promise.resolve();
+  const document = await parser.parse(stored, nextTurn);
   await nextTurn();
   const result = await schema['~standard'].validate(document);
   if (!result.issues) return result.value;

@@ -30,6 +30,8 @@ type FeedDeps<Value> = {
 };
 
 const retryMs = 250;
+/** How long a confirmation waits for the event of its write, which usually makes a read unnecessary. */
+const eventWaitMs = 100;
 
 export class ConfigFeed<Value> {
   readonly #deps: FeedDeps<Value>;
@@ -107,9 +109,14 @@ export class ConfigFeed<Value> {
     );
     // A file at the configuration's own path replaces everything, so the stored files do not matter.
     if (source.findDocument(written) !== undefined) return live.judge(written);
-    const expiry = new AbortController();
-    const timer = clock.after(waitMs, () => expiry.abort());
-    await this.catchUp(revision, expiry.signal).finally(() => timer.cancel());
+    const hasArrived = (): boolean => (live.settled?.through ?? -1) >= revision;
+    if (!isOffer && !hasArrived())
+      await live.waitBriefly(hasArrived, clock, Math.min(eventWaitMs, waitMs / 4));
+    if (!hasArrived()) {
+      const expiry = new AbortController();
+      const timer = clock.after(waitMs, () => expiry.abort());
+      await this.catchUp(revision, expiry.signal).finally(() => timer.cancel());
+    }
     const stored = live.settled?.files ?? [];
     // The watch of a directory does not see a file that has taken its place.
     if (!isOffer) return live.state.problem ?? (stored.length === 0 ? live.judge([]) : null);

@@ -1,6 +1,7 @@
 // Validates each snapshot of a configuration in turn, and keeps the last valid value.
 import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
+import type { Clock } from '../../io/interfaces/index.ts';
 import type { ConfigState } from '../../protocol/native/index.ts';
 import { warnEachTime } from '../warnings.ts';
 import type { ConfigCache } from './cache.ts';
@@ -40,11 +41,12 @@ export class LiveConfig<Value> {
   #problem = '';
   #lastWarning = '';
   #validating: Promise<void> | null = null;
-  /** Aborted and replaced whenever a field has changed. */
-  #progress = new AbortController();
+  /** Called after each validation. */
+  readonly #waiters = new Set<() => void>();
 
   constructor(deps: LiveConfigDeps<Value>) {
     this.#deps = deps;
+    onAbort(deps.closing.signal, this.#wakeWaiters);
   }
 
   get state(): ConfigState {
@@ -66,14 +68,36 @@ export class LiveConfig<Value> {
   }
 
   /** Returns false if `signal` is aborted, or the updates end, before `isDone` returns true. */
-  async waitUntil(isDone: () => boolean, signal?: AbortSignal): Promise<boolean> {
-    const ends = [this.#deps.closing.signal, ...(signal ? [signal] : [])];
-    while (!isDone()) {
-      if (ends.some(({ aborted }) => aborted)) return false;
-      await waitForAny([...ends, this.#progress.signal]);
-    }
-    return true;
+  waitUntil(isDone: () => boolean, signal?: AbortSignal): Promise<boolean> {
+    const closing = this.#deps.closing.signal;
+    return new Promise((resolve) => {
+      const check = (): void => {
+        const result = isDone();
+        if (!result && !closing.aborted && signal?.aborted !== true) return;
+        this.#waiters.delete(check);
+        offAbort(signal, check);
+        resolve(result);
+      };
+      this.#waiters.add(check);
+      onAbort(signal, check);
+      check();
+    });
   }
+
+  /** Like `waitUntil` with a timeout. A signal would cost more than validating a small document. */
+  async waitBriefly(isDone: () => boolean, clock: Clock, ms: number): Promise<void> {
+    let isLate = false;
+    const timer = clock.after(ms, () => {
+      isLate = true;
+      this.#wakeWaiters();
+    });
+    await this.waitUntil(() => isLate || isDone());
+    timer.cancel();
+  }
+
+  readonly #wakeWaiters = (): void => {
+    for (const check of this.#waiters) check();
+  };
 
   /** Validates files that are not stored, and changes nothing. Returns the reason for a rejection. */
   async judge(files: readonly ConfigFile[]): Promise<string | null> {
@@ -93,8 +117,7 @@ export class LiveConfig<Value> {
       await this.#validate(next);
       if (closing.signal.aborted) break;
       this.settled = next;
-      this.#progress.abort();
-      this.#progress = new AbortController();
+      this.#wakeWaiters();
       onSettled();
     }
     this.#validating = null;
@@ -162,12 +185,3 @@ export class LiveConfig<Value> {
     return error;
   }
 }
-
-const waitForAny = (signals: readonly AbortSignal[]): Promise<void> =>
-  new Promise((resolve) => {
-    const finish = (): void => {
-      for (const signal of signals) offAbort(signal, finish);
-      resolve();
-    };
-    for (const signal of signals) onAbort(signal, finish);
-  });

@@ -18,6 +18,8 @@ type Reported = {
   readonly answer: (query: ConfigQuery) => Promise<string | null>;
 };
 
+/** The answer to a confirmation usually carries a new state sooner. */
+const reportDelayMs = 500;
 const retryMsMin = 1000;
 const retryMsMax = 30_000;
 
@@ -34,6 +36,7 @@ export class ConfigReporter implements PendingRequest {
   #openProbeCount = 0;
   #retryCount = 0;
   #timer: Timer | null = null;
+  #reportTimer: Timer | null = null;
   #isStopped = false;
 
   constructor(deps: Pick<CallDeps, 'clock' | 'connections' | 'prng'>, reported: Reported) {
@@ -54,14 +57,22 @@ export class ConfigReporter implements PendingRequest {
 
   stop(): void {
     this.#isStopped = true;
+    this.#reportTimer?.cancel();
     this.#timer?.cancel();
     this.#deps.connections.withdraw(this);
     this.#request?.connection.abandonRequest(this.#request.tag);
     this.#request = null;
   }
 
+  onStateChanged(): void {
+    if (this.#request !== null)
+      this.#reportTimer ??= this.#deps.clock.after(reportDelayMs, () => this.#report());
+  }
+
   /** Sends the current state, with the verdict on a probe if there is one. */
-  report(probeId = 0, problem: string | null = null): void {
+  #report(probeId = 0, problem: string | null = null): void {
+    this.#reportTimer?.cancel();
+    this.#reportTimer = null;
     if (this.#request === null || !this.#isHeard) return;
     const { connection, tag } = this.#request;
     connection.sendWithoutReply({
@@ -125,7 +136,7 @@ export class ConfigReporter implements PendingRequest {
     try {
       const problem = await this.#reported.answer(probe);
       // The number of a probe means nothing to another node.
-      if (this.#request === request) this.report(probe.probeId, problem);
+      if (this.#request === request) this.#report(probe.probeId, problem);
     } catch {
       // The node reports the silence.
     } finally {

@@ -7,7 +7,7 @@ import {
   maskMessages,
 } from '../../core/documents/index.ts';
 import { findSecrets } from '../../core/secrets/index.ts';
-import { validateDocument } from './document.ts';
+import { DocumentParser, validateDocument } from './document.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
 import type { ConfigFile } from './snapshot.ts';
@@ -35,6 +35,7 @@ export class ConfigSource<Value> {
   readonly #format: DocumentFormat | null;
   readonly #schema: Schema<Value>;
   readonly #deps: SourceDeps;
+  readonly #parser = new DocumentParser();
 
   constructor(path: string, schema: Schema<Value>, deps: SourceDeps) {
     this.#path = path.replace(/\/$/, '');
@@ -60,7 +61,7 @@ export class ConfigSource<Value> {
     const [path, format, { isFile, nextTurn }] = [this.#path, this.#format, this.#deps];
     const body = this.findDocument(files)?.body;
     if (format !== null && body !== undefined)
-      return validateDocument(this.#schema, { path, body, format }, nextTurn);
+      return validateDocument(this.#schema, { path, body, format }, this.#parser, nextTurn);
     if (files.length === 0 && wasDocument)
       throw this.#reject('the document was deleted, or is no longer readable');
     if (files.length === 0 && format !== null) return this.#parseMissingDocument(onWarning);

@@ -34,6 +34,9 @@ const loaders: Readonly<Record<DocumentFormat, () => Promise<Parser>>> = {
   toml: async () => (await import('./toml.ts')).parseToml,
 };
 
+/** Importing a loaded module again costs as much as parsing a small document. */
+const parserByFormat = new Map<DocumentFormat, Parser>();
+
 /**
  * Returns the mapping or the list in `text`. An integer that a number would round is a `bigint`.
  *
@@ -44,7 +47,9 @@ export async function parseDocument(
   text: string,
   nextTurn: NextTurn = () => Promise.resolve(),
 ): Promise<object> {
-  const value = await (await loaders[format]())(text, nextTurn);
+  const parse = parserByFormat.get(format) ?? (await loaders[format]());
+  parserByFormat.set(format, parse);
+  const value = await parse(text, nextTurn);
   if (isCollection(value)) return value;
   if (value === undefined) throw new DocumentError(null, 'the document is empty');
   const example = format === 'yaml' ? '"name: value" with a space after the colon' : '{"name": 1}';

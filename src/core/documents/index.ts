@@ -6,6 +6,7 @@ export { DocumentError } from './document-error.ts';
 export { explainJsonError } from './json-errors.ts';
 export { findSecretSettings, maskMessages } from './secret-settings.ts';
 export {
+  copySettings,
   type DocumentFormat,
   formatSettingName,
   formatSettingValue,

@@ -20,6 +20,15 @@ export function listChildren(value: unknown): [SettingKey, unknown][] | null {
   return isMapping(value) ? Object.entries(value) : null;
 }
 
+/** Copies the lists and mappings in a value. */
+export function copySettings(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(copySettings);
+  if (!isMapping(value)) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, child]) => [key, copySettings(child)]),
+  );
+}
+
 /** Formats keys as `doozer config` reads them, such as `hosts[0].labels["app.kubernetes.io/name"]`. */
 export const formatSettingName = (keys: readonly SettingKey[]): string =>
   keys

@@ -8,7 +8,7 @@ import { useRealNode } from '../../cli/real-node.ts';
 import { until } from '../../support/until.ts';
 import { collectWarnings } from '../warnings.ts';
 
-const { client, fill } = useRealNode();
+const { client, fill, run } = useRealNode();
 
 const shop = z.object({ origins: z.array(z.string()).default(['*']) });
 
@@ -88,6 +88,15 @@ test.each([
     expect(message).not.toContain('hunter2');
   },
 );
+
+test('a schema that changes an offered value gets it unchanged when it is stored', async () => {
+  await client().set('/changed.json', '{"list": []}');
+  const appending = { '~standard': { validate: (value) => ({ value: value.list.push(0) }) } };
+  using config = await client().config('/changed.json', appending);
+  await until(async () => (await run('config status /changed.json')).output !== '');
+  expect((await run('config set /changed.json list[] 1')).status).toBe(0);
+  expect(config.value).toBe(2);
+});
 
 test('getJson takes `issues: null` for success', async () => {
   await client().setJson('/null-issues', 1);
