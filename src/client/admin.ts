@@ -97,7 +97,7 @@ export class Admin {
   }
 
   /**
-   * Asks the programs on all nodes whether they accept a configuration, as `doozer config` does. An offer needs
+   * Checks whether the programs on all nodes accept a configuration, as `doozer config` does. An offer needs
    * permission to write its files. Nodes set `hopsLeft` when they pass a query on.
    *
    * @throws ERR_ACCESS_DENIED; ERR_TOO_LARGE beyond the limits of a transaction; ERR_UNKNOWN_VERB if the node is too old.
@@ -109,13 +109,13 @@ export class Admin {
     const { hopsLeft = null, isOffer, revision, waitMs } = query;
     const files = query.files.map(({ body, path }) => ({ path, body: body && copyBody(body) }));
     const request = { kind: 'surveyConfig', files, isOffer, revision, waitMs, hopsLeft } as const;
-    const { programs, unasked } = await this.#requests.send(
-      'Cannot ask the programs',
+    const { programs, unchecked } = await this.#requests.send(
+      'Cannot query the programs',
       request,
       captureOptions(options, callRules),
       { defaultTimeoutMs: waitMs + 2 * this.#requests.defaultTimeoutMs },
     );
-    return { programs, unasked };
+    return { programs, unchecked };
   }
 
   /**

@@ -55,10 +55,10 @@ type Result = {
 const isWorthShowing = ({ gone, report }: Result, save: OwnSave | null): boolean =>
   typeof report === 'string' ||
   report.programs.length + gone.length > 0 ||
-  (save !== null && report.unasked.length > 0);
+  (save !== null && report.unchecked.length > 0);
 
 function summarise(path: string, { gone, revision }: Result, report: ProgramReport): string {
-  const noun = report.unasked.length === 0 ? 'program' : 'known program';
+  const noun = report.unchecked.length === 0 ? 'program' : 'known program';
   const total = report.programs.length + gone.length;
   if (total === 0) return `No ${noun} follows this file.`;
   const users = report.programs.filter(({ verdict }) => verdict === 'accepts');
@@ -86,13 +86,13 @@ function renderGroup(path: string, group: ProgramGroup) {
 }
 
 function renderReport(path: string, result: Result, report: ProgramReport) {
-  const { groups, objection, programs, unasked } = report;
+  const { groups, objection, programs, unchecked } = report;
   const { gone } = result;
   const goneListed = gone.slice(0, limits.webProgramGroups);
   const listedCount = groups.reduce((sum, { count }) => sum + count, goneListed.length);
   const unlistedCount = programs.length + gone.length - listedCount;
   const isRejected = programs.some(({ verdict }) => verdict === 'rejects');
-  const isUnanimous = objection === null && gone.length + unasked.length === 0;
+  const isUnanimous = objection === null && gone.length + unchecked.length === 0;
   return (
     <div class={isUnanimous ? '' : `message${isRejected ? ' bad' : ''}`}>
       <b>{summarise(path, result, report)}</b>
@@ -102,7 +102,7 @@ function renderReport(path: string, result: Result, report: ProgramReport) {
           <li>{label}: no longer found, so it has not confirmed the save</li>
         ))}
         {unlistedCount > 0 && <li>and {formatNumber(unlistedCount)} more</li>}
-        {unasked.map((line) => (
+        {unchecked.map((line) => (
           <li>{line}</li>
         ))}
       </ul>
@@ -171,7 +171,7 @@ class Panel extends Component<PanelProps, PanelState> {
     if (result === null) return <p class="dim">Waiting for the programs to confirm…</p>;
     const { report } = result;
     if (typeof report === 'string')
-      return <p class="message">Cannot tell which programs use this file: {report}</p>;
+      return <p class="message">Cannot determine which programs use this file: {report}</p>;
     if (result.revision < revision)
       return <p class="dim">The file has changed since its programs were asked.</p>;
     return renderReport(path, result, report);
@@ -187,7 +187,7 @@ class Panel extends Component<PanelProps, PanelState> {
           <p class="buttons">
             <span class="dim">Asked at {formatTime(result.time)}</span>
             <button type="button" aria-disabled={isChecking} onClick={this.check}>
-              Ask again
+              Check again
             </button>
           </p>
         )}

@@ -490,7 +490,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await page.route('**/v1/transaction', leave, { times: 1 });
     await upload('5');
     await waitForPrograms(page, 'in use by 0 of 1 program.');
-    await press(page, 'Ask again');
+    await press(page, 'Check again');
     await waitForPrograms(page, 'No program follows this file.');
   });
 

@@ -1,4 +1,4 @@
-// Limits of the library's `config`, and of the checks that `doozer config` asks of its programs.
+// Limits of the library's `config`, and of the checks that its programs make for `doozer config`.
 import { mib } from './units.ts';
 
 export const configLimits = {
@@ -17,20 +17,21 @@ export const configLimits = {
   configLocalAfterMs: 1000,
   configCacheAfterMs: 2000,
   configWaitWarningMs: 5000,
-  /** A node whose state may be older than this tells its programs that they are not current. */
+  /** A node whose state may be older than this notifies its programs that they are not current. */
   configStaleMs: 3000,
   /** The configurations that one connection reports on. A further one works, but is not surveyed. */
   configFollowersPerConnectionMax: 10_000,
   /** A program's reason for a rejection. A longer one is truncated. */
   configProblemCharsMax: 1000,
-  /** The surveys that a program answers at once. It stays silent in further ones. */
+  /** The surveys that a program handles at once. It stays silent in further ones. */
   configProbesMax: 64,
   /** How long a survey waits for the programs: by default, and at most. A later one counts as silent. */
   configSurveyMs: 5000,
   configSurveyMsMax: 120_000,
   /** The surveys that a node runs at once for its clients. A further one waits for its client's retry. */
   configSurveysMax: 32,
-  /** The size of a survey's result, enough for 20,000 programs. The rest is reported as not checked. */
+  /** The programs that one node probes in a survey, and the size of the result. The rest is reported as not checked. */
+  configSurveyProgramsMax: 20_000,
   configSurveyBytesMax: 4 * mib,
   /** The replicas in a chain through which a survey is passed on. Further ones are reported as not checked. */
   configSurveyHopsMax: 4,

@@ -94,7 +94,7 @@ is valid JSON, and otherwise as a string. "-" reads the value from standard inpu
 number.
 
 apply and set print the changed settings with "-" and "+", and hide likely secrets. With --json, they print {"path",
-"revision", "written", "programs", "unasked", "changes"}. Each change has "setting" and "change", and "previous" and "value"
+"revision", "written", "programs", "unchecked", "changes"}. Each change has "setting" and "change", and "previous" and "value"
 unless it is "hidden". Each program, and each line of status, is {"id", "name", "address", "node", "path", "isDocument",
 "revision", "verdict", "problem"}. get prints {"path", "revision", "value"}.
 

@@ -35,7 +35,7 @@ export type ConfigChange = {
   readonly write: (() => Promise<number>) | null;
 };
 
-/** A forced change does not depend on the answers. Its offer only finds the programs that must confirm it. */
+/** A forced change does not depend on the responses. Its offer only finds the programs that must confirm it. */
 const forcedOfferMs = 200;
 
 /** Makes the change that `plan` returns, and starts again if another client writes first. Returns the exit status. */
@@ -97,7 +97,7 @@ type Outcome = {
 async function printChange(
   { isJson, printNotice, terminal }: CommandContext,
   { change: { differences, warnings }, isWritten, path, revision }: Outcome,
-  { gone = [], programs, unasked }: ConfigSurvey & Partial<Confirmation>,
+  { gone = [], programs, unchecked }: ConfigSurvey & Partial<Confirmation>,
 ): Promise<void> {
   for (const warning of warnings) printNotice(`doozer: warning: ${warning}`);
   if (!isJson) return void (await writeBuffered(terminal, formatDifferences(differences)));
@@ -105,7 +105,7 @@ async function printChange(
     ...programs,
     ...gone.map((program) => ({ ...program, verdict: 'gone', problem: null })),
   ];
-  const head = JSON.stringify({ path, revision, written: isWritten, programs: all, unasked });
+  const head = JSON.stringify({ path, revision, written: isWritten, programs: all, unchecked });
   await terminal.write(
     `${head.slice(0, -1)},"changes":[${differences.map(formatDifferenceAsJson).join(',')}]}\n`,
   );
@@ -125,8 +125,8 @@ async function refuse(
   return status.not;
 }
 
-const describeNobody = (path: string, { unasked }: ConfigSurvey): string =>
-  `no ${unasked.length === 0 ? '' : 'known '}program follows ${path}`;
+const describeNobody = (path: string, { unchecked }: ConfigSurvey): string =>
+  `no ${unchecked.length === 0 ? '' : 'known '}program follows ${path}`;
 
 async function reportDryRun(
   context: CommandContext,

@@ -29,7 +29,7 @@ export async function survey(
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'ERR_UNKNOWN_VERB') throw error;
     const { address } = await admin.status();
-    return { programs: [], unasked: [{ node: address, reason: 'its release is too old' }] };
+    return { programs: [], unchecked: [{ node: address, reason: 'its release is too old' }] };
   }
 }
 
@@ -38,7 +38,7 @@ export const trySurvey = (context: CommandContext, query: ConfigQuery): Promise<
   survey(context, query).catch((error: unknown) => {
     if (!(error instanceof ClusterError) || (query.isOffer && error.code === 'ERR_ACCESS_DENIED'))
       throw error;
-    return { programs: [], unasked: [{ node: 'of this command', reason: error.message }] };
+    return { programs: [], unchecked: [{ node: 'of this command', reason: error.message }] };
   });
 
 /** Returns the query for what the programs have made of the files at `paths`, as of `revision`. */
@@ -69,7 +69,7 @@ export async function confirm(
   const confirmed = new Map<string, ConfigProgram>();
   for (let pausesLeft = reconnectPauses; ; pausesLeft--) {
     // The write has succeeded, which an error would hide.
-    const { programs, unasked } = await trySurvey(context, query);
+    const { programs, unchecked } = await trySurvey(context, query);
     for (const program of programs)
       if (program.verdict === 'accepts') confirmed.set(program.id, program);
     const byId = new Map([
@@ -77,8 +77,8 @@ export async function confirm(
       ...programs.map((program) => [program.id, program] as const),
     ]);
     const gone = offered.programs.filter(({ id }) => !byId.has(id));
-    if (gone.length === 0 || pausesLeft === 0 || findObjection({ programs, unasked }) !== null)
-      return { programs: [...byId.values()], unasked, gone };
+    if (gone.length === 0 || pausesLeft === 0 || findObjection({ programs, unchecked }) !== null)
+      return { programs: [...byId.values()], unchecked, gone };
     await sleep(reconnectPauseMs);
   }
 }
@@ -89,9 +89,9 @@ export const hasRejection = ({ programs }: ConfigSurvey): boolean =>
 export const isUnanimous = ({
   gone = [],
   programs,
-  unasked,
+  unchecked,
 }: ConfigSurvey & Partial<Confirmation>): boolean =>
-  gone.length + unasked.length === 0 && programs.every(({ verdict }) => verdict === 'accepts');
+  gone.length + unchecked.length === 0 && programs.every(({ verdict }) => verdict === 'accepts');
 
 export function formatFindings(result: ConfigSurvey & Partial<Confirmation>): string {
   const { gone = [] } = result;
@@ -104,10 +104,10 @@ export function formatFindings(result: ConfigSurvey & Partial<Confirmation>): st
 export function formatShare({
   gone = [],
   programs,
-  unasked,
+  unchecked,
 }: ConfigSurvey & Partial<Confirmation>): string {
   const acceptingCount = programs.filter(({ verdict }) => verdict === 'accepts').length;
-  const noun = unasked.length === 0 ? 'program' : 'known program';
+  const noun = unchecked.length === 0 ? 'program' : 'known program';
   return `${acceptingCount} of ${formatCount(programs.length + gone.length, noun)}`;
 }
 
@@ -122,12 +122,12 @@ export async function warnIfRejected(
 ): Promise<void> {
   if (context.terminal.isOutputTty !== true || paths.length === 0) return;
   const client = await context.connect();
-  const asked =
+  const queried =
     paths.length <= limits.transactionOperationsMax ? paths : [findCommonDirectory(paths)];
   try {
-    const query = toStatusQuery(asked, client.floor, adviceWaitMs);
+    const query = toStatusQuery(queried, client.floor, adviceWaitMs);
     const { programs } = await client.admin.surveyConfig(query, { timeoutMs: adviceTimeoutMs });
-    const result = { programs, unasked: [] };
+    const result = { programs, unchecked: [] };
     if (!hasRejection(result)) return;
     context.printNotice(
       `doozer: warning: the change is made, but ${findObjection(result)} and may fail at the next start; "doozer config set" checks before it writes${formatFindings(result)}`,

@@ -39,12 +39,12 @@ export async function showStatus(
     );
   }
   if (programs.length === 0) {
-    const known = result.unasked.length === 0 ? '' : 'known ';
+    const known = result.unchecked.length === 0 ? '' : 'known ';
     context.printNotice(
       `doozer: no ${known}program follows ${path === '/' ? 'a configuration' : path}`,
     );
   }
-  for (const { node, reason } of result.unasked)
+  for (const { node, reason } of result.unchecked)
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
   if (hasRejection(result)) return status.not;
   return isUnanimous(result) ? status.done : status.unconfirmed;

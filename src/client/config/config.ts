@@ -145,7 +145,7 @@ export async function openConfig<Value>(
   const reporter: ConfigReporter = new ConfigReporter(deps, {
     path: fullPath,
     getState: () => live.state,
-    answer: (query) => feed.answer(query),
+    respond: (query) => feed.respond(query),
   });
   const parts = { deps, path, closing, live, feed, reporter };
   const starting = new AbortController();

@@ -101,7 +101,7 @@ export class ConfigFeed<Value> {
   }
 
   /** Returns the reason for which the program rejects the offered or the stored files, or `null`. */
-  async answer({ files, isOffer, revision, waitMs }: ConfigQuery): Promise<string | null> {
+  async respond({ files, isOffer, revision, waitMs }: ConfigQuery): Promise<string | null> {
     const { clock, live, prefix, source } = this.#deps;
     const offered = files.map((file) => prefix.strip(file));
     const written = offered.flatMap(({ body, path }) =>

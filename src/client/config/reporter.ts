@@ -1,4 +1,4 @@
-// Keeps the connected node informed of a configuration's state, and answers its probes.
+// Keeps the connected node informed of a configuration's state, and responds to its probes.
 import { backoffMs, limits } from '../../base/index.ts';
 import type { Timer } from '../../io/interfaces/index.ts';
 import type {
@@ -15,10 +15,10 @@ type Reported = {
   readonly path: string;
   readonly getState: () => ConfigState;
   /** Resolves with the reason for a rejection, or `null`. Rejects if it cannot judge. */
-  readonly answer: (query: ConfigQuery) => Promise<string | null>;
+  readonly respond: (query: ConfigQuery) => Promise<string | null>;
 };
 
-/** The answer to a confirmation usually carries a new state sooner. */
+/** The response to a confirmation usually carries a new state sooner. */
 const reportDelayMs = 500;
 const retryMsMin = 1000;
 const retryMsMax = 30_000;
@@ -92,7 +92,7 @@ export class ConfigReporter implements PendingRequest {
   }
 
   onReply(reply: NativeReply): 'more' | 'done' {
-    if (reply.kind === 'configProbe') void this.#answer(reply);
+    if (reply.kind === 'configProbe') void this.#respond(reply);
     else if (reply.kind === 'configNotice') this.#onNotice(reply.isStale);
     else if (reply.kind === 'error' && reply.code === 'ERR_UNKNOWN_VERB') {
       // The request stays open, so that it is sent again on the next connection.
@@ -129,12 +129,12 @@ export class ConfigReporter implements PendingRequest {
     if (!this.#isStopped) this.#timer = clock.after(delayMs + prng.below(delayMs), task);
   }
 
-  async #answer(probe: Extract<NativeReply, { readonly kind: 'configProbe' }>): Promise<void> {
+  async #respond(probe: Extract<NativeReply, { readonly kind: 'configProbe' }>): Promise<void> {
     if (this.#openProbeCount >= limits.configProbesMax) return;
     const request = this.#request;
     this.#openProbeCount++;
     try {
-      const problem = await this.#reported.answer(probe);
+      const problem = await this.#reported.respond(probe);
       // The number of a probe means nothing to another node.
       if (this.#request === request) this.#report(probe.probeId, problem);
     } catch {

@@ -30,8 +30,8 @@ export const listProblems = ({ problem }: ConfigProgram): string[] =>
     .split('\n')
     .map((line) => escapeControls(line));
 
-/** Returns a line for each distinct reason for a rejection, for the silent programs, and for each node that was not asked. */
-export function listSurveyFindings({ programs, unasked }: ConfigSurvey): string[] {
+/** Returns a line for each distinct reason for a rejection, for the silent programs, and for each node that was not checked. */
+export function listSurveyFindings({ programs, unchecked }: ConfigSurvey): string[] {
   const programsByLine = new Map<string, ConfigProgram[]>();
   const add = (line: string, program: ConfigProgram): void => {
     if (programsByLine.get(line)?.push(program) === undefined) programsByLine.set(line, [program]);
@@ -44,7 +44,7 @@ export function listSurveyFindings({ programs, unasked }: ConfigSurvey): string[
   );
   const silent = programs.filter(({ verdict }) => verdict === 'silent');
   if (silent.length > 0) findings.push(`no response in time (${formatPrograms(silent)})`);
-  for (const { node, reason } of unasked)
+  for (const { node, reason } of unchecked)
     findings.push(escapeControls(`cannot check the programs on the node ${node}: ${reason}`));
   return findings;
 }

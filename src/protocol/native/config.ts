@@ -12,13 +12,13 @@ import {
   whole,
 } from './codecs.ts';
 
-/** A question to the programs that follow a configuration at, above or below one of the paths. */
+/** A query to the programs that follow a configuration at, above or below one of the paths. */
 export type ConfigQuery = {
   /** A `body` of `null` is a deletion. Bodies count only in an offer. */
   readonly files: readonly { readonly path: string; readonly body: Uint8Array | null }[];
   /** True if the programs validate the files as a change, without using them. Otherwise they report on the stored value. */
   readonly isOffer: boolean;
-  /** Each program answers once it has seen this revision. */
+  /** Each program responds once it has seen this revision. */
   readonly revision: number;
   /** How long the programs may take. */
   readonly waitMs: number;
@@ -42,11 +42,11 @@ export type ConfigProgram = {
   readonly problem: string | null;
 };
 
-/** The answers to a `ConfigQuery`. It is complete only if `unasked` is empty. */
+/** The responses to a `ConfigQuery`. It is complete only if `unchecked` is empty. */
 export type ConfigSurvey = {
   readonly programs: readonly ConfigProgram[];
   /** The nodes whose programs are unknown. */
-  readonly unasked: readonly { readonly node: string; readonly reason: string }[];
+  readonly unchecked: readonly { readonly node: string; readonly reason: string }[];
 };
 
 /** What a program has made of the stored configuration. */
@@ -81,7 +81,7 @@ export const configPrograms: MsgpackCodec<ConfigSurvey['programs']> = list(
   }),
 );
 
-export const unaskedNodes = list(record({ node: text, reason: text }));
+export const uncheckedNodes = list(record({ node: text, reason: text }));
 
 export const sizeOfConfigFiles = (files: ConfigQuery['files']): number =>
   files.reduce((sum, { body, path }) => sum + path.length + (body?.length ?? 0), 0);

@@ -19,7 +19,7 @@ import {
   unpack,
   whole,
 } from './codecs.ts';
-import { configFiles, configPrograms, unaskedNodes } from './config.ts';
+import { configFiles, configPrograms, uncheckedNodes } from './config.ts';
 import { entryEndsVersion, scopeIdsVersion } from './hello.ts';
 import {
   by,
@@ -305,7 +305,7 @@ const kinds = {
     waitMs: whole,
   }),
   /** Reply to `surveyConfig`. */
-  configSurvey: kind(35, { tag, programs: configPrograms, unasked: unaskedNodes }),
+  configSurvey: kind(35, { tag, programs: configPrograms, unchecked: uncheckedNodes }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

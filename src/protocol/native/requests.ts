@@ -280,7 +280,7 @@ const requests = {
   /** Registers a program that follows the configuration at `path`, until it is cancelled. */
   followConfig: kind(45, { tag, id: text, path: text, state: configState }),
   /**
-   * Updates the state of the `followConfig` request `tag`. Unless `probeId` is 0, it also answers that
+   * Updates the state of the `followConfig` request `tag`. Unless `probeId` is 0, it also responds to that
    * probe, which it rejects if there is a `problem`. It has no reply.
    */
   reportConfig: kind(46, { tag, state: configState, probeId: whole, problem: orNull(text) }),

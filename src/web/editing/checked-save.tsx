@@ -30,8 +30,8 @@ async function offer({ bytes, path }: Save): Promise<Check> {
   try {
     const url = `/$offer?path=${encodeURIComponent(path)}`;
     const report = await postBytes<ProgramReport>(url, bytes);
-    const { findings, objection: summary, unasked } = report;
-    const details = [...findings, ...unasked];
+    const { findings, objection: summary, unchecked } = report;
+    const details = [...findings, ...unchecked];
     return { report, objection: summary === null ? null : { summary, details } };
   } catch (error) {
     const summary = 'the check with the programs that may follow this file failed';
@@ -56,7 +56,7 @@ export async function confirmCheckedSave(
     if (saved === null) return null;
     state.isSaved = true;
     expectConfirmation(save.path, saved.revision, report);
-    return report?.programs.length === 0 && report.unasked.length === 0
+    return report?.programs.length === 0 && report.unchecked.length === 0
       ? `${saved.notice} No program follows it, so no schema has checked it.`
       : saved.notice;
   };

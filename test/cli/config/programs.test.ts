@@ -189,7 +189,7 @@ test('a file in the place of an empty directory is rejected', async () => {
   );
 });
 
-test('put, import and undo warn on a terminal only, and keep their results', async () => {
+test('put, import, undo and rm warn on a terminal only, and keep their results', async () => {
   await operator.set('/warned/workers', '4');
   await follow('/warned', workers, { node: 2 });
   const warning = expect.stringMatching(
@@ -203,6 +203,7 @@ test('put, import and undo warn on a terminal only, and keep their results', asy
     errors: warning,
   });
   expect(await run('undo --last --yes', tty)).toMatchObject({ status: 0, errors: warning });
+  expect(await run('rm /warned/workers', tty)).toMatchObject({ status: 0, errors: warning });
   expect(await run('put /warned/workers 5', tty)).toMatchObject({ status: 0, errors: '' });
 });
 

@@ -22,7 +22,7 @@ function toGroup(programs: readonly [ConfigProgram, ...ConfigProgram[]]): Progra
 
 /** The groups keep the survey's order, in which rejections come first. */
 export function toProgramReport(survey: ConfigSurvey): ProgramReport {
-  const { programs, unasked } = survey;
+  const { programs, unchecked } = survey;
   const programsByState = new Map<string, [ConfigProgram, ...ConfigProgram[]]>();
   for (const program of programs) {
     const { name, path, problem, revision, verdict } = program;
@@ -36,7 +36,7 @@ export function toProgramReport(survey: ConfigSurvey): ProgramReport {
     }),
     groups: [...programsByState.values()].slice(0, limits.webProgramGroups).map(toGroup),
     objection: findObjection(survey),
-    findings: listSurveyFindings({ programs, unasked: [] }),
-    unasked: listSurveyFindings({ programs: [], unasked }),
+    findings: listSurveyFindings({ programs, unchecked: [] }),
+    unchecked: listSurveyFindings({ programs: [], unchecked }),
   };
 }

@@ -112,14 +112,14 @@ type ProgramState = {
   readonly verdict: 'accepts' | 'rejects' | 'silent';
 };
 
-/** Programs with the same name and answer, which follow `path`: the file, or a directory above it. */
+/** Programs with the same name and response, which follow `path`: the file, or a directory above it. */
 export type ProgramGroup = ProgramState & {
   readonly count: number;
   readonly path: string;
   readonly problems: readonly string[];
 };
 
-/** The answers of the programs that follow a file. No text has control characters. */
+/** The responses of the programs that follow a file. No text has control characters. */
 export type ProgramReport = {
   readonly programs: readonly (ProgramState & { readonly id: string })[];
   /** The first `limits.webProgramGroups`. */
@@ -128,5 +128,5 @@ export type ProgramReport = {
   readonly objection: string | null;
   readonly findings: readonly string[];
   /** A line for each node whose programs are unknown. */
-  readonly unasked: readonly string[];
+  readonly unchecked: readonly string[];
 };

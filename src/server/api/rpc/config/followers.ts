@@ -6,6 +6,7 @@ import {
   type ConfigProgram,
   type ConfigQuery,
   type ConfigState,
+  type ConfigSurvey,
   type NativeReply,
   sizeOfConfigFiles,
 } from '../../../../protocol/native/index.ts';
@@ -30,8 +31,8 @@ export const maySee = (scope: Scope | null, path: Path): boolean =>
 const boundProblem = (problem: string | null): string | null =>
   (problem?.length ?? 0) > limits.configProblemCharsMax ? 'its message is too long' : problem;
 
-type Answer = Pick<ConfigProgram, 'verdict' | 'problem'>;
-const silence: Answer = { verdict: 'silent', problem: null };
+type ProbeResponse = Pick<ConfigProgram, 'verdict' | 'problem'>;
+const silence: ProbeResponse = { verdict: 'silent', problem: null };
 
 export class Follower {
   readonly id: string;
@@ -39,7 +40,7 @@ export class Follower {
   readonly connection: FollowerConnection;
   readonly #tag: number;
   #state: ConfigState;
-  readonly #onAnswerByProbe = new Map<number, (answer: Answer) => void>();
+  readonly #onResponseByProbe = new Map<number, (response: ProbeResponse) => void>();
   #lastProbeId = 0;
 
   constructor(
@@ -64,15 +65,15 @@ export class Follower {
     this.connection.sendReply({ kind: 'configNotice', tag: this.#tag, isStale });
   }
 
-  /** `probeId` is 0 unless the report answers a probe, whose verdict is then `problem`. */
+  /** `probeId` is 0 unless the report responds to a probe, whose verdict is then `problem`. */
   onReport(state: ConfigState, probeId: number, problem: string | null): void {
     this.#state = { ...state, problem: boundProblem(state.problem) };
     const verdict = problem === null ? 'accepts' : 'rejects';
-    this.#onAnswerByProbe.get(probeId)?.({ verdict, problem: boundProblem(problem) });
+    this.#onResponseByProbe.get(probeId)?.({ verdict, problem: boundProblem(problem) });
   }
 
   /** Sends a probe once there is memory for it. Returns a function that ends it as silent. */
-  probe(query: ConfigQuery, onAnswer: (answer: Answer) => void): () => void {
+  probe(query: ConfigQuery, onResponse: (response: ProbeResponse) => void): () => void {
     const { client, responseGate, sendReply } = this.connection;
     const probeId = ++this.#lastProbeId;
     const send = (): void => {
@@ -84,17 +85,17 @@ export class Follower {
       sendReply({ kind: 'configProbe', tag: this.#tag, probeId, ...query, files });
     };
     const slot = new ResponseSlot(responseGate, send);
-    const finish = (answer: Answer): void => {
-      if (!this.#onAnswerByProbe.delete(probeId)) return;
+    const finish = (response: ProbeResponse): void => {
+      if (!this.#onResponseByProbe.delete(probeId)) return;
       slot.release();
-      onAnswer(answer);
+      onResponse(response);
     };
-    this.#onAnswerByProbe.set(probeId, finish);
+    this.#onResponseByProbe.set(probeId, finish);
     send();
     return () => finish(silence);
   }
 
-  describe(node: string, answer: Answer): ConfigProgram {
+  describe(node: string, response: ProbeResponse): ConfigProgram {
     const { client, programName: name } = this.connection;
     const { isDocument, revision } = this.#state;
     const { id, path } = this;
@@ -106,15 +107,17 @@ export class Follower {
       path,
       isDocument,
       revision,
-      ...answer,
+      ...response,
     };
   }
 
   /** The program may still be running, so it stays in the open surveys, as silent. */
   endProbes(): void {
-    for (const finish of this.#onAnswerByProbe.values()) finish(silence);
+    for (const finish of this.#onResponseByProbe.values()) finish(silence);
   }
 }
+
+export const tooManyPrograms = 'it has too many programs to list';
 
 const stalenessCheckMs = 1000;
 
@@ -160,7 +163,7 @@ export class ConfigFollowers {
     [this.#timer, this.#currentAtMs] = [null, null];
   }
 
-  /** A watch stays open and quiet on a node that has lost the leader, so its program must be told. */
+  /** A watch stays open and quiet on a node that has lost the leader, so its program needs a notice. */
   #checkStaleness(): void {
     const nowMs = this.#clock.now();
     const ageMs = this.#node.stateAgeMs(true);
@@ -188,28 +191,30 @@ export class ConfigFollowers {
       }
     }
     if (isOffer) return selected;
-    const asked = new Set(files.map(({ path }) => path));
+    const queried = new Set(files.map(({ path }) => path));
     for (const [path, followers] of this.#followersByPath) {
-      if (ancestorPaths(path).some((above) => asked.has(above)))
+      if (ancestorPaths(path).some((above) => queried.has(above)))
         for (const follower of followers) selected.set(follower, []);
     }
     return selected;
   }
 
-  /** Probes the followers that a query concerns, and resolves when all have answered or the time is up. */
-  probe(query: ConfigQuery, node: string): Promise<ConfigProgram[]> {
-    const selected = this.#select(query);
+  /** Probes the followers that a query concerns, and resolves when all have responded or the time is up. */
+  probe(query: ConfigQuery, node: string): Promise<ConfigSurvey> {
+    const all = [...this.#select(query)];
+    const selected = all.slice(0, limits.configSurveyProgramsMax);
+    const unchecked = all.length > selected.length ? [{ node, reason: tooManyPrograms }] : [];
     const programs: ConfigProgram[] = [];
-    if (selected.size === 0) return Promise.resolve(programs);
+    if (selected.length === 0) return Promise.resolve({ programs, unchecked });
     return new Promise((resolve) => {
       const timer = this.#clock.after(query.waitMs, () => {
         for (const giveUp of giveUps) giveUp();
       });
-      const giveUps = Array.from(selected, ([follower, files]) =>
-        follower.probe({ ...query, files }, (answer) => {
-          if (programs.push(follower.describe(node, answer)) < selected.size) return;
+      const giveUps = selected.map(([follower, files]) =>
+        follower.probe({ ...query, files }, (response) => {
+          if (programs.push(follower.describe(node, response)) < selected.length) return;
           timer.cancel();
-          resolve(programs);
+          resolve({ programs, unchecked });
         }),
       );
     });

@@ -1,5 +1,5 @@
-// Puts a client's question about a configuration to the programs on every member and replica. The
-// client's node checks its permissions, and passes the question on as an operator.
+// Sends a client's query about a configuration to the programs on every member and replica. The
+// client's node checks its permissions, and passes the query on as an operator.
 import { ClusterError, limits, truncateForMessage } from '../../../../base/index.ts';
 import { type Path, parsePath, pathSyntaxHint } from '../../../../core/paths/index.ts';
 import {
@@ -14,7 +14,7 @@ import type { Scope } from '../auth/scope.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
 import type { ReplicaByConnection } from '../common/feed-readers.ts';
 import type { NodeInfo } from '../native/answers.ts';
-import { type ConfigFollowers, maySee } from './followers.ts';
+import { type ConfigFollowers, maySee, tooManyPrograms } from './followers.ts';
 
 type SurveyorDeps = {
   readonly node: NodeHandle;
@@ -69,8 +69,8 @@ export class ConfigSurveyor {
       );
     this.#openCount++;
     try {
-      const { programs, unasked } = await this.#surveyCluster(query);
-      return { programs: programs.flatMap((program) => redact(program, client.scope)), unasked };
+      const { programs, unchecked } = await this.#surveyCluster(query);
+      return { programs: programs.flatMap((program) => redact(program, client.scope)), unchecked };
     } finally {
       this.#openCount--;
     }
@@ -97,7 +97,7 @@ export class ConfigSurveyor {
     const { followers, replicas } = this.#deps;
     const addresses = new Set(Array.from(replicas.values(), ({ address }) => address));
     return Promise.all([
-      followers.probe(query, this.#address).then((programs) => ({ programs, unasked: [] })),
+      followers.probe(query, this.#address),
       ...Array.from(addresses, async (address) =>
         hopsLeft === 0
           ? skip(address, 'its chain of replicas is too long')
@@ -117,32 +117,32 @@ export class ConfigSurveyor {
     }
   }
 
-  /** A program that has just moved may be on two nodes. Its answer counts, not the silence of its old connection. */
+  /** A program that has just moved may be on two nodes. Its response counts, not the silence of its old connection. */
   #merge(surveys: readonly ConfigSurvey[]): ConfigSurvey {
     const all = surveys.flatMap(({ programs }) => programs);
     all.sort((a, b) => verdictOrder[a.verdict] - verdictOrder[b.verdict]);
     const toKey = ({ address, id, path }: ConfigProgram): string => `${id} ${address} ${path}`;
-    const answered = new Set(all.filter(({ verdict }) => verdict !== 'silent').map(toKey));
+    const responded = new Set(all.filter(({ verdict }) => verdict !== 'silent').map(toKey));
     const reasonByNode = new Map(
-      surveys.flatMap(({ unasked }) => unasked.map(({ node, reason }) => [node, reason])),
+      surveys.flatMap(({ unchecked }) => unchecked.map(({ node, reason }) => [node, reason])),
     );
     const programByKey = new Map<string, ConfigProgram>();
     let bytesLeft: number = limits.configSurveyBytesMax;
     for (const program of all) {
       const key = toKey(program);
-      if (programByKey.has(key) || (program.verdict === 'silent' && answered.has(key))) continue;
+      if (programByKey.has(key) || (program.verdict === 'silent' && responded.has(key))) continue;
       bytesLeft -= sizeOfConfigProgram(program);
       if (bytesLeft >= 0) programByKey.set(key, program);
-      else reasonByNode.set(program.node, 'it has too many programs to list');
+      else reasonByNode.set(program.node, tooManyPrograms);
     }
-    const unasked = Array.from(reasonByNode, ([node, reason]) => ({ node, reason }));
-    return { programs: [...programByKey.values()], unasked };
+    const unchecked = Array.from(reasonByNode, ([node, reason]) => ({ node, reason }));
+    return { programs: [...programByKey.values()], unchecked };
   }
 }
 
 const skip = (node: string, reason: string): ConfigSurvey => ({
   programs: [],
-  unasked: [{ node, reason }],
+  unchecked: [{ node, reason }],
 });
 
 function describeFailure({ code, message }: ClusterError): string {
