@@ -66,7 +66,7 @@ export const webRoutes: readonly Route[] = [
   ['GET /$search?mask&text=x&filter=/many/*'],
   ['GET /$directory?path=/large'],
   ['GET /$directory?path=/many'],
-  ['GET /$programs?path=/hot/file&revision=0'],
+  ['GET /$programs?path=/hot/file&revision=1'],
   ['POST /$offer?path=/written', { body: largeValue }],
   ['PUT /$api/v1/tree/written', { body: largeValue }],
 ];

@@ -33,7 +33,7 @@ it('reports an unknown effect if a later batch of an import fails', async () => 
   let obstacle: Promise<number> | undefined;
   Object.assign(used, {
     printError(line: string) {
-      obstacle ??= client().set('/import/last', '');
+      if (line.includes('not atomic')) obstacle ??= client().set('/import/last', '');
       printError(line);
     },
   });

@@ -62,6 +62,8 @@ test('the check covers every package that the bundle of doozerd can load after t
     ...['@peculiar/asn1-schema', '@peculiar/asn1-x509'],
     ...['chrono-node/en', 'commander', 'jsonc-parser', 'yaml'],
   ];
+  // The client's `config` loads this, and no node calls that.
+  const unused = ['smol-toml'];
   const bundle = fs.readFileSync(join(top, 'dist/lib/doozerd-program.cjs'), 'utf8');
   const required = [...bundle.matchAll(/require\d*(?:\.resolve)?\("([^"]+)"\)/g)]
     .map(([, name]) => name)
@@ -69,7 +71,7 @@ test('the check covers every package that the bundle of doozerd can load after t
   const checked = ['@bufbuild/protobuf/wire', 'bcryptjs', 'aws4fetch', 'undici'];
   const toRequired = (name) => (packageFiles.has(name) ? `./${packageFiles.get(name)}` : name);
   expect(new Set(required)).toEqual(
-    new Set([...checked, ...optional, ...usedBeforeStart].map(toRequired)),
+    new Set([...checked, ...optional, ...usedBeforeStart, ...unused].map(toRequired)),
   );
 });
 

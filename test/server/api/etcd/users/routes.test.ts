@@ -129,7 +129,7 @@ describe.for([
     for (const [kind, [fields]] of Object.entries(
       createNativeRequests({ lease: 1 }, 0, revision),
     )) {
-      if (kind === 'credit' || kind === 'cancel') continue;
+      if (['credit', 'cancel', 'reportConfig'].includes(kind)) continue;
       const message = await exchange(encodeRequests([{ kind, tag: 1, ...fields }]));
       expect(`${message}`, kind).not.toMatch(leak);
       if (decodeReplies(message)[0].code !== 'ERR_ACCESS_DENIED') allowed.push(kind);
