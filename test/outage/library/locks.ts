@@ -44,7 +44,9 @@ const timingOut =
       assert(isHeld || !error.isHeld, 'a free lock was reported as held');
       assert.match(error.message, /; /, 'a timeout has no reason');
     }
-    if (isDown) assert.equal(timeouts[0].error.isHeld, false, 'an outage was reported as a holder');
+    // With `failFast`, every attempt may fail before its timeout.
+    const { error: first } = timeouts[0] ?? outcomes.find(({ error }) => error) ?? {};
+    if (isDown) assert(first && !first.isHeld, 'an outage was reported as a holder, or not at all');
   };
 
 /** `await using`, around a block that ends in the state, or just before it. */
