@@ -6,7 +6,7 @@ import {
   formatOfDocument,
   maskMessages,
 } from '../../core/documents/index.ts';
-import { findSecrets } from '../../core/secrets/index.ts';
+import { findSecrets, secretMask } from '../../core/secrets/index.ts';
 import { DocumentParser, validateDocument } from './document.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
@@ -25,6 +25,8 @@ type ParseOptions = {
 };
 
 const problemLinesMax = 5;
+/** Searching more files for secrets would block the program, so a message about them loses all that it quotes. */
+const searchedBytesMax = 16 * 1024;
 
 export class ConfigSource<Value> {
   /** Matches every file of the configuration. For a document, it may match others too. */
@@ -101,9 +103,7 @@ export class ConfigSource<Value> {
         : [{ path: this.#path, message: errorMessage(error) }];
     const lines = issues.slice(0, problemLinesMax).map(({ message, path }) => {
       const name = path.slice(this.#path.length + 1);
-      const secrets = this.#listSecrets(files, path);
-      const [masked] = maskMessages([{ message, isAboutSecret: secrets.length > 0 }], secrets);
-      const line = `${name && `${name}: `}${masked}`;
+      const line = `${name && `${name}: `}${this.#mask(message, path, files)}`;
       const lengthMax = Math.floor(limits.configProblemCharsMax / (problemLinesMax + 1));
       const shown = line.length > lengthMax ? `${line.slice(0, lengthMax - 3)}...` : line;
       // Half of a surrogate pair cannot be encoded.
@@ -113,13 +113,18 @@ export class ConfigSource<Value> {
     return [...lines, ...more].join('\n');
   }
 
-  /** Returns the likely secrets in a directory's files at or below `path`. A document's errors have none. */
-  #listSecrets(files: readonly ConfigFile[], path: string): string[] {
-    return files
-      .filter((file) => file.path !== this.#path && `${file.path}/`.startsWith(`${path}/`))
-      .flatMap((file) => {
-        const text = decodeText(file.body) ?? '';
-        return findSecrets(file.path, text).map(({ end, start }) => text.slice(start, end));
-      });
+  /** Hides the likely secrets of a directory's files at or below `path`. A document's errors have none. */
+  #mask(message: string, path: string, files: readonly ConfigFile[]): string {
+    const prefix = `${path}/`;
+    const concerned = files.filter(
+      (file) => file.path !== this.#path && (file.path === path || file.path.startsWith(prefix)),
+    );
+    const bytes = concerned.reduce((sum, file) => sum + file.path.length + file.body.length, 0);
+    if (bytes > searchedBytesMax) return message.replace(/["'{[].*/s, secretMask);
+    const secrets = concerned.flatMap((file) => {
+      const text = decodeText(file.body) ?? '';
+      return findSecrets(file.path, text).map(({ end, start }) => text.slice(start, end));
+    });
+    return maskMessages([{ message, isAboutSecret: secrets.length > 0 }], secrets).join();
   }
 }

@@ -160,6 +160,14 @@ test('rejects a directory with too many files', async () => {
   await expect(opening).rejects.toThrow('at /many: it has more than 20000 files');
 });
 
+test('a reason about a large directory hides what it quotes instead of searching the files', () => {
+  const body = Buffer.alloc(100);
+  const files = Array.from({ length: 1000 }, (_, i) => ({ path: `/large/${i}`, body }));
+  const error = new InvalidValueError([{ path: '/large', message: 'invalid: {"a":"hunter2"}' }]);
+  const problem = new ConfigSource('/large', z.unknown(), {}).describeProblem(error, files);
+  expect(problem).toBe('invalid: (hidden)');
+});
+
 test('getJson validates with a schema, given as an argument or as an option', async () => {
   await client().setJson('/valid', { user: 'ada', pin: 1, other: 2 });
   await client().setJson('/invalid', { user: 'ada', pin: '1' });
