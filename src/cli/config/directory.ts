@@ -82,9 +82,11 @@ export async function readDirectory(
   return { files, document: toSettings(path, files, true), revision };
 }
 
-/** In a directory, a slash separates names like a dot. */
+/** In a directory, a slash separates names. */
 export const parseDirectorySetting = (setting: string): NamePart[] =>
-  parseSettingName(setting.replaceAll('/', '.'));
+  parseSettingName(setting.replace(/^\//, '')).flatMap((part) =>
+    part.text.split('/').map((text) => ({ ...part, text })),
+  );
 
 type FileChange = ImportChange & { readonly lease?: number };
 

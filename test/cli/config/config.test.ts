@@ -238,6 +238,12 @@ describe('in a directory', () => {
     expect(await readDirectory('/list')).toEqual(left);
   });
 
+  test('a slash separates names, also in quotes', async () => {
+    await run('config set /slash/ db/port 1');
+    await run('config set /slash/ ["example.com/tier"] web');
+    expect(await readDirectory('/slash')).toEqual({ 'db/port': '1', 'example.com/tier': 'web' });
+  });
+
   test('a blank causes a warning', async () => {
     const { errors } = await run(['config', 'set', '/blank/', 'key', '']);
     expect(errors).toContain('uses its default: /blank/key');
