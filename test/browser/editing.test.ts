@@ -494,7 +494,7 @@ describe.runIf(hasBrowser)('the console', () => {
     await waitForPrograms(page, 'No program follows this file.');
   });
 
-  test('asks once about a file that nobody follows, and lets the user save if the check fails', async () => {
+  test('surveys a file without programs only once, and lets the user save if the check fails', async () => {
     await set('/ordinary', '0');
     const page = await chromium.page({});
     await page.clock.install();

@@ -125,7 +125,7 @@ async function refuse(
   return status.not;
 }
 
-const describeNobody = (path: string, { unchecked }: ConfigSurvey): string =>
+const describeNoPrograms = (path: string, { unchecked }: ConfigSurvey): string =>
   `no ${unchecked.length === 0 ? '' : 'known '}program follows ${path}`;
 
 async function reportDryRun(
@@ -139,7 +139,7 @@ async function reportDryRun(
   );
   const line =
     offered.programs.length === 0
-      ? `${describeNobody(outcome.path, offered)}, so no schema has checked it`
+      ? `${describeNoPrograms(outcome.path, offered)}, so no schema has checked it`
       : `it is accepted by ${formatShare(offered)}`;
   return conclude(context, line, offered);
 }
@@ -157,7 +157,7 @@ async function reportUse(
   );
   const line =
     result.programs.length + result.gone.length === 0
-      ? `${describeNobody(path, result)}, so no schema has checked it`
+      ? `${describeNoPrograms(path, result)}, so no schema has checked it`
       : `revision ${revision}${isSuperseded ? ' or a later one' : ''} is in use by ${formatShare(result)}`;
   return conclude(context, line, result);
 }

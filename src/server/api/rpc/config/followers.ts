@@ -126,7 +126,7 @@ export class ConfigFollowers {
   readonly #node: Pick<NodeHandle, 'stateAgeMs' | 'timeoutScale'>;
   readonly #followersByPath = new Map<Path, Set<Follower>>();
   #timer: Timer | null = null;
-  /** When the node's state was last known to be current, or `null` while nobody follows. */
+  /** When the node's state was last known to be current, or `null` while there are no followers. */
   #currentAtMs: number | null = null;
   #isStale = false;
 
