@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { settingSpecs, variableName } from '../../src/cli/doozerd/names.ts';
+import { createAuthority } from '../../src/io/x509/index.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'doozer-config-'));
@@ -23,6 +24,7 @@ async function run(words: string[], env: Record<string, string> = {}) {
   return { status, errors: terminal.errors, output: terminal.output, options };
 }
 
+const { cert, key } = createAuthority('test');
 const withYaml = (text: string | Uint8Array, env = {}) =>
   run(['--config', file('c.yaml', text)], env);
 
@@ -102,6 +104,7 @@ describe('the sources of options', () => {
       'heartbeat-interval': '200ms',
       'election-timeout': '2s',
     },
+    { 'tls-authority-file': file('8', cert + key), 'tls-lifetime': '1h', 'tls-optional': 'true' },
     { join: 'a', replica: 'true' },
     { 'boot-uri-file': file('5', 'doozer:?ca=h\n') },
   ];

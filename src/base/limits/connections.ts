@@ -145,6 +145,12 @@ export const connectionsLimits = {
   tlsFileBytesMax: mib,
   /** A certificate that expires within this time raises an alarm. */
   tlsExpiryDays: 30,
+  /** The same for the cluster's own authority, whose replacement involves every client. */
+  tlsAuthorityExpiryDays: 180,
+  /** Certificates in `tls-authority`. With more, the node does not start. */
+  tlsAuthorityCertificatesMax: 16,
+  /** A certificate that a node issues is valid from this long ago, for machines whose clock is behind. */
+  tlsBackdateMs: 86_400_000,
   /** Idle time before TCP keepalive probes start, which detect a machine that has vanished. */
   keepAliveMs: 60_000,
   /**

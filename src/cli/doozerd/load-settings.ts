@@ -6,7 +6,13 @@ import { decodeTextFile, formatByteSize, limits } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import { allGiven, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import type { Terminal } from '../terminal.ts';
-import { nearestSetting, settingSpecs, variableName, variablePrefix } from './names.ts';
+import {
+  nearestSetting,
+  type SettingSpec,
+  settingSpecs,
+  variableName,
+  variablePrefix,
+} from './names.ts';
 import { resolveSetting } from './resolve-setting.ts';
 import {
   badUsageError,
@@ -55,7 +61,7 @@ export async function loadSettings(
     if (only?.includes(name) === false || name.endsWith('-file')) continue;
     for (const source of sources) {
       const given =
-        secret === undefined ? source.get(name) : await readSecret(source, name, terminal);
+        secret === undefined ? source.get(name) : await readSecret(source, spec, terminal);
       if (given === undefined) continue;
       const setting = resolveSetting(spec, given, terminal);
       if (setting !== null) settings.set(name, setting);
@@ -183,7 +189,7 @@ async function fromFile(file: string): Promise<Settings> {
 
 async function readSecret(
   source: Settings,
-  name: string,
+  { isMultiline = false, name }: Pick<SettingSpec, 'isMultiline' | 'name'>,
   terminal: Pick<Terminal, 'env' | 'printError'>,
 ): Promise<Setting | undefined> {
   const [direct, file] = [source.get(name), source.get(`${name}-file`)];
@@ -196,10 +202,11 @@ async function readSecret(
   const path =
     resolveSetting({ name, valuePlaceholder: 'file' }, file, terminal)?.values.at(-1) ?? '';
   const secret = (await readText(path, `the file of ${label}`)).trim();
-  if (secret !== '' && !secret.includes('\n')) return { ...file, values: [secret] };
+  if (secret !== '' && (isMultiline || !secret.includes('\n')))
+    return { ...file, values: [secret] };
   const problem = secret === '' ? 'is empty' : 'has several lines';
   throw unusableOptionError(
-    `${label}: "${path}" ${problem}; it must contain the value on one line`,
+    `${label}: "${path}" ${problem}; it must contain the value${isMultiline ? '' : ' on one line'}`,
   );
 }
 

@@ -34,7 +34,7 @@ export function formatFlagNumber(value: number, type: NumberSpec['type']): strin
 
 /** A setting of `doozerd`. Its name is also its key in the configuration file. */
 export type SettingSpec = Flag &
-  Pick<OptionSpec, 'secret' | 'variable'> & { readonly isList?: boolean };
+  Pick<OptionSpec, 'isMultiline' | 'secret' | 'variable'> & { readonly isList?: boolean };
 
 function formatDefault(spec: OptionSpec): string | undefined {
   if (spec.type === 'string') return spec.flagDefault ?? spec.default;
@@ -68,7 +68,12 @@ export const settingSpecs: readonly SettingSpec[] = optionEntries.flatMap(
     const contents =
       secret === 'whole' ? description : `the value of --${name}, which may include a secret`;
     return [
-      { ...own, secret, ...(variable !== undefined && { variable }) },
+      {
+        ...own,
+        secret,
+        isMultiline: spec.isMultiline === true,
+        ...(variable !== undefined && { variable }),
+      },
       {
         name: `${name}-file`,
         valuePlaceholder: 'file',

@@ -38,9 +38,7 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
     return computed[name] ?? (given || automatic[name] || shownDefault || '(not set)');
   };
   // A secret has one line, whose source is its file setting if that was used.
-  const shown = settingSpecs.filter(
-    ({ name }) => !name.endsWith('secret-file') && name !== 'boot-uri-file',
-  );
+  const shown = settingSpecs.filter(({ name }) => !name.endsWith('-file'));
   const rows = shown.map((spec) => {
     const setting = settings.get(spec.name);
     return [

@@ -5,11 +5,13 @@ import { ClusterError, limits, truncateForMessage } from '../../base/index.ts';
 import type { Alarms } from '../../core/health/index.ts';
 import type { Clock, Logger, Timer, TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import { type AdmissionCheck, type AdmissionRules, loadAdmissionCheck } from './admission.ts';
-import { readFilesSignature, readTlsFiles } from './files.ts';
+import { readFilesSignature, readTlsFiles, type TextFile } from './files.ts';
+import { IssuedCertificate, type IssuedCertificateDeps } from './issued-certificate.ts';
 import {
   type CertificateExpiry,
   type CertificateRequirements,
   findEarliest,
+  parseCertificates,
   type TlsMaterial,
   validateTlsMaterial,
 } from './material.ts';
@@ -25,7 +27,10 @@ import { describeCertificateError } from './reasons.ts';
 import { withoutDuplicates } from './system-authorities.ts';
 
 export type CertificatesDeps = {
-  readonly files: TlsFiles & { readonly certFile: string; readonly keyFile: string };
+  /** Has a certificate and a key, unless `issuer` is set. */
+  readonly files: TlsFiles;
+  /** If set, the node issues and renews its own certificate, and trusts the CA file in addition. */
+  readonly issuer?: IssuedCertificateDeps | undefined;
   /**
    * The address that the certificate must be valid for, or `null` if the names that clients use are
    * unknown.
@@ -54,8 +59,12 @@ export type CertificatesDeps = {
   readonly pollMs?: number;
 };
 
-/** `client` is the separate certificate for dialling. */
-type NodeMaterial = TlsMaterial & { readonly client?: TlsTexts };
+type NodeMaterial = TlsMaterial & {
+  /** The separate certificate for dialling. */
+  readonly client?: TlsTexts;
+  /** The last valid CA file of a node that issues its certificate, so that a bad one cannot stop renewals. */
+  readonly caFile?: TextFile | null;
+};
 
 const expiryAlarm = 'certificate-ends';
 /** A node is not ready while this alarm is active. */
@@ -75,6 +84,7 @@ export class Certificates {
   readonly #requirements: CertificateRequirements;
   readonly #listeners = new Set<() => void>();
   readonly #dialAuthorities: readonly string[] | undefined;
+  readonly #issued: IssuedCertificate | undefined;
   #material: NodeMaterial;
   #checkAdmission: AdmissionCheck;
   /**
@@ -95,9 +105,9 @@ export class Certificates {
   /** @throws ERR_BAD_ARGUMENT naming the file, the problem and the remedy. */
   constructor(deps: CertificatesDeps) {
     this.#deps = deps;
-    const { clientFiles, files, requiresClientCertificates = false, systemAuthorities } = deps;
-    const hasCa =
-      files.caFile !== undefined || (requiresClientCertificates && systemAuthorities !== undefined);
+    const { clientFiles, requiresClientCertificates = false, systemAuthorities } = deps;
+    this.#issued = deps.issuer && new IssuedCertificate(deps.issuer, this.#wallMs());
+    const hasCa = this.#hasOwnCa || (requiresClientCertificates && systemAuthorities !== undefined);
     this.#requirements = {
       address: deps.address,
       isMutualTls: hasCa && deps.isServerOnly !== true,
@@ -134,7 +144,11 @@ export class Certificates {
 
   /** True if a peer's certificate says who it is. Anyone can get one from the system's CAs. */
   get hasPeerCa(): boolean {
-    return this.isMutual && this.#deps.files.caFile !== undefined;
+    return this.isMutual && this.#hasOwnCa;
+  }
+
+  get #hasOwnCa(): boolean {
+    return this.#deps.files.caFile !== undefined || this.#issued !== undefined;
   }
 
   /** True if peers may dial, like this node, with a certificate that does not suit their own port. */
@@ -224,16 +238,33 @@ export class Certificates {
     if (this.#isStopped) return;
     // An explicit reload reports the error again, even if the files are unchanged.
     if (this.#wasLastReloadRejected) this.#filesSignature = '';
+    this.#renewIfDue();
     this.#reloadIfChanged(true);
   }
 
   #schedulePoll(): void {
     if (this.#isStopped) return;
     this.#timer = this.#deps.clock.after(this.#deps.pollMs ?? limits.tlsReloadCheckMs, () => {
+      this.#renewIfDue();
       this.#reloadIfChanged(false);
       this.#updateExpiryAlarms();
       this.#schedulePoll();
     });
+  }
+
+  #renewIfDue(): void {
+    if (!this.#issued?.renewIfDue(this.#wallMs())) return;
+    this.#material = this.#combineIssued(this.#issued, this.#material.caFile ?? null);
+    this.#logCertificate('certificate renewed');
+    for (const then of this.#listeners) then();
+  }
+
+  /** An authority that expires while the node runs only raises an alarm, because the clock may be wrong. */
+  #combineIssued(issued: IssuedCertificate, caFile: TextFile | null): NodeMaterial {
+    if (caFile !== null) parseCertificates(caFile);
+    const requirements = { ...this.#requirements, mayBeExpired: true };
+    const material = validateTlsMaterial(issued.getContents(caFile), requirements, this.#wallMs());
+    return { ...material, expiry: issued.authorityExpiry, optionalExpiry: null, caFile };
   }
 
   #reloadIfChanged(reportImmediately: boolean): void {
@@ -294,6 +325,7 @@ export class Certificates {
   #readMaterial(requirements: CertificateRequirements): NodeMaterial {
     const { clientFiles, files, systemAuthorities = [] } = this.#deps;
     const texts = readTlsFiles(files);
+    if (this.#issued) return this.#combineIssued(this.#issued, texts.ca);
     const usesSystem = this.isMutual && texts.ca === null;
     const ca = usesSystem
       ? { path: "the system's CA store", text: systemAuthorities.join('') }
@@ -331,9 +363,19 @@ export class Certificates {
 
   #logCertificate(message: string): void {
     const { leaf, expiry } = this.#material;
+    const { certFile = null, caFile = null } = this.#deps.files;
+    const serial = leaf?.serialNumber ?? null;
     const endsAt = expiry === null ? null : new Date(expiry.atMs).toISOString();
-    const { certFile, caFile = null } = this.#deps.files;
-    const fields = { certFile, caFile, serial: leaf?.serialNumber ?? null, endsAt };
+    const fields =
+      this.#issued && leaf
+        ? {
+            authority: expiry?.caSubject ?? null,
+            hosts: leaf.subjectAltName ?? null,
+            caFile,
+            serial,
+            endsAt: new Date(leaf.validTo).toISOString(),
+          }
+        : { certFile, caFile, serial, endsAt };
     this.#deps.logger.info(fields, message);
   }
 
@@ -342,7 +384,9 @@ export class Certificates {
     const { earliestCaExpiry, expiry, optionalExpiry } = this.#material;
     const nowMs = this.#wallMs();
     const isNear = (each: CertificateExpiry | null): each is CertificateExpiry =>
-      each !== null && each.atMs - nowMs <= limits.tlsExpiryDays * dayMs;
+      each !== null &&
+      each.atMs - nowMs <=
+        (each.isOwnAuthority ? limits.tlsAuthorityExpiryDays : limits.tlsExpiryDays) * dayMs;
     const clientCaExpiry = requiresClientCertificates ? earliestCaExpiry : null;
     const near = [expiry, clientCaExpiry, optionalExpiry].find(isNear);
     if (near === undefined) alarms.clear(expiryAlarm);
@@ -356,7 +400,7 @@ export class Certificates {
 }
 
 function describeExpiry(
-  { atMs, caSubject, path }: CertificateExpiry,
+  { atMs, caSubject, isOwnAuthority, path }: CertificateExpiry,
   nowMs: number,
   isOptional = false,
 ) {
@@ -369,6 +413,8 @@ function describeExpiry(
         : 'replace the CA certificate on all nodes and clients, or remove it if it has signed nothing in use';
   return {
     cause: `${which} in ${path} ${atMs > nowMs ? 'expires' : 'expired'} at ${new Date(atMs).toISOString()}`,
-    next: `${remedy}; this node reloads it automatically, or at its next start if its unit has LoadCredential=`,
+    next: isOwnAuthority
+      ? 'check this machine\'s clock, and then follow "Replacing the authority" in docs/operations/tls-and-secrets.md'
+      : `${remedy}; this node reloads it automatically, or at its next start if its unit has LoadCredential=`,
   };
 }

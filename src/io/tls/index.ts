@@ -6,8 +6,10 @@
 // TLS 1.2 or later, and verify the server's certificate except with `--tls-auto unverified`.
 
 export type { AdmissionCheck } from './admission.ts';
+export { type Authority, parseAuthority } from './authority.ts';
 export { Certificates } from './certificates.ts';
 export { createClientTlsLoader } from './client.ts';
+export type { IssuedCertificateDeps } from './issued-certificate.ts';
 export { explainUnusableCertificate } from './material.ts';
 export { MemberCertificates } from './member-certificates.ts';
 export {

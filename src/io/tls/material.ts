@@ -30,6 +30,8 @@ export type CertificateExpiry = {
   readonly path: string;
   /** The subject of a CA certificate, or `null` for the leaf. */
   readonly caSubject: string | null;
+  /** True for the authority from which the node issues its own certificate. */
+  readonly isOwnAuthority?: boolean;
 };
 
 /** Requirements that a certificate must meet in addition to being valid. */
@@ -178,11 +180,16 @@ export function explainUnusableCertificate(
   }
 }
 
+export const toCaExpiry = (path: string, authority: X509Certificate): CertificateExpiry => ({
+  atMs: getExpiryMs(authority),
+  path,
+  caSubject: oneLine(authority.subject),
+});
+
 const listExpiries = (
   { path }: TextFile,
   authorities: readonly X509Certificate[],
-): CertificateExpiry[] =>
-  authorities.map((each) => ({ atMs: getExpiryMs(each), path, caSubject: oneLine(each.subject) }));
+): CertificateExpiry[] => authorities.map((each) => toCaExpiry(path, each));
 
 export const findEarliest = (expiries: readonly CertificateExpiry[]): CertificateExpiry | null =>
   expiries.toSorted((a, b) => a.atMs - b.atMs)[0] ?? null;
@@ -197,7 +204,7 @@ function rejectIfExpired(expiry: CertificateExpiry | null, nowMs: number): void 
 const begin = '-----BEGIN CERTIFICATE-----';
 export const certificatePattern = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-function parseCertificates({ path, text }: TextFile): X509Certificate[] {
+export function parseCertificates({ path, text }: TextFile): X509Certificate[] {
   const beginCount = text.split(begin).length - 1;
   const blocks = text.match(certificatePattern) ?? [];
   if (beginCount === 0) {
@@ -244,7 +251,7 @@ export const matchesAddress = (leaf: X509Certificate, address: string): boolean 
 export function matchesHost(leaf: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return leaf.checkIP(host) !== undefined;
   return (
-    leaf.checkHost(host, { subject: 'never' }) !== undefined ||
+    leaf.checkHost(host.replace(/\.$/, ''), { subject: 'never' }) !== undefined ||
     matchesShortWildcard(leaf.subjectAltName, host)
   );
 }

@@ -1,7 +1,7 @@
 import type { LogLevel, MemoryLimits, NodeId } from '../../base/index.ts';
 import type { Disk, TlsFiles } from '../../io/interfaces/index.ts';
 import type { LogFormat, PortBinder } from '../../io/system/index.ts';
-import type { TlsProtocol } from '../../io/tls/index.ts';
+import type { Authority, TlsProtocol } from '../../io/tls/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import type { RetentionPolicy } from '../backup/index.ts';
 import type { InstanceOptions } from '../lifecycle/index.ts';
@@ -96,13 +96,14 @@ export type BackupOptions = {
 
 type CertificateSource =
   | { readonly certFile: string; readonly keyFile: string }
-  | { readonly selfSignedYears: number };
+  | { readonly selfSignedYears: number }
+  | { readonly authority: Authority; readonly lifetimeMs: number };
 
 /** The TLS settings of a port. Its files are reloaded while the node runs. */
 export type DaemonTls = CertificateSource & {
   /**
-   * Peers must present a certificate signed by this CA. Without it, peers authenticate with the
-   * secret alone.
+   * Peers must present a certificate signed by this CA. Without it or an authority, peers
+   * authenticate with the secret alone.
    */
   readonly caFile?: string;
   /** Clients must present a certificate too. */

@@ -134,6 +134,7 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const tls = await NodeCertificates.open({
     options,
     address,
+    boundAddresses: claimed.filter((_, i) => etcdPorts[i - 1]?.isUnix !== true),
     etcdHosts,
     isMainUnused: () => servesOnlyPeers && peers.listedAddresses.length <= 1,
     logger,

@@ -3,8 +3,14 @@ import { ClusterError, errorMessage } from '../../base/index.ts';
 import type { Alarm, Alarms } from '../../core/health/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { getAddressHost, stripHostBrackets, systemClock } from '../../io/system/index.ts';
-import { Certificates, readSystemAuthorities } from '../../io/tls/index.ts';
+import {
+  type Authority,
+  Certificates,
+  type IssuedCertificateDeps,
+  readSystemAuthorities,
+} from '../../io/tls/index.ts';
 import type { ListenerTls } from '../api/listeners/index.ts';
+import { listCertifiedHosts } from './certified-hosts.ts';
 import type { DaemonOptions, DaemonTls } from './options.ts';
 import { ensureSelfSigned } from './self-signed.ts';
 
@@ -12,6 +18,8 @@ type NodeCertificatesDeps = {
   readonly options: DaemonOptions;
   /** The advertised address of the main port. */
   readonly address: string;
+  /** The numeric addresses of all TCP ports. */
+  readonly boundAddresses: readonly string[];
   /** The hosts at which etcd clients reach the node. */
   readonly etcdHosts: readonly string[];
   /** Returns true while no connection depends on the main port's certificate. */
@@ -75,16 +83,20 @@ export class NodeCertificates {
     const { address, logger, options } = this.#deps;
     const { allowedHosts, allowedNames, clientsCertified, crlFiles } = tls;
     const isSelfSigned = 'selfSignedYears' in tls;
-    const { certFile, keyFile } = isSelfSigned
+    const pair = isSelfSigned
       ? await this.#ensureSelfSignedFiles(kind, tls.selfSignedYears)
-      : tls;
-    const caFile = tls.caFile ?? (isSelfSigned && clientsCertified ? certFile : undefined);
+      : 'certFile' in tls
+        ? { certFile: tls.certFile, keyFile: tls.keyFile }
+        : null;
+    const caFile = tls.caFile ?? (isSelfSigned && clientsCertified ? pair?.certFile : undefined);
     const revocation = crlFiles && {
       files: crlFiles,
       parse: (await import('../../io/x509/index.ts')).parseRevocationList,
     };
     const certificates = new Certificates({
-      files: { certFile, keyFile, ...(caFile !== undefined && { caFile }) },
+      files: { ...pair, ...(caFile !== undefined && { caFile }) },
+      issuer:
+        'authority' in tls ? await this.#createIssuer(tls.authority, tls.lifetimeMs) : undefined,
       address: kind === 'node' ? address : null,
       clientFiles: tls.clientFiles,
       systemAuthorities: tls.usesSystemAuthorities ? readSystemAuthorities(process.env) : undefined,
@@ -99,6 +111,16 @@ export class NodeCertificates {
       alarms: this.#shareAlarms(kind),
     });
     return { certificates, clientsCertified, isOptional: tls.isOptional === true };
+  }
+
+  async #createIssuer(authority: Authority, lifetimeMs: number): Promise<IssuedCertificateDeps> {
+    return {
+      authority,
+      optionName: 'tls-authority',
+      lifetimeMs,
+      listHosts: () => listCertifiedHosts(this.#deps),
+      issue: (await import('../../io/x509/index.ts')).issueNodeCertificate,
+    };
   }
 
   async #ensureSelfSignedFiles(

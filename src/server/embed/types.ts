@@ -60,6 +60,13 @@ export type StartNodeOptions = {
   readonly oldReadOnlySecret?: string;
   /** Enables TLS on all ports and for peer connections. (--tls-cert, --tls-key, --tls-ca, --tls-client-auth) */
   readonly tls?: NodeTls;
+  /**
+   * Enables TLS without `tls`. It contains the certificate and key (PEM) of the cluster's own CA, from
+   * which the node issues its certificate. (DOOZERD_TLS_AUTHORITY)
+   */
+  readonly tlsAuthority?: string;
+  /** How long the certificates that the node issues are valid. Defaults to one day. (--tls-lifetime) */
+  readonly tlsLifetimeMs?: number;
   /** The HOST or HOST:PORT of the web view, which is disabled by default. (--web) */
   readonly web?: string;
   /** Lets users of the web view change data. It is read-only by default. (--web-edit) */

@@ -4,6 +4,7 @@ import { parseGnuFlags } from '../../../src/cli/arguments/parse.ts';
 import { loadSettings } from '../../../src/cli/doozerd/load-settings.ts';
 import { doozerdFlagTable } from '../../../src/cli/doozerd/names.ts';
 import { daemonOptions } from '../../../src/cli/doozerd/options.ts';
+import { createAuthority } from '../../../src/io/x509/index.ts';
 import {
   nodeOptions,
   optionEntries,
@@ -13,6 +14,8 @@ import { resolveNodeConfig } from '../../../src/server/embed/options.ts';
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
+/** One word, as in a variable without line breaks. */
+const authority = Object.values(createAuthority('test')).join('').replaceAll(/\s/g, '\\n');
 
 /**
  * Parses a command line of `flag=value` and `VARIABLE=value` words. The three options whose
@@ -23,9 +26,9 @@ async function fromCommandLine(line: string) {
     .trim()
     .split(' ')
     .map((word) => word.split(/=(.*)/).slice(0, 2));
-  const env = Object.fromEntries(pairs.filter(([name]) => name.startsWith('DOOZER_')));
+  const env = Object.fromEntries(pairs.filter(([name]) => name.startsWith('DOOZER')));
   const words = pairs
-    .filter(([name]) => !name.startsWith('DOOZER_'))
+    .filter(([name]) => !name.startsWith('DOOZER'))
     .map((pair) => `-${pair.join('=')}`);
   const settings = await loadSettings(parseGnuFlags(words, doozerdFlagTable, 'leading'), {
     env,
@@ -61,6 +64,10 @@ const accepted: [string, object][] = [
     'tlscert=/c tlskey=/k tlsca=/a tlsclients=true',
     { tls: { certFile: '/c', keyFile: '/k', caFile: '/a', clientsCertified: true } },
   ],
+  [
+    `tls-lifetime=1h DOOZERD_TLS_AUTHORITY=${authority}`,
+    { tlsAuthority: authority, tlsLifetimeMs: hourMs },
+  ],
   ['origin=https://App.example host=B', { origins: ['https://App.example'], hosts: ['B'] }],
   ['hist=1d12h', { historyMs: 36 * hourMs }],
   ['hist=20', { historyRevisions: 20 }],
@@ -87,7 +94,7 @@ const accepted: [string, object][] = [
 ];
 
 test.each(accepted)(
-  'doozerd and startNode produce the same configuration for "%s"',
+  'doozerd and startNode produce the same configuration in case %#',
   async (line, options) => {
     expect(fromLibrary(options)).toEqual(await fromCommandLine(line));
   },
@@ -156,7 +163,7 @@ test('validation does not load the server', () => {
   for (const file of readdirSync(directory)) {
     const source = readFileSync(`${directory}/${file}`, 'utf8');
     for (const [, path] of source.matchAll(/^import (?!type )[^;]* from '(\.\.[^']+)'/gm)) {
-      expect(path).toMatch(/\/(base|paths|naming|discovery)\/index\.ts$/);
+      expect(path).toMatch(/\/(base|paths|naming|discovery|tls)\/index\.ts$/);
     }
   }
 });

@@ -1,4 +1,4 @@
-import type { TlsProtocol } from '../../../io/tls/index.ts';
+import { parseAuthority, type TlsProtocol } from '../../../io/tls/index.ts';
 import type { DaemonOptions, DaemonTls } from '../options.ts';
 import { isTls13Suite } from './cipher-suites.ts';
 import { nodeOptions, type OptionValues } from './table.ts';
@@ -8,7 +8,7 @@ export function resolveTls(
   values: OptionValues,
   frontEnd: OptionFrontEnd,
 ): Pick<DaemonOptions, 'tls' | 'etcdTls' | 'tlsProtocol'> {
-  const tls = resolveNodeTls(values);
+  const tls = resolveNodeTls(values, frontEnd);
   const etcdTls = resolveEtcdTls(values);
   if (values.etcdCaFile !== undefined) {
     if (etcdTls === undefined)
@@ -35,16 +35,28 @@ const selfSigned = ({ tlsAutoYears }: OptionValues) => ({
   selfSignedYears: tlsAutoYears ?? nodeOptions.tlsAutoYears.default,
 });
 
-function resolveNodeTls(values: OptionValues): DaemonTls | null {
+function resolveAuthority(text: string, values: OptionValues, frontEnd: OptionFrontEnd) {
+  const parsed = parseAuthority(text, Date.now());
+  if (parsed.kind === 'invalid') {
+    const name = frontEnd.formatOptionName('tlsAuthority');
+    throw frontEnd.createError('usage', `${name} cannot be used: ${parsed.reason}`);
+  }
+  const lifetimeMs = values.tlsLifetimeMs ?? nodeOptions.tlsLifetimeMs.default;
+  return { authority: parsed.authority, lifetimeMs };
+}
+
+function resolveNodeTls(values: OptionValues, frontEnd: OptionFrontEnd): DaemonTls | null {
   const { 'tls.caFile': caFile, 'tls.certFile': certFile, 'tls.keyFile': keyFile } = values;
   if (values.tlsAuto !== undefined)
     return { ...selfSigned(values), clientsCertified: values.tlsAuto === 'private' };
-  if (certFile === undefined || keyFile === undefined) return null;
+  const source = values.tlsAuthority
+    ? resolveAuthority(values.tlsAuthority, values, frontEnd)
+    : certFile && keyFile && { certFile, keyFile };
+  if (!source) return null;
   // Both kinds of port often trust the same CA.
   const crlFiles = [values.tlsCrlFile, values.etcdCrlFile].filter((path) => path !== undefined);
   return {
-    certFile,
-    keyFile,
+    ...source,
     ...(caFile !== undefined && { caFile }),
     ...(crlFiles.length > 0 && { crlFiles }),
     clientsCertified: values['tls.clientsCertified'] ?? false,

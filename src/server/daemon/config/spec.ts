@@ -43,6 +43,10 @@ export type OptionSpec = (NumberSpec | StringSpec | ListSpec | { readonly type: 
    * secret has no flag of its own, because other users can read the command line.
    */
   readonly secret?: 'whole' | 'part';
+  /** True if the file of a secret may have several lines. */
+  readonly isMultiline?: boolean;
+  /** An option that others need not have, although they require it, if this one is set. */
+  readonly replaces?: string;
   /** Options that must not be set together with this one, each with the reason. */
   readonly conflicts?: Readonly<Record<string, string>>;
   /** Options that must be set if this one is, each with the reason. */

@@ -31,6 +31,7 @@ const reachable = 'HOST or HOST:PORT at which other nodes can reach the node';
 
 const membersOnly = 'a replica is not a member';
 const rotation = 'both secrets are needed during a rotation';
+const ownCertificate = 'the node issues its own certificate and key; remove one of the two';
 const keyPair = 'TLS needs a certificate and its key';
 
 /**
@@ -156,6 +157,29 @@ export const nodeOptions = {
     secret: 'whole',
     variable: 'DOOZER_ROSECRET_OLD',
     requires: { readOnlySecret: rotation },
+  },
+  tlsAuthority: {
+    type: 'string',
+    flag: 'tls-authority',
+    help: "the certificate and key (PEM) of the cluster's own CA, from which the node issues its certificate; the node then accepts only TLS connections",
+    secret: 'whole',
+    isMultiline: true,
+    replaces: 'tls.certFile',
+    conflicts: {
+      'tls.certFile': ownCertificate,
+      'tls.keyFile': ownCertificate,
+      tlsAuto: ownCertificate,
+    },
+  },
+  tlsLifetimeMs: {
+    type: 'duration',
+    flag: 'tls-lifetime',
+    placeholder: 'time',
+    help: 'how long the certificates that the node issues are valid; it renews them after a third of this time',
+    min: 30_000,
+    max: 365 * dayMs,
+    default: dayMs,
+    requires: { tlsAuthority: 'it applies only to certificates that the node issues' },
   },
   'tls.certFile': {
     type: 'string',

@@ -97,7 +97,11 @@ function checkRelations(
 ): void {
   const { createError, formatOptionName } = frontEnd;
   for (const [other, reason] of Object.entries(requires) as [OptionName, string][]) {
-    if (!isSet(values[other])) throw createRequirementError(frontEnd, name, other, reason);
+    const isReplaced = optionEntries.some(
+      ([each, { replaces }]) => replaces === other && isSet(values[each]),
+    );
+    if (!isSet(values[other]) && !isReplaced)
+      throw createRequirementError(frontEnd, name, other, reason);
   }
   for (const [other, reason] of Object.entries(conflicts) as [OptionName, string][]) {
     if (!isSet(values[other])) continue;
