@@ -15,7 +15,8 @@ const keys = `  ca  the address of a node, HOST or HOST:PORT. The default port i
   prefer  the address of a node to use as long as it responds, such as a nearby replica. May be repeated
   un  accepted and ignored
   tlsca, tlscert, tlskey  for TLS, which "doozers:?" in place of "doozer:?" enables: PEM files with the CAs to trust
-      (by default the public ones), a client certificate, and its key`;
+      (by default the public ones), a client certificate, and its key. In place of a file, "tlsca=der:CERT.CERT" contains
+      the certificates themselves, each as DER in base64url; "doozer access add --uri" prints such a URI`;
 
 const lookUp = `Every node announces its address in the file /ctl/ns/NAME/ID, in its own cluster and in the boot cluster, if it has
 one. Clients look up a name by reading all files in /ctl/ns/NAME in the boot cluster.`;

@@ -15,7 +15,7 @@ export type { BootClient, BootRecord, BootRecords } from './boot-records.ts';
 export { readBootRecords } from './boot-records.ts';
 export { locateCluster, NotAnnouncedError } from './locate.ts';
 export type { ClusterUri, InvalidUri } from './uri.ts';
-export { cleanUri, parseUri, uriWithAddress } from './uri.ts';
+export { cleanUri, formatUri, parseUri, uriWithAddress } from './uri.ts';
 export type { Variables } from './variables.ts';
 export {
   completeTlsFiles,

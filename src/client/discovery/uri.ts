@@ -37,7 +37,8 @@ const isTlsKey = (key: string): key is keyof typeof tlsKeys => Object.hasOwn(tls
 
 /**
  * Parses `doozer:?ca=HOST:PORT&ca=...&cn=NAME&sk=SECRET`. The scheme `doozers:` enables TLS and
- * also accepts `tlsca=FILE&tlscert=FILE&tlskey=FILE`.
+ * also accepts `tlsca=FILE&tlscert=FILE&tlskey=FILE`. `tlsca=der:...` contains the certificates
+ * themselves, which are decoded where a file would be read.
  *
  * `HOST:PORT`, `http://HOST:PORT`, `https://HOST:PORT` and comma-separated lists of them are also
  * accepted. `prefer=HOST:PORT` names a preferred node. The parameters are parsed like an HTTP query: pairs are separated by `&` or
@@ -95,6 +96,28 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
   }
   return { kind: 'uri', clusterName, addresses, prefer, secret, tls: isTls ? files : null };
 }
+
+/**
+ * Formats a URI that needs no escapes in single quotes or in an environment file. The secret comes
+ * last, so that a truncated URI cannot retain it and lose the CAs.
+ */
+export function formatUri(
+  addresses: readonly string[],
+  tls: Pick<TlsFiles, 'caFile'> | null,
+  secret: string,
+): string {
+  const pairs = [
+    ...addresses.map((address) => `ca=${encode(address)}`),
+    ...(tls?.caFile === undefined ? [] : [`tlsca=${encode(tls.caFile)}`]),
+    `sk=${encode(secret)}`,
+  ];
+  return (tls === null ? prefix : tlsPrefix) + pairs.join('&');
+}
+
+const encode = (text: string): string =>
+  encodeURIComponent(text)
+    .replaceAll('%3A', ':')
+    .replace(/[!'()*~]/g, (mark) => `%${mark.charCodeAt(0).toString(16)}`);
 
 /**
  * Returns the given valid URI with `address` as its only node. Other parameters, such as the

@@ -1,5 +1,6 @@
 import type { TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import { readTlsFiles } from './files.ts';
+import { readAuthorities } from './inline-authorities.ts';
 import { validateTlsMaterial } from './material.ts';
 import { toClientTlsTexts } from './options.ts';
 
@@ -9,11 +10,14 @@ import { toClientTlsTexts } from './options.ts';
  *
  * @throws ERR_BAD_ARGUMENT if the files are invalid on the first read.
  */
-export function createClientTlsLoader(files: TlsFiles): () => TlsTexts {
-  const read = () =>
-    toClientTlsTexts(
-      validateTlsMaterial(readTlsFiles(files), { address: null, isMutualTls: false }, Date.now()),
+export function createClientTlsLoader({ caFile, ...identity }: TlsFiles): () => TlsTexts {
+  const read = () => {
+    const ca = readAuthorities(caFile);
+    const texts = { ...readTlsFiles(identity), ca };
+    return toClientTlsTexts(
+      validateTlsMaterial(texts, { address: null, isMutualTls: false }, Date.now()),
     );
+  };
   let last = read();
   return () => {
     try {
