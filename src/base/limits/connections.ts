@@ -143,6 +143,11 @@ export const connectionsLimits = {
   tlsReloadCheckMs: 2000,
   /** The size of a certificate or key file. A larger one is rejected. */
   tlsFileBytesMax: mib,
+  /**
+   * The size of the CAs in a URI that `doozer access` prints, which must fit into a variable on
+   * every platform. The command refuses a larger CA file before it creates a secret.
+   */
+  uriAuthoritiesBytesMax: 16 * 1024,
   /** A certificate that expires within this time raises an alarm. */
   tlsExpiryDays: 30,
   /** The same for the cluster's own authority, whose replacement involves every client. */

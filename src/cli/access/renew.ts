@@ -18,6 +18,7 @@ import { formatElapsed } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
+import { describeSecretUse, prepareSecretPrinter } from './client-uri.ts';
 import { closestName, listNamedClients } from './clients.ts';
 
 /** The size of the random part of a secret, which follows the client's name in hex. */
@@ -56,15 +57,16 @@ export async function renewSecret(context: CommandContext, text: string): Promis
     );
   }
   const { secret, hash } = generateSecret(name);
+  const printSecret = await prepareSecretPrinter(context);
   // Record the last connection as a use of the old secret, because the secret that it used is being
   // replaced.
   const before = lastSeen && { ...lastSeen, old: { at: lastSeen.at, address: lastSeen.address } };
   await writeSecrets(client, stored, [...entry.secrets, hash], before);
-  await context.print(`${secret}\n`, { name, secret });
+  await printSecret({ name, secret });
   context.printNotice(
     `${name} now has two secrets with the same permissions; once all its processes use the new one, run: doozer access drop-old ${name}`,
   );
-  context.printNotice('the secret will not be shown again; clients pass it as sk= in the URI');
+  context.printNotice(describeSecretUse(context));
 }
 
 export async function dropOldSecrets(context: CommandContext, text: string): Promise<void> {

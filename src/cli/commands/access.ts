@@ -8,6 +8,7 @@ import {
   warnAboutLocalFiles,
 } from '../access/arguments.ts';
 import { changeAccess } from '../access/change.ts';
+import { describeSecretUse, prepareSecretPrinter, printAuthorities } from '../access/client-uri.ts';
 import {
   clientJson,
   formatClientTable,
@@ -21,7 +22,7 @@ import {
   renewSecret,
   unknownClientError,
 } from '../access/renew.ts';
-import { allGiven } from '../arguments/flags.ts';
+import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { forceFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
@@ -36,12 +37,15 @@ const actions: Readonly<Record<string, (context: CommandContext, text: string) =
     'drop-old': dropOldSecrets,
   };
 
+const actionNames = [...Object.keys(actions), 'ca'];
+
 export const access: Subcommand = {
   name: 'access',
   argumentNames: ['[action]', '[client...]'],
   takesAction: true,
-  usage: '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME]',
-  choicesByArgument: { action: Object.keys(actions) },
+  usage:
+    '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | ca]',
+  choicesByArgument: { action: actionNames },
   flags: [
     {
       name: 'read',
@@ -59,11 +63,16 @@ export const access: Subcommand = {
       description:
         'the common name of a certificate that identifies the client in the etcd API; may be repeated',
     },
+    {
+      name: 'uri',
+      valuePlaceholder: null,
+      description: "print a URI with the voters, the CA's certificate and the new secret",
+    },
     forceFlag,
   ],
   summary: 'manage client secrets and permissions',
   help: `Without an action, lists the clients that have their own secret, their permissions, and when and from where each was
-last seen (to within ten minutes). Write permission implies read permission. All actions need the read-write secret.
+last seen (to within ten minutes). Write permission implies read permission. All actions but ca need the read-write secret.
 The list also has etcd's users and roles, which etcdctl manages.
 
   add NAME       creates a secret for a client and prints it, only this once. --read and --write may be repeated.
@@ -77,18 +86,33 @@ The list also has etcd's users and roles, which etcdctl manages.
   renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
   drop-old NAME  revokes the old secret. Without --force, this is rejected while a client still uses the old secret
                  or if none has used the new one since
+  ca             prints the CA certificates of --address or DOOZER_URI as PEM, for programs such as curl and etcdctl
 
+With --uri, add and renew print a URI with which a program connects and verifies the nodes, without any file.
+
+  DOOZER_URI=$(doozer access add shop --write /shop --uri) node shop.js
   SECRET=$(doozer access add deploy --read '/**' --write '/config/**')
 
 With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client,
 {"user", "roles", "hasPassword"} for each etcd user, and {"role", "permissions"} for each role;
 add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
-renew {"name", "secret"}; and drop-old {"name", "dropped"}.`,
+renew {"name", "secret"}; drop-old {"name", "dropped"}; and ca {"pem"}. --uri adds "uri".`,
   run: async (context, [name, ...words]) => {
+    if (isFlagOn(context.flags, 'uri') && name !== 'add' && name !== 'renew')
+      throw new CliError(
+        'doozer: --uri needs a new secret; use it with "access add" or "access renew"',
+        status.usage,
+      );
     if (name === undefined) return print(context);
+    if (name === 'ca') {
+      if (words.length > 0 || hasPermissionFlags(context))
+        throw new CliError('doozer: access ca takes no arguments', status.usage);
+      await printAuthorities(context);
+      return status.done;
+    }
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {
-      const line = `doozer: unknown action "${name}"; use ${Object.keys(actions).join(', ')}, or omit it to list the clients`;
+      const line = `doozer: unknown action "${name}"; use ${actionNames.join(', ')}, or omit it to list the clients`;
       throw new CliError(line, status.usage);
     }
     const takesPermissions = action === add || action === changeAccess;
@@ -153,6 +177,7 @@ async function add(context: CommandContext, text: string): Promise<void> {
   const file = `${accessDirectory}/${name}`;
   const client = await context.connect();
   const others = await listNamedClients(client);
+  const printSecret = await prepareSecretPrinter(context);
   const { del, get, put, when } = await import('../../client/connect/index.ts');
   const decision = await client.transact({
     compares: [when.absent(file)],
@@ -175,7 +200,7 @@ async function add(context: CommandContext, text: string): Promise<void> {
     );
   }
   const { printNotice } = context;
-  await context.print(`${secret}\n`, { name, read, write, secret });
+  await printSecret({ name, read, write, secret });
   printNotice(`${name} ${formatPermissions({ read, write })}`);
   warnAboutLocalFiles(context);
   if (others.length === 0) {
@@ -183,7 +208,7 @@ async function add(context: CommandContext, text: string): Promise<void> {
       'this is the first named client, so clients without a secret no longer have access',
     );
   }
-  printNotice('the secret will not be shown again; clients pass it as sk= in the URI');
+  printNotice(describeSecretUse(context));
 }
 
 async function remove(context: CommandContext, text: string): Promise<void> {
