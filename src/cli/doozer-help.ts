@@ -30,6 +30,8 @@ Environment:
   DOOZER_TLSCA       for "doozers:", the CA file that verifies the nodes' certificates; "tlsca=" takes precedence
   DOOZER_TLSCERT     the client certificate file; "tlscert=" takes precedence
   DOOZER_TLSKEY      the key file of the client certificate; "tlskey=" takes precedence
+  DOOZER_BACKUP_SECRET
+                     the key of the backup, as text, for backup and undo; --backup-key takes precedence
   DOOZER_CODE_CACHE  the absolute path of the directory for compiled code, or "off"; the default is ~/.cache/doozer
   DOOZER_NODE_URI_FILE
                      a file to which doozer-etcd writes its URI; --address and DOOZER_URI take precedence

@@ -1,3 +1,4 @@
+import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { BackupStore, RestoredState, RestoreTarget } from '../../server/backup/index.ts';
 import { lastGiven } from '../arguments/flags.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -11,29 +12,35 @@ export type BackupAction = {
   readonly run: (context: CommandContext, args: readonly string[]) => Promise<number | undefined>;
 };
 
+const locateBackup = (url: string, { flags, terminal }: CommandContext) => ({
+  url,
+  keyFile: lastGiven(flags, 'backup-key'),
+  keyText: readEnvVariable(terminal.env, 'DOOZER_BACKUP_SECRET') ?? null,
+});
+
 /**
  * Opens a backup store. The server code is imported lazily, so that other commands start faster.
  */
 export async function openBackupStoreAt(
   url: string,
-  { flags, terminal }: CommandContext,
+  context: CommandContext,
 ): Promise<BackupStore> {
   const { openBackupStore } = await import('./stored-state.ts');
-  return openBackupStore(url, lastGiven(flags, 'backup-key'), terminal.env);
+  return openBackupStore(locateBackup(url, context), context.terminal.env);
 }
 
 /** Reads a state from the backup, and prints its progress and warnings. The caller must close the values. */
 export async function readBackup(
-  { flags, printNotice, terminal }: CommandContext,
+  context: CommandContext,
   url: string,
   cluster: string | null,
   restoreTarget: RestoreTarget,
 ): Promise<RestoredState> {
   const { readBackupState } = await import('./stored-state.ts');
-  const keyFile = lastGiven(flags, 'backup-key');
+  const { printNotice, terminal } = context;
   const onProgress = throttleProgress(printNotice);
   const { restored } = await readBackupState(
-    { url, keyFile, cluster, restoreTarget, onProgress },
+    { ...locateBackup(url, context), cluster, restoreTarget, onProgress },
     terminal.env,
   );
   for (const what of restored.damageWarnings) printNotice(`${what}; restored without it`);

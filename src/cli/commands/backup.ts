@@ -37,7 +37,7 @@ export const backup: Subcommand = {
     yesFlag,
   ],
   summary: 'check the backup and recover files from it',
-  help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs --backup-key FILE.
+  help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs --backup-key FILE or DOOZER_BACKUP_SECRET.
 
   init STORE      initialises the store for doozerd --backup STORE. Nodes never write to or restore from a store that
                   is not initialised, so an empty mount point is not mistaken for a backup

@@ -44,6 +44,7 @@ export const commandFlags: readonly Flag[] = [
 export const recoverySettings = [
   'backup',
   'backup-key',
+  'backup-secret',
   'secret',
   'peer-secret',
   'tls-ca',

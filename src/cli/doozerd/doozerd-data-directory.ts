@@ -105,7 +105,8 @@ async function startNewEpoch(
     isConfirmed,
     remedy: `run \`${formatRepetition(newEpochCommand, flags)}\``,
     ...probeCredentials(settings, terminal),
-    backup: url === null ? null : { url, keyFile },
+    backup:
+      url === null ? null : { url, keyFile, keyText: settingValue(settings, 'backup-secret') },
   });
   const repeated = flags.given.flatMap(([name, value]) =>
     ['yes', 'help', 'data-dir'].includes(name) ? [] : [`--${name}`, value],

@@ -69,7 +69,7 @@ export async function loadSettings(
       break;
     }
   }
-  if (isBackupOff) settings.delete('backup-key');
+  if (isBackupOff) for (const name of ['backup-key', 'backup-secret']) settings.delete(name);
   reportRepeatedFlags(flags, terminal);
   reportUnknownVariables(terminal, only === undefined && !settings.has('secret'));
   if (only === undefined) reportClientPrefix(settings, terminal);

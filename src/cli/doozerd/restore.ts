@@ -89,6 +89,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       command: formatRepetition(restoreCommand, flags, exact),
       url,
       keyFile: settingValue(settings, 'backup-key'),
+      keyText: settingValue(settings, 'backup-secret'),
       cluster,
       restoreTarget,
       address,

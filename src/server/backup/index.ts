@@ -31,7 +31,7 @@ export { encryptObject, unencryptedObjects } from './encrypt.ts';
 export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 export { claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
 export { type StoredFile, walkRestoredFiles } from './files.ts';
-export { type BackupKey, parseBackupKey } from './key.ts';
+export { type BackupKey, parseBackupKey, parseBackupSecret } from './key.ts';
 export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
 export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts';
 export {

@@ -17,6 +17,7 @@ import {
   listFullCopies,
   listIncrements,
 } from './catalogue.ts';
+import type { BackupKey } from './key.ts';
 import { fullCopyEndName, markerName } from './names.ts';
 import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 
@@ -69,15 +70,20 @@ export async function checkReadable(backupStore: BackupStore): Promise<void> {
   const encryption = await detectEncryption(backupStore, clusters);
   if (encryption === 'locked') throw wrongKeyError(backupStore);
   if (encryption === 'unencrypted' && backupStore.key !== null)
-    throw unusableStoreError(`${backupStore.store.name} is not encrypted: omit the key`);
+    throw unusableStoreError(
+      `${backupStore.store.name} is not encrypted: omit the key${describeOrigin(backupStore.key)}`,
+    );
 }
 
 const wrongKeyError = ({ store, key }: BackupStore): ClusterError =>
   unusableStoreError(
     key === null
       ? `${store.name} contains encrypted backups, but no key was given: pass the key file with --backup-key`
-      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with --backup-key`,
+      : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with --backup-key${describeOrigin(key)}`,
   );
+
+const describeOrigin = (key: BackupKey | null): string =>
+  key?.isText ? '; this key is from DOOZER_BACKUP_SECRET or, in doozerd, "backup-secret"' : '';
 
 /** Returns the message for a store that has data but has lost its marker object. */
 export const describeLostMarker = (backupStore: BackupStore): string =>
@@ -88,7 +94,7 @@ const initCommand = ({ store, key }: BackupStore): string =>
     'doozer',
     'backup',
     'init',
-    ...(key === null ? [] : ['--backup-key', 'FILE']),
+    ...(key === null || key.isText ? [] : ['--backup-key', 'FILE']),
     store.name,
   ]);
 
@@ -113,9 +119,9 @@ export async function checkStore(backupStore: BackupStore): Promise<StoreMarker>
   const { keyFingerprint } = marker;
   if (keyFingerprint === (key?.fingerprint ?? null)) return marker;
   if (keyFingerprint === null)
-    throw unusableStoreError(`${store.name} is not encrypted: omit the key`);
+    throw unusableStoreError(`${store.name} is not encrypted: omit the key${describeOrigin(key)}`);
   throw unusableStoreError(
-    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with --backup-key' : `but the given file contains key ${key.fingerprint}: pass the correct key file`}`,
+    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with --backup-key' : `but ${key.isText ? 'the backup secret is' : 'the given file contains'} key ${key.fingerprint}: pass the correct key${key.isText ? '' : ' file'}`}${describeOrigin(key)}`,
   );
 }
 

@@ -14,6 +14,7 @@ import {
   type BackupKey,
   type BackupStore,
   parseBackupKey,
+  parseBackupSecret,
   type RestoredState,
   type RestoreTarget,
   replayWrites,
@@ -22,13 +23,12 @@ import {
   type WriteListener,
   type WriteQuery,
 } from '../backup/index.ts';
+import type { BackupLocation } from './options.ts';
 
 type Env = Parameters<typeof openStore>[1];
 
 /** Selects a backup store, a cluster in it, and a state of that cluster. */
-export type BackupStateRequest = {
-  readonly url: string;
-  readonly keyFile: string | null;
+export type BackupStateRequest = BackupLocation & {
   /**
    * The cluster's name, or its id if the name is ambiguous. `null` selects the only cluster in the
    * store.
@@ -43,7 +43,7 @@ export type BackupStateRequest = {
  * `restoreCluster`.
  */
 export async function readBackupState(
-  { url, keyFile, cluster, restoreTarget, onProgress }: BackupStateRequest,
+  { cluster, restoreTarget, onProgress, ...location }: BackupStateRequest,
   env: Env,
   dataDirectory?: string,
 ): Promise<{
@@ -51,7 +51,7 @@ export async function readBackupState(
   readonly cluster: StoredCluster;
   readonly restored: RestoredState;
 }> {
-  const backupStore = await openBackupStore(url, keyFile, env, dataDirectory);
+  const backupStore = await openBackupStore(location, env, dataDirectory);
   const deps = { ...backupStore, clock: systemClock(), onProgress };
   return { backupStore, ...(await restoreCluster(deps, cluster, restoreTarget)) };
 }
@@ -72,12 +72,11 @@ export const replayBackupWrites = (
  * @throws ERR_BAD_ARGUMENT if the URL or the key file is invalid.
  */
 export async function openBackupStore(
-  url: string,
-  keyFile: string | null,
+  { url, keyFile, keyText }: BackupLocation,
   env: Env,
   dataDirectory?: string | null,
 ): Promise<BackupStore> {
-  const key = keyFile === null ? null : readKey(keyFile);
+  const key = keyFile !== null ? readKey(keyFile) : keyText ? parseBackupSecret(keyText) : null;
   const store = await openStore(url, env);
   if (dataDirectory === null) return { store, key };
   const disk =

@@ -26,7 +26,7 @@ export async function createCopierEnvironment(
 ): Promise<CopierEnvironment> {
   const { backup, logLevel } = orders;
   return {
-    ...(await openBackupStore(backup.url, backup.keyFile, process.env, orders.dataDirectory)),
+    ...(await openBackupStore(backup, process.env, orders.dataDirectory)),
     node: createNodeLog(orders, tls),
     clock: systemClock(),
     logger: pinoLogger(parseLogLevel(logLevel) ?? 'info', { copier: true }, orders.logFormat),

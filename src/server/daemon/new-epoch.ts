@@ -25,6 +25,7 @@ import {
   type ProbeCredentials,
   probeMembers,
 } from './member-probe.ts';
+import type { BackupLocation } from './options.ts';
 
 export type NewEpochRequest = ProbeCredentials & {
   /** False for a dry run. */
@@ -36,7 +37,7 @@ export type NewEpochRequest = ProbeCredentials & {
   /** Default: `json`. */
   readonly logFormat?: 'etcd-json';
   /** `null` if there is no backup store. */
-  readonly backup: { readonly url: string; readonly keyFile: string | null } | null;
+  readonly backup: BackupLocation | null;
 };
 
 /**
@@ -56,11 +57,7 @@ export async function newEpoch(
   const { backup } = request;
   const known = backup && {
     readKnownEpochs: async (from: Lineage, last: Position) =>
-      readKnownEpochs(
-        await openBackupStore(backup.url, backup.keyFile, process.env, directory),
-        from,
-        last,
-      ),
+      readKnownEpochs(await openBackupStore(backup, process.env, directory), from, last),
   };
   const plan = await startEpoch(
     {

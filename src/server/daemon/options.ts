@@ -82,12 +82,17 @@ export type DaemonOptions = InstanceOptions &
     readonly onInstanceStarted?: (id: NodeId) => void;
   };
 
-/** Settings for the continuous backup of committed entries. */
-export type BackupOptions = {
+/** A backup store and its key. Without a key, the backup is not encrypted. */
+export type BackupLocation = {
   /** `s3://bucket/prefix`, or a directory. */
   readonly url: string;
-  /** `null` for an unencrypted backup. */
   readonly keyFile: string | null;
+  /** The key itself, which applies if there is no file. Never print it. */
+  readonly keyText?: string | null;
+};
+
+/** Settings for the continuous backup of committed entries. */
+export type BackupOptions = BackupLocation & {
   readonly everyMs: number;
   readonly keep: RetentionPolicy;
   /** The path of `doozerd`, which is forked as the copier process. */

@@ -406,13 +406,7 @@ class RunningDaemon implements Daemon {
       ...(backup &&
         copier && {
           backup: {
-            openStore: () =>
-              openBackupStore(
-                backup.url,
-                backup.keyFile,
-                process.env,
-                getRealDirectory(this.#options),
-              ),
+            openStore: () => openBackupStore(backup, process.env, getRealDirectory(this.#options)),
             flush: () => copier.flush(),
             searchValues: createForkedSearch(copier.childSettings),
             copier,

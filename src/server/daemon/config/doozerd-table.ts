@@ -144,6 +144,14 @@ export const doozerdOnlyOptions = {
     secret: 'whole',
     conflicts: { secret: 'the read-write secret already identifies the nodes' },
   },
+  backupSecret: {
+    type: 'string',
+    flag: 'backup-secret',
+    help: 'the key that encrypts the backup, as text',
+    secret: 'whole',
+    requires: { 'backup.store': 'the key encrypts the backup' },
+    conflicts: { 'backup.keyFile': 'a backup has one key' },
+  },
   secretOptional: {
     type: 'boolean',
     flag: 'secret-optional',

@@ -134,6 +134,7 @@ function resolveBackup(
   return {
     url,
     keyFile: values['backup.keyFile'] ?? null,
+    ...(values.backupSecret && { keyText: values.backupSecret }),
     everyMs: values['backup.everyMs'] ?? nodeOptions['backup.everyMs'].default,
     keep: { everyMs: keepMs, dailyMs },
     program,
