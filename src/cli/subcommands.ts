@@ -40,6 +40,7 @@ import { undo } from './commands/undo.ts';
 import { wait } from './commands/wait.ts';
 import { watch } from './commands/watch.ts';
 import { add, del, nop, set, touch } from './commands/write.ts';
+import { init } from './init/command.ts';
 import type { CommandGroup, Subcommand } from './subcommand.ts';
 
 /** The subcommands of `doozer`, grouped by task, in the order of the help. */
@@ -57,7 +58,7 @@ export const commandGroups: readonly CommandGroup[] = [
   { title: 'Inspect the cluster', commands: [clients, du, logLevel, self] },
   {
     title: 'Change the cluster',
-    commands: [access, promote, demote, kick, transfer, finishUpgrade, lostKeys],
+    commands: [init, access, promote, demote, kick, transfer, finishUpgrade, lostKeys],
   },
   { title: 'Move and recover data', commands: [exportTree, importTree, backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },

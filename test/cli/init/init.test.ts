@@ -1,0 +1,195 @@
+import { execFileSync } from 'node:child_process';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { doozerd } from '../../../src/cli/doozerd/main.ts';
+import { createPrivateFiles } from '../../../src/cli/init/private-files.ts';
+import { parseUri } from '../../../src/client/connect/index.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+const seeds = ['--seed', '10.0.0.1,10.0.0.2,10.0.0.3'];
+const start = process.cwd();
+let directory;
+let store;
+beforeEach(() => {
+  directory = realpathSync(mkdtempSync(join(tmpdir(), 'doozer-init-')));
+  store = join(directory, 'store');
+  for (const name of ['store', 'work']) mkdirSync(join(directory, name));
+  process.chdir(join(directory, 'work'));
+});
+afterEach(() => {
+  process.chdir(start);
+  rmSync(directory, { recursive: true });
+});
+
+async function run(words, env = {}) {
+  const terminal = new FakeTerminal('', env);
+  const status = await doozer(words, terminal);
+  return { status, output: terminal.output, errors: terminal.errors };
+}
+const init = (...words) => run(['init', ...words]);
+
+/** Returns the options with which `doozerd` would start a node. */
+async function readOptions(...words) {
+  let options;
+  const terminal = new FakeTerminal('', {});
+  await doozerd(words, terminal, async (given) => {
+    options = given;
+  });
+  expect(terminal.errors).toBe('');
+  return options;
+}
+
+function readVariables(file) {
+  const script = '. "./$0"; printf "%s\\n%s" "$DOOZER_URI" "$DOOZER_BACKUP_SECRET"';
+  const [uri, key] = execFileSync('sh', ['-c', script, file], { encoding: 'utf8' }).split('\n');
+  return { DOOZER_URI: uri, DOOZER_BACKUP_SECRET: key };
+}
+
+describe('doozer init', () => {
+  it('writes two private files that agree, and prints none of their secrets', async () => {
+    const { status, output, errors } = await init('prod', ...seeds, '--backup', '../store');
+    expect(status).toBe(0);
+    expect(readdirSync('.').map((name) => [name, statSync(name).mode & 0o777])).toEqual([
+      ['prod.env', 0o600],
+      ['prod.yaml', 0o600],
+    ]);
+    const options = await readOptions('--config', 'prod.yaml');
+    const variables = readVariables('prod.env');
+    expect(options).toMatchObject({
+      clusterName: 'prod',
+      listen: '0.0.0.0:8046',
+      seeds: ['10.0.0.1:8046', '10.0.0.2:8046', '10.0.0.3:8046'],
+      minVoters: 3,
+      backup: { url: store, keyText: variables.DOOZER_BACKUP_SECRET },
+    });
+    expect(parseUri(variables.DOOZER_URI)).toMatchObject({
+      addresses: options.seeds,
+      secret: options.secrets.rw,
+    });
+    const authority = (await run(['access', 'ca'], variables)).output;
+    expect(readFileSync('prod.yaml', 'utf8').replaceAll('\n  ', '\n')).toContain(authority);
+    const secrets = [options.secrets.rw, options.secrets.ro, options.backup.keyText];
+    expect(new Set(secrets.filter((text) => text.length === 64)).size).toBe(3);
+    for (const secret of [...secrets, 'PRIVATE']) expect(output + errors).not.toContain(secret);
+    expect(output).toContain(
+      `doozerd restore --config prod.yaml --replace ${options.dataDirectory}\n`,
+    );
+    expect(errors).toContain(`every server must mount the same ${store}`);
+  });
+
+  it("binds the store to the key in the operator's file", async () => {
+    await init('prod', ...seeds, '--backup', store);
+    await init('other', ...seeds, '--backup', store, '--defer-backup');
+    const list = (env) => run(['backup', 'list', store], env);
+    expect(await list(readVariables('prod.env'))).toMatchObject({ status: 0 });
+    expect((await list({})).errors).toContain('but no key was given');
+    expect((await list(readVariables('other.env'))).errors).toContain('DOOZER_BACKUP_SECRET');
+    writeFileSync('key', `${readVariables('prod.env').DOOZER_BACKUP_SECRET}\n`);
+    const withFile = ['backup', 'list', store, '--backup-key', 'key'];
+    expect(await run(withFile, readVariables('other.env'))).toMatchObject({ status: 0 });
+  });
+
+  it('writes nothing if the store is used or missing', async () => {
+    await run(['backup', 'init', store]);
+    expect(await init('prod', ...seeds, '--backup', store)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining('already a backup store'),
+    });
+    expect(await init('prod', ...seeds, '--backup', `${store}-typo`)).toMatchObject({
+      status: 2,
+      errors: expect.stringContaining('--defer-backup'),
+    });
+    expect(readdirSync('.')).toEqual([]);
+  });
+
+  it.each([
+    ['prod.yaml', (path) => writeFileSync(path, 'mine')],
+    ['prod.env', (path) => symlinkSync('target', path)],
+  ])('changes nothing if %s exists', async (name, create) => {
+    create(name);
+    const { ctimeMs } = statSync('.');
+    expect(await init('prod', ...seeds, '--backup', store)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining(`${name} already exists`),
+    });
+    expect([statSync('.').ctimeMs, readdirSync(store)]).toEqual([ctimeMs, []]);
+  });
+
+  it('removes the first file if the second appears meanwhile', () => {
+    symlinkSync('target', 'second');
+    const files = ['first', 'second'].map((path) => ({ path, text: 'secret' }));
+    expect(() => createPrivateFiles(files)).toThrow('second already exists');
+    expect(readdirSync('.')).toEqual(['second']);
+  });
+
+  it('removes the files if doozerd would reject them', async () => {
+    const result = await init('prod', ...seeds, '--backup', 's3://b/$(NAME)', '--defer-backup');
+    expect(result).toMatchObject({ status: 2, output: '' });
+    expect(result.errors).toContain('contains a variable');
+    expect(readdirSync('.')).toEqual([]);
+  });
+
+  it.each(['null', '007', '~', '-x', '@a:,'])('keeps the name %j as text', async (name) => {
+    const odd = join(directory, `it's: #"a" \\ $(b) \`c\``);
+    const { output } = await init(...seeds, '--backup', odd, '--defer-backup', '--', name);
+    const printed = output.split('\n').filter((line) => /^ {2}(doozerd --|.* && )/.test(line));
+    const script = `doozer() { echo "$3"; }; doozerd() { echo "$2"; }\n${printed.join('\n')}`;
+    const [url, file] = execFileSync('bash', ['-c', script], { encoding: 'utf8' }).split('\n');
+    expect(url).toBe(odd);
+    expect(await readOptions('--config', file)).toMatchObject({
+      clusterName: name,
+      backup: { url: odd },
+    });
+  });
+
+  it.each([
+    ['DB.example --seed-count 5', { listen: '0.0.0.0:8046', seedCount: 5 }],
+    ['a:9000,b:9000 --seed c:9000', { listen: '0.0.0.0:9000' }],
+    ['fd00::1,fd00::2,fd00::3', { listen: '[::]:8046' }],
+    ['127.0.0.1:1,127.0.0.1:2,127.0.0.1:3', { listen: '127.0.0.1:1' }],
+  ])('derives the options from --seed %s', async (words, expected) => {
+    await init('prod', '--backup', 'none', '--seed', ...words.split(' '));
+    const options = await readOptions('--config', 'prod.yaml');
+    expect(options).toMatchObject(expected);
+    expect(options).not.toHaveProperty('backup');
+  });
+
+  it.each([
+    ['prod --backup none', 'needs the first servers'],
+    ['prod --backup none --seed a,b', 'has 2 of the 3 servers'],
+    ['prod --backup none --seed a,b,A:8046', 'lists a:8046 twice'],
+    ['prod --backup none --seed fd00::1,fd00:0::1,a', 'lists [fd00::1]:8046 twice'],
+    ['prod --backup none --seed a,b,', 'invalid seed ""'],
+    ['prod --backup none --seed a,b,0::0', 'invalid seed "0::0"'],
+    ['prod --backup none --seed a,b,http://u:hidden@c', 'invalid seed'],
+    ['prod --backup none --seed a,b,localhost', 'cannot reach the seed localhost:8046'],
+    [`prod --backup none --seed ${[...'abcdefghijklmnop']}`, 'the maximum is 15'],
+    ['prod --backup none --seed a --seed-count 2', 'from 3 to 15'],
+    ['prod --backup none --seed 10.0.0.1,10.0.0.2 --seed-count 3', 'needs a DNS name'],
+    ['../prod --backup none --seed a,b,c', 'invalid cluster name'],
+    ['prod --seed a,b,c', 'pass --backup none'],
+    ['prod --seed a,b,c --backup none --defer-backup', 'needs a backup store'],
+    ['prod --seed a,b,c --defer-backup --backup s3://key:hidden@bucket/a', 'from the environment'],
+    ['prod --seed a,b,c --defer-backup --backup s3://bucket/a?key=hidden', 'from the environment'],
+    ['prod --seed a,b,c --defer-backup --backup s3:/key:hidden@bucket', 'from the environment'],
+    ['prod --seed a,b,c --defer-backup --backup /a\nsecret:', 'control character'],
+  ])('rejects %j', async (line, reason) => {
+    const { status, errors } = await init(...line.split(' '));
+    expect(errors).toContain(reason);
+    expect(errors).not.toContain('hidden');
+    expect([status === 0, readdirSync('.')]).toEqual([false, []]);
+  });
+});
