@@ -126,6 +126,29 @@ describe('the sources of options', () => {
     },
   );
 
+  it('never show the authority, and name its line if it is damaged', async () => {
+    const yaml = (pem) => `cluster: a\ntls-authority: |\n${pem.replaceAll(/^/gm, '  ')}`;
+    const { output } = await run(['--config', file('a.yaml', yaml(cert + key)), '--print-config']);
+    expect(output).toMatch(/^tls-authority +\*\*\* /m);
+    expect(output).not.toContain(key.split('\n')[1]);
+    expect(await withYaml(yaml(cert))).toMatchObject({
+      status: 1,
+      errors: expect.stringMatching(/line 2\) cannot be used: it contains no private key/),
+    });
+  });
+
+  it.each([
+    ['--tls-cert=c --tls-key=k', 'DOOZERD_TLS_AUTHORITY cannot be combined with --tls-cert'],
+    ['--tls-key=k', 'cannot be combined with --tls-key'],
+    ['--tls-auto=unverified', 'cannot be combined with --tls-auto'],
+    ['--tls-client-auth', 'requires --tls-ca'],
+    ['--tls-lifetime=29s', 'must be from 30s to 365d'],
+    ['--tls-authority=x', 'use --tls-authority-file or DOOZERD_TLS_AUTHORITY'],
+  ])('reject an authority with %s', async (flags, reason) => {
+    const { errors, options } = await run(flags.split(' '), { DOOZERD_TLS_AUTHORITY: cert + key });
+    expect([options, errors]).toEqual([null, expect.stringContaining(reason)]);
+  });
+
   it('are compared for every option that has a flag', () => {
     const names = settingSpecs.filter(({ secret }) => secret !== 'whole').map(({ name }) => name);
     expect(new Set(groups.flatMap(Object.keys))).toEqual(new Set(names));

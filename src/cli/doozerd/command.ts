@@ -2,7 +2,9 @@
 // variables and the configuration file of the node.
 import { formatShellCommand } from '../../base/index.ts';
 import { tlsVariables } from '../../client/discovery/index.ts';
-import type { TlsFiles } from '../../io/interfaces/index.ts';
+import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
+import { createIssuedTlsLoader, parseAuthority } from '../../io/tls/index.ts';
+import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
@@ -12,7 +14,13 @@ import { formatHelp } from './help.ts';
 import { loadSettings } from './load-settings.ts';
 import { checkDataDirectory } from './mistakes.ts';
 import { configFlag, helpFlag, settingSpecs } from './names.ts';
-import { type Settings, settingValue } from './setting.ts';
+import {
+  describeSetting,
+  type Setting,
+  type Settings,
+  settingValue,
+  unusableOptionError,
+} from './setting.ts';
 
 export type CommandSpec = {
   readonly name: string;
@@ -47,6 +55,7 @@ export const recoverySettings = [
   'backup-secret',
   'secret',
   'peer-secret',
+  'tls-authority',
   'tls-ca',
   'tls-cert',
   'tls-key',
@@ -100,20 +109,40 @@ export function formatRepetition(
 }
 
 /** The client's TLS variables take precedence over the node's own certificate. */
-export function probeCredentials(
+export async function probeCredentials(
   settings: Settings,
   { env }: Terminal,
-): { secret: string; tls: TlsFiles | null } {
+): Promise<{ secret: string; tls: TlsFiles | (() => TlsTexts) | null }> {
   const secret = settingValue(settings, 'secret') ?? settingValue(settings, 'peer-secret') ?? '';
   const tls = tlsVariables(env);
   if (tls.caFile !== undefined) return { secret, tls };
   const [caFile, certFile, keyFile] = ['tls-ca', 'tls-cert', 'tls-key'].map((name) =>
     settingValue(settings, name),
   );
+  const authority = settings.get('tls-authority');
+  if (authority !== undefined) return { secret, tls: await issueCredentials(authority, caFile) };
   const own = {
     ...(caFile && { caFile }),
     ...(certFile && { certFile }),
     ...(keyFile && { keyFile }),
   };
   return { secret, tls: caFile || certFile ? own : null };
+}
+
+async function issueCredentials(
+  setting: Setting,
+  caFile: string | null | undefined,
+): Promise<() => TlsTexts> {
+  const optionName = describeSetting(setting);
+  const parsed = parseAuthority(setting.values.at(-1) ?? '', Date.now());
+  if (parsed.kind === 'invalid')
+    throw unusableOptionError(`${optionName} cannot be used: ${parsed.reason}`);
+  const issuer = {
+    authority: parsed.authority,
+    optionName,
+    lifetimeMs: nodeOptions.tlsLifetimeMs.default,
+    listHosts: () => ['localhost'],
+    issue: (await import('../../io/x509/index.ts')).issueNodeCertificate,
+  };
+  return createIssuedTlsLoader(issuer, caFile ? { caFile } : {});
 }

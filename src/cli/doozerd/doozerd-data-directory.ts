@@ -104,7 +104,7 @@ async function startNewEpoch(
   const { plan, otherMembers } = await newEpoch(dataDirectory, {
     isConfirmed,
     remedy: `run \`${formatRepetition(newEpochCommand, flags)}\``,
-    ...probeCredentials(settings, terminal),
+    ...(await probeCredentials(settings, terminal)),
     backup:
       url === null ? null : { url, keyFile, keyText: settingValue(settings, 'backup-secret') },
   });

@@ -95,7 +95,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       address,
       replacesCluster,
       isForced,
-      ...probeCredentials(settings, terminal),
+      ...(await probeCredentials(settings, terminal)),
       onProgress: throttleProgress(report),
     });
     if (done.clockWarning !== null) report(`warning: ${done.clockWarning}`);

@@ -1,5 +1,5 @@
 // Parses the cluster's own certificate authority. The text contains a key, so no reason quotes it.
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPrivateKey, type KeyObject, sign, verify, X509Certificate } from 'node:crypto';
 import { limits } from '../../base/index.ts';
 import { getExpiryMs } from './chain.ts';
 
@@ -65,6 +65,10 @@ function explainUnusable(
 ): string | null {
   const { asymmetricKeyType: type } = key;
   if (type !== 'ec' && type !== 'rsa') return `its key has the type ${type}; use ECDSA or RSA`;
+  // A key contains its public half, so it still matches the certificate if only the other is damaged.
+  const probe = Buffer.from('probe');
+  if (!orNull(() => verify('sha256', probe, certificate.publicKey, sign('sha256', probe, key))))
+    return `its key is damaged; ${copyAgain}`;
   if (!certificate.ca)
     return "the certificate of its key is not a CA's, so it cannot sign others; use the CA's certificate and key";
   const [startMs, endMs] = [Date.parse(certificate.validFrom), getExpiryMs(certificate)];

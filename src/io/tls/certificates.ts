@@ -11,7 +11,6 @@ import {
   type CertificateExpiry,
   type CertificateRequirements,
   findEarliest,
-  parseCertificates,
   type TlsMaterial,
   validateTlsMaterial,
 } from './material.ts';
@@ -261,7 +260,6 @@ export class Certificates {
 
   /** An authority that expires while the node runs only raises an alarm, because the clock may be wrong. */
   #combineIssued(issued: IssuedCertificate, caFile: TextFile | null): NodeMaterial {
-    if (caFile !== null) parseCertificates(caFile);
     const requirements = { ...this.#requirements, mayBeExpired: true };
     const material = validateTlsMaterial(issued.getContents(caFile), requirements, this.#wallMs());
     return { ...material, expiry: issued.authorityExpiry, optionalExpiry: null, caFile };

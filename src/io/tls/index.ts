@@ -2,7 +2,9 @@
 // handshake failures.
 //
 // A node uses `Certificates`, and a client uses `createClientTlsLoader`. Both pick up replaced
-// files and keep the last valid ones if the new files are invalid. Outgoing connections require
+// files and keep the last valid ones if the new files are invalid. With an authority (`parseAuthority`),
+// `Certificates` issues and renews the node's certificate instead.
+// Outgoing connections require
 // TLS 1.2 or later, and verify the server's certificate except with `--tls-auto unverified`.
 
 export type { AdmissionCheck } from './admission.ts';
@@ -10,7 +12,7 @@ export { type Authority, parseAuthority } from './authority.ts';
 export { Certificates } from './certificates.ts';
 export { createClientTlsLoader } from './client.ts';
 export { formatInlineAuthorities, readAuthorityCertificates } from './inline-authorities.ts';
-export type { IssuedCertificateDeps } from './issued-certificate.ts';
+export { createIssuedTlsLoader, type IssuedCertificateDeps } from './issued-certificate.ts';
 export { explainUnusableCertificate } from './material.ts';
 export { MemberCertificates } from './member-certificates.ts';
 export {

@@ -1,7 +1,14 @@
 import { limits } from '../../base/index.ts';
+import type { TlsFiles, TlsTexts } from '../interfaces/index.ts';
 import type { Authority } from './authority.ts';
-import type { TextFile, TlsFileContents } from './files.ts';
-import { type CertificateExpiry, toCaExpiry } from './material.ts';
+import { readTlsFiles, type TextFile, type TlsFileContents } from './files.ts';
+import {
+  type CertificateExpiry,
+  parseCertificates,
+  toCaExpiry,
+  validateTlsMaterial,
+} from './material.ts';
+import { toClientTlsTexts } from './options.ts';
 
 export type IssuedCertificateDeps = {
   readonly authority: Authority;
@@ -54,12 +61,18 @@ export class IssuedCertificate {
     return { ...toCaExpiry(path, authority.certificate), isOwnAuthority: true };
   }
 
-  /** Returns the certificate and key, and the authority's certificates together with those of `caFile`. */
+  /**
+   * Returns the certificate and key, and the authority's certificates together with those of
+   * `caFile`.
+   *
+   * @throws ERR_BAD_ARGUMENT if that file is invalid.
+   */
   getContents(caFile: TextFile | null): TlsFileContents {
     const { authority, optionName: path } = this.#deps;
     const { certificate, trusted } = authority;
     // A client may trust only the root above an intermediate authority.
     const chain = certificate.checkIssued(certificate) ? '' : trusted;
+    if (caFile !== null) parseCertificates(caFile);
     return {
       ca: { path: caFile?.path ?? path, text: trusted + (caFile?.text ?? '') },
       cert: { path, text: this.#current.cert + chain },
@@ -73,4 +86,15 @@ export class IssuedCertificate {
     const notAfter = new Date(atMs + lifetimeMs);
     return { atMs, hosts, ...issue(authority, hosts, { notBefore, notAfter }) };
   }
+}
+
+/** Returns the TLS settings for a command that dials nodes with a node's own options. @throws ERR_BAD_ARGUMENT */
+export function createIssuedTlsLoader(
+  deps: IssuedCertificateDeps,
+  files: Pick<TlsFiles, 'caFile'>,
+): () => TlsTexts {
+  const nowMs = Date.now();
+  const contents = new IssuedCertificate(deps, nowMs).getContents(readTlsFiles(files).ca);
+  const material = validateTlsMaterial(contents, { address: null, isMutualTls: false }, nowMs);
+  return () => toClientTlsTexts(material);
 }

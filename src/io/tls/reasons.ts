@@ -6,8 +6,9 @@ export const describeCertificateError = (code: string): string => certificateRea
 const untrustedReason = 'not signed by a trusted CA';
 const certificateReasons: Readonly<Record<string, string>> = {
   // OpenSSL gives this code for any certificate in the chain, and Node does not say which.
-  CERT_HAS_EXPIRED: 'signed by an expired CA, or has itself expired: check the dates of both',
-  CERT_NOT_YET_VALID: 'not valid yet',
+  CERT_HAS_EXPIRED:
+    'signed by an expired CA, or has itself expired: check the dates of both, and the clocks',
+  CERT_NOT_YET_VALID: 'not valid yet: check the clocks of both machines',
   DEPTH_ZERO_SELF_SIGNED_CERT: untrustedReason,
   SELF_SIGNED_CERT_IN_CHAIN: untrustedReason,
   UNABLE_TO_GET_ISSUER_CERT: untrustedReason,
@@ -49,7 +50,8 @@ export function describeHandshakeError(error: NodeJS.ErrnoException): string | n
     return `its certificate is for ${names ?? 'no name at all'}, not for that address`;
   }
   const reason = certificateReasons[code];
-  if (reason === untrustedReason) return `its certificate is ${untrustedReason}: check the CA file`;
+  if (reason === untrustedReason)
+    return `its certificate is ${untrustedReason}: check the CA file, or that both sides use the same tls-authority`;
   if (reason !== undefined) return `its certificate is ${reason}`;
   if (/wrong version number|packet length too long|unknown protocol|http request/i.test(message)) {
     return 'it does not speak TLS (a doozer: URI, or a node without a certificate?)';

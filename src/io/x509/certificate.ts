@@ -29,12 +29,19 @@ const commonNameId = '2.5.4.3';
 export const createExtension = (extnID: string, value: object, critical = false): x509.Extension =>
   new x509.Extension({ extnID, critical, extnValue: new OctetString(AsnConvert.serialize(value)) });
 
+/** The library misreads an address such as `::ffff:10.0.0.1`. */
+const withoutDottedSuffix = (ip: string): string =>
+  isIP(ip) === 6 ? new URL(`http://[${ip}]`).hostname.slice(1, -1) : ip;
+
 export const createAltNames = (hosts: readonly string[]): x509.Extension =>
   createExtension(
     x509.id_ce_subjectAltName,
     new x509.SubjectAlternativeName(
       hosts.map(
-        (host) => new x509.GeneralName(isIP(host) ? { iPAddress: host } : { dNSName: host }),
+        (host) =>
+          new x509.GeneralName(
+            isIP(host) ? { iPAddress: withoutDottedSuffix(host) } : { dNSName: host },
+          ),
       ),
     ),
   );

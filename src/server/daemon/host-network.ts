@@ -1,3 +1,4 @@
+import { createSocket } from 'node:dgram';
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
@@ -8,12 +9,15 @@ import {
   getAddressPort,
   isLoopback,
   isWildcard,
+  listLocalAddresses,
+  listReachableAddresses,
   stripHostBrackets,
 } from '../../io/system/index.ts';
 import { configuredAddresses, type HostNetwork } from '../lifecycle/index.ts';
 import type { DaemonOptions } from './options.ts';
 
 const lookupTimeoutMs = 1500;
+const discardPort = 9;
 /** A lookup cannot be cancelled and occupies a thread, so callers share one that is in progress. */
 const pendingByHost = new Map<string, Promise<string[]>>();
 
@@ -42,6 +46,45 @@ export async function listMemberAddresses(options: DaemonOptions): Promise<reado
   if (options.seedCount === undefined) return addresses;
   const answers = await Promise.all(addresses.map(lookUpAddress));
   return addresses.flatMap((address, i) => (answers[i]?.length ? answers[i] : address));
+}
+
+/**
+ * Returns the addresses of this machine among which a node on a wildcard chooses the one to advertise.
+ * If there is a choice, that is the one which the members name, or else the one from which the system
+ * would reach them. A machine that is not a seed can then use the same options as the others.
+ *
+ * @param mayChangeFamily  if false, a single IPv4 address is chosen even if the members use IPv6.
+ */
+export async function listOwnCandidates(
+  listen: string,
+  members: readonly string[],
+  mayChangeFamily: boolean,
+  { own, findSource } = { own: listLocalAddresses, findSource: findSourceAddress },
+): Promise<readonly string[]> {
+  const host = getAddressHost(listen);
+  if (!isWildcard(host)) return [];
+  const all = own();
+  const isAmbiguous = listReachableAddresses(listen, members, all).length > 1;
+  if (!isAmbiguous && !(mayChangeFamily && host === '[::]')) return all;
+  const targets = (await Promise.all(members.map(lookUpAddress)))
+    .flat()
+    .map((address) => stripHostBrackets(getAddressHost(address)))
+    .filter((ip) => isIP(ip) === 4 || host === '[::]');
+  const named = all.filter((ip) => targets.includes(ip));
+  if (named.length > 0) return named;
+  const sources = await Promise.all(targets.map(findSource));
+  const routed = all.filter((ip) => sources.includes(ip));
+  return routed.length > 0 ? routed : all;
+}
+
+/** Connecting a UDP socket only consults the routing table, and sends nothing. */
+function findSourceAddress(target: string): Promise<string | null> {
+  const socket = createSocket(isIP(target) === 6 ? 'udp6' : 'udp4');
+  return new Promise<string | null>((resolve) => {
+    socket.once('error', () => resolve(null));
+    socket.once('connect', () => resolve(socket.address().address));
+    socket.connect(discardPort, target);
+  }).finally(() => socket.close());
 }
 
 /** `listen` is the numeric address of the node's port. */

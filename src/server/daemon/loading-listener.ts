@@ -37,6 +37,7 @@ const connectionsMax = 256;
 export class LoadingListener {
   readonly #deps: LoadingListenerDeps;
   readonly #openPorts: OpenPort[] = [];
+  readonly #unsubscribers: (() => void)[] = [];
   readonly #sockets = new Set<Socket>();
   #startedAtMs = 0;
   /** `null` while this listener is stopped. */
@@ -89,6 +90,7 @@ export class LoadingListener {
     this.#logTimer?.cancel();
     await this.#listening;
     for (const port of this.#openPorts.splice(0)) port.close();
+    for (const unsubscribe of this.#unsubscribers.splice(0)) unsubscribe();
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -100,11 +102,20 @@ export class LoadingListener {
     this.#logTimer = clock.after(limits.progressLogMs, this.#logProgressPeriodically);
   };
 
+  /** Loading may take longer than the certificate is valid. */
+  #createSecureServer({ certificates }: ListenerTls): ReturnType<typeof createSecureServer> {
+    const server = createSecureServer(certificates.serverOptions());
+    this.#unsubscribers.push(
+      certificates.onChange(() => server.setSecureContext(certificates.serverOptions())),
+    );
+    return server;
+  }
+
   async #listen(address: string, tls: ListenerTls | null, port: PortKind): Promise<void> {
     const { addresses, clock, logger } = this.#deps;
     // While TLS is optional, probes may still use plaintext, and peers fall back to it.
     const isPlain = tls === null || tls.isOptional === true;
-    const server = isPlain ? createServer() : createSecureServer(tls.certificates.serverOptions());
+    const server = isPlain ? createServer() : this.#createSecureServer(tls);
     server.on('request', (request, response) => this.#respond(port, request, response));
     // Clients of other protocols could not parse an HTTP error.
     server.on('clientError', (_error, socket) => socket.destroy());

@@ -2,7 +2,7 @@
 import { connect as dial } from 'node:net';
 import { ClusterError, errorMessage } from '../../base/index.ts';
 import { connectFor } from '../../client/connect/routed/index.ts';
-import type { TlsFiles } from '../../io/interfaces/index.ts';
+import type { TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { getAddressHost, getAddressPort, stripHostBrackets } from '../../io/system/index.ts';
 
 /**
@@ -18,7 +18,7 @@ export type MemberProbe = {
 export type ProbeCredentials = {
   readonly secret: string;
   /** `null` for plain TCP. */
-  readonly tls: TlsFiles | null;
+  readonly tls: TlsFiles | (() => TlsTexts) | null;
 };
 
 const probeTimeoutMs = 3000;

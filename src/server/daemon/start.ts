@@ -40,7 +40,7 @@ import { createSystemEnvironment, type SystemEnvironment } from './environment.t
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
 import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
-import { listMemberAddresses } from './host-network.ts';
+import { listMemberAddresses, listOwnCandidates } from './host-network.ts';
 import { verifyInstallation } from './installation.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
@@ -106,9 +106,15 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: claimed[i + 1] ?? '' }));
   const { advertise: configured } = options;
   const members = await listMemberAddresses(options);
+  // A cluster from before `tls-authority` may depend on the IPv4 address that it has always had.
+  const mayChangeFamily = options.tls !== null && 'authority' in options.tls;
   const address =
     configured === undefined
-      ? chooseAdvertisedAddress(listen, members)
+      ? chooseAdvertisedAddress(
+          listen,
+          members,
+          await listOwnCandidates(listen, members, mayChangeFamily),
+        )
       : resolveAdvertisedAddress(configured, listen);
   const reason = explainUnreachable(address, configured ?? options.listen, members, advice);
   if (reason !== null)

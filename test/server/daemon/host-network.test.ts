@@ -2,7 +2,7 @@ import { createServer, connect as dial } from 'node:net';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { connectByRoutes } from '../../../src/client/connect/routed/index.ts';
 import { createClientTlsLoader } from '../../../src/io/tls/index.ts';
-import { createHostNetwork } from '../../../src/server/daemon/host-network.ts';
+import { createHostNetwork, listOwnCandidates } from '../../../src/server/daemon/host-network.ts';
 import { nodeTls, pemFile } from '../../support/certificates.ts';
 import { findFreeAddresses } from '../../support/free-addresses.ts';
 import { captureLog, TestNodes } from './support/test-nodes.ts';
@@ -22,6 +22,21 @@ test.each([
   const { isListenAddress, isOnThisMachine } = createHostNetwork(listen);
   expect([isOnThisMachine(at), isListenAddress(at)]).toEqual(expected);
 });
+
+test.each([
+  ['0.0.0.0:1', ['172.17.0.1', '10.0.0.9'], ['10.0.0.1:1'], false, ['10.0.0.9']],
+  ['0.0.0.0:1', ['172.17.0.1', '10.0.0.9'], ['192.0.2.1:1'], false, ['172.17.0.1', '10.0.0.9']],
+  ['[::]:1', ['172.17.0.1', 'fd00::9'], ['[fd00::1]:1'], true, ['fd00::9']],
+  ['[::]:1', ['fd00::9', 'fd00::2'], ['[fd00::1]:1', '[fd00::2]:1'], true, ['fd00::2']],
+  ['[::]:1', ['172.17.0.1', 'fd00::9'], ['[fd00::1]:1'], false, ['172.17.0.1', 'fd00::9']],
+])(
+  'a node on %s of %j with the seeds %j chooses by its routes (%#)',
+  async (listen, own, seeds, mayChangeFamily, expected) => {
+    const routes = { '10.0.0.1': '10.0.0.9', 'fd00::1': 'fd00::9' };
+    const machine = { own: () => own, findSource: async (ip) => routes[ip] ?? null };
+    expect(await listOwnCandidates(listen, seeds, mayChangeFamily, machine)).toEqual(expected);
+  },
+);
 
 test('a node whose only seed is localhost starts alone', async () => {
   const [listen] = await findFreeAddresses(1);

@@ -1,4 +1,5 @@
 // Fuzzes the parsers for user input: URIs, addresses, durations, flags and configuration files.
+import { X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
 import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { load } from '../load.mjs';
@@ -14,8 +15,11 @@ const { parseAddress, parseListenAddress } = await load('client/discovery/addres
 const { parseUri, uriWithAddress } = await load('client/discovery/uri');
 const { parseIp, formatIp } = await load('core/services/index');
 const { parseEtcdConfig } = await load('cli/doozer-etcd/config-file');
-const { parseRevocationList } = await load('io/x509/index');
+const { parseAuthority } = await load('io/tls/index');
+const { createAuthority, issueNodeCertificate, parseRevocationList } = await load('io/x509/index');
 const { readRestoredMembers } = await load('protocol/etcd/index');
+
+const authority = createAuthority('fuzz');
 
 /** From `openssl ca -gencrl`, with two entries. */
 const revocationList = Buffer.from(
@@ -189,6 +193,27 @@ export const parsers = [
     generate: (random) => mutateBytes(Uint8Array.from(restoredLog), random),
     run: (bytes) =>
       unlessRejected(['SnapshotFileError'], () => readRestoredMembers(bytes)) !== null,
+  },
+  {
+    name: 'authority',
+    generate: textGenerator(
+      [authority.cert + authority.key],
+      ['\n', '\\n', ' ', '-----', '-----BEGIN ', 'A', '/', '='],
+    ),
+    run(text) {
+      const parsed = parseAuthority(text, Date.now());
+      if (parsed.kind === 'invalid') {
+        ensure(!/[\w+/]{20}/.test(parsed.reason), 'a reason must not quote the text');
+        return false;
+      }
+      const validity = { notBefore: new Date(), notAfter: new Date() };
+      const { cert } = issueNodeCertificate(parsed.authority, ['localhost'], validity);
+      ensure(
+        new X509Certificate(cert).verify(parsed.authority.certificate.publicKey),
+        'an accepted authority must issue valid certificates',
+      );
+      return true;
+    },
   },
   {
     // Its caller reports any exception, so only time and memory matter.

@@ -61,7 +61,7 @@ assert(
 const tlsHandshake = 0x16;
 
 const tlsRequiredStatus =
-  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert';
+  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert or tls-authority';
 
 const handshakeKey = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`;

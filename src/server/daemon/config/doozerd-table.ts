@@ -77,7 +77,9 @@ export const doozerdOnlyOptions = {
     type: 'boolean',
     flag: 'tls-optional',
     help: 'also accept plaintext from clients and nodes, and fall back to it for peers, while you introduce TLS',
-    requires: { 'tls.certFile': 'it only makes TLS with that certificate optional' },
+    requires: {
+      'tls.certFile': 'it only makes TLS with that certificate, or with tls-authority, optional',
+    },
     conflicts: {
       'tls.clientsCertified':
         'a client without TLS has no certificate; require those once TLS is no longer optional',
