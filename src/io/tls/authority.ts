@@ -7,8 +7,8 @@ export type Authority = {
   /** The certificate of `key`. */
   readonly certificate: X509Certificate;
   readonly key: KeyObject;
-  /** All certificates of the text, as PEM. */
-  readonly trusted: string;
+  /** All certificates of the text. */
+  readonly trusted: readonly X509Certificate[];
 };
 
 export type ParsedAuthority =
@@ -54,8 +54,7 @@ export function parseAuthority(text: string, nowMs: number): ParsedAuthority {
     return invalid('its key belongs to none of its certificates; use a matching pair');
   const reason = explainUnusable(certificate, key, nowMs);
   if (reason !== null) return invalid(reason);
-  const trusted = certificates.map(String).join('');
-  return { kind: 'authority', authority: { certificate, key, trusted } };
+  return { kind: 'authority', authority: { certificate, key, trusted: certificates } };
 }
 
 function explainUnusable(

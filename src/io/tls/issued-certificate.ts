@@ -69,7 +69,8 @@ export class IssuedCertificate {
    */
   getContents(caFile: TextFile | null): TlsFileContents {
     const { authority, optionName: path } = this.#deps;
-    const { certificate, trusted } = authority;
+    const { certificate } = authority;
+    const trusted = authority.trusted.join('');
     // A client may trust only the root above an intermediate authority.
     const chain = certificate.checkIssued(certificate) ? '' : trusted;
     if (caFile !== null) parseCertificates(caFile);

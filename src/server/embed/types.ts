@@ -244,6 +244,7 @@ export type StartClusterOptions = Pick<
   | 'silenceMs'
   | 'timeoutMs'
   | 'tls'
+  | 'tlsAuthority'
 > & {
   /** Serves the etcd v3 API on a free port of each node. See `RunningNode.etcdAddress`. */
   readonly etcd?: boolean;

@@ -30,8 +30,7 @@ describe('parseAuthority', () => {
   ])('accepts %s', (_, given) => {
     const { authority } = parseAuthority(given, startMs);
     expect(authority.certificate.toString()).toBe(one.cert);
-    expect(authority.trusted.includes(other.cert)).toBe(given.includes(other.cert));
-    expect(authority.trusted).not.toContain('KEY');
+    expect(authority.trusted.join().includes(other.cert)).toBe(given.includes(other.cert));
   });
 
   const withFlippedBit = (block, getOffset) => {

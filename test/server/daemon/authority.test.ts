@@ -39,7 +39,7 @@ const fetchCertificate = (address, ca) =>
   });
 
 /** Each restart causes an election. */
-const timing = { tickMs: limits.tickMs, heartbeatTicks: 1, electionTimeoutTicks: 6 };
+const timing = { tickMs: limits.tickMs, heartbeatTicks: 4, electionTimeoutTicks: 20 };
 
 async function startPair(tls, ca) {
   const first = await nodes.start('0', { tls, timing });
@@ -98,26 +98,23 @@ test.each([
   ],
 ])('OpenSSL strictly verifies a certificate from %s authority', async (_, getText) => {
   const tls = issuing(getText());
+  const ca = String(tls.authority.certificate);
   const node = await nodes.start('0', { tls });
-  const leaf = await fetchCertificate(node.address, tls.authority.trusted);
-  const files = ['-CAfile', save('ca', tls.authority.trusted), save('leaf', String(leaf))];
+  const leaf = await fetchCertificate(node.address, ca);
+  const files = ['-CAfile', save('ca', ca), save('leaf', String(leaf))];
   for (const purpose of ['sslserver', 'sslclient']) {
     const checks = ['-x509_strict', '-purpose', purpose, '-verify_ip', '::1'];
     expect(String(execFileSync('openssl', ['verify', ...checks, ...files]))).toContain('OK');
   }
 });
 
-test('a node from another authority is told why it cannot join', async () => {
-  const first = await nodes.start('0', { tls: issuing(oldText) });
+test('a node from another authority is rejected, and logs why', async () => {
+  const [, second] = await startPair(issuing(oldText), old.cert);
+  await second.stop();
   const log = captureLog();
-  const options = { ...log.options, tls: issuing(nextText), attach: [first.address] };
-  const outcome = await nodes
-    .start('1', options)
-    .then(
-      () => until(() => log.text().includes('tls-authority'), 'the reason').then(log.text),
-      String,
-    );
-  expect(outcome).toMatch(/not signed by a trusted CA.*the same tls-authority/);
+  await nodes.start('1', { ...log.options, tls: issuing(nextText), listen: second.address });
+  await until(() => log.text().includes('same tls-authority'), 'the reason is logged');
+  expect(log.text()).toMatch(/not signed by a trusted CA.*the same tls-authority/);
 });
 
 test('a running cluster replaces its authority', async () => {

@@ -5,11 +5,23 @@ import { join } from 'node:path';
 import { ClusterError, connect } from 'doozer';
 import { type LogLine, startNode } from 'doozer/node';
 import { afterAll, describe, expect, test } from 'vitest';
+import { createAuthority } from '../../../src/io/x509/index.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'doozer-embed-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 describe('an embedded node', () => {
+  test('with an authority has a URI that verifies it without a file', async () => {
+    const { cert, key } = createAuthority('embedded');
+    const node = await startNode({ tlsAuthority: cert + key });
+    expect(node.uri).toMatch(/^doozers:/);
+    for (const client of [await node.connect(), await connect({ uri: node.uri })]) {
+      expect(await client.self()).toBe(node.id);
+      await client.close();
+    }
+    await node.stop();
+  });
+
   test('serves requests, persists data, locks its data directory and reports why it exits', async () => {
     const options = { data: join(directory, 'a'), secret: 'of the nodes' };
     const lines: LogLine[] = [];
