@@ -209,6 +209,11 @@ async function createConnectOptions(
   const { parseUri } = await import('../client/connect/index.ts');
   const uri = parseUri(uriText);
   if (uri.kind === 'invalid') throw new CliError(`Error: invalid uri: ${uri.reason}`);
+  if (uri.tls?.caFile !== undefined) {
+    // A command such as gateway would otherwise retry forever.
+    const { checkInlineAuthorities } = await import('../io/tls/index.ts');
+    checkInlineAuthorities(uri.tls.caFile);
+  }
   const options = {
     uri: uriText,
     ...(uri.tls !== null && { tls: completeTlsFiles(uri.tls, terminal.env) }),

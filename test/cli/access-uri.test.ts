@@ -30,6 +30,14 @@ async function startSecured(caText) {
   };
 }
 
+it('a gateway does not start with a truncated URI', async () => {
+  const env = { DOOZER_URI: 'doozers:?ca=127.0.0.1:1&tlsca=der:MIIB' };
+  expect(await run(env, 'gateway --listen 127.0.0.1:0 --admin 127.0.0.1:0')).toMatchObject({
+    status: 2,
+    errors: expect.stringContaining('truncated or damaged'),
+  });
+});
+
 describe('doozer access --uri', () => {
   it("contains the certificates of the operator's CA file, but not its key", async () => {
     const operator = await startSecured(pem('ca2') + pem('node-key') + pem('ca'));

@@ -11,7 +11,11 @@ export type { AdmissionCheck } from './admission.ts';
 export { type Authority, parseAuthority } from './authority.ts';
 export { Certificates } from './certificates.ts';
 export { createClientTlsLoader } from './client.ts';
-export { formatInlineAuthorities, readAuthorityCertificates } from './inline-authorities.ts';
+export {
+  checkInlineAuthorities,
+  formatInlineAuthorities,
+  readAuthorityCertificates,
+} from './inline-authorities.ts';
 export { createIssuedTlsLoader, type IssuedCertificateDeps } from './issued-certificate.ts';
 export { explainUnusableCertificate } from './material.ts';
 export { MemberCertificates } from './member-certificates.ts';

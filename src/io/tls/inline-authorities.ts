@@ -19,6 +19,11 @@ export function readAuthorityCertificates(caFile: string): X509Certificate[] {
   return file === null ? [] : parseCertificates(file);
 }
 
+/** Verifies the inline form. A file is not read, because it may appear later. @throws ERR_BAD_ARGUMENT */
+export function checkInlineAuthorities(caFile: string): void {
+  if (caFile.startsWith(prefix)) readAuthorities(caFile);
+}
+
 /** Returns the PEM text of a CA file or the inline form. @throws ERR_BAD_ARGUMENT */
 export function readAuthorities(caFile: string | undefined): TextFile | null {
   if (caFile === undefined) return null;
