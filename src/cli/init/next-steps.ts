@@ -48,7 +48,7 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
     store === null
       ? `Keep a copy of ${serverFile} for later servers. There is no backup, so the data is lost with the servers.`
       : step(
-          `Keep a copy of ${serverFile} away from the servers and the store: it has the key of the backup.\nIf all servers are lost, run this on one new server, and then start all as above:`,
+          `Keep a copy of ${serverFile} away from the servers and the store: it has the key of the backup.\nIf all servers are lost, put the addresses of the new ones into "seed" in that file.\nThen run this on one of them, and start all as above:`,
           formatShellCommand(['doozerd', 'restore', ...config, '--replace', dataDirectory]),
         ),
   ];

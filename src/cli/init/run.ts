@@ -57,7 +57,7 @@ export async function initCluster(context: CommandContext, name: string): Promis
   for (const warning of report?.warnings ?? []) context.printNotice(`warning: ${warning}`);
   if (plan.store !== null && !plan.store.startsWith('s3://') && !plan.isLoopback)
     context.printNotice(
-      `warning: every server must mount the same ${plan.store} from another machine; a local directory is lost with its server, so do not create or initialise one there`,
+      `warning: every server must mount the same ${plan.store} from another machine, because a local directory is lost with its server`,
     );
 }
 

@@ -88,7 +88,7 @@ export const restoreCommand = ({ key, store }: BackupStore, clusterName: string)
 };
 
 const keyOption = (key: BackupStore['key']): string[] =>
-  key === null ? [] : ['--backup-key', 'FILE'];
+  key === null ? [] : [key.isText ? '--config' : '--backup-key', 'FILE'];
 
 /**
  * Epochs up to this one are already decided and are not read again, so that a running member can

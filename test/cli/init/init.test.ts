@@ -1,4 +1,5 @@
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   mkdirSync,
   mkdtempSync,
@@ -12,11 +13,16 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import { freePorts } from '../../../firedrills/support/processes.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { createPrivateFiles } from '../../../src/cli/init/private-files.ts';
 import { parseUri } from '../../../src/client/connect/index.ts';
+import { s3Env } from '../../io/object-store/support/env.ts';
+import { s3Server } from '../../io/object-store/support/s3-server.ts';
+import { runOfflineCommand } from '../../server/daemon/support/test-nodes.ts';
+import { until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 const seeds = ['--seed', '10.0.0.1,10.0.0.2,10.0.0.3'];
@@ -100,6 +106,48 @@ describe('doozer init', () => {
     writeFileSync('key', `${readVariables('prod.env').DOOZER_BACKUP_SECRET}\n`);
     const withFile = ['backup', 'list', store, '--backup-key', 'key'];
     expect(await run(withFile, readVariables('other.env'))).toMatchObject({ status: 0 });
+  });
+
+  it('gives a node that denies anonymous reads, and a backup that its file alone restores', async () => {
+    const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    await init('prod', '--seed', addresses.join(), '--backup', store);
+    const alone = ['--seed', addresses[0], '--min-voters', '1', '--web', 'false'];
+    const words = [join(start, 'bin/doozerd.js'), '--config', 'prod.yaml', ...alone];
+    const node = spawn(process.execPath, words, { stdio: ['ignore', 'ignore', 'pipe'] });
+    onTestFinished(() => void node.kill('SIGKILL'));
+    const log = node.stderr.toArray();
+    const operator = readVariables('prod.env');
+    await until(async () => (await run(['put', '/a', 'kept'], operator)).status === 0);
+    const anonymous = { DOOZER_URI: operator.DOOZER_URI.replace(/&sk=.*/, '') };
+    expect((await run(['cat', '/a'], anonymous)).errors).toContain('permission denied');
+    await until(
+      async () => (await run(['backup', 'get', store, '/a'], operator)).output === 'kept',
+    );
+    node.kill();
+    await once(node, 'exit');
+    expect((await log).join('')).not.toContain(operator.DOOZER_BACKUP_SECRET);
+    expect(await runOfflineCommand('restore', '--config', 'prod.yaml', 'copy')).toMatchObject({
+      status: 0,
+      output: expect.stringContaining('restored  cluster "prod"'),
+    });
+  }, 120_000);
+
+  it('keeps the files if S3 fails after its test, and prints the command that finishes', async () => {
+    const server = await s3Server();
+    onTestFinished(server.close);
+    const [env, url] = [s3Env(server.endpoint), 's3://backups/prod'];
+    server.fault = ({ key, method }) =>
+      method === 'PUT' && key.endsWith('doozer-backup')
+        ? { status: 403, code: 'AccessDenied' }
+        : undefined;
+    expect(await run(['init', 'prod', ...seeds, '--backup', url], env)).toMatchObject({
+      status: 2,
+      errors: expect.stringContaining(`run: . ./prod.env && doozer backup init ${url}\n`),
+    });
+    server.fault = () => undefined;
+    const retry = await run(['backup', 'init', url], { ...env, ...readVariables('prod.env') });
+    expect(retry.output).toContain('encrypted with key');
+    expect(readFileSync('prod.yaml', 'utf8')).not.toContain(env.AWS_SECRET_ACCESS_KEY);
   });
 
   it('writes nothing if the store is used or missing', async () => {
