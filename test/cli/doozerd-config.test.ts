@@ -83,6 +83,7 @@ describe('the sources of options', () => {
     {
       ...{ 'tls-cert': '/c', 'tls-key': '/k', 'tls-optional': 'true' },
       ...{ 'secret-file': file('7', 'f'), 'secret-optional': 'true' },
+      ...{ backup: '/b', 'backup-secret-file': file('backup', 'g') },
     },
     {
       'tls-auto': 'private',
