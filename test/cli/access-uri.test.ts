@@ -65,14 +65,12 @@ describe('doozer access --uri', () => {
     expect(errors).toContain('this URI has no TLS');
   });
 
-  it('adds no client if the CAs do not fit into a URI', async () => {
-    const operator = await startSecured(
-      `${rootCertificates.slice(0, 30).join('\n')}\n${pem('ca')}`,
-    );
+  it('fails before it connects if the CAs do not fit into a URI', async () => {
+    writeFileSync(nodes.data('ca.pem'), rootCertificates.slice(0, 30).join('\n'));
+    const operator = { DOOZER_URI: 'doozers:?ca=127.0.0.1:1', DOOZER_TLSCA: nodes.data('ca.pem') };
     const failed = await run(operator, 'access add shop --read /shop --uri');
     expect(failed).toMatchObject({ status: 2, output: '' });
     expect(failed.errors).toContain('the limit is 16.0 KiB');
-    expect((await run(operator, 'access')).errors).toContain('no clients have been added');
   });
 
   it.each([

@@ -175,9 +175,9 @@ async function add(context: CommandContext, text: string): Promise<void> {
   const { read, write } = parsePermissions(context, name);
   const { secret, hash } = generateSecret(name);
   const file = `${accessDirectory}/${name}`;
+  const printSecret = await prepareSecretPrinter(context);
   const client = await context.connect();
   const others = await listNamedClients(client);
-  const printSecret = await prepareSecretPrinter(context);
   const { del, get, put, when } = await import('../../client/connect/index.ts');
   const decision = await client.transact({
     compares: [when.absent(file)],
