@@ -26,23 +26,39 @@ export {
   writeLatin1,
 } from './bytes.ts';
 export {
-  type ChangePurpose,
+  createChangeNonce,
+  type DigitsMeaning,
+  hashChangeTag,
+  isCommandOf060,
+  listImportNonceMin,
+  parseIdDigits,
+} from './changes/digits-060.ts';
+export {
+  type ChangeReference,
   type ChangeTag,
   changeIdHint,
   changeNonceLimit,
-  createChangeNonce,
   formatChangeId,
+  formatChangeReference,
+  formatRevisionRange,
   getRevisionBeforeChange,
-  getUndoneHash,
-  hashChangeTag,
   isChangeId,
-  isCommand,
-  isImportOf060,
-  isListImport,
-  isUndo,
-  listImportNonceMin,
+  parseChangeReference,
+} from './changes/id.ts';
+export {
+  type ChangeLabel,
+  type ChangePurpose,
+  changeClients,
+  estimatePurpose,
+  findPurposeProblem,
+  isSamePurpose,
+  readStoredPurpose,
+  toChangeLabel,
+  toPurposeCode,
+  toWriteSource,
+  unstatedPurpose,
   type WriteSource,
-} from './change-id.ts';
+} from './changes/purpose.ts';
 export { parseDuration, parseLongDuration, timerMsMax } from './durations.ts';
 export type { Effect, ErrorCode, Retry } from './errors.ts';
 export {

@@ -1,8 +1,44 @@
-import { type ChangePurpose, changeNonceLimit, createChangeNonce } from '../base/index.ts';
+// Names the change that a command makes, and states its purpose.
+import {
+  type ChangePurpose,
+  changeNonceLimit,
+  createChangeNonce,
+  type DigitsMeaning,
+  limits,
+} from '../base/index.ts';
 import type { Client } from '../client/index.ts';
+import { isFlagOn, lastGiven, type ParsedFlags, shownSpellings } from './arguments/flags.ts';
+import type { CommandPurpose, Subcommand } from './subcommand.ts';
 
-/** Makes the client's later writes one change, whose id records `purpose`. */
-export function beginChange(client: Client, purpose: ChangePurpose): void {
-  const random = Math.floor(Math.random() * changeNonceLimit);
-  client.admin.beginChange({ nonce: createChangeNonce(purpose, random) });
+/** These switches say only how a command asks or reports. */
+const unrecordedSwitches = ['yes', 'force', 'quiet'];
+
+/** Every word of the action comes from the command's definition, because an argument may be a secret. */
+export function describeCommand(
+  { argumentNames, choicesByArgument, flags: table = [], name }: Subcommand,
+  flags: ParsedFlags,
+): CommandPurpose {
+  const choices = choicesByArgument?.[argumentNames[0]?.replace(/\W/g, '') ?? ''] ?? [];
+  const switches = table
+    .filter((flag) => flag.valuePlaceholder === null && !unrecordedSwitches.includes(flag.name))
+    .filter((flag) => isFlagOn(flags, flag.name));
+  const words = [
+    name,
+    ...choices.filter((choice) => choice === flags.positionals[0]),
+    ...switches.map((flag) => shownSpellings(flag)[0]),
+  ];
+  return {
+    action: words.join(' ').slice(0, limits.changeActionLengthMax),
+    message: lastGiven(flags, 'message')?.trim() ?? '',
+  };
+}
+
+/** Makes the client's later writes one change. */
+export function beginChange(
+  client: Client,
+  purpose: CommandPurpose & Partial<ChangePurpose>,
+  digits: DigitsMeaning = purpose.isListImport ? 'listImport' : 'command',
+): void {
+  const nonce = createChangeNonce(digits, Math.floor(Math.random() * changeNonceLimit));
+  client.admin.beginChange({ nonce, purpose: { ...purpose, client: 'command' } });
 }

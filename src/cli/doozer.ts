@@ -9,7 +9,7 @@ import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/fl
 import { getNumberFlag } from './arguments/numbers.ts';
 import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
 import { suggestName } from './arguments/suggest-name.ts';
-import { beginChange } from './begin-change.ts';
+import { beginChange, describeCommand } from './begin-change.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
 import { CliError, status } from './output/cli-error.ts';
 import { errorJson, errorText, exitStatusFor, formatErrorLine } from './output/errors.ts';
@@ -18,7 +18,12 @@ import { jsonLine } from './output/output.ts';
 import { ignoreDebugSignal } from './process/debug-signal.ts';
 import { hideSecrets, nameProcess } from './process/process-name.ts';
 import { processSignals } from './process/signals.ts';
-import { type CommandContext, formatArguments, takesArguments } from './subcommand.ts';
+import {
+  type CommandContext,
+  type CommandPurpose,
+  formatArguments,
+  takesArguments,
+} from './subcommand.ts';
 import { allSubcommands, commandGroups, operatorCommands } from './subcommands.ts';
 import {
   ClosedOutput,
@@ -104,7 +109,12 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
     ? ignoringClosedOutput(terminal)
     : terminal;
   const purpose = operatorCommands.has(subcommand) ? 'operator' : null;
-  return withClient({ program: `doozer ${name}`, purpose }, flags, used, async (context) => {
+  const caller: Caller = {
+    program: `doozer ${name}`,
+    purpose,
+    change: describeCommand(subcommand, flags),
+  };
+  return withClient(caller, flags, used, async (context) => {
     for (const ignored of ignoredFlags(subcommand)) {
       if (lastGiven(flags, ignored.name) === null) continue;
       context.printNotice(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);
@@ -126,7 +136,11 @@ const asksForJson = (argv: readonly string[]): boolean =>
   isFlagOn(readCommandLine(argv).flags, 'json');
 
 /** How a command introduces itself to nodes. */
-type Caller = { readonly program: string; readonly purpose: ConnectionPurpose | null };
+type Caller = {
+  readonly program: string;
+  readonly purpose: ConnectionPurpose | null;
+  readonly change: CommandPurpose;
+};
 
 /** Runs `work` with a lazily opened connection, and always closes it. */
 async function withClient(
@@ -152,7 +166,12 @@ async function withClient(
         );
     },
     connect: async (signal = terminal.interrupted, where = flags) => {
-      client ??= await open(caller, where, terminal, signal);
+      if (client !== null) return client;
+      client = await open(caller, where, terminal, signal);
+      if (caller.change.message !== '' && !client.admin.recordsPurposes())
+        context.printNotice(
+          'doozer: warning: this cluster does not record --message until "doozer finish-upgrade" is run',
+        );
       return client;
     },
     connectOptions: async () => ({
@@ -161,6 +180,7 @@ async function withClient(
     }),
     connectTo: (address, timeoutMs) => openAt(address, { ...caller, timeoutMs }, flags, terminal),
     flags,
+    purpose: caller.change,
     // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
     timeoutMs: Math.max(0, getDurationFlag(flags, 't') ?? 0),
@@ -179,7 +199,7 @@ async function withClient(
 }
 
 async function open(
-  { program, purpose }: Caller,
+  { change, program, purpose }: Caller,
   flags: ParsedFlags,
   terminal: Terminal,
   signal: AbortSignal,
@@ -194,7 +214,7 @@ async function open(
   }).catch((error: unknown) => {
     throw withDefaultAddressHint(error, flags, terminal);
   });
-  beginChange(client, 'command');
+  beginChange(client, change);
   return client;
 }
 

@@ -1,9 +1,11 @@
-import type { ClusterError } from '../base/index.ts';
+import type { ChangePurpose, ClusterError } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
 import type { Flag, ParsedFlags } from './arguments/flags.ts';
 import type { Json } from './output/output.ts';
 import type { Terminal } from './terminal.ts';
+
+export type CommandPurpose = Pick<ChangePurpose, 'action' | 'message'>;
 
 /** The parsed options and the services that are available to a subcommand. */
 export type CommandContext = {
@@ -24,6 +26,8 @@ export type CommandContext = {
   readonly connectTo: (address: string, timeoutMs: number) => Promise<Client>;
   /** All given flags, from which a command reads its own. */
   readonly flags: Pick<ParsedFlags, 'given'>;
+  /** What the command's writes record about it. */
+  readonly purpose: CommandPurpose;
   /** `-r`, or `null` for the current revision. */
   readonly revision: number | null;
   /** `-t`, or 0 for no timeout. */

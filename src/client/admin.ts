@@ -1,4 +1,10 @@
-import { type LeaseId, type LogLevel, limits, type NodeId } from '../base/index.ts';
+import {
+  type ChangePurpose,
+  type LeaseId,
+  type LogLevel,
+  limits,
+  type NodeId,
+} from '../base/index.ts';
 import type {
   ConfigQuery,
   ConfigSurvey,
@@ -22,6 +28,7 @@ import {
   entriesRules,
   loopRules,
 } from './arguments/options.ts';
+import { completePurpose } from './arguments/purpose.ts';
 import { bindMethods } from './bind-methods.ts';
 import { UsageTotals } from './data/usage-totals.ts';
 import type { Requests } from './transport/requests.ts';
@@ -186,12 +193,25 @@ export class Admin {
 
   /**
    * Makes this client's later writes one change, which `doozer undo` reverts together, until the next
-   * call. Use another client for writes that do not belong to it. Leave `nonce` to the `doozer` command,
-   * which records a change's purpose in that part of the id.
+   * call. Use another client for writes that do not belong to it. The lists of changes show
+   * `purpose.message`. Leave `nonce` and `purpose.client` to the `doozer` command.
+   *
+   * @throws TypeError if the purpose is invalid, or its message too long.
    */
-  beginChange(options?: { readonly nonce?: number }): void {
-    const nonce = options?.nonce;
-    this.#requests.beginChange(typeof nonce === 'number' ? nonce >>> 0 : undefined);
+  beginChange(options?: {
+    readonly nonce?: number;
+    readonly purpose?: Partial<ChangePurpose>;
+  }): void {
+    const { nonce, purpose } = options ?? {};
+    this.#requests.beginChange(
+      typeof nonce === 'number' ? nonce >>> 0 : undefined,
+      purpose === undefined ? undefined : completePurpose(purpose),
+    );
+  }
+
+  /** Returns true once the client has connected to a cluster with behaviour version 8 or later. */
+  recordsPurposes(): boolean {
+    return this.#requests.recordsPurposes;
   }
 
   /**

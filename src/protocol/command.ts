@@ -1,13 +1,17 @@
 import {
   AssertionError,
   bootNumber,
-  type ChangeTag,
+  type ChangeLabel,
   decodeAsciiRange,
   isChangeId,
+  isSamePurpose,
   keyForms,
   type NodeId,
   noLease,
   noSession,
+  readStoredPurpose,
+  toPurposeCode,
+  unstatedPurpose,
 } from '../base/index.ts';
 import type { Path } from '../core/paths/index.ts';
 import {
@@ -343,19 +347,39 @@ function readEnvelope(bytes: Uint8Array, origin: Origin): CommandEnvelope {
   return { origin, session, seq, ackedBelow, by, wallSeconds, changeTag, command };
 }
 
-/* A change's id is ASCII with a u8 length prefix. A connection is a length of 0 followed by a u32. */
+/*
+ * A change's id is ASCII with a u8 length prefix. A connection is a length of 0 followed by a u32. The
+ * length has a flag if the change has a purpose, and another if that is stated and so follows the id.
+ */
+const purposeFlag = 0x80;
+const statedPurposeFlag = 0x40;
 
-function putChangeTag(to: Writer, tag: ChangeTag): void {
-  if (typeof tag === 'string') return putShort(to, tag);
-  to.u8(0);
-  to.u32(tag);
+function putChangeTag(to: Writer, label: ChangeLabel): void {
+  if (typeof label === 'string') return putShort(to, label);
+  if (typeof label === 'number') {
+    to.u8(0);
+    return to.u32(label);
+  }
+  const { purpose, tag } = label;
+  const isStated = !isSamePurpose(purpose, unstatedPurpose);
+  to.u8(tag.length | purposeFlag | (isStated ? statedPurposeFlag : 0));
+  to.ascii(tag);
+  if (!isStated) return;
+  to.u8(toPurposeCode(purpose));
+  for (const part of [purpose.action, purpose.undoes, purpose.message]) text.write(to, part);
 }
 
-function readChangeTag(from: Reader): ChangeTag {
-  const length = from.u8();
-  if (length === 0) return from.u32();
-  const id = decodeAsciiRange(from.bytes, from.skip(length), length);
-  return isChangeId(id) ? id : from.fail('invalid change id');
+function readChangeTag(from: Reader): ChangeLabel {
+  const flagged = from.u8();
+  if (flagged === 0) return from.u32();
+  const hasPurpose = (flagged & purposeFlag) !== 0;
+  const length = hasPurpose ? flagged & ~(purposeFlag | statedPurposeFlag) : flagged;
+  const tag = decodeAsciiRange(from.bytes, from.skip(length), length);
+  if (!isChangeId(tag)) return from.fail('invalid change id');
+  if (!hasPurpose) return tag;
+  if ((flagged & statedPurposeFlag) === 0) return { tag, purpose: unstatedPurpose };
+  const purpose = readStoredPurpose(from.u8(), () => from.text());
+  return purpose === null ? from.fail('invalid purpose') : { tag, purpose };
 }
 
 /* An author is encoded as its name and address, each as ASCII with a u8 length prefix. */

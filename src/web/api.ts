@@ -89,15 +89,31 @@ async function toError(response: Response, isWrite: boolean): Promise<RequestErr
 }
 
 /** The writes of one action, which an undo treats as one change. The node assigns the id. */
-export type Change = { id: string };
+export type Change = {
+  id: string;
+  /** The value of the header `Doozer-Purpose`. */
+  readonly purpose: string;
+};
 
-export const beginChange = (): Change => ({ id: 'new' });
+export const beginChange = (action: string): Change => ({
+  id: 'new',
+  purpose: String(new URLSearchParams({ action })),
+});
+
+/** @param id  has the digits that release 0.6.0 reads. */
+export const beginUndo = (id: string, undoes: string): Change => ({
+  id,
+  purpose: String(new URLSearchParams({ action: 'undo', undoes })),
+});
 
 /** @param change `null` for a read. */
 async function requestJson<T>(url: string, init: RequestInit, change: Change | null): Promise<T> {
   const isWrite = change !== null;
   try {
-    const headers = { ...init.headers, ...(change && { 'doozer-change': change.id }) };
+    const headers = {
+      ...init.headers,
+      ...(change && { 'doozer-change': change.id, 'doozer-purpose': change.purpose }),
+    };
     const response = await send(url, { ...init, headers });
     if (change !== null) change.id = response.headers.get('doozer-change') ?? change.id;
     if (!response.ok) throw await toError(response, isWrite);
@@ -122,7 +138,7 @@ type ApiOptions = { readonly body?: string; readonly change?: Change | undefined
 export const callApi = <T>(
   method: 'POST' | 'DELETE',
   route: string,
-  { change = beginChange(), ...options }: ApiOptions = {},
+  { change = beginChange(method === 'DELETE' ? 'delete' : 'edit'), ...options }: ApiOptions = {},
 ): Promise<T> => requestJson(`/$api${route}`, { ...options, method }, change);
 
 export const transact = (
@@ -162,7 +178,7 @@ export function writeFile(
 export const deleteFile = (
   path: string,
   { revision }: { revision: number },
-  change?: Change,
+  change = beginChange('delete'),
 ): Promise<number> => applyGuarded({ operation: 'del', path }, revision, change);
 
 /** Describes a failed write, and whether it may have been applied. */

@@ -1,12 +1,15 @@
 import { Component, createRef, type TargetedEvent } from 'preact';
-import { errorMessage } from '../base/index.ts';
+import { errorMessage, limits } from '../base/index.ts';
 import type {
   BulkChange,
+  ChangeNote,
+  ChangesPage,
   HistoryEntry,
   HistoryPage,
   WelcomeMessage,
 } from '../server/api/web/page-types/index.ts';
 import { getJson } from './api.ts';
+import { describeFiles, formatUndoLabel, renderNote } from './change-note.tsx';
 import { Diff } from './diff.tsx';
 import { canEdit, renderButton } from './editing/file-actions.tsx';
 import { revert } from './editing/revert.tsx';
@@ -20,7 +23,8 @@ import { readChange } from './stored.ts';
 /** The minimum interval between requests for new changes, and the delay before a retry. */
 const pollMs = 500;
 const retryMs = 3000;
-const entriesMax = 500;
+const entriesMax = limits.webHistoryRowsMax;
+const noChanges: ChangesPage = { changes: [], notes: [], undoRevisions: [] };
 
 function formatRelativePath(path: string, selected: string): string {
   const key = formatEtcdKey(path);
@@ -55,6 +59,9 @@ type ChangeProps = {
   readonly entry: HistoryEntry;
   /** The selected path, which may be a directory above the entry's. */
   readonly path: string;
+  /** Missing if a heading describes the change. */
+  readonly note: ChangeNote | undefined;
+  readonly isUndo: boolean;
   readonly isRevertible: boolean;
   readonly onReverted: () => void;
   readonly go: (path: string) => void;
@@ -83,7 +90,7 @@ class Change extends Component<ChangeProps, ChangeState> {
   onRevert = async (event: MouseEvent) => {
     if (this.state.isBusy || event.detail > 1) return;
     this.setState({ isBusy: true });
-    await revert(this.props.entry);
+    await revert(this.props.entry, this.props.isUndo);
     this.setState({ isBusy: false });
     this.props.onReverted();
   };
@@ -92,7 +99,8 @@ class Change extends Component<ChangeProps, ChangeState> {
     const { kind, path, revision, by } = this.props.entry;
     const { bodies, error, isBusy } = this.state;
     const name = formatRelativePath(path, this.props.path);
-    const action = kind === 'deleted' ? 'Restore' : 'Revert';
+    const { isUndo, note } = this.props;
+    const action = isUndo ? 'Redo' : kind === 'deleted' ? 'Restore' : 'Revert';
     return (
       <li data-revision={revision}>
         <details onToggle={this.onToggle}>
@@ -104,6 +112,7 @@ class Change extends Component<ChangeProps, ChangeState> {
             </span>
             <span class={`kind ${kind}`}>{kind}</span>
             {renderAuthor(by)}
+            {note && renderNote(note)}
           </summary>
           <div class="change">
             {bodies !== null ? (
@@ -144,13 +153,13 @@ type HistoryProps = {
 
 type HistoryState = {
   readonly page: HistoryPage | null;
-  readonly bulkChanges: readonly BulkChange[];
+  readonly changes: ChangesPage;
   readonly error: string;
 };
 
 /** The changes at or below a path, latest first. Use the path as its key. */
 export class History extends Component<HistoryProps, HistoryState> {
-  override state: HistoryState = { page: null, bulkChanges: [], error: '' };
+  override state: HistoryState = { page: null, changes: noChanges, error: '' };
   list = createRef<HTMLOListElement>();
   request: AbortController | null = null;
   notBeforeMs = 0;
@@ -193,11 +202,9 @@ export class History extends Component<HistoryProps, HistoryState> {
       if (request.signal.aborted) return;
       const merged = this.merge(known, page, which === 'older');
       const isSame = known !== null && page.entries.length === 0;
-      const bulkChanges = isSame
-        ? this.state.bulkChanges
-        : await this.loadBulkChanges(merged, request.signal);
+      const changes = isSame ? this.state.changes : await this.loadChanges(merged, request.signal);
       if (request.signal.aborted) return;
-      this.setState({ page: merged, bulkChanges, error: '' });
+      this.setState({ page: merged, changes, error: '' });
       this.notBeforeMs = performance.now() + pollMs;
     } catch (error) {
       if (request.signal.aborted) return;
@@ -207,13 +214,10 @@ export class History extends Component<HistoryProps, HistoryState> {
     this.request = null;
   }
 
-  async loadBulkChanges({ entries }: HistoryPage, signal: AbortSignal): Promise<BulkChange[]> {
-    const { path } = this.props;
-    const below = entries.filter((entry) => entry.path !== path && canEdit(entry.path));
-    if (below.length < 2) return [];
-    const range = `min=${below.at(-1)?.revision}&max=${below[0]?.revision}`;
-    const url = `/$changes?path=${encodeURIComponent(path)}&${range}`;
-    return (await getJson<{ changes: BulkChange[] }>(url, signal)).changes;
+  async loadChanges({ entries }: HistoryPage, signal: AbortSignal): Promise<ChangesPage> {
+    if (entries.length === 0) return noChanges;
+    const range = `min=${entries.at(-1)?.revision}&max=${entries[0]?.revision}`;
+    return getJson(`/$changes?path=${encodeURIComponent(this.props.path)}&${range}`, signal);
   }
 
   /** Joins two adjacent pages, and drops the entries beyond `entriesMax` at the other end. */
@@ -262,22 +266,26 @@ export class History extends Component<HistoryProps, HistoryState> {
 
   render() {
     const { path, revision, hasForeignLease, go } = this.props;
-    const { page, bulkChanges, error } = this.state;
+    const { page, changes, error } = this.state;
     const isPaused = page !== null && this.isPaused() && (this.isDetached || revision > page.to);
-    const changeByRevision = new Map(bulkChanges.map((change) => [change.lastRevision, change]));
-    const renderUndo = (change: BulkChange | undefined) =>
+    const changeByRevision = new Map(
+      changes.changes.map((change) => [change.lastRevision, change]),
+    );
+    const noteByRevision = new Map(changes.notes.map((note) => [note.lastRevision, note]));
+    const undoRevisions = new Set(changes.undoRevisions);
+    const renderHeading = (change: BulkChange | undefined, entry: HistoryEntry) =>
       change ? (
         <li
           key={-change.lastRevision}
           class={change.isDeletion && !change.isGuess ? 'bulk deletion' : 'bulk'}
         >
-          <span>
-            Several files were {change.isDeletion ? 'deleted' : 'changed'} together
-            {change.isGuess && ' (a guess)'}.
-          </span>
-          {renderButton(change.isDeletion ? 'Undo deletion' : 'Undo change', () =>
-            undoChange(path, change.lastRevision).then(this.refresh),
-          )}
+          {renderNote({ ...change, description: change.description || describeFiles(change) })}
+          {canEdit(entry.path) &&
+            entry.path !== path &&
+            change.undone !== 'all' &&
+            renderButton(formatUndoLabel(change), () =>
+              undoChange(path, change.lastRevision).then(this.refresh),
+            )}
         </li>
       ) : (
         []
@@ -286,6 +294,8 @@ export class History extends Component<HistoryProps, HistoryState> {
       <Change
         key={entry.revision}
         entry={entry}
+        note={noteByRevision.get(entry.revision)}
+        isUndo={undoRevisions.has(entry.revision)}
         path={path}
         go={go}
         onReverted={this.refresh}
@@ -294,7 +304,7 @@ export class History extends Component<HistoryProps, HistoryState> {
     );
     const renderRows = (entries: readonly HistoryEntry[]) =>
       entries.flatMap((entry) =>
-        [renderUndo(changeByRevision.get(entry.revision)), renderEntry(entry)].flat(),
+        [renderHeading(changeByRevision.get(entry.revision), entry), renderEntry(entry)].flat(),
       );
     const { entries = [], from = 0, gapsThrough = 0 } = page ?? {};
     const rows = [

@@ -349,6 +349,26 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await readAll('/conf')).toEqual({ ...before, order: 'kept' });
   });
 
+  test('describes each change, shows its message as text, and marks an undo', async () => {
+    await fill('/log', 2);
+    const importer = await site.node.connect();
+    const message = '<img src=x onerror=alert(1)>\u202e';
+    importer.admin.beginChange({ purpose: { client: 'command', action: 'import', message } });
+    for (const name of '01') await importer.set(`/log/${name}`, 'wrong');
+    const id = importer.admin.getChangeId();
+    await pressAt('/log', 'Undo change');
+    await page.click('dialog .confirm');
+    await waitFor('.bulk:has-text("import") .undone');
+    expect(await page.locator('.bulk').allTextContents()).toEqual([
+      expect.stringMatching(new RegExp(`^web undo of ${id}.*Redo$`)),
+      `importundone<img src=x onerror=alert(1)>\\u202e${id}`,
+    ]);
+    await page.click('.history li:not(.bulk) > button:text-is("Redo")');
+    await waitFor('dialog:has-text("This change is itself an undo")');
+    await page.keyboard.press('Escape');
+    expect(await readAll('/log')).toEqual({ 0: 'value 0', 1: 'value 1' });
+  });
+
   test('keeps a moved file whose old path is blocked', async () => {
     const mover = await site.node.connect();
     await mover.set('/moved/from/a', 'only copy');

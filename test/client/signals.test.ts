@@ -94,6 +94,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
 /** Members that do not take a signal. */
 const membersWithoutSignal = [
   'beginChange',
+  'recordsPurposes',
   'getChangeId',
   'constructor',
   'floor',

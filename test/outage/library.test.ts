@@ -25,7 +25,13 @@ const offlineCalls = [
     'decodeName',
     'oldestRevision',
   ],
-  ...['ClusterError.toJSON', 'Admin.beginChange', 'Admin.getChangeId', 'Lease.leftMs'],
+  ...[
+    'ClusterError.toJSON',
+    'Admin.beginChange',
+    'Admin.getChangeId',
+    'Admin.recordsPurposes',
+    'Lease.leftMs',
+  ],
 ];
 
 /** Returns the exports, and the methods that the API reference declares, as `Type.method`. */

@@ -39,7 +39,7 @@ it('0.3.0 to 0.5.0 refuse the backup of a new cluster', async () => {
   await node.client.set('/file', 'new');
   await node.backedUp();
   await node.stop();
-  const refused = { code: 1, err: expect.stringContaining('unknown format 6') };
+  const refused = { code: 1, err: expect.stringContaining('unknown format 7') };
   expect(await node.restore('0.3.0', 'refused')).toMatchObject(refused);
   expect(await node.restore('0.4.0', 'refused-too')).toMatchObject(refused);
   expect(await node.restore('0.5.0', 'refused-also')).toMatchObject({

@@ -64,6 +64,15 @@ const deleteTreeCommands = [
   [{ kind: 'deleteTree', path: '/old', from: '/old/0', upTo: 1000, limit: 1, isCheck: false }, 15],
 ];
 
+const purpose = {
+  client: 'command',
+  action: 'undo',
+  undoes: '1-2',
+  message: 'é',
+  isListImport: false,
+};
+const labels = [7, '1:0000000a', { tag: '1:0000000b', purpose }];
+
 /** Commands in the order of the log, after the first membership, with their sequence number in the session. */
 const commandsOf = (behaviourVersion) => [
   [
@@ -135,7 +144,7 @@ export function entriesOf(behaviourVersion = tree.newestVersion) {
       changeTag:
         by === null || behaviourVersion < tree.changeTagsVersion
           ? undefined
-          : [7, '1:0000000a'][n % 2],
+          : labels[n % (behaviourVersion < tree.changePurposesVersion ? 2 : labels.length)],
       command,
     });
     return { kind: 'command', bytes: concat([bytes]) };

@@ -70,6 +70,10 @@ export const dataLimits = {
    */
   watchSearchWork: 500_000,
   watchEventReadWork: 50,
+  /** The message of a change. Each of its requests stores it. A longer one is rejected. */
+  changeMessageBytesMax: 1024,
+  /** The name of the command or action that made a change. A longer one is rejected. */
+  changeActionLengthMax: 64,
   /** Names or files per page in the native protocol. A full page ends with `more`. */
   pageEntriesMax: 1000,
   /** Time spent on one page. The page then ends early, so that the request does not time out. */

@@ -38,6 +38,8 @@ export const webLimits = {
   webSearchLengthMax: 200,
   /** A request for previews, a search, an export or an undo ends after this many bytes of values. The page sends another. */
   webPageValueBytes: 512 * kib,
+  /** The writes that a history shows at once. Loading more drops those at the other end. */
+  webHistoryRowsMax: 500,
   /** The files of a change that the page undoes. For a larger one, it names the command. */
   webUndoFilesMax: 20_000,
   /**

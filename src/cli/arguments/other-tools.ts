@@ -22,6 +22,7 @@ const equivalents: Readonly<Record<string, string>> = {
 
 const backups =
   'to save the files, run "doozer export / >FILE"; for continuous backups, see "doozer backup --help"';
+const undo = 'use "doozer undo --last", or "doozer undo /" to choose a change';
 const permissions = 'use "doozer access add NAME --read GLOB --write GLOB"';
 
 /** What to do instead of a command that has no exact equivalent. */
@@ -44,7 +45,10 @@ const commandAdvice: Readonly<Record<string, string>> = {
     'a node adds itself when it starts with the address of a member; see "doozerd --help"',
   mkdir: 'a directory exists as soon as "doozer put" writes a file in it',
   operator: 'use "doozer members", "transfer" or "kick"',
+  restore: `${undo}, or "doozerd restore" for a whole cluster`,
+  revert: undo,
   role: permissions,
+  rollback: undo,
   snapshot: backups,
   'snapshot restore':
     'use "doozer import / FILE" for an export, "doozer etcd import FILE" for a snapshot of etcd, or "doozerd restore" for a backup',

@@ -1,6 +1,8 @@
 // Flags of `doozer` that more than one command uses. A flag of a single command is declared in that command's file.
+import { findPurposeProblem, unstatedPurpose } from '../../base/index.ts';
+import { CliError, status } from '../output/cli-error.ts';
 import { durationValidator } from './durations.ts';
-import type { Flag } from './flags.ts';
+import { type Flag, lastGiven } from './flags.ts';
 import { numberValidator } from './numbers.ts';
 
 /** Flags that apply to every command. */
@@ -134,8 +136,21 @@ export const adminFlag: Flag = {
 
 export const yesFlag: Flag = {
   name: 'yes',
+  aliases: ['y'],
   valuePlaceholder: null,
   description: 'do not ask for confirmation; backup: encrypt the objects instead of listing them',
+};
+
+export const messageFlag: Flag = {
+  name: 'message',
+  aliases: ['m'],
+  valuePlaceholder: 'text',
+  description: 'the reason for the change, which "doozer undo" and the web view show',
+  validate: (flags) => {
+    const message = lastGiven(flags, 'message')?.trim() ?? '';
+    const problem = findPurposeProblem({ ...unstatedPurpose, message });
+    if (problem !== null) throw new CliError(`doozer: invalid --message: ${problem}`, status.usage);
+  },
 };
 
 export const forceFlag: Flag = {

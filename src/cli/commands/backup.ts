@@ -1,4 +1,4 @@
-import { atFlag, backupKeyFlag, yesFlag } from '../arguments/shared-flags.ts';
+import { atFlag, backupKeyFlag, messageFlag, yesFlag } from '../arguments/shared-flags.ts';
 import type { BackupAction } from '../backup/action.ts';
 import { encrypt } from '../backup/encrypt.ts';
 import { get, put } from '../backup/files.ts';
@@ -35,6 +35,7 @@ export const backup: Subcommand = {
     },
     backupKeyFlag,
     yesFlag,
+    messageFlag,
   ],
   summary: 'check the backup and recover files from it',
   help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs --backup-key FILE or DOOZER_BACKUP_SECRET.

@@ -1,7 +1,7 @@
 import { truncateForMessage } from '../../base/index.ts';
 import { type Flag, lastGiven, spellFlag } from '../arguments/flags.ts';
 import { numberValidator } from '../arguments/numbers.ts';
-import { forceFlag } from '../arguments/shared-flags.ts';
+import { forceFlag, messageFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
@@ -62,6 +62,7 @@ const flags: readonly Flag[] = [
   { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set: write only if the document was last written at this revision; 0 means that it must not exist', validate: numberValidator('if-revision') },
   { name: 'remove', valuePlaceholder: null, description: 'set: remove the setting or list item, and take no value' },
   { name: 'type', valuePlaceholder: 'type', description: "set: read the value as string or as json, whatever the setting's type" },
+  messageFlag,
 ];
 
 export const config: Subcommand = {

@@ -6,6 +6,7 @@ import { findBlockingFiles } from '../../core/paths/index.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
+import { messageFlag } from '../arguments/shared-flags.ts';
 import { isClaim } from '../files/claims.ts';
 import {
   directoryPrefix,
@@ -53,6 +54,7 @@ export const cp: Subcommand = {
       description: 'copy a directory and everything below it',
     },
     ...targetFlags,
+    messageFlag,
   ],
   summary: 'copy a file or directory',
   help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so they do not expire. --recursive
@@ -76,9 +78,11 @@ export const mv: Subcommand = {
     ...targetFlags,
     {
       name: 'yes',
+      aliases: ['y'],
       valuePlaceholder: null,
       description: 'has no effect, because mv never asks',
     },
+    messageFlag,
   ],
   summary: 'move or rename a file or directory',
   help: `Moves <source> to <target>. A file keeps its lease.

@@ -7,6 +7,7 @@ import type { FileContent } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
+import { messageFlag } from '../arguments/shared-flags.ts';
 import { warnIfRejected } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
@@ -17,6 +18,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 export const edit: Subcommand = {
   name: 'edit',
   argumentNames: ['path'],
+  flags: [messageFlag],
   summary: 'change a file in your editor',
   help: `Opens the file at <path> in $VISUAL, $EDITOR or vi, and writes it back if you changed it. A missing file is created, and
 an existing one keeps its lease. If the value did not end with a newline, the one that the editor adds is removed.

@@ -66,7 +66,12 @@ export const etcd: Subcommand = {
       valuePlaceholder: 'urls',
       description: "this cluster's etcd URLs, if the advertised ones are not reachable from here",
     },
-    { name: 'yes', valuePlaceholder: null, description: 'do not ask for confirmation' },
+    {
+      name: 'yes',
+      aliases: ['y'],
+      valuePlaceholder: null,
+      description: 'do not ask for confirmation',
+    },
     {
       name: 'force',
       valuePlaceholder: null,

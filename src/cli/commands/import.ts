@@ -2,6 +2,7 @@ import { limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
+import { messageFlag } from '../arguments/shared-flags.ts';
 import { beginChange } from '../begin-change.ts';
 import { warnIfRejected } from '../config/programs.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
@@ -76,9 +77,11 @@ export const importTree: Subcommand = {
     },
     {
       name: 'yes',
+      aliases: ['y'],
       valuePlaceholder: null,
       description: 'do not ask for confirmation, and accept a suspicious path or input',
     },
+    messageFlag,
   ],
   summary: 'write the keys of a JSON, YAML, TOML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
@@ -151,7 +154,7 @@ another client writes an affected file meanwhile.`,
       pathsOf('changed'),
       pathsOf('deleted'),
     ];
-    beginChange(client, isListImport ? 'listImport' : 'command');
+    beginChange(client, { ...context.purpose, isListImport });
     const kept = contents.files.size - addedPaths.length;
     const summary = `${addedPaths.length} added, ${overwrittenPaths.length} changed, ${deletedPaths.length} deleted, ${kept - overwrittenPaths.length} unchanged`;
     const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);

@@ -58,7 +58,12 @@ const flags: readonly Flag[] = [
     valuePlaceholder: null,
     description: 'list: print only the number of leases per client',
   },
-  { name: 'yes', valuePlaceholder: null, description: 'revoke: do not ask for confirmation' },
+  {
+    name: 'yes',
+    aliases: ['y'],
+    valuePlaceholder: null,
+    description: 'revoke: do not ask for confirmation',
+  },
 ];
 
 const usage = 'grant <length> | keep <id> | list | revoke [id] | show <id>';

@@ -4,7 +4,7 @@ import { parseLeaseLength } from '../arguments/durations.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
-import { leaseFlag } from '../arguments/shared-flags.ts';
+import { leaseFlag, messageFlag } from '../arguments/shared-flags.ts';
 import { warnIfRejected } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -34,6 +34,7 @@ export const put: Subcommand = {
         'delete the file after this time (1s to 24h), unless it is written again; a bare number is seconds',
     },
     leaseFlag,
+    messageFlag,
   ],
   summary: 'write a file',
   help: `Writes <value> to the file at <path>, exactly as given and without adding a newline. @FILE reads the value from a local

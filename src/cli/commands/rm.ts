@@ -3,6 +3,7 @@ import type { ChangeSize } from '../../client/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
+import { messageFlag } from '../arguments/shared-flags.ts';
 import { warnIfRejected } from '../config/programs.ts';
 import { deleteFiles, deleteWithoutListing } from '../files/delete-tree.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
@@ -33,6 +34,7 @@ export const rm: Subcommand = {
     },
     {
       name: 'yes',
+      aliases: ['y'],
       valuePlaceholder: null,
       description: 'like --force, and also confirm a directory with a trailing slash',
     },
@@ -42,6 +44,7 @@ export const rm: Subcommand = {
       description: 'delete one file only if it was last written at this revision',
       validate: numberValidator('if-revision'),
     },
+    messageFlag,
   ],
   summary: 'delete files or directories',
   help: `Deletes each <path> in turn. Exit status 1 if one does not exist, unless --force is given.

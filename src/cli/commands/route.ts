@@ -28,7 +28,7 @@ import {
   wildcardLabel,
 } from '../../core/services/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
-import { tagFlag } from '../arguments/shared-flags.ts';
+import { messageFlag, tagFlag } from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
@@ -60,6 +60,7 @@ export const route: Subcommand = {
         'never reuse a connection to an instance; for servers that may leave a request body unread',
     },
     { name: 'remove', valuePlaceholder: null, description: 'remove the route' },
+    messageFlag,
   ],
   summary: 'route requests for a host and path to a service',
   help: `Sets the service to which "doozer gateway" forwards requests for a host, or for a path prefix on that host. The longest

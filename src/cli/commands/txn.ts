@@ -1,6 +1,7 @@
 import { decodeText, limits } from '../../base/index.ts';
 import type { Decision, Operation } from '../../client/index.ts';
 import { quote } from '../arguments/quoted.ts';
+import { messageFlag } from '../arguments/shared-flags.ts';
 import { parseTransaction } from '../arguments/txn-text.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, type Json, jsonLine } from '../output/output.ts';
@@ -9,6 +10,7 @@ import type { Subcommand } from '../subcommand.ts';
 export const txn: Subcommand = {
   name: 'txn',
   argumentNames: [],
+  flags: [messageFlag],
   summary: 'compare and write several files atomically',
   help: `Reads a transaction from standard input: comparisons, a line "then", operations, and optionally a line "else" with other
 operations. If all comparisons hold, the "then" operations run; otherwise the "else" operations do. They are applied

@@ -1,4 +1,4 @@
-import { backupKeyFlag } from '../arguments/shared-flags.ts';
+import { backupKeyFlag, messageFlag } from '../arguments/shared-flags.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const undo: Subcommand = {
@@ -52,13 +52,19 @@ export const undo: Subcommand = {
       valuePlaceholder: null,
       description: 'print the whole plan, and write nothing',
     },
-    { name: 'yes', valuePlaceholder: null, description: 'do not ask for confirmation' },
+    {
+      name: 'yes',
+      aliases: ['y'],
+      valuePlaceholder: null,
+      description: 'do not ask for confirmation',
+    },
     {
       name: 'backup',
       valuePlaceholder: 'store',
       description: "the backup to read if the history is too short (default the node's own)",
     },
     { ...backupKeyFlag, description: 'the key that encrypts the backup' },
+    messageFlag,
   ],
   summary: 'return files or etcd keys to an earlier state',
   help: `Undoes changes to the files at and below each <path>, which may also be a glob. The rest of the cluster is not affected.
@@ -67,10 +73,10 @@ With --to, restores the files that were deleted since then, reverts those that w
 were created. The old state comes from the history, or else from the backup. For etcd keys, write a revision as
 etcd:REVISION or doozer:REVISION, because the two are counted separately.
 
-Without --to, lists the recent changes. Each command is one change. For clients that do not name their changes, such as
-etcd's, the list guesses from their pauses. --change undoes one change, and skips the files that were changed again later,
-unless those changes have been undone. --last chooses the latest command with your name and address; repeat it to step
-further back.
+Without --to, lists the recent changes: the command that made each, its --message, and whether it is undone. For clients
+that do not name their changes, such as etcd's, the list guesses from their pauses. --change undoes one change, and skips the
+files that were changed again later, unless those changes have been undone. --last chooses the latest command with your name
+and address; repeat it to step further back. After a web edit or a forced undo, it shows the candidates instead.
 
 The command prints its plan and asks before it writes, so a script needs --yes. It leaves alone /ctl, the records of
 "doozer run", and files with a lease, such as locks. It prints the commands that finish an interrupted undo and that reverse
@@ -79,8 +85,8 @@ Kubernetes deleted restored objects again.
 
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
 "reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",
-"event", "files", "path", "by", "id", "guess", "deleted"}. A change that both writes and deletes is preceded by a line, with
-"part": true, for its deletions.`,
+"event", "files", "path", "by", "id", "guess", "deleted", "client", "command", "undoes", "undone", "message"}. A change
+that both writes and deletes is preceded by a line, with "part": true, for its deletions.`,
   examples: [
     'doozer undo --last',
     'doozer undo /config',

@@ -6,7 +6,7 @@ import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, parseRevisionArgument } from '../arguments/numbers.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
-import { leaseFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
+import { leaseFlag, messageFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -15,7 +15,7 @@ import type { CommandContext, Subcommand } from '../subcommand.ts';
 export const add: Subcommand = {
   name: 'add',
   argumentNames: ['path'],
-  flags: [leaseFlag],
+  flags: [leaseFlag, messageFlag],
   summary: 'create a file from standard input',
   examples: ['printf blue | doozer add /config/colour'],
   help: `Reads the body from standard input and writes it to a new file at <path>. Fails with REV_MISMATCH and exit status 1 if
@@ -29,7 +29,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
 export const set: Subcommand = {
   name: 'set',
   argumentNames: ['path', 'rev'],
-  flags: [leaseFlag],
+  flags: [leaseFlag, messageFlag],
   summary: 'write a file from standard input, if it is unchanged',
   examples: ['printf green | doozer set /config/colour 41'],
   help: `Reads the body from standard input and writes it to the file at <path>, if the file's revision is <rev> or less.
@@ -102,6 +102,7 @@ export const del: Subcommand = {
     },
     prefixFlag,
     yesFlag,
+    messageFlag,
   ],
   summary: 'delete a file, if it is unchanged',
   examples: ['doozer del /config/colour 41'],
@@ -143,6 +144,7 @@ With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "ch
 export const touch: Subcommand = {
   name: 'touch',
   argumentNames: ['path'],
+  flags: [messageFlag],
   summary: 'give a file a new revision',
   help: `Rewrites the file at <path> with its current body, which notifies its watchers. A missing file is created empty.
 Fails with REV_MISMATCH and exit status 1 if another client writes the file at the same time.`,

@@ -259,7 +259,7 @@ export function applyToDirectory(
   return makeChange(context, directory, async () => {
     const client = await context.connect();
     const plan = await planImport(client, directory, contents, { isDryRun: true, prunes: false });
-    beginChange(client, plan.isListImport ? 'listImport' : 'command');
+    beginChange(client, { ...context.purpose, isListImport: plan.isListImport });
     const warnings =
       plan.mergedLists.length === 0
         ? []

@@ -1,14 +1,14 @@
 // Decides which directories an import replaces with a list. Numeric names may also be ids, as in
 // /customers/1001, and an import without --prune must not delete those. A file does not record that an
 // import wrote it, so this looks for evidence in the names, the ages and the history.
-import { type ChangeTag, isImportOf060, isListImport } from '../../base/index.ts';
+import { parseIdDigits, type WriteSource } from '../../base/index.ts';
 import type { FileContent } from '../../client/index.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import { checkMemory } from './memory-check.ts';
 
 export type ListHistory = {
   /** The change or connection that created a file at each revision. */
-  readonly creators: ReadonlyMap<number, ChangeTag>;
+  readonly creators: ReadonlyMap<number, WriteSource>;
   /** For each list, the revisions between which item 0 had the file that it lost last. */
   readonly formerFirstFiles: ReadonlyMap<
     string,
@@ -32,6 +32,12 @@ type Items = ReadonlyMap<string, Item>;
 
 /** Empty items store no file. Numbers with more gaps than this are ids. */
 const emptyItemsMax = 16;
+
+const isListImport = ({ purpose, tag }: WriteSource): boolean =>
+  purpose?.isListImport ?? (typeof tag === 'string' && parseIdDigits(tag).isListImport);
+
+const isImportOf060 = ({ purpose, tag }: WriteSource): boolean =>
+  purpose === undefined && typeof tag === 'string' && parseIdDigits(tag).isImportOf060;
 
 const itemNumber = /^(?:0|[1-9][0-9]*)$/;
 

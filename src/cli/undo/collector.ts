@@ -64,7 +64,8 @@ export class FileCollector {
       );
       for (const [i, { file, isNew, past }] of batch.entries()) {
         const current = await plan.storeCurrent(found[i] ?? null);
-        const planned = { path: file.path, past, current };
+        const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
+        const planned = { path: file.path, past, current, isWrittenByHand };
         if (this.#matches !== null) plan.add(planned, file.isChangedLater(current));
         else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
           if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');

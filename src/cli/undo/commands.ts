@@ -1,8 +1,9 @@
 // The commands that an undo prints: to reverse it, to finish it, and to restore what it has skipped.
+import { formatChangeReference } from '../../base/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { formatChange, type UndoRequest } from './request.ts';
+import type { UndoRequest } from './request.ts';
 import type { Selection } from './selection.ts';
 
 export class UndoCommands {
@@ -17,7 +18,9 @@ export class UndoCommands {
     this.#context = context;
     this.#selection = selection;
     this.#targetWords = [
-      ...(change === null ? ['--to', `doozer:${revision}`] : ['--change', formatChange(change)]),
+      ...(change === null
+        ? ['--to', `doozer:${revision}`]
+        : ['--change', formatChangeReference(change)]),
       ...(isOnlyDeleted ? ['--deleted'] : []),
     ];
     this.#needsForce = change !== null || isOnlyDeleted;

@@ -1,36 +1,31 @@
 // `doozer undo --last`: finds the user's latest command that still has files to undo.
-import { getUndoneHash, hashChangeTag, isCommand, isUndo, limits } from '../../base/index.ts';
-import type { Client } from '../../client/index.ts';
-import { getRevisionBefore, isUndoable, type WriteRecord } from '../../core/undo/index.ts';
+import { escapeControls, limits } from '../../base/index.ts';
+import { getRevisionBefore, undoActions } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatAuthor } from '../output/records.ts';
-import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
+import { describeChange, formatChangeTable } from './change-table.ts';
 import { withLongestHistory } from './members.ts';
+import { listNamedChanges, type NamedChange } from './named-changes.ts';
 import { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 import { fillPlan } from './sources.ts';
 
 type Author = { readonly name: string; readonly address: string };
 
-type NamedChange = {
-  readonly id: string;
-  readonly by: NonNullable<WriteRecord['by']>;
-  /** False if it failed, or changed only /ctl, files with a lease or the records of `doozer run`. */
-  isUndoable: boolean;
-};
-
 /** Every user without a secret of their own has one of these names. */
 const sharedNames = ['', 'operator'];
+const shownCandidatesMax = 10;
 
 /**
  * Returns the id of the command, after printing whose it is.
  *
- * @throws CliError if there is none, or if --yes would confirm one that may not be the last.
+ * @throws CliError if there is none, if the user did something else since, or if --yes would confirm one
+ * that may not be the last.
  */
 export async function findLastCommand(
   context: CommandContext,
@@ -45,14 +40,26 @@ export async function findLastCommand(
     ...query,
     after: await client.revision(),
   });
-  const isOwn = ({ by, id }: NamedChange): boolean =>
-    isCommand(id) && (reader === null || isSameAuthor(by, reader));
+  const isOwn = ({ by, client }: NamedChange): boolean =>
+    client === 'command' && (reader === null || isSameAuthor(by, reader));
   const changes = await withLongestHistory(context, selection.enclosingGlob, (source) =>
     listNamedChanges(source, selection),
   );
-  const standing = omitOwnUndos(changes, isOwn);
-  const candidates = standing.filter((change) => change.isUndoable && isOwn(change));
+  // Omitting the undos of the user's commands makes a repeated --last step back instead of redoing.
+  const standing = changes.filter(({ undoes }) => undoes === null || !isOwn(undoes));
+  const candidates = standing.filter((change) => change.logged !== null && isOwn(change));
   const last = await findFirstOpen(context, selection, candidates);
+  // A browser often has another address than the shell.
+  const isUsers = (change: NamedChange): boolean =>
+    isOwn(change) || (change.client === 'web' && change.by.name === reader?.name);
+  const skipped = changes
+    .slice(0, last === null ? undefined : changes.indexOf(last))
+    .filter((change) => isUsers(change) && !isStepBack(change, last, isUsers));
+  const rivals = skipped.filter(
+    ({ action, client }) => client === 'web' || action === undoActions.forced,
+  );
+  if (rivals.length > 0)
+    throw createChoiceError(context, rivals, last, formatUndo('--change', 'CHANGE'));
   if (last === null) {
     const whose = reader === null ? '' : ` from ${formatAuthor({ ...reader, time: 0 })}`;
     throw new CliError(
@@ -61,15 +68,16 @@ export async function findLastCommand(
     );
   }
   printNotice(
-    `doozer: the last command is ${describe(last)}${isUndo(last.id) ? ', which was an undo' : ''}`,
+    `doozer: the last command is ${describe(last)}${last.target === null ? '' : ', which was an undo'}`,
   );
 
-  const undoneHashes = new Set(
-    changes.map(({ id, isUndoable }) => isUndoable && getUndoneHash(id)),
-  );
-  const later = standing
-    .slice(0, standing.indexOf(last))
-    .filter(({ id }) => !undoneHashes.has(hashChangeTag(id)));
+  // Scripts for release 0.6.0 may rely on this choice.
+  if (skipped[0] !== undefined)
+    printNotice(
+      `doozer: warning: this passes over your later ${describe(skipped[0])}; to take that back instead, run: ${formatUndo('--change', skipped[0].id)}`,
+    );
+  const undone = new Set(changes.map(({ logged, undoes }) => logged && undoes));
+  const later = standing.slice(0, standing.indexOf(last)).filter((change) => !undone.has(change));
   const doubt = describeDoubt(later, reader, isOwn);
   if (doubt !== null && isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run'))
     throw new CliError(
@@ -86,36 +94,49 @@ export async function findLastCommand(
 const isSameAuthor = (a: Author, b: Author): boolean =>
   a.name === b.name && a.address === b.address;
 
-const describe = ({ by, id }: NamedChange): string =>
-  `change ${id}, by ${formatAuthor(by)} at ${formatTimestamp(by.time)}`;
-
-/** Returns the changes that have an id, latest first. */
-async function listNamedChanges(source: Client, selection: Selection): Promise<NamedChange[]> {
-  const changeById = new Map<string, NamedChange>();
-  const { changes } = await readHistory(source, selection.enclosingGlob, null, false, {
-    allowsGaps: true,
-  });
-  for await (const record of changes) {
-    const { by, path } = record;
-    const id = record.source?.tag;
-    const isSelected = selection.matches(path) || selection.words.includes('/');
-    if (typeof id !== 'string' || by === null || !isSelected) continue;
-    const change = changeById.get(id) ?? { id, by, isUndoable: false };
-    change.isUndoable ||= isUndoable(record) && selection.isListed(path);
-    changeById.set(id, change);
-  }
-  return [...changeById.values()].reverse();
+function describe({ by, id, logged }: NamedChange): string {
+  const text = logged && escapeControls(describeChange(logged));
+  return `change ${id}, ${text ? `${text}, ` : ''}by ${formatAuthor(by)} at ${formatTimestamp(by.time)}`;
 }
 
-/** Omits the undos of the user's commands, so that a repeated --last steps back instead of redoing. */
-function omitOwnUndos(
-  changes: readonly NamedChange[],
-  isOwn: (change: NamedChange) => boolean,
-): NamedChange[] {
-  const ownHashes = new Set<string | null>(
-    changes.filter(isOwn).map(({ id }) => hashChangeTag(id)),
+/**
+ * Returns true if a change that follows the user's last open command needs no mention: it is undone, or
+ * only took back what they did after that command. `describeDoubt` covers their other commands.
+ */
+function isStepBack(
+  { action, client, hasPurpose, logged, undoes }: NamedChange,
+  last: NamedChange | null,
+  isUsers: (change: NamedChange) => boolean,
+): boolean {
+  if (!hasPurpose || logged === null || logged.undone === 'all') return true;
+  if (undoes === null || !isUsers(undoes)) return client !== 'web';
+  if (action === undoActions.last) return true;
+  return action !== undoActions.forced && undoes.firstRevision >= (last?.firstRevision ?? 0);
+}
+
+function createChoiceError(
+  { isJson }: CommandContext,
+  rivals: readonly NamedChange[],
+  last: NamedChange | null,
+  command: string,
+): CliError {
+  const shown = [...rivals.slice(0, shownCandidatesMax), last].flatMap(
+    (change) => change?.logged ?? [],
   );
-  return changes.filter(({ id }) => !ownHashes.has(getUndoneHash(id)));
+  const reason =
+    last === null
+      ? 'no command of yours is left to undo, and --last does not choose'
+      : 'cannot tell which change you mean, because your last command is followed by';
+  const kind =
+    rivals[0]?.client === 'web'
+      ? 'a change in the web view'
+      : 'an undo that discarded later writes';
+  const ids = isJson ? ` (${shown.map(({ id }) => id).join(', ')})` : '';
+  return new CliError(
+    `Error: ${reason} ${kind}; nothing was changed; to undo one of these${ids}, run: ${command}`,
+    last === null ? status.not : status.failed,
+    { explanation: formatChangeTable(shown.reverse()).trimEnd() },
+  );
 }
 
 /** Only its plan shows whether a command is undone, because an undo may have failed or covered a part. */
@@ -149,14 +170,14 @@ function describeDoubt(
     return 'cannot tell whose command that is, because the node is older than release 0.6.0';
   const own = later.find(isOwn);
   if (own !== undefined) {
-    const reason = own.isUndoable
+    const reason = own.logged
       ? 'its files were changed again'
       : 'it failed, or changed only files with a lease, /ctl or the records of "doozer run"';
     return `a later command, ${describe(own)}, cannot be undone: ${reason}`;
   }
   // One machine can have another address for each node.
   const similar = later.find(
-    ({ by, id, isUndoable }) => isUndoable && by.name === reader.name && isCommand(id),
+    ({ by, client, logged }) => logged !== null && by.name === reader.name && client === 'command',
   );
   return similar === undefined
     ? null

@@ -1,25 +1,24 @@
 // `doozer undo` without a target: lists the recent changes to choose from.
 import type { Client } from '../../client/index.ts';
 import {
-  type Change,
-  ChangeGrouper,
+  ChangeLog,
   countFiles,
   describeGaps,
   formatChangeName,
   formatRange,
+  formatUndoneName,
   isGuess,
+  type LoggedChange,
   mayPredate,
   type Span,
 } from '../../core/undo/index.ts';
-import { formatTimestamp, writtenByField } from '../../protocol/native/index.ts';
+import { writtenByField } from '../../protocol/native/index.ts';
 import { allGiven } from '../arguments/flags.ts';
-import { formatFileCount } from '../files/listing.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
-import { formatTable } from '../operators/table.ts';
 import { jsonLine } from '../output/output.ts';
-import { formatAuthor } from '../output/records.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { formatChangeTable, formatPlace, toDirectory } from './change-table.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { Selection } from './selection.ts';
 import { adviseOnEtcdKeys } from './unmatched-arguments.ts';
@@ -41,16 +40,12 @@ export async function listChanges(
     false,
     { allowsGaps: true },
   );
-  const all: Change[] = [];
-  const grouper = new ChangeGrouper((change) => all.push(change));
-  for await (const record of changes) if (selection.isListed(record.path)) grouper.add(record);
-  grouper.finish();
+  const log = new ChangeLog();
+  for await (const record of changes) if (selection.isListed(record.path)) log.add(record);
+  const all = log.finish();
   const shown = isJson ? all : selectNotable(all);
   if (isJson) await terminal.write(all.map(toJsonLines).join(''));
-  else if (all.length > 0)
-    await terminal.write(
-      formatTable([['CHANGE', 'TIME', 'WHAT', 'WHERE', 'BY'], ...shown.map(toRow)]),
-    );
+  else if (all.length > 0) await terminal.write(formatChangeTable(shown));
   if (all.length === 0) {
     printNotice('doozer: the history has no changes to these files');
     for (const argument of selection.arguments) {
@@ -80,9 +75,10 @@ export async function listChanges(
   const namespaces = allGiven(flags, 'kubernetes-namespace');
   for (const name of namespaces) await adviseOnNamespace(context, source, name);
   if (all.length === 0 || namespaces.length > 0) return;
-  printNotice(
-    `doozer: to undo one, run: ${formatDoozerCommand(context, 'undo', ...selection.words, '--change', 'CHANGE')}`,
-  );
+  const formatUndo = (...words: string[]): string =>
+    formatDoozerCommand(context, 'undo', ...selection.words, ...words);
+  printNotice(`doozer: --last undoes your last command: ${formatUndo('--last')}`);
+  printNotice(`doozer: to undo one, run: ${formatUndo('--change', 'CHANGE')}`);
 }
 
 /** Kubernetes marks objects before it deletes them, so undoing only the deletions would not last. */
@@ -102,8 +98,8 @@ async function adviseOnNamespace(
 }
 
 /** Selects the latest changes, those that a counter or a queue would push out, and the largest. */
-function selectNotable(all: readonly Change[]): Change[] {
-  const largest = (count: (change: Change) => number): Change[] =>
+function selectNotable(all: readonly LoggedChange[]): LoggedChange[] {
+  const largest = (count: (change: LoggedChange) => number): LoggedChange[] =>
     all.filter((change) => count(change) > 1).sort((a, b) => count(a) - count(b));
   const lists = [
     all,
@@ -117,7 +113,7 @@ function selectNotable(all: readonly Change[]): Change[] {
 }
 
 /** Keeps the latest change of each place, and only a few of each directory. */
-function withoutRepeats(changes: readonly Change[]): Change[] {
+function withoutRepeats(changes: readonly LoggedChange[]): LoggedChange[] {
   const placesByDirectory = new Map<string, Set<string>>();
   const kept = changes.toReversed().filter((change) => {
     const place = formatPlace(change, countFiles(change));
@@ -129,33 +125,12 @@ function withoutRepeats(changes: readonly Change[]): Change[] {
   return kept.reverse();
 }
 
-const toDirectory = (path: string): string => path.slice(0, path.lastIndexOf('/') + 1);
-
-const formatPlace = ({ pathPrefix }: Span, fileCount: number): string =>
-  fileCount === 1 ? pathPrefix : toDirectory(pathPrefix);
-
-function describeWrites({ deletedCount, writtenCount }: Change): string {
-  if (writtenCount === 0) return `deleted ${formatFileCount(deletedCount)}`;
-  return `wrote ${formatFileCount(writtenCount)}${deletedCount === 0 ? '' : `, deleted ${deletedCount}`}`;
-}
-
-function toRow(change: Change): string[] {
-  const { by } = change.first;
-  return [
-    formatChangeName(change),
-    by ? formatTimestamp(by.time) : '-',
-    describeWrites(change),
-    formatPlace(change, countFiles(change)),
-    `${formatAuthor(by)}${isGuess(change) ? ' (guess)' : ''}`,
-  ];
-}
-
 /**
  * Scripts for release 0.4.0 expect a range in `change`, and the event `del` for every deletion. A change
  * that also writes therefore has another line for its deletions. It comes first and has `deleted: 0`,
  * because scripts for 0.5.0 take the last line for the last change, and select or add up by `deleted`.
  */
-function toJsonLines(change: Change): string {
+function toJsonLines(change: LoggedChange): string {
   const { deletedCount, deletions, writtenCount } = change;
   const toFields = (span: Span, event: string, fileCount: number) => ({
     change: formatRange(span),
@@ -167,6 +142,11 @@ function toJsonLines(change: Change): string {
     // Unlike in the table, a single transaction counts too, as in release 0.5.0.
     guess: change.id === null,
     deleted: deletedCount,
+    client: change.client,
+    command: change.action || null,
+    undoes: formatUndoneName(change),
+    undone: change.undone,
+    message: change.message || null,
   });
   const line = jsonLine(toFields(change, writtenCount === 0 ? 'del' : 'set', countFiles(change)));
   if (writtenCount === 0 || deletions === null) return line;

@@ -1,9 +1,10 @@
-import { changeIdHint, truncateForMessage } from '../../base/index.ts';
 import {
   type ChangeReference,
-  getRevisionBefore,
+  changeIdHint,
   parseChangeReference,
-} from '../../core/undo/index.ts';
+  truncateForMessage,
+} from '../../base/index.ts';
+import { getRevisionBefore } from '../../core/undo/index.ts';
 import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -106,6 +107,3 @@ export function parseChange({ flags }: CommandContext): ChangeReference | null {
     `Error: invalid --change ${JSON.stringify(truncateForMessage(text))}: expected ${changeIdHint}, or revisions such as 42-57; omit it to list the recent changes`,
   );
 }
-
-export const formatChange = (change: ChangeReference): string =>
-  change.kind === 'id' ? change.id : `${change.first}-${change.last}`;

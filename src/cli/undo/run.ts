@@ -1,5 +1,6 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
-import { describeGaps } from '../../core/undo/index.ts';
+import { formatChangeReference, isChangeId } from '../../base/index.ts';
+import { describeGaps, undoActions } from '../../core/undo/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
 import { warnIfRejected } from '../config/programs.ts';
@@ -66,14 +67,14 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
           `doozer: warning: --deleted ignores ${formatFileCount(plan.notDeletedCount)} that changed in other ways; omit it to undo that`,
         );
       if (await confirmRewrites(context, plan)) {
-        await beginUndo(context, plan);
+        await beginUndo(context, request, revision, plan);
         await applyRewrites(context, commands, plan);
       }
       reportOutcome(context, commands, plan, []);
       return status.done;
     }
     await confirm(context, plan);
-    await beginUndo(context, plan);
+    await beginUndo(context, request, revision, plan);
     const conflicts = await applyPlan(context, commands, plan);
     await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
     reportOutcome(context, commands, plan, conflicts);
@@ -142,12 +143,29 @@ async function confirmRewrites(
   return isFlagOn(flags, 'yes') || isYes((await terminal.prompt?.(question)) ?? '');
 }
 
+/** @param revision  the state that the plan returns to. */
 async function beginUndo(
-  { connect }: CommandContext,
-  { undoneSenders }: CommandPlan,
+  { connect, flags, purpose }: CommandContext,
+  { change }: UndoRequest,
+  revision: number,
+  { forcedCount, undoneSenders }: CommandPlan,
 ): Promise<void> {
-  const [undoes, other] = undoneSenders;
-  beginChange(await connect(), undoes === undefined || other !== undefined ? 'revert' : { undoes });
+  const client = await connect();
+  const [sender, other] = undoneSenders;
+  const only = other === undefined ? sender : undefined;
+  const action = isFlagOn(flags, 'last') ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
+  const undoes =
+    only !== undefined && isChangeId(only)
+      ? only
+      : formatChangeReference(
+          change ?? {
+            kind: 'range',
+            first: revision + 1,
+            last: Math.max(revision + 1, await client.revision()),
+          },
+        );
+  const digits = only === undefined ? 'revert' : { undoes: only };
+  beginChange(client, { ...purpose, action: undoActions[action], undoes }, digits);
 }
 
 /** Returns the paths that could not be written. */

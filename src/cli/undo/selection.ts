@@ -70,7 +70,7 @@ export function parseSelection({ flags }: CommandContext, paths: readonly string
   const selectors = given.flatMap((argument) => argument.selectors);
   if (selectors.length === 0) {
     const line =
-      'doozer: undo needs a path, --etcd-prefix or --kubernetes-namespace; "doozer undo /" lists the changes to all files';
+      'doozer: undo needs a path, --etcd-prefix or --kubernetes-namespace; "doozer undo --last" undoes your last command, and "doozer undo /" lists the changes to all files';
     throw new CliError(line, status.usage);
   }
   const commonPrefix = selectors

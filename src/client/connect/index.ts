@@ -5,6 +5,7 @@
 
 export type {
   BootNumber,
+  ChangePurpose,
   ClusterId,
   LeaseId,
   Lineage,

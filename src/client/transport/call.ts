@@ -1,5 +1,6 @@
 import {
   assert,
+  type ChangePurpose,
   ClusterError,
   type Effect,
   type ErrorCode,
@@ -32,6 +33,11 @@ import {
 } from './session.ts';
 import { startDeadline } from './with-timeout.ts';
 
+export type ChangeFields = {
+  readonly changeId: string;
+  readonly purpose: ChangePurpose | undefined;
+};
+
 export type CallPlan<Kind extends RequestKind> = {
   /** The prefix of error messages, such as `Cannot set "/x"`. May be empty. */
   readonly errorPrefix: string;
@@ -39,7 +45,7 @@ export type CallPlan<Kind extends RequestKind> = {
   /** Evaluated for each attempt, because the client may have seen a later revision by then. */
   readonly freshness?: () => Freshness;
   /** Evaluated for each attempt, because a change has no id before the first connection. */
-  readonly getChangeId?: (() => string | null) | undefined;
+  readonly getChange?: (() => ChangeFields | null) | undefined;
   /** Defaults to the rule for the request's kind. */
   readonly retryRule?: RetryRule;
   readonly timeoutMs: number;
@@ -207,13 +213,21 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     this.#inFlight = { connection, tag };
     const lastMs = this.#deps.clock.now();
     this.#sentAt = { lastMs, firstMs: this.#sentAt?.firstMs ?? lastMs };
-    const { freshness, getChangeId, request } = this.#plan;
+    const { freshness, getChange, request } = this.#plan;
     const { ackedBelow, seq, session } =
       this.#requestNumber?.session.toSessionFields(this.#requestNumber.seq) ?? noSessionFields;
-    const changeId = getChangeId?.();
+    const change = getChange?.();
     // Keep the spread last: V8 takes ten times as long if other fields follow it.
-    const copy = changeId
-      ? { tag, session, seq, ackedBelow, changeId, ...request }
+    const copy = change
+      ? {
+          tag,
+          session,
+          seq,
+          ackedBelow,
+          changeId: change.changeId,
+          purpose: change.purpose,
+          ...request,
+        }
       : { tag, session, seq, ackedBelow, ...request };
     return Object.assign(copy, freshness?.()) as never;
   }

@@ -1,4 +1,5 @@
 import {
+  type ChangePurpose,
   type ClusterError,
   formatChangeId,
   listImportNonceMin,
@@ -12,7 +13,7 @@ import {
 } from '../arguments/arguments.ts';
 import { createListing, type Listing, type Page, type PagePosition } from '../data/listing.ts';
 import type { CallOptions, Diagnostics, ListOptions, ReadOptions } from '../types.ts';
-import { Call, type CallDeps, type CallPlan } from './call.ts';
+import { Call, type CallDeps, type CallPlan, type ChangeFields } from './call.ts';
 import { rethrowWithCallerStack } from './caller-stack.ts';
 import { PendingWork } from './pending-work.ts';
 import {
@@ -34,6 +35,8 @@ type CallOverrides<Kind extends RequestKind> = Pick<
 
 /** The behaviour version from which the cluster records the ids of changes. */
 const changeTagsVersion = 6;
+/** The behaviour version from which it also records their purposes. */
+const changePurposesVersion = 8;
 
 /** Sends the requests of one client, and tracks the highest revision in their responses. */
 export class Requests {
@@ -44,8 +47,8 @@ export class Requests {
   readonly #diagnostics: Diagnostics | null;
   #highestSeenRevision = 0;
   #rollbackController = new AbortController();
-  /** Returns the id of the change that all writes belong to. It is created late, to have a recent revision. */
-  #getCurrentChangeId: (() => string | null) | undefined;
+  /** Returns the change that all writes belong to. Its id is created late, to have a recent revision. */
+  #getCurrentChange: (() => ChangeFields | null) | undefined;
 
   constructor(deps: Required<CallDeps>, timeoutMs: number, diagnostics: Diagnostics | null) {
     this.pendingWork = new PendingWork(deps.clock);
@@ -81,16 +84,20 @@ export class Requests {
     controller.abort(reason);
   }
 
-  beginChange(nonce: number | undefined): void {
-    let id: string | null = null;
-    this.#getCurrentChangeId = () => {
-      id ??= this.createChangeId(nonce);
-      return id;
+  beginChange(nonce: number | undefined, purpose: ChangePurpose | undefined): void {
+    let changeId: string | null = null;
+    this.#getCurrentChange = () => {
+      changeId ??= this.createChangeId(nonce);
+      return changeId === null ? null : { changeId, purpose };
     };
   }
 
   getChangeId(): string | null {
-    return this.#getCurrentChangeId?.() ?? null;
+    return this.#getCurrentChange?.()?.changeId ?? null;
+  }
+
+  get recordsPurposes(): boolean {
+    return this.deps.connections.behaviourVersion >= changePurposesVersion;
   }
 
   /** Returns a new id, or `null` unless the client has connected to a cluster that records ids. */
@@ -116,7 +123,7 @@ export class Requests {
     const plan = {
       errorPrefix,
       request,
-      getChangeId: requestRules[request.kind].hasChangeId && this.#getCurrentChangeId,
+      getChange: requestRules[request.kind].hasChangeId && this.#getCurrentChange,
       signal,
       timeoutMs: ms,
       isTimeoutExtensible,

@@ -45,6 +45,7 @@ import {
   type Change,
   type Command,
   type CommandEnvelope,
+  changePurposesVersion,
   changeTagsVersion,
   deadlinesVersion,
   deleteTreeVersion,
@@ -114,6 +115,7 @@ function applyEnvelope(
   const isReadable =
     (given.by === null || behaviourVersion >= authorsVersion) &&
     (given.changeTag === undefined || behaviourVersion >= changeTagsVersion) &&
+    (typeof given.changeTag !== 'object' || behaviourVersion >= changePurposesVersion) &&
     (given.command.kind !== 'checkpoint' || behaviourVersion >= deadlinesVersion) &&
     (given.command.kind !== 'deleteTree' || behaviourVersion >= deleteTreeVersion) &&
     (given.command.kind !== 'enqueue' || behaviourVersion >= enqueueVersion) &&

@@ -184,6 +184,7 @@ export type {
 } from './types.ts';
 export {
   authorsVersion,
+  changePurposesVersion,
   changeTagsVersion,
   compactKeysVersion,
   deadlinesVersion,

@@ -1,6 +1,6 @@
 import type {
   BootNumber,
-  ChangeTag,
+  ChangeLabel,
   ClusterTime,
   ErrorCode,
   KeyForm,
@@ -243,8 +243,10 @@ export const expiringCountVersion = 7;
 export const sparseHistoryVersion = 7;
 /** The behaviour version from which a watch can resume at the first revision of a mirror of an empty etcd. */
 export const emptyMirrorVersion = 7;
+/** The behaviour version from which a change records its purpose. */
+export const changePurposesVersion = 8;
 /** The highest behaviour version that this release supports. */
-export const newestVersion = 7;
+export const newestVersion = 8;
 
 /**
  * The limits that `apply` enforces. They are replicated state, so they never depend on a node's
@@ -310,7 +312,7 @@ export type CommandEnvelope = Authorship & {
   readonly seq: number;
   readonly ackedBelow: number;
   /** Only the history uses it. Absent for the cluster's own commands, and before `changeTagsVersion`. */
-  readonly changeTag?: ChangeTag | undefined;
+  readonly changeTag?: ChangeLabel | undefined;
   readonly command: Command;
 };
 

@@ -3,8 +3,9 @@
 // A later write protects its file until it is undone itself. Each write therefore adds a version on top
 // of the one that it replaced, except that of an undo, which returns to an earlier version. The file is
 // as the change left it whenever the change's own version is on top.
-import { type ChangeTag, getUndoneHash, hashChangeTag, isUndo, limits } from '../../base/index.ts';
+import { type ChangeTag, hashChangeTag, limits, type WriteSource } from '../../base/index.ts';
 import type { Fingerprint } from './fingerprint.ts';
+import { isSameTarget, readIntent, type UndoTarget } from './intent.ts';
 import type { WriteRecord } from './record.ts';
 
 /** `null` if there is no file, and `undefined` if the history omits the value. */
@@ -13,6 +14,19 @@ type Value = Fingerprint | null | undefined;
 /** `below` is `null` for the change's own version. */
 type StackedVersion = { readonly value: Value; readonly below: StackedVersion | null };
 
+/** A later write, and the version that it replaced. */
+type LaterWrite = {
+  readonly tag: ChangeTag | undefined;
+  readonly revision: number;
+  readonly replaced: StackedVersion;
+};
+
+/** A transaction of `doozer txn` can count, like a program. */
+function isByHand(source: WriteSource | undefined): boolean {
+  const { action, client } = readIntent(source);
+  return client !== 'program' && action !== 'txn';
+}
+
 export class ChangedFile {
   readonly path: string;
   /** The first write to undo. */
@@ -20,19 +34,20 @@ export class ChangedFile {
   /** The revision of the version that it replaced, or 0 if there is none or it is unknown. */
   readonly pastRevision: number;
   /** Set if the change is itself an undo. */
-  readonly #undoneHash: string | null;
+  readonly #ownTarget: UndoTarget | null;
   #latestRevision: number;
   /** Lacks the latest write, whose value only the next write or the present reveals. */
   #top: StackedVersion | null = null;
   #isLatestOwn = true;
   #isLatestLeased: boolean;
-  #latestTag: ChangeTag | undefined;
-  #laterCount = 0;
-  /** The version that each later change replaced, by `hashChangeTag`. */
-  #replacedByChange: Map<string, StackedVersion> | null = null;
+  /** Set if the latest write belongs to an undo. */
+  #latestTarget: UndoTarget | null = null;
+  #laterWrites: LaterWrite[] | null = null;
+  #isWrittenByHand: boolean;
 
   constructor({ isLeased, kind, path, previous, revision, source }: WriteRecord) {
-    this.#undoneHash = getUndoneHash(source?.tag);
+    this.#ownTarget = readIntent(source).target;
+    this.#isWrittenByHand = isByHand(source);
     this.#isLatestLeased = isLeased;
     this.path = path;
     this.firstRevision = revision;
@@ -47,7 +62,7 @@ export class ChangedFile {
 
   /** False once the file counts as changed again, whatever follows. */
   get needsValues(): boolean {
-    return this.#laterCount <= limits.undoLaterWritesMax;
+    return (this.#laterWrites?.length ?? 0) <= limits.undoLaterWritesMax;
   }
 
   /** Takes a later write, and the value that it replaced. `isUndone` is true for one of the change. */
@@ -59,17 +74,26 @@ export class ChangedFile {
       // The end of a lease that the change attached is still an effect of that change.
       const isExpiry = kind === 'delete' && previous?.isLeased === true && by === null;
       // Two printed commands can switch a change off and on repeatedly.
-      const isRepetition =
-        this.#undoneHash !== null && this.#undoneHash === getUndoneHash(source?.tag);
+      this.#latestTarget = readIntent(source).target;
+      const isRepetition = isSameTarget(this.#ownTarget, this.#latestTarget);
       this.#isLatestOwn = isRepetition || ((isUndone || isExpiry) && this.#top.below === null);
-      this.#latestTag = source?.tag;
-      if (!this.#isLatestOwn) this.#recordLaterWrite(this.#top);
+      if (!this.#isLatestOwn) {
+        this.#laterWrites ??= [];
+        this.#laterWrites.push({
+          tag: source?.tag,
+          revision: record.revision,
+          replaced: this.#top,
+        });
+      }
     }
     this.skip(record);
   }
 
   /** Takes a later write whose effect does not matter. */
-  skip({ isLeased, kind, revision }: WriteRecord): void {
+  skip({ isLeased, kind, previous, revision, source }: WriteRecord): void {
+    // A history with gaps omits the writes of a counter.
+    const isAdjacent = (previous?.revision ?? 0) === this.#latestRevision;
+    this.#isWrittenByHand &&= isAdjacent && isByHand(source);
     this.#isLatestLeased = isLeased;
     this.#latestRevision = kind === 'delete' ? 0 : revision;
   }
@@ -82,14 +106,9 @@ export class ChangedFile {
     return this.#findTop(current?.revision ?? 0, current?.fingerprint ?? null).below !== null;
   }
 
-  #recordLaterWrite(replaced: StackedVersion): void {
-    const tag = this.#latestTag;
-    this.#laterCount += 1;
-    if (tag === undefined) return;
-    this.#replacedByChange ??= new Map();
-    // A connection's number stands for a series of guesses, of which the latest is undone first.
-    if (typeof tag === 'number' || !this.#replacedByChange.has(hashChangeTag(tag)))
-      this.#replacedByChange.set(hashChangeTag(tag), replaced);
+  /** Returns true if only commands and the web view made the writes to undo, given the file's revision now. */
+  isWrittenByHand(revision: number): boolean {
+    return this.#isWrittenByHand && revision === this.#latestRevision;
   }
 
   /** Returns the version in force, given that the file had `value` at `revision`. */
@@ -104,11 +123,32 @@ export class ChangedFile {
 
   /** Returns the version that the latest write brought back, if it belongs to an undo. */
   #findRestored(value: Value): StackedVersion | null {
-    if (value === undefined || !isUndo(this.#latestTag)) return null;
-    const target = getUndoneHash(this.#latestTag);
-    // An undo with --to names no change, so it returns to the nearest version with that value.
-    let version = target === null ? this.#top?.below : this.#replacedByChange?.get(target);
+    if (value === undefined || this.#latestTarget === null) return null;
+    let version = this.#findReplacedBy(this.#latestTarget);
     while (version && version.value !== value) version = version.below;
     return version ?? null;
+  }
+
+  /** Returns the version from which an undo of `target` searches downwards for its value. */
+  #findReplacedBy(target: UndoTarget): StackedVersion | null | undefined {
+    // The last write is the undo's own.
+    const writes = this.#laterWrites?.slice(0, -1) ?? [];
+    switch (target.kind) {
+      case 'id':
+        return writes.find(({ tag }) => tag === target.id)?.replaced;
+      case 'range':
+        return writes.findLast(
+          ({ revision }) => revision >= target.first && revision <= target.last,
+        )?.replaced;
+      case 'hash': {
+        const own = writes.filter(
+          ({ tag }) => tag !== undefined && hashChangeTag(tag) === target.hash,
+        );
+        // A connection's number stands for a series of guesses, of which the latest is undone first.
+        return (typeof own[0]?.tag === 'number' ? own.at(-1) : own[0])?.replaced;
+      }
+      default:
+        return this.#top?.below;
+    }
   }
 }

@@ -1,5 +1,5 @@
 // Groups writes into changes: by the id that their client gave, or else by a guess.
-import { getRevisionBeforeChange } from '../../base/index.ts';
+import { formatRevisionRange, getRevisionBeforeChange } from '../../base/index.ts';
 import { commonPrefixLength } from '../paths/index.ts';
 import type { WriteRecord } from './record.ts';
 
@@ -29,7 +29,7 @@ type Guess = { readonly change: Change; readonly paths: Set<string> };
 const pauseMsMax = 2000;
 
 export const formatRange = ({ first, last }: Span): string =>
-  first.revision === last.revision ? `${first.revision}` : `${first.revision}-${last.revision}`;
+  formatRevisionRange(first.revision, last.revision);
 
 /** Returns the value for `doozer undo --change`. */
 export const formatChangeName = (change: Change): string => change.id ?? formatRange(change);
@@ -61,14 +61,19 @@ export const mayPredate = ({ first, id }: Change, start: number): boolean =>
 
 export class ChangeGrouper {
   readonly #onOpened: (change: Change) => unknown;
+  readonly #onWrite: ((change: Change, record: WriteRecord) => void) | undefined;
   readonly #changeById = new Map<string, Change>();
   readonly #openGuessBySender = new Map<string, Guess>();
   /** The records of the latest request. A guess never divides a transaction. */
   #request: WriteRecord[] = [];
 
   /** @param onOpened  receives each change at its first write. It is complete after `finish`. */
-  constructor(onOpened: (change: Change) => unknown) {
+  constructor(
+    onOpened: (change: Change) => unknown,
+    onWrite?: (change: Change, record: WriteRecord) => void,
+  ) {
     this.#onOpened = onOpened;
+    this.#onWrite = onWrite;
   }
 
   /** Takes the selected records, oldest first. */
@@ -95,6 +100,7 @@ export class ChangeGrouper {
     const change = isId ? this.#findById(tag, first) : this.#guess(first, records);
     change.requestCount += 1;
     for (const record of records) {
+      this.#onWrite?.(change, record);
       extend(change, record);
       change[record.kind === 'set' ? 'writtenCount' : 'deletedCount'] += 1;
       if (record.previous !== null) change.replacedCount += 1;

@@ -1,6 +1,13 @@
-// The rules of an undo, which the command and the web view share. `ChangeGrouper` turns the history
+// The rules of an undo, which the command and the web view share. `ChangeLog` turns the history
 // into a list of changes, `ChangeMatcher` finds the writes of one, `ChangedFile` follows each of their
 // files to the present, and `UndoPlan` says what to write. The callers only read records and bodies.
+export {
+  ChangeLog,
+  describeIntent,
+  formatUndoneName,
+  type LoggedChange,
+  undoneLabels,
+} from './change-log.ts';
 export { ChangedFile } from './changed-file.ts';
 export { type Fingerprint, toFingerprint } from './fingerprint.ts';
 export {
@@ -16,11 +23,10 @@ export {
   type Span,
   toSenderKey,
 } from './grouper.ts';
+export { type Intent, readIntent, undoActions } from './intent.ts';
 export {
   ChangeMatcher,
-  type ChangeReference,
   getRevisionBefore,
-  parseChangeReference,
 } from './matcher.ts';
 export { isSupervisorRecord } from './own-records.ts';
 export {

@@ -1,20 +1,7 @@
 // Decides which writes belong to the change that a user has named.
-import { getRevisionBeforeChange, isChangeId } from '../../base/index.ts';
+import { type ChangeReference, getRevisionBeforeChange } from '../../base/index.ts';
 import { type Change, ChangeGrouper, isInChange, type Span, toAuthorKey } from './grouper.ts';
 import type { WriteRecord } from './record.ts';
-
-export type ChangeReference =
-  | { readonly kind: 'id'; readonly id: string }
-  | { readonly kind: 'range'; readonly first: number; readonly last: number };
-
-/** Parses `41:0a1b2c3d`, `42-57` or `42`. Returns `null` for anything else. */
-export function parseChangeReference(given: string): ChangeReference | null {
-  const text = given.trim().toLowerCase();
-  if (isChangeId(text)) return { kind: 'id', id: text };
-  const [, first, last = first] = /^([1-9][0-9]{0,14})(?:-([0-9]{1,15}))?$/.exec(text) ?? [];
-  if (!(Number(first) <= Number(last))) return null;
-  return { kind: 'range', first: Number(first), last: Number(last) };
-}
 
 /** Returns a revision that precedes all writes of the change. */
 export const getRevisionBefore = (reference: ChangeReference): number =>

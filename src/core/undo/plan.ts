@@ -14,6 +14,8 @@ export type PlannedFile<Body> = {
   readonly path: string;
   readonly past: Version<Body> | null;
   readonly current: (Version<Body> & { readonly revision: number }) | null;
+  /** True if the history shows that no program made any of the writes to undo. */
+  readonly isWrittenByHand?: boolean;
 };
 
 /** `dependsOn` is a deleted file that must have returned first, because this step discards its value. */
@@ -61,6 +63,8 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
   unchangedCount = 0;
   /** The overwritten and new files that `isOnlyDeleted` leaves alone. */
   notDeletedCount = 0;
+  /** The changes that overwrite a later write, because of `isForced`. */
+  forcedCount = 0;
   readonly options: PlanOptions;
   /** The permanent files that were deleted. */
   readonly #deleted: File[] = [];
@@ -87,11 +91,14 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
     if (past?.isLeased === false && !isSameFile) this.#deleted.push(file);
     // Any file with a lease may be a lock, and a released lock's lease may still be alive. However, no
     // lock is taken by overwriting a permanent file.
+    const isOverwriting = isChangedLater || (isOnlyDeleted && current !== null);
     if (past?.isLeased || (current?.isLeased && !isSameFile)) this.skip(file, 'leased');
-    else if (!isForced && (isChangedLater || (isOnlyDeleted && current !== null)))
-      this.skip(file, 'changedLater');
+    else if (!isForced && isOverwriting) this.skip(file, 'changedLater');
     else if (isProtected(path)) this.skip(file, 'supervisor');
-    else this.changes.push(file);
+    else {
+      this.changes.push(file);
+      if (isOverwriting) this.forcedCount += 1;
+    }
   }
 
   skip(file: File, reason: SkipReason): void {
@@ -151,8 +158,9 @@ export class UndoPlan<File extends PlannedFile<unknown>> {
 const toPaths = (files: readonly PlannedFile<unknown>[]): Set<string> =>
   new Set(files.map(({ path }) => path));
 
-/** A file does not record that it is a counter, so this accepts any integer. */
-function isCounterSetBack({ current, past }: PlannedFile<unknown>): boolean {
+/** A file does not record that it is a counter, so this accepts any integer that a program may have written. */
+function isCounterSetBack({ current, isWrittenByHand, past }: PlannedFile<unknown>): boolean {
+  if (isWrittenByHand) return false;
   // A deleted counter starts again from 0. A number that was written only once is rarely a counter.
   if (current === null || (past === null && current.created === current.revision)) return false;
   const [before, now] = [past ? toInteger(past.fingerprint) : 0n, toInteger(current.fingerprint)];

@@ -1,4 +1,4 @@
-import { type ChangeTag, must, Ring } from '../../base/index.ts';
+import { type ChangeLabel, must, Ring } from '../../base/index.ts';
 import {
   type Author,
   type Authorship,
@@ -11,7 +11,7 @@ import {
 /** The sender and time of an etcd revision, and the tree's revision after it. */
 export type EtcdCommit = Authorship & {
   readonly treeRevision: number;
-  readonly tag?: ChangeTag | undefined;
+  readonly tag?: ChangeLabel | undefined;
 };
 
 export type SavedEtcdTimeline = {
@@ -30,7 +30,7 @@ export class EtcdTimeline {
   #treeRevisions = new Ring<number>(0);
   #authors = new Ring<Author>(0);
   #wallSeconds = new Ring<number>(0);
-  #tags = new Ring<ChangeTag>(0);
+  #tags = new Ring<ChangeLabel>(0);
   /** No client wrote `oldestRevision` or an earlier one after this Unix time. 0 if unknown. */
   startSeconds = 0;
   /** The last etcd revision whose entry had other events too, so that its changes cannot be numbered. */
@@ -88,7 +88,7 @@ export class EtcdTimeline {
   }
 
   /** Call with the result of every entry. */
-  record(state: TreeState, events: readonly Event[], tag?: ChangeTag): void {
+  record(state: TreeState, events: readonly Event[], tag?: ChangeLabel): void {
     const { etcd } = state;
     if (etcd === null) return;
     const step = etcd.revision - (this.#treeRevisions.endIndex - 1);
@@ -103,7 +103,7 @@ export class EtcdTimeline {
     this.#append(state.revision, first, tag);
   }
 
-  #append(treeRevision: number, { by, wallSeconds }: Authorship, tag?: ChangeTag): void {
+  #append(treeRevision: number, { by, wallSeconds }: Authorship, tag?: ChangeLabel): void {
     this.#treeRevisions.push(treeRevision);
     this.#authors.push(by);
     this.#wallSeconds.push(wallSeconds);

@@ -1,9 +1,12 @@
 import {
   assert,
+  type ChangeLabel,
   type ChangeTag,
+  isSamePurpose,
   must,
   type Revision,
   Ring,
+  toWriteSource,
   type WriteSource,
 } from '../../base/index.ts';
 import type { Glob, Path } from '../paths/index.ts';
@@ -107,6 +110,7 @@ export class History {
   #current: TreeState | null = null;
   /** The first revision that is served from the current state. */
   #currentStateFirstRevision = 0;
+  #lastLabel: Extract<ChangeLabel, object> | null = null;
 
   constructor(options: HistoryOptions) {
     assert(options.revisionsMax > 0, 'revisionsMax must be positive');
@@ -125,7 +129,7 @@ export class History {
   }
 
   /** Replaces `push` for a change with too many events to add at once. Discards all earlier events. */
-  skip(state: TreeState, events: readonly Event[], tag?: ChangeTag): void {
+  skip(state: TreeState, events: readonly Event[], tag?: ChangeLabel): void {
     this.etcdTimeline.record(state, events, tag);
     this.#restartAt(state);
   }
@@ -186,14 +190,17 @@ export class History {
    * Adds the events of one change and the resulting state. A read at any of their revisions returns
    * that state, so the change appears atomic.
    */
-  push(state: TreeState, events: readonly Event[], tag?: ChangeTag, command?: Command): void {
+  push(state: TreeState, events: readonly Event[], label?: ChangeLabel, command?: Command): void {
+    const tag = this.#shareLabel(label);
     const before = this.current;
     const bytesBefore = this.#readableRevisionsBytes;
     let newest = before.revision;
     this.etcdTimeline.record(state, events, tag);
     this.#events.recordIfBulkDelete(events);
     const source =
-      tag !== undefined && events.length > 1 ? { tag, firstRevision: newest + 1 } : tag;
+      typeof tag === 'object' || (tag !== undefined && events.length > 1)
+        ? toWriteSource(tag, newest + 1)
+        : tag;
     const isCounter = isCounterEntry(command, events, tag);
     for (const event of events) {
       newest++;
@@ -218,6 +225,15 @@ export class History {
       this.#oldestRevision < newest
     )
       this.#evictOldestView();
+  }
+
+  /** Each request of a change repeats its purpose, which needs only one copy. */
+  #shareLabel(label: ChangeLabel | undefined): ChangeLabel | undefined {
+    if (typeof label !== 'object') return label;
+    const last = this.#lastLabel;
+    if (last?.tag === label.tag && isSamePurpose(last.purpose, label.purpose)) return last;
+    this.#lastLabel = label;
+    return label;
   }
 
   get current(): TreeState {

@@ -1,7 +1,14 @@
 // Pages through the changes after a point in the past. Those of etcd keys come from the etcd history
 // where that reaches further back than the node's events, as it does after a very large deletion.
 // A query that allows gaps reads the sparse events until it reaches one of those complete sources.
-import { limits, must, noLease, type WriteSource } from '../../base/index.ts';
+import {
+  estimatePurpose,
+  limits,
+  must,
+  noLease,
+  toWriteSource,
+  type WriteSource,
+} from '../../base/index.ts';
 import { etcdDirectory, etcdKeyToPath, type Glob, type Path } from '../paths/index.ts';
 import {
   type Authorship,
@@ -80,7 +87,7 @@ export function* scanPastChanges(
     if (revision > last) return toPage(last);
     if ((kind === 'set' || previous !== null) && glob.matches(path) && mayRead?.(path) !== false) {
       events.push(event);
-      bytes += path.length + bodyLength(previous?.file);
+      bytes += path.length + bodyLength(previous?.file) + estimatePurpose(event.source?.purpose);
     }
     const cost = 1 + glob.matchCost(path) * stepsPerMatchCost;
     steps += cost;
@@ -251,7 +258,7 @@ function* readEtcdChanges({ current, etcdTimeline }: History, after: number): Ch
     const count = Math.min(total, commit.treeRevision - through);
     through = commit.treeRevision - count;
     const [tag, firstRevision] = [commit.tag, commit.treeRevision - total + 1];
-    const source = tag === undefined ? undefined : { tag, firstRevision };
+    const source = tag === undefined ? undefined : toWriteSource(tag, firstRevision);
     for (let at = end - count; at < end; at += etcdSliceLength) {
       for (const { kv, previous } of history.slice(at, Math.min(end, at + etcdSliceLength))) {
         yield {

@@ -1,4 +1,12 @@
-import { type ChangeTag, KeySearch, must, Ring, type WriteSource } from '../../base/index.ts';
+import {
+  type ChangePurpose,
+  type ChangeTag,
+  estimatePurpose,
+  KeySearch,
+  must,
+  Ring,
+  type WriteSource,
+} from '../../base/index.ts';
 import { commonPrefixLength, type Path } from '../paths/index.ts';
 import {
   type CompactEvent,
@@ -41,6 +49,8 @@ export class PastEvents {
   /** The changes that `#deleteRevisionByPath` omits, each with its last revision. */
   readonly #bulkDeletes = new Ring<BulkDelete>(0);
   #lastBulkDeleteRevision = 0;
+  /** Counts towards the size of the first event that has it. */
+  #lastPurpose: ChangePurpose | null = null;
   /** By the first revision of the block. */
   readonly #searchByBlock = new Map<number, KeySearch>();
   readonly #pathAt = (revision: number): string => this.#compactEvents.at(revision)?.path ?? '';
@@ -85,7 +95,11 @@ export class PastEvents {
     this.#previousFiles.push(before);
     this.#sources.push(source ?? null);
     this.#laterEventCounts.push(laterEventCount);
-    const size = event === null ? 0 : event.path.length + eventBodyBytes(event);
+    let size = event === null ? 0 : event.path.length + eventBodyBytes(event);
+    if (typeof source === 'object' && source.purpose && source.purpose !== this.#lastPurpose) {
+      this.#lastPurpose = source.purpose;
+      size += estimatePurpose(source.purpose);
+    }
     this.#sizes.push(2 * size + (isRoutine ? 1 : 0));
   }
 
@@ -131,7 +145,7 @@ export class PastEvents {
     return at;
   }
 
-  /** Returns the combined size of the event's path and bodies, in bytes. */
+  /** Returns the combined size of the event's path, bodies and purpose, in bytes. */
   sizeAt(revision: number): number {
     return must(this.#sizes.at(revision), 'the event must still be retained') >>> 1;
   }

@@ -1,5 +1,5 @@
 // Decides which events the history drops first: those that an operator is least likely to undo.
-import { type ChangeTag, noLease } from '../../base/index.ts';
+import { type ChangeLabel, noLease } from '../../base/index.ts';
 import { controlDirectory } from '../paths/index.ts';
 import { type Command, type Event, type Operation, StoredEvent } from '../tree/index.ts';
 
@@ -23,9 +23,9 @@ const setsPermanentFile = (operation: Operation): boolean =>
 export function isCounterEntry(
   command: Command | undefined,
   events: readonly Event[],
-  tag: ChangeTag | undefined,
+  tag: ChangeLabel | undefined,
 ): boolean {
-  if (typeof tag === 'string') return false;
+  if (tag !== undefined && typeof tag !== 'number') return false;
   if (command?.kind !== 'transaction') return command?.kind === 'count';
   if (command.ifTrue.some(setsPermanentFile) || command.ifFalse.some(setsPermanentFile))
     return false;

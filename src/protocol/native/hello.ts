@@ -40,7 +40,8 @@ import { memberAddress } from './values.ts';
  * - 14: a watch can ask where the log entries of its events end; `expiringCount`; `history` with gaps;
  *   scope ids; implies support for behaviour version 7.
  * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
- *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections.
+ *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections;
+ *   the purposes of changes; implies support for behaviour version 8.
  */
 export const nativeProtocol = { newest: 15, oldest: 4 } as const;
 
@@ -54,6 +55,8 @@ export const entryEndsVersion = 14;
 export const scopeIdsVersion = 14;
 /** The first version in which a write can name its change. */
 export const changeIdsVersion = 13;
+/** The first version in which a change can state its purpose. */
+export const purposesVersion = 15;
 
 /** The first field of both hellos, so that other protocols are not mistaken for this one. */
 const magic = 'doozer';

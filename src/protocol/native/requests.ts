@@ -27,12 +27,13 @@ import {
   changeIdsVersion,
   entryEndsVersion,
   nativeProtocol,
+  purposesVersion,
   quietCancelVersion,
   resumablePagesVersion,
   scopeIdsVersion,
 } from './hello.ts';
 import { pack } from './packer.ts';
-import { change, compare, level, lineage, operation, position } from './values.ts';
+import { change, changePurpose, compare, level, lineage, operation, position } from './values.ts';
 
 /**
  * The consistency level of a read:
@@ -62,8 +63,11 @@ const isQuiet: TrailingMsgpackCodec<boolean> = {
   isOmitted: (value, { version }) => !value || version < quietCancelVersion,
 };
 
-/** The id of the change that a write belongs to. See `base/change-id.ts`. */
+/** The id of the change that a write belongs to. */
 const changeId = optionalSince(changeIdsVersion, text);
+/** Ignored without an id. */
+const purpose = optionalSince(purposesVersion, changePurpose);
+const inChange = { changeId, purpose };
 
 /**
  * Each request is encoded as [verb, tag, ...]. Paths, globs and sizes are not validated here,
@@ -87,7 +91,7 @@ const requests = {
       rev: signed,
       ...inSession,
       lease: withDefault(noLease, leaseId),
-      changeId,
+      ...inChange,
     },
     (from) => ({
       kind: 'set',
@@ -100,9 +104,10 @@ const requests = {
       ackedBelow: from.unsignedInteger(),
       lease: from.valuesLeftInList === 0 ? noLease : leaseId.read(from),
       changeId: from.valuesLeftInList === 0 ? undefined : from.text(),
+      purpose: purpose.read(from),
     }),
   ),
-  delete: kind(3, { tag, path: text, rev: signed, ...inSession, changeId }),
+  delete: kind(3, { tag, path: text, rev: signed, ...inSession, ...inChange }),
   nop: kind(4, { tag, ...inSession }),
   rev: kind(5, { tag }),
   self: kind(6, { tag }),
@@ -154,9 +159,9 @@ const requests = {
   change: kind(17, { tag, change, ifMembershipAt: orNull(position) }),
   ping: kind(18, { tag }),
   /** Creates a file named `prefix` plus its creation revision in 16 digits. */
-  create: kind(19, { tag, prefix: text, body: bytes, lease: leaseId, ...inSession, changeId }),
+  create: kind(19, { tag, prefix: text, body: bytes, lease: leaseId, ...inSession, ...inChange }),
   /** Adds `delta` to a file that contains an integer. A missing file counts as 0. */
-  count: kind(20, { tag, path: text, delta: signed, rev: signed, ...inSession, changeId }),
+  count: kind(20, { tag, path: text, delta: signed, rev: signed, ...inSession, ...inChange }),
   /** Applies one of two branches atomically. */
   transact: kind(21, {
     tag,
@@ -164,7 +169,7 @@ const requests = {
     ifTrue: countedList(operation, limits.requestItemsMax),
     ifFalse: countedList(operation, limits.requestItemsMax),
     ...inSession,
-    changeId,
+    ...inChange,
   }),
   /** Grants a lease. A nonzero `window` makes it a session that caches that many replies. */
   grant: kind(22, { tag, lengthMs: whole, window: whole, ...inSession }),
@@ -245,7 +250,7 @@ const requests = {
     limit: whole,
     isCheck: flag,
     ...inSession,
-    changeId,
+    ...inChange,
   }),
   /** Grants a lease and creates a file on it, like `grant` followed by `create`. */
   enqueue: kind(39, { tag, prefix: text, body: bytes, lengthMs: whole, ...inSession }),
@@ -275,7 +280,7 @@ const requests = {
     rev: signed,
     lengthMs: whole,
     ...inSession,
-    changeId,
+    ...inChange,
   }),
   /** Registers a program that follows the configuration at `path`, until it is cancelled. */
   followConfig: kind(45, { tag, id: text, path: text, state: configState }),

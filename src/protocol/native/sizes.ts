@@ -1,3 +1,4 @@
+import { estimatePurpose } from '../../base/index.ts';
 import { sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
 import type { NativeReply } from './replies.ts';
 import type { NativeCompare, NativeEvent, NativeFile, NativeOperation } from './types.ts';
@@ -36,8 +37,12 @@ export function sizeHint(reply: NativeReply): number {
       );
     case 'history':
       return reply.changes.reduce(
-        (sum, { path, previous }) =>
-          sum + 3 * overheadBytes + path.length + (previous?.body?.length ?? 0),
+        (sum, { path, previous, source }) =>
+          sum +
+          3 * overheadBytes +
+          estimatePurpose(source?.purpose) +
+          path.length +
+          (previous?.body?.length ?? 0),
         overheadBytes,
       );
     case 'leases':

@@ -1,4 +1,6 @@
 import {
+  type ChangePurpose,
+  changeClients,
   concatBytes,
   isChangeId,
   type LeaseId,
@@ -291,19 +293,32 @@ export const usageEntry: MsgpackCodec<UsageEntry> = record({
   bytes: whole,
 });
 
+export const changePurpose: MsgpackCodec<ChangePurpose> = record({
+  client: enumOf(changeClients),
+  action: text,
+  undoes: text,
+  message: text,
+  isListImport: flag,
+});
+
 const writeSource: MsgpackCodec<WriteSource> = {
-  write(to, { firstRevision, tag }) {
-    to.beginList(3);
+  write(to, { firstRevision, purpose, tag }) {
+    const hasPurpose = purpose !== undefined && to.version >= 15;
+    to.beginList(hasPurpose ? 4 : 3);
     to.number(firstRevision);
     orNull(text).write(to, typeof tag === 'string' ? tag : null);
     to.number(typeof tag === 'string' ? 0 : tag);
+    if (hasPurpose) changePurpose.write(to, purpose);
   },
   read: (from) =>
     from.decodeInList(() => {
       const firstRevision = from.unsignedInteger();
       const [id, connection] = [orNull(text).read(from), from.unsignedInteger()];
       if (id !== null && !isChangeId(id)) from.fail('invalid change id');
-      return { firstRevision, tag: id ?? connection };
+      const source = { firstRevision, tag: id ?? connection };
+      return from.valuesLeftInList === 0
+        ? source
+        : { ...source, purpose: changePurpose.read(from) };
     }),
 };
 

@@ -1,5 +1,6 @@
 import {
   authorsVersion,
+  changePurposesVersion,
   changeTagsVersion,
   deadlinesVersion,
   expiringCountVersion,
@@ -32,12 +33,13 @@ import { proofBytes } from './proof.ts';
  * - 6: adds `valuesWanted` and `valuesFound`; implies support for behaviour version 5.
  * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
  * - 8: the same messages as 7; implies support for behaviour version 7.
- * - 9: adds `unlinked`.
+ * - 9: adds `unlinked`; implies support for behaviour version 8.
  */
 export const peerProtocol = { newest: 9, oldest: 2 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {
+  if (behaviourVersion >= changePurposesVersion) return 9;
   if (behaviourVersion >= expiringCountVersion) return 8;
   if (behaviourVersion >= changeTagsVersion) return 7;
   if (behaviourVersion >= leaseReserveVersion) return 6;

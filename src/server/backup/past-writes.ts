@@ -1,5 +1,5 @@
 // Reads the writes in the stored log, for an undo that the nodes' history is too short for.
-import { ClusterError, type Lineage, must } from '../../base/index.ts';
+import { ClusterError, type Lineage, must, toWriteSource } from '../../base/index.ts';
 import { StoredEvent } from '../../core/tree/index.ts';
 import { toWriteRecord, type WriteRecord } from '../../core/undo/index.ts';
 import { toPastEvent } from '../../core/watch/index.ts';
@@ -33,7 +33,7 @@ export async function replayWrites(
     if (selected.length === 0) return;
     const { body } = toChange(entry);
     const tag = body.kind === 'command' ? body.envelope.changeTag : undefined;
-    const source = tag === undefined ? undefined : { tag, firstRevision: events[0]?.revision ?? 0 };
+    const source = tag === undefined ? undefined : toWriteSource(tag, events[0]?.revision ?? 0);
     for (const event of selected) {
       if (!(event instanceof StoredEvent) || (event.file ?? event.previousFile) === null) continue;
       await listener(toWriteRecord(toPastEvent(event, source)), async () => {

@@ -1,10 +1,18 @@
-import { type Advice, ClusterError, formatMembershipRefusal, limits } from '../../base/index.ts';
+import {
+  type Advice,
+  type ChangeLabel,
+  ClusterError,
+  formatMembershipRefusal,
+  limits,
+} from '../../base/index.ts';
 import { isSlot, rosterFile } from '../../core/paths/index.ts';
 import type { RaftView, RefusalReason } from '../../core/raft/index.ts';
 import {
   addsAuthData,
   type Command,
+  changePurposesVersion,
   changesEtcdAuth,
+  changeTagsVersion,
   deleteTreeVersion,
   type EtcdAction,
   type EtcdOperation,
@@ -85,6 +93,16 @@ export function checkCommandSize(bytes: number, behaviourVersion: number): Clust
     'ERR_TOO_LARGE',
     `Cannot write ${bytes} bytes with one command until \`doozer finish-upgrade\` is run`,
   );
+}
+
+/** Omits the parts of a label that some member may not be able to decode. */
+export function limitLabel(
+  label: ChangeLabel | undefined,
+  behaviourVersion: number,
+): ChangeLabel | undefined {
+  if (behaviourVersion >= changePurposesVersion) return label;
+  if (behaviourVersion < changeTagsVersion) return undefined;
+  return typeof label === 'object' ? label.tag : label;
 }
 
 const upgradeNotFinished = (action: string): ClusterError =>

@@ -9,7 +9,6 @@ import {
 } from '../../base/index.ts';
 import type { Position } from '../../core/raft/index.ts';
 import {
-  changeTagsVersion,
   decodeReply,
   etcdVersion,
   leaseKey,
@@ -21,7 +20,7 @@ import { encodeEnvelope, nilOrigin } from '../../protocol/index.ts';
 import { Node } from './node.ts';
 import type { NodeDeps, NodeOptions } from './options.ts';
 import { CommitTracker } from './reads/state-age.ts';
-import { checkVersion, nodeDivergedError, proposalTimeoutError } from './refusals.ts';
+import { checkVersion, limitLabel, nodeDivergedError, proposalTimeoutError } from './refusals.ts';
 import type {
   Cancel,
   LeaseWaiter,
@@ -104,7 +103,7 @@ export class Replica extends Node {
     const { behaviourVersion } = this.view();
     const unsupported = checkVersion(command, behaviourVersion);
     if (unsupported !== null) return waiter.onFailed(unsupported);
-    const changeTag = behaviourVersion < changeTagsVersion ? undefined : tag;
+    const changeTag = limitLabel(tag, behaviourVersion);
     const envelope = {
       origin: nilOrigin,
       ...(inSession ?? withoutSession),

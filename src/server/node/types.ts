@@ -1,6 +1,6 @@
 import type {
   BootNumber,
-  ChangeTag,
+  ChangeLabel,
   ClusterError,
   Lineage,
   LogIndex,
@@ -30,7 +30,7 @@ export type Write = {
   readonly inSession?: InSession | undefined;
   /** The requesting client. The cluster's own commands have none. */
   readonly author?: Author | undefined;
-  readonly changeTag?: ChangeTag | undefined;
+  readonly changeTag?: ChangeLabel | undefined;
 };
 
 /** Callbacks for a read. Exactly one of them is called, once. */

@@ -1,7 +1,7 @@
 // Clients that manage their own sessions and call nodes directly. Unlike the library, they repeat
 // requests on other nodes, late, after acknowledging the reply, and outside their window. Each has
 // its own identity and tries to revoke other clients' leases.
-import type { LeaseId, SessionId } from '../../base/index.ts';
+import { formatChangeId, type LeaseId, type SessionId, unstatedPurpose } from '../../base/index.ts';
 import type { Command, InSession, Reply } from '../../core/tree/index.ts';
 import type { ClientRequest, ClientResponse } from '../history.ts';
 import type { Machine } from '../machine.ts';
@@ -229,7 +229,9 @@ class DirectCaller {
             onFailed: ({ effect }: { readonly effect: 'none' | 'unknown' }) => answer({ effect }),
           };
           const author = { name: this.#workload.requester.name, address: 'n9' };
-          node.propose({ command, waiter, inSession: inSession ?? undefined, author });
+          const purpose = { ...unstatedPurpose, message: author.name };
+          const changeTag = { tag: formatChangeId(0, inSession?.seq ?? 0), purpose };
+          node.propose({ command, waiter, inSession: inSession ?? undefined, author, changeTag });
         });
       },
     );

@@ -29,7 +29,7 @@ async function move(
     throw reject(`${formatPath(tooLarge.path)} is too large to rename in a transaction`);
   const denied = files.map(({ path }) => toTarget(path)).find((path) => !canWrite(path));
   if (denied) throw reject(`You have no permission to write ${formatPath(denied)}`);
-  const change = beginChange();
+  const change = beginChange('rename');
   let movedCount = 0;
   const formatProgress = () =>
     `Moved ${formatNumber(movedCount)} of ${formatCount(files.length, 'file')}`;

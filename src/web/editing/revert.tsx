@@ -1,16 +1,27 @@
-import { changeNonceLimit, createChangeNonce, formatChangeId } from '../../base/index.ts';
+import {
+  changeNonceLimit,
+  createChangeNonce,
+  formatChangeId,
+  formatRevisionRange,
+} from '../../base/index.ts';
 import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
-import { deleteFile, describeFailure, RequestError, writeFile } from '../api.ts';
+import { beginUndo, deleteFile, describeFailure, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { isSameBody, readChange, readPath } from '../stored.ts';
 import { confirmAction, notify } from './confirm.tsx';
 
+export const redoWarning = 'This change is itself an undo. Taking it back restores what it undid.';
+
 /**
  * Returns a file to its state before a change. That takes one click if it undoes only that change.
- * If it would also undo later changes, delete the file or lose a lease, the user confirms a diff.
+ * If it would also undo later changes, delete the file, lose a lease or take back an undo, the user
+ * confirms a diff.
  */
-export async function revert({ kind, path, revision, wasLeased }: HistoryEntry): Promise<void> {
+export async function revert(
+  { kind, path, revision, wasLeased }: HistoryEntry,
+  isUndo: boolean,
+): Promise<void> {
   try {
     const [{ before }, { version }] = await Promise.all([readChange(revision), readPath(path)]);
     const state = `its state before ${formatRevision(path, revision)}`;
@@ -18,7 +29,8 @@ export async function revert({ kind, path, revision, wasLeased }: HistoryEntry):
     if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
     const run = async () => {
       const nonce = createChangeNonce('webRevert', Math.floor(Math.random() * changeNonceLimit));
-      const change = { id: formatChangeId(Math.max(revision, version.revision), nonce) };
+      const last = Math.max(revision, version.revision);
+      const change = beginUndo(formatChangeId(last, nonce), formatRevisionRange(revision, last));
       await (before === null
         ? deleteFile(path, version, change)
         : writeFile(path, before, version, change));
@@ -27,11 +39,12 @@ export async function revert({ kind, path, revision, wasLeased }: HistoryEntry):
     };
     const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
     const losesLease = wasLeased && version.lease === 0;
-    if (isLatest && before !== null && !losesLease) return notify(await run());
+    if (isLatest && before !== null && !losesLease && !isUndo) return notify(await run());
     await confirmAction({
       title: `Return ${name} to ${state}?`,
       body: (
         <>
+          {isUndo && <p class="message">{redoWarning}</p>}
           {!isLatest && (
             <p class="message">
               The file has changed since then. This also undoes the later changes.

@@ -10,6 +10,7 @@ import { renderExcerpt } from '../search/previews.tsx';
 import { readChange, readPath } from '../stored.ts';
 import { toPartialFailure } from './batches.ts';
 import { confirmAction, notify } from './confirm.tsx';
+import { redoWarning } from './revert.tsx';
 import { formatUndoCommand, UndoRun } from './undo-steps.ts';
 
 const namedPathsMax = 5;
@@ -90,6 +91,7 @@ async function apply(
 function renderWarnings(undo: UndoSummary) {
   const { deletionCount, hasFilesElsewhere, isGuess, samples, warnings } = undo;
   return [
+    undo.isUndo && redoWarning,
     deletionCount > 0 &&
       `This deletes ${formatCount(deletionCount, 'file')} that the change created.${undo.name.includes(':') ? '' : ' A file that it moved here may not return to its old path.'}`,
     isGuess &&
@@ -225,9 +227,9 @@ export async function undoChange(shown: string, revision: number): Promise<void>
       : notify(['Nothing can be undone.', ...remainder].join(' '), 'bad');
   }
   await confirmAction({
-    title: `Undo the change to ${formatCount(steps.length || rewrites.length, 'file')} below ${formatPath(directory)}?`,
+    title: `${undo.isUndo ? 'Take back the undo of' : 'Undo the change to'} ${formatCount(steps.length || rewrites.length, 'file')} below ${formatPath(directory)}?`,
     body: renderPlan(undo),
-    action: 'Undo',
+    action: undo.isUndo ? 'Redo' : 'Undo',
     isWide: true,
     run: (form, showProgress) => {
       const excluded = new Set(samples.map(({ path }) => path).filter((path) => !form.has(path)));

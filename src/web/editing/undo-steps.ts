@@ -1,7 +1,7 @@
 // Reads and writes the old versions for an undo that the node has planned.
 import { formatShellCommand, listAttempts } from '../../base/index.ts';
 import type { ReplacedPage, UndoSummary } from '../../server/api/web/page-types/index.ts';
-import { type Change, getJson, RequestError, transact } from '../api.ts';
+import { beginUndo, type Change, getJson, RequestError, transact } from '../api.ts';
 import { splitIntoBatches } from './batches.ts';
 import { canEdit } from './file-actions.tsx';
 
@@ -31,7 +31,7 @@ export class UndoRun {
 
   constructor(undo: UndoSummary) {
     this.#undo = undo;
-    this.#change = { id: undo.undoId };
+    this.#change = beginUndo(undo.undoId, undo.name);
   }
 
   listPaths(...outcomes: (StepOutcome | undefined)[]): string[] {

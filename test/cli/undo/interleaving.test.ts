@@ -1,4 +1,4 @@
-// Interleaves commands, undos and undos of undos with other clients, and compares them with a model.
+// Interleaves commands, web edits, undos and undos of undos with other clients, and compares them with a model.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
@@ -37,13 +37,13 @@ it.each([
     }
     const daemon = await nodes.start('a', {
       minVoters: 1,
+      web: '127.0.0.1:0',
+      isWebAddressExplicit: true,
+      webEdit: true,
       ...(source === 'history'
         ? {
             dataDirectory: null,
             eventSeconds: 3600,
-            web: '127.0.0.1:0',
-            isWebAddressExplicit: true,
-            webEdit: true,
           }
         : {
             backup: { url, keyFile: null, everyMs: 50, keep, program },
@@ -77,7 +77,13 @@ it.each([
         const isMine = active.prng.below(5) > 0;
         const recent = active.listUndoable().slice(-4);
         if (recent.length === 0 || active.prng.below(5) < 3) await active.runRandom(isMine);
-        else await active.undo(active.pick(recent), isMine, usesWeb(active));
+        else {
+          const isForced = recent.some(active.isOverwritten) && active.prng.below(2) === 0;
+          const target = active.pick(isForced ? recent.filter(active.isOverwritten) : recent);
+          await active.undo(target, isMine, !isForced && usesWeb(active), isForced);
+          if (source === 'history') await active.checkList();
+        }
+        if (source === 'history' && active.prng.below(2) === 0) await active.checkLast();
       }
     }
     if (source === 'backup') {
@@ -91,13 +97,14 @@ it.each([
         expect(await doozer(['backup', 'get', url, '/filler/a'], terminal)).toBe(0);
       });
     }
-    const counts = { fromSource: 0, exclusive: 0, restored: 0, changed: 0 };
+    const counts = { fromSource: 0, exclusive: 0, restored: 0, changed: 0, forced: 0 };
     for (active of scenarios) {
       const others = active.commands.filter(({ isMine }) => !isMine);
       const shared = new Set(others.flatMap(({ writes }) => [...writes.keys()]));
       const mine = active.listUndoable().filter(({ isMine }) => isMine);
       for (const command of mine.toReversed()) {
-        const notices = await active.undo(command, true, usesWeb(active));
+        const isForced = active.isOverwritten(command) && active.prng.below(2) === 0;
+        const notices = await active.undo(command, true, !isForced && usesWeb(active), isForced);
         if (notices.includes(`from the ${source}`)) counts.fromSource++;
       }
       for (const path of new Set(mine.flatMap(({ writes }) => [...writes.keys()]))) {
@@ -107,7 +114,13 @@ it.each([
       }
       counts.restored += active.counts.restored;
       counts.changed += active.counts.changed;
+      counts.forced += active.counts.forced;
     }
+    for (const name of source === 'history' ? ['chosen', 'refused'] : [])
+      expect(
+        scenarios.filter(({ lastCounts }) => lastCounts[name] > 0).length,
+        name,
+      ).toBeGreaterThan(1);
     for (const [name, count] of Object.entries(counts))
       expect(count, name).toBeGreaterThanOrEqual(seedCount);
   },

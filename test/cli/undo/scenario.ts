@@ -1,5 +1,6 @@
 // Runs random commands and undos of several clients on one machine, and predicts the result of each undo.
 import { expect } from 'vitest';
+import { createChangeNonce, formatChangeId } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
@@ -9,6 +10,10 @@ type Write = { before: Version; isInterrupted: boolean };
 export type Command = {
   line: string;
   isMine: boolean;
+  client: 'command' | 'program' | 'web';
+  /** True for a forced undo that overwrote a later write. */
+  isForced?: boolean;
+  firstRevision?: number;
   writes: Map<string, Write>;
   target?: Command;
   id?: string;
@@ -19,7 +24,9 @@ export type Command = {
 export class Scenario {
   readonly commands: Command[] = [];
   /** The number of undone files, by what had happened to them since the command. */
-  readonly counts = { untouched: 0, restored: 0, changed: 0 };
+  readonly counts = { untouched: 0, restored: 0, changed: 0, forced: 0 };
+  /** How often the model knew what --last must do. */
+  readonly lastCounts = { chosen: 0, refused: 0 };
   readonly #versions = new Map<string, Version>();
   readonly #lastWriters = new Map<string, Command>();
   readonly #running: Command[] = [];
@@ -54,6 +61,7 @@ export class Scenario {
         const file = this.#files.get(path);
         if (before.get(path)?.revision === file?.revision) continue;
         command.revision = await this.worker.revision();
+        command.firstRevision ??= command.revision;
         if (!this.#isUndoing)
           this.#recordWrite(command, path, { body: file?.body, authors: [command] });
       }
@@ -73,8 +81,13 @@ export class Scenario {
     this.#lastWriters.set(path, command);
   }
 
-  async #run(line: string, isMine: boolean, work: (command: Command) => Promise<unknown>) {
-    const command: Command = { line, isMine, writes: new Map() };
+  async #run(
+    line: string,
+    isMine: boolean,
+    client: Command['client'],
+    work: (command: Command) => Promise<unknown>,
+  ) {
+    const command: Command = { line, isMine, client, writes: new Map() };
     this.commands.push(command);
     this.#running.push(command);
     await work(command);
@@ -89,7 +102,7 @@ export class Scenario {
   }
 
   #runLine = (line: string, isMine: boolean, input = '') =>
-    this.#run(line, isMine, async (command) => {
+    this.#run(line, isMine, 'command', async (command) => {
       command.hint = findHint((await this.#runCli(line, input)).errors);
     });
 
@@ -114,8 +127,10 @@ export class Scenario {
   runRandom(isMine: boolean): Promise<unknown> {
     const { worker } = this;
     const run = (line: string, input = '') => this.#runLine(line, isMine, input);
+    if (this.prng.below(isMine ? 6 : 3) === 0)
+      return isMine ? this.#editOnWeb() : this.#writeWithAnyId();
     if (!isMine && this.prng.below(3) > 0)
-      return this.#run('program', false, () =>
+      return this.#run('program', false, 'program', () =>
         this.prng.below(3) > 0
           ? worker.set(this.#file(), this.#value())
           : worker.delete(this.#file()),
@@ -132,24 +147,129 @@ export class Scenario {
     ])();
   }
 
+  async #post(url: string, headers, body, id: string) {
+    const init = {
+      method: 'POST',
+      headers: { ...headers, 'doozer-change': id },
+      body: JSON.stringify(body),
+    };
+    const response = await this.aroundWrite(() => fetch(url, init), id);
+    expect(await response.json()).toMatchObject({ succeeded: true });
+  }
+
+  #postOnWeb = (purpose: string, body, id: string) =>
+    this.#post(
+      `http://${this.node.webAddress}/$api/v1/transaction`,
+      { 'doozer-console': '1', 'doozer-purpose': purpose },
+      body,
+      id,
+    );
+
+  #setAnyFile = () => ({ ifTrue: [{ operation: 'set', path: this.#file(), body: this.#value() }] });
+
+  async #editOnWeb() {
+    const id = formatChangeId(await this.worker.revision(), this.prng.below(2 ** 31));
+    return this.#run('web edit', true, 'web', () =>
+      this.#postOnWeb('action=edit', this.#setAnyFile(), id),
+    );
+  }
+
+  /** Half of the ids have the digits with which release 0.6.0 undoes the latest change. */
+  async #writeWithAnyId() {
+    const { prng } = this;
+    const undoes = this.listUndoable().at(-1)?.id;
+    const nonce =
+      undoes && prng.below(2) === 0
+        ? createChangeNonce({ undoes }, prng.below(256))
+        : prng.below(16) * 2 ** 28 + prng.below(2 ** 28);
+    const id = formatChangeId(await this.worker.revision(), nonce);
+    const url = `http://${this.node.address}/v1/transaction`;
+    return this.#run(`program ${id}`, false, 'program', () =>
+      this.#post(url, {}, this.#setAnyFile(), id),
+    );
+  }
+
+  #describe = (notices: string) =>
+    `${this.commands.map(({ line }) => line).join('\n')}\n${notices}`;
+
+  /** Checks that --last chooses only commands, and never passes over the user's latest action. */
+  async checkLast(): Promise<void> {
+    const { errors } = await this.#runCli(`undo ${this.root} --last --dry-run`);
+    const id = /the last command is change ([^,]+)/.exec(errors)?.[1];
+    const changes = this.listUndoable().sort((a, b) => a.firstRevision - b.firstRevision);
+    expect(
+      changes.find((change) => change.id === id)?.client ?? 'command',
+      this.#describe(errors),
+    ).toBe('command');
+    const latest = changes.findLast(({ client }) => client !== 'program');
+    const isInForce = ([path, write]) =>
+      !write.isInterrupted && this.#getVersion(path).authors.includes(latest);
+    if (latest === undefined || ![...latest.writes].some(isInForce)) return;
+    if (
+      latest.target
+        ? latest.isForced && latest.target.client === 'command'
+        : latest.client === 'web'
+    ) {
+      expect([id, errors], this.#describe(errors)).toEqual([
+        undefined,
+        expect.stringContaining(latest.id),
+      ]);
+      this.lastCounts.refused++;
+    } else if (!latest.target) {
+      expect(id, this.#describe(errors)).toBe(latest.id);
+      this.lastCounts.chosen++;
+    }
+  }
+
+  /** Checks how the list describes the latest undo and its target. */
+  async checkList(): Promise<void> {
+    const undo = this.commands.at(-1);
+    if (undo.target === undefined || undo.writes.size === 0) return;
+    const { output } = await this.#runCli(`undo ${this.root} --json`);
+    const rows = output.match(/.+/g).map((line) => JSON.parse(line));
+    const find = ({ id }) => rows.find((row) => row.id === id);
+    const { client, target, writes } = undo;
+    expect([find(undo), find(target)], this.#describe(output)).toMatchObject([
+      { client, undoes: target.id, undone: 'none' },
+      { undone: writes.size === target.writes.size ? 'all' : expect.stringMatching(/some|all/) },
+    ]);
+  }
+
   /** The commands and undos that have written something. */
   listUndoable = (): Command[] => this.commands.filter(({ id, revision }) => id && revision);
 
+  /** Returns true if an undo of `command` needs --force for some file. */
+  isOverwritten = (command: Command): boolean =>
+    [...command.writes].some(([path, { before }]) => {
+      const { authors, body } = this.#getVersion(path);
+      return !authors.includes(command) && body !== before.body;
+    });
+
   /** Undoes `target`, and compares the files and the report with the model. Returns the notices. */
-  async undo(target: Command, isMine: boolean, usesWeb: boolean): Promise<string> {
+  async undo(
+    target: Command,
+    isMine: boolean,
+    usesWeb: boolean,
+    isForced = false,
+  ): Promise<string> {
     const before = this.bodies;
-    const line = `${target.hint ?? `undo --change ${target.id}`} --yes`;
+    const line = `${target.hint ?? `undo --change ${target.id}`} --yes${isForced ? ' --force' : ''}`;
     let notices = '';
     let skipped: string[] = [];
     this.#isUndoing = true;
-    const undo = await this.#run(`undo of (${target.line})`, isMine, async (command) => {
-      if (usesWeb) skipped = await this.#undoOnWeb(target);
-      else {
-        const { errors, output } = await this.#runCli(line);
-        [notices, command.hint] = [errors, findHint(errors)];
-        skipped = output.match(/(?<=^skip )[^:]+/gm) ?? [];
-      }
-    });
+    const undo = await this.#run(
+      `${isForced ? 'forced ' : ''}undo of (${target.line})`,
+      isMine,
+      usesWeb ? 'web' : 'command',
+      async (command) => {
+        if (usesWeb) skipped = await this.#undoOnWeb(target);
+        else {
+          const { errors, output } = await this.#runCli(line);
+          [notices, command.hint] = [errors, findHint(errors)];
+          skipped = output.match(/(?<=^skip )[^:]+/gm) ?? [];
+        }
+      },
+    );
     this.#isUndoing = false;
     undo.target = target;
     const undos = this.commands.filter((command) => command.target === target);
@@ -160,15 +280,19 @@ export class Scenario {
       const isUntouched = this.#lastWriters.get(path) === target;
       this.counts[isInForce ? (isUntouched ? 'untouched' : 'restored') : 'changed'] += 1;
       const { authors, body } = write.before;
-      if (isInForce) this.#recordWrite(undo, path, { body, authors: [...authors, ...undos] });
-      if (isInForce && body === undefined) delete expected[path];
-      else if (isInForce) expected[path] = body;
+      const isOverwritten = isForced && !isInForce && before[path] !== body;
+      const isWritten = isInForce || isOverwritten;
+      this.counts.forced += Number(isOverwritten);
+      undo.isForced ||= isOverwritten;
+      if (isWritten) this.#recordWrite(undo, path, { body, authors: [...authors, ...undos] });
+      if (isWritten && body === undefined) delete expected[path];
+      else if (isWritten) expected[path] = body;
       else if (before[path] !== body) expectedSkips.push(path);
     }
-    const story = `${this.commands.map((command) => command.line).join('\n')}\n${notices}`;
+    const story = this.#describe(notices);
     expect([this.bodies, skipped.sort()], story).toEqual([expected, expectedSkips.sort()]);
     if (!usesWeb) {
-      expect(notices.includes('--force'), story).toBe(skipped.length > 0);
+      expect(/anyway.*--force/.test(notices), story).toBe(skipped.length > 0);
       if (skipped.length > 0) expect(notices, story).not.toContain('doozer: undone');
     }
     return notices;
@@ -176,8 +300,8 @@ export class Scenario {
 
   /** Checks that the node's plan is the command's, and applies it. Returns the skipped paths. */
   async #undoOnWeb({ id, revision, writes }: Command): Promise<string[]> {
-    const request = async (url: string, init = {}) =>
-      (await fetch(`http://${this.node.webAddress}${url}`, init)).json();
+    const request = async (url: string) =>
+      (await fetch(`http://${this.node.webAddress}${url}`)).json();
     const { changes } = await this.worker.admin.history({
       glob: `${this.root}/**`,
       unit: 'revision',
@@ -203,15 +327,13 @@ export class Scenario {
     );
     for (const [source, current] of [...plan.steps, ...plan.rewrites]) {
       const { bodyBase64, path } = files.find((file) => file.revision === source);
-      const body = JSON.stringify({
+      const body = {
         compares: [{ compare: 'changed', path, revision: current }],
         ifTrue: [
           bodyBase64 === null ? { operation: 'del', path } : { operation: 'set', path, bodyBase64 },
         ],
-      });
-      const headers = { 'doozer-console': '1', 'doozer-change': plan.undoId };
-      const send = () => request('/$api/v1/transaction', { method: 'POST', headers, body });
-      expect(await this.aroundWrite(send, plan.undoId)).toMatchObject({ succeeded: true });
+      };
+      await this.#postOnWeb(`action=undo&undoes=${plan.name}`, body, plan.undoId);
     }
     return plan.skips.map(({ path }) => path);
   }

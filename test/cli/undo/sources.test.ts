@@ -73,11 +73,12 @@ it('keeps the history across a snapshot and a restart, and starts without a dama
   let node = await start();
   for (let n = 0; n < 10; n++) await node.client.set(`/config/${n}`, sampleValue(n));
   const undo = `undo /config --to ${await node.client.revision()} --yes`;
-  await node.client.deleteTree('/config');
+  await node.run('rm -r /config --message née');
   await node.forceSnapshot();
   const { output } = await node.run('history --json /config');
   const { output: changes } = await node.run('undo /config --json');
   expect(changes.match(/"guess":\w+/g)).toEqual(['"guess":true', '"guess":false']);
+  expect(changes).toMatch(/"command":"rm -r".*"message":"n/);
   expect(await blockingReads(node.daemon)).toBe(0);
   await node.stop();
 

@@ -186,7 +186,7 @@ describe('changes', () => {
     const id = /--change (\S+)/.exec(errors)?.[1];
     const { output } = await run(`undo ${dir}`);
     expect(output).toMatch(
-      new RegExp(`^${id} .* wrote 2 files, deleted 1 +${dir}/conf/ +127\\S+$`, 'm'),
+      new RegExp(`^${id} .* wrote 2 files, deleted 1 +${dir}/conf/ +127\\S+ +import --prune$`, 'm'),
     );
     expect(output).toContain(`${dir}/mode`);
     expect(output.match(/wrote 10 files .*\(guess\)$/gm)).toHaveLength(2);

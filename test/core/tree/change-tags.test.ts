@@ -1,5 +1,10 @@
 import { expect, test } from 'vitest';
-import { changeTagsVersion, formatStateDigest } from '../../../src/core/tree/index.ts';
+import { unstatedPurpose } from '../../../src/base/index.ts';
+import {
+  changePurposesVersion,
+  changeTagsVersion,
+  formatStateDigest,
+} from '../../../src/core/tree/index.ts';
 import { decodeEnvelope, encodeEnvelope } from '../../../src/protocol/index.ts';
 import { envelopeOf } from '../../support/envelope.ts';
 import { Driver } from './driver.ts';
@@ -27,4 +32,19 @@ test('before the upgrade is finished, a tagged command is unreadable, as it is f
 
 test('an id that could not be printed in a command makes the entry unreadable', () => {
   expect(decodeEnvelope(encodeEnvelope(tagged('1; reboot'))).command.kind).toBe('unreadable');
+});
+
+const described = (fields) =>
+  tagged({ tag: '1:0000000a', purpose: { ...unstatedPurpose, ...fields } });
+
+test('a purpose does not affect the state, and is unreadable until the upgrade is finished, as for 0.6.0', () => {
+  const envelope = described({ action: 'put' });
+  expect([8, 7].map((version) => digestAfter(version, envelope))).toEqual([
+    digestAfter(changePurposesVersion, envelopeOf(command)),
+    digestAfter(changePurposesVersion - 1, envelopeOf({ kind: 'unreadable' })),
+  ]);
+});
+
+test('an entry whose client states no purpose is as long as in 0.6.0', () => {
+  expect(encodeEnvelope(described({}))).toHaveLength(encodeEnvelope(tagged('1:0000000a')).length);
 });

@@ -35,6 +35,7 @@ export const notesTestedElsewhere: readonly (readonly [
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
   ['rejects what it used to misread', 'several schema libraries', 'client/config/directory-rules'],
   ['also runs on [offered values]', 'a node that relays offers', 'cli/config/programs'],
+  ['shows the candidates instead of choosing', 'the web view', 'cli/undo/purpose'],
   ['reads a `.toml` file as TOML', 'a release that reads TOML', 'cli/files/import-warnings'],
   ['An etcd call that may have written', 'a write that stalls', 'server/api/etcd/at-most-once'],
   ['[starts one revision later]', 'a snapshot of etcd', 'cli/doozer-etcd/restored-watches'],

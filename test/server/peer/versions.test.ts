@@ -48,6 +48,12 @@ test('a node of release 0.5.0 is accepted as a peer until the cluster moves to b
   expect(checkHellos(helloAt(7), previous)).toContain('peer speaks 7 to 7, this node 8 to 9');
 });
 
+test('a node of release 0.6.0 is accepted as a peer until the cluster moves to behaviour version 8', () => {
+  const previous = { ...released, version: 8, oldestVersion: 8 };
+  expect(checkHellos(helloAt(7), previous)).toBeNull();
+  expect(checkHellos(helloAt(8), previous)).toContain('peer speaks 8 to 8, this node 9 to 9');
+});
+
 test('closes an existing link to an older release when the behaviour version is raised', () => {
   const closed: string[] = [];
   let behaviourVersion = 2;

@@ -112,7 +112,7 @@ describe('version 1 on disk', () => {
     expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 6 });
   });
 
-  test('the identity from behaviour version 7 on, which 0.5.0 rejects', async () => {
+  test('the identity in behaviour version 7, which 0.5.0 rejects', async () => {
     const { disk, wal } = await writeSampleLog();
     await wal.updateIdentity({ behaviourVersion: 7 });
     expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`
@@ -122,6 +122,18 @@ describe('version 1 on disk', () => {
     `);
     await wal.stop();
     expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 7 });
+  });
+
+  test('the identity from behaviour version 8 on, which 0.6.0 rejects', async () => {
+    const { disk, wal } = await writeSampleLog();
+    await wal.updateIdentity({ behaviourVersion: 8 });
+    expect(toHexLines(disk.peek('node'))).toMatchInlineSnapshot(`
+      "647a722d6e6f64650800000039000000053854ce0000000010004e4f44454141
+      41414141414141414141040074657374011000434c5553544552414141414141
+      41414101000000000000000000080000"
+    `);
+    await wal.stop();
+    expect((await open(disk)).identity).toEqual({ ...identity, lineage, behaviourVersion: 8 });
   });
 
   test('the identity during a restore', async () => {

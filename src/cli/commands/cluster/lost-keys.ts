@@ -14,7 +14,12 @@ export const lostKeys: Subcommand = {
   argumentNames: [],
   flags: [
     { name: 'drop', valuePlaceholder: null, description: 'delete the keys after listing them' },
-    { name: 'yes', valuePlaceholder: null, description: 'do not ask for confirmation' },
+    {
+      name: 'yes',
+      aliases: ['y'],
+      valuePlaceholder: null,
+      description: 'do not ask for confirmation',
+    },
     {
       ...forceFlag,
       description: 'drop the keys even if an unreachable node or backup may have them',

@@ -6,6 +6,7 @@ import type { TreeState } from '../state.ts';
 import { WrittenFile } from '../storage/stored.ts';
 import {
   authorsVersion,
+  changePurposesVersion,
   changeTagsVersion,
   type Digest,
   deadlinesVersion,
@@ -51,11 +52,12 @@ import { writeReply } from './replies.ts';
  * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
  * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
  *
- * Formats 5 and 6 are used in behaviour versions 6 and 7, and differ only in their number. They have the same local form.
+ * Formats 5 to 7 are used in behaviour versions 6 to 8, and differ only in their number. They have the same local form.
  */
-export const newestSnapshotFormat = 6;
+export const newestSnapshotFormat = 7;
 
 export function snapshotFormatFor(behaviourVersion: number): number {
+  if (behaviourVersion >= changePurposesVersion) return 7;
   if (behaviourVersion >= expiringCountVersion) return 6;
   if (behaviourVersion >= changeTagsVersion) return 5;
   if (behaviourVersion >= leaseReserveVersion) return 3;

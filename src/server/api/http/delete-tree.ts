@@ -79,7 +79,7 @@ function createDeps(session: HttpSession): TreeDeletionDeps {
     fetchHealth: async () => (await ask({ kind: 'health', tag: session.nextTag() })).health,
     fetchUsage: (request) => ask({ ...request, tag: session.nextTag() }),
     fetchRevision: async () => (await ask({ kind: 'rev', tag: session.nextTag() })).revision,
-    getChangeId: async () => session.changeId ?? session.client.createChangeId(),
+    getChangeId: async () => session.change?.changeId ?? session.client.createChangeId(),
     walk: async (glob, after, limit) => {
       const files: Pick<NativeFile, 'path' | 'revision'>[] = [];
       for (let rev: number | null = null; ; ) {

@@ -1,18 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import {
-  type ClusterError,
-  changeIdHint,
-  type Effect,
-  internalError,
-  isChangeId,
-} from '../../../base/index.ts';
+import { type ClusterError, type Effect, internalError } from '../../../base/index.ts';
 import { CatalogError, isCatalogPath, parseCatalogQuery } from '../../../core/catalog/index.ts';
 import type { Server } from '../rpc/index.ts';
 import { discardBody } from './body.ts';
 import { type BrowserRules, checkHost, checkOrigin } from './browsers.ts';
 import { getConsulToken, NodeCatalog } from './catalog.ts';
+import { readChangeHeaders } from './change-headers.ts';
 import { type ConnectionDeps, HttpConnection } from './connection.ts';
 import { removeFileOrTree } from './delete-tree.ts';
 import type { Exchange } from './exchange.ts';
@@ -34,6 +29,8 @@ import { put, revokeLease, takeKeys } from './write.ts';
 export type HttpApiDeps = Omit<ConnectionDeps, 'eventTextCache'> & {
   readonly server: Pick<Server, 'memory' | 'requiresSecret'>;
   readonly browserRules: BrowserRules;
+  /** True if the requests come from the web view's own pages. */
+  readonly isWebView?: boolean;
   /** Called once per connection. Returns the reason to reject it, or `null` to accept it. */
   readonly admitClient: (socket: Socket) => ConnectionRejection | null;
   /** Returns the request's secret, or an empty string if it has none. */
@@ -233,7 +230,7 @@ export class HttpApi {
       const reason = method.authorize(session.client, path);
       if (reason !== null) throw new Problem(reason.code, reason.message);
       const parameters = new QueryParameters(isCatalog ? '' : target.query, method.parameters);
-      session.changeId = readChangeId(request, response, session);
+      session.change = readChangeHeaders(request, response, session, this.#deps.isWebView);
       await method.handle({ request, response, connection, session, parameters }, path);
     } catch (thrown) {
       const error = this.#toProblem(
@@ -309,30 +306,11 @@ function resolveRoute({ path }: RequestTarget) {
   throw new Problem('ERR_UNKNOWN_VERB', detail, { status: 404 });
 }
 
-/** Reads the header `Doozer-Change`, in which `new` asks for an id, and returns the id in the response. */
-function readChangeId(
-  { headers }: IncomingMessage,
-  response: ServerResponse,
-  { client }: HttpSession,
-): string | null {
-  const given = headers['doozer-change'];
-  if (given === undefined) return null;
-  const text = String(given).toLowerCase();
-  if (text !== 'new' && !isChangeId(text))
-    throw new Problem('ERR_BAD_ARGUMENT', `Doozer-Change must be "new" or ${changeIdHint}`);
-  const newId = client.createChangeId();
-  // The cluster records no changes yet, so an undo would not find a given id either.
-  if (newId === null) return null;
-  const id = text === 'new' ? newId : text;
-  response.setHeader('doozer-change', id);
-  return id;
-}
-
 /** Responds to OPTIONS, including CORS preflight requests. */
 function sendOptions(response: ServerResponse, allow: string): void {
   if (response.hasHeader('access-control-allow-origin')) {
     const headers =
-      'authorization, content-type, doozer-change, if-match, if-none-match, last-event-id';
+      'authorization, content-type, doozer-change, doozer-purpose, if-match, if-none-match, last-event-id';
     response.setHeader('access-control-allow-methods', allow);
     response.setHeader('access-control-allow-headers', headers);
     response.setHeader('access-control-max-age', '600');

@@ -1,4 +1,4 @@
-import { limits } from '../../../base/index.ts';
+import { type ChangePurpose, limits } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import {
   type NativeReply,
@@ -89,6 +89,8 @@ export async function openSession(
   throw new Problem(code, detail, { status: 401, headers: authChallengeHeaders });
 }
 
+export type ChangeFields = { readonly changeId: string; readonly purpose: ChangePurpose };
+
 /** An authenticated native-protocol session with a promise-based interface. */
 export class HttpSession {
   readonly secret: string;
@@ -105,7 +107,7 @@ export class HttpSession {
    */
   sentWriteCount = 0;
   /** The change that the writes of the current HTTP request belong to. */
-  changeId: string | null = null;
+  change: ChangeFields | null = null;
 
   constructor(
     clock: Clock,
@@ -165,9 +167,10 @@ export class HttpSession {
         if (reply.kind === 'error') reject(toProblem(reply));
         else resolve(reply as Reply<Q['kind']>);
       });
-      const { changeId } = this;
-      const fields = changeId !== null && 'session' in request && { changeId };
-      this.#nativeSession.handle(fields ? { ...request, ...fields } : request);
+      const { change } = this;
+      this.#nativeSession.handle(
+        change && 'session' in request ? { ...request, ...change } : request,
+      );
     });
   }
 

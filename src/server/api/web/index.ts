@@ -3,7 +3,7 @@
 // original doozerd. This module only reads, and each page sees only what its secret may read.
 // Updates are batched and bounded, so that open pages cannot stall the node.
 
-export { scanBulkChanges } from './bulk-changes.ts';
+export { scanChangesPage } from './bulk-changes.ts';
 export { HistoryGoneError, scanUndoScope, scanWrites } from './changes.ts';
 export { findEtcdFacts } from './etcd-facts.ts';
 export { previewBody, searchBody } from './excerpts.ts';

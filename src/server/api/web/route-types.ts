@@ -41,11 +41,31 @@ export type FilePage = {
   readonly next: string | null;
 };
 
-/** A change with several files. */
-export type BulkChange = {
+/** What a change was, and whether it is still in force. */
+export type ChangeNote = {
+  /** The value for `doozer undo --change`. */
+  readonly name: string;
+  /** Its last write in the requested range. */
   readonly lastRevision: number;
+  /** Text such as `rm -r` or `undo of 41:0a1b2c3d`. Empty if nothing is recorded. */
+  readonly description: string;
+  readonly message: string;
+  readonly isUndo: boolean;
+  readonly undone: 'none' | 'some' | 'all';
+};
+
+/** A change with several files. */
+export type BulkChange = ChangeNote & {
   readonly isDeletion: boolean;
   readonly isGuess: boolean;
+};
+
+export type ChangesPage = {
+  readonly changes: readonly BulkChange[];
+  /** For the changes with one file. */
+  readonly notes: readonly ChangeNote[];
+  /** The writes that belong to an undo. */
+  readonly undoRevisions: readonly number[];
 };
 
 /**
@@ -84,6 +104,8 @@ export type UndoSummary = UndoPlanSummary & {
   /** The value for `doozer undo --change`. */
   readonly name: string;
   readonly isGuess: boolean;
+  /** True if the change is itself an undo. */
+  readonly isUndo: boolean;
   /** With the two revisions, this selects the change's writes. */
   readonly sender: string;
   readonly firstRevision: number;

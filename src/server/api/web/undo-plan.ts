@@ -136,7 +136,11 @@ function* fillPlan(
           }
         : null;
       const { firstRevision, path } = file;
-      plan.add({ path, past, current, firstRevision }, file.isChangedLater(current));
+      const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
+      plan.add(
+        { path, past, current, firstRevision, isWrittenByHand },
+        file.isChangedLater(current),
+      );
       yield 4;
     }
   }

@@ -14,7 +14,6 @@ import {
 import type { Receipt, RefusalReason } from '../../../core/raft/index.ts';
 import {
   authorsVersion,
-  changeTagsVersion,
   type InSession,
   type Reply,
   type TreeState,
@@ -28,6 +27,7 @@ import {
   checkVersion,
   diskFullError,
   isLargeBatch,
+  limitLabel,
   nodeDivergedError,
   overloadedError,
   proposalTimeoutError,
@@ -224,7 +224,7 @@ export class Writes {
       ackedBelow,
       by,
       wallSeconds,
-      changeTag: behaviourVersion < changeTagsVersion ? undefined : write.changeTag,
+      changeTag: limitLabel(write.changeTag, behaviourVersion),
       command,
     });
     const tooLarge = checkCommandSize(bytes.length, behaviourVersion);

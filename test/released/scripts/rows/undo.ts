@@ -129,6 +129,17 @@ export const undoRows: Row[] = [
       for round in 1 2; do doozer undo --last --yes --json; done`,
   },
   {
+    name: 'undo the last command after the undo of an earlier one',
+    since: '0.6.0',
+    isSlow: true,
+    sh: sh`
+      rev=$(doozer put /passed/a 1)
+      doozer put /passed/b 2 >/dev/null
+      doozer undo /passed --change "$rev" --yes --json
+      doozer undo --last --yes --json`,
+    warns: /passes over your later change/,
+  },
+  {
     name: 'undo the latest change of the list by its id',
     since: '0.5.0',
     isSlow: true,

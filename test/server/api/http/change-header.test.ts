@@ -18,3 +18,20 @@ test.each([
     expect([response.status, response.headers['doozer-change']]).toEqual([status, id]);
   },
 );
+
+test.each([
+  ['message=a+b%0A%E2%82%AC', 201, /^\d+:/],
+  ['raise the limit', 400, /unknown field.*message=/],
+  ['undoes=41%3A0A1B2C3D', 400, /invalid change to undo/],
+  ['action=%1B', 400, /printable ASCII/],
+  [`message=${'%E2%82%AC'.repeat(342)}`, 400, /more than 1024 bytes/],
+])('checks the header Doozer-Purpose: %#', async (purpose, status, expected) => {
+  const served = await ServedNode.open({});
+  served.node.found(8);
+  const headers = { 'doozer-purpose': purpose };
+  const response = await sendRequest(served, 'PUT /v1/tree/a', { headers, body: '' });
+  expect([response.status, response.headers['doozer-change'] ?? response.text]).toEqual([
+    status,
+    expect.stringMatching(expected),
+  ]);
+});

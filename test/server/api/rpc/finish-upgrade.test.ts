@@ -34,7 +34,7 @@ test('raises the behaviour version once all members support it, and then reports
   expect(conversation.node.state.behaviourVersion).toBe(2);
   conversation.node.behind = [];
   expect(await finish(conversation)).toMatch(/members/);
-  expect(conversation.node.state).toMatchObject({ behaviourVersion: 7, revision });
+  expect(conversation.node.state).toMatchObject({ behaviourVersion: 8, revision });
   expect(conversation.server.health().upgradeWaits).toBe(false);
   // Repeating it is a no-op, even if a member is unreachable.
   conversation.node.behind = [{ id: otherId, isConnected: false }];

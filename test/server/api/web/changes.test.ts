@@ -32,11 +32,13 @@ test('a plan has only the writes of its change, and skips a file that changed ag
   await writer.set('/outside', '');
   const revision = await writer.set('/shop/c', '');
   const max = await other.set('/shop/b', 'later');
-  expect((await get(`/$changes?path=/shop&min=${min}&max=${max}`)).changes).toContainEqual({
-    lastRevision: revision,
-    isDeletion: false,
-    isGuess: false,
-  });
+  expect((await get(`/$changes?path=/shop&min=${min}&max=${max}`)).changes).toMatchObject([
+    {
+      lastRevision: revision,
+      isDeletion: false,
+      isGuess: false,
+    },
+  ]);
   expect(await plan('/shop', revision)).toMatchObject({
     name: writer.admin.getChangeId(),
     directory: '/shop',
@@ -95,4 +97,26 @@ test('a plan names the leased files that come first, and is empty if they are to
   const spy = vi.spyOn(limits, 'webUndoFilesMax', 'get').mockReturnValue(1);
   onTestFinished(() => spy.mockRestore());
   expect(await plan('/mixed', revision)).toMatchObject({ isTooLarge: true, lines: [] });
+});
+
+test('the history describes each change, and marks one whose undo follows the requested range', async () => {
+  const setBoth = async (body: string) => {
+    await writer.set('/log/a', body);
+    return writer.set('/log/b', body);
+  };
+  const min = await setBoth('right');
+  writer.admin.beginChange({ purpose: { client: 'command', action: 'import', message: 'why' } });
+  const max = await setBoth('wrong');
+  const undoes = writer.admin.getChangeId();
+  writer.admin.beginChange({ purpose: { client: 'command', action: 'undo', undoes } });
+  const last = await writer.set('/log/a', 'right');
+  expect(await get(`/$changes?path=/log&min=${min + 1}&max=${max}`)).toMatchObject({
+    changes: [{ name: undoes, description: 'import', message: 'why', undone: 'some' }],
+    notes: [],
+  });
+  expect(await get(`/$changes?path=/log/a&min=${min + 1}&max=${last}`)).toMatchObject({
+    changes: [],
+    notes: [{ undone: 'all' }, { description: `undo of ${undoes}`, undone: 'none' }],
+    undoRevisions: [last],
+  });
 });

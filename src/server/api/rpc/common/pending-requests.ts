@@ -1,4 +1,5 @@
 import {
+  type ChangeLabel,
   ClusterError,
   type Effect,
   type ErrorBoundary,
@@ -66,11 +67,11 @@ export function propose<R>(
   request: R,
   command: Command,
   inSession?: InSession,
-  changeId?: string,
+  label?: ChangeLabel,
 ): void {
   const pending = new PendingRequest(responder, request, 'unknown');
   try {
-    submit(responder.client, command, pending, inSession, changeId);
+    submit(responder.client, command, pending, inSession, label);
   } catch (error) {
     pending.onException(error);
   }
@@ -82,10 +83,10 @@ export function submit(
   command: Command,
   pending: Required<ErrorBoundary> & ProposalWaiter,
   inSession?: InSession,
-  changeId?: string,
+  label?: ChangeLabel,
 ): void {
   const { author, operatorNode } = client;
-  const changeTag = changeId ?? client.connectionNumber;
+  const changeTag = label ?? client.connectionNumber;
   const malformed = command.kind === 'takeKeys' ? checkKeySpace(command, client.node.view()) : null;
   if (malformed !== null) return pending.onFailed(malformed);
   if (operatorNode === null || !mayChangeControlFiles(command)) {

@@ -1,4 +1,4 @@
-import { ClusterError, changeIdHint, truncateForMessage } from '../../../../base/index.ts';
+import { ClusterError, truncateForMessage } from '../../../../base/index.ts';
 import {
   compileGlob,
   controlDirectory,
@@ -103,9 +103,3 @@ export function checkKeySpace(
     `Cannot take keys of "${name}": its stored counter is negative; set it with "doozer keys -begin N ${name}"`,
   );
 }
-
-export const invalidChangeIdError = (id: string): ClusterError =>
-  new ClusterError(
-    'ERR_BAD_ARGUMENT',
-    `Cannot use the change id ${JSON.stringify(truncateForMessage(id))}: expected ${changeIdHint}`,
-  );

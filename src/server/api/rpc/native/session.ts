@@ -1,10 +1,4 @@
-import {
-  assert,
-  ClusterError,
-  type Effect,
-  internalError,
-  isChangeId,
-} from '../../../../base/index.ts';
+import { assert, ClusterError, type Effect, internalError } from '../../../../base/index.ts';
 import { compileGlob, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
 import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
@@ -32,7 +26,7 @@ import {
 } from '../common/pending-requests.ts';
 import { proposeRelayedWrite, type RelayDeps, serveReadBarrier } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
-import { checkGlob, invalidChangeIdError } from '../common/validation.ts';
+import { checkGlob } from '../common/validation.ts';
 import { ResponseGate } from '../flow/response-gate.ts';
 import {
   compactedReply,
@@ -44,6 +38,7 @@ import {
   toWriteReply,
   unsolicitedTag,
 } from './answers.ts';
+import { toLabel } from './change-label.ts';
 import { type ConfigRequestDeps, ConfigRequests } from './config-requests.ts';
 import { KeepAliveHandler } from './keep-alive.ts';
 import {
@@ -385,11 +380,10 @@ export class NativeSession implements Responder<NativeRequest> {
     const command = toCommand(request, { server: this.client.limits, tree }, this.#deps.random);
     if (command instanceof ClusterError) return this.onError(request, command);
     const { session, seq, ackedBelow } = request;
-    const changeId = 'changeId' in request ? request.changeId : undefined;
-    if (changeId !== undefined && !isChangeId(changeId))
-      return this.onError(request, invalidChangeIdError(changeId));
+    const label = 'changeId' in request ? toLabel(request, this.#deps) : undefined;
+    if (label instanceof ClusterError) return this.onError(request, label);
     const inSession = session === 0 ? undefined : { session, seq, ackedBelow };
-    propose(this, request, command, inSession, changeId);
+    propose(this, request, command, inSession, label);
   }
 
   #wait(request: OfKind<'wait'>): void {

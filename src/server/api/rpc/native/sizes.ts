@@ -1,5 +1,5 @@
 // The memory of native requests and replies.
-import { limits } from '../../../../base/index.ts';
+import { estimatePurpose, limits } from '../../../../base/index.ts';
 import { parsePath } from '../../../../core/paths/index.ts';
 import { bodyLength, type Operation } from '../../../../core/tree/index.ts';
 import {
@@ -15,7 +15,9 @@ import { estimates } from '../memory/estimates.ts';
 
 /** Returns the memory that a request holds while it is in flight. */
 export const estimateNativeRequest = (request: NativeRequest, node: ClientNode): number =>
-  estimates.request + estimatePayload(request, node);
+  estimates.request +
+  estimatePayload(request, node) +
+  ('purpose' in request ? estimatePurpose(request.purpose) : 0);
 
 function estimatePayload(request: NativeRequest, node: ClientNode): number {
   switch (request.kind) {

@@ -41,6 +41,7 @@ export class ConsoleApi {
       extractSecret: (request) => extractSecret(server, request),
       browserRules: { origins: [], hosts: allowedHosts, webPort: () => null },
       admitClient,
+      isWebView: true,
     });
   }
 

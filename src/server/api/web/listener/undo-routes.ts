@@ -11,6 +11,7 @@ import {
   type Fingerprint,
   formatChangeName,
   isGuess,
+  readIntent,
   toFingerprint,
   toSenderKey,
 } from '../../../../core/undo/index.ts';
@@ -19,7 +20,7 @@ import { estimates, type ResponseScan } from '../../rpc/index.ts';
 import {
   HistoryGoneError,
   type ReplacedPage,
-  scanBulkChanges,
+  scanChangesPage,
   scanPlan,
   scanUndoScope,
   scanWrites,
@@ -35,10 +36,10 @@ import {
 } from './json-route.ts';
 import type { ScanResult } from './scan-response.ts';
 
-function* readBulkChanges({ node, query }: RouteRequest): Scan<ScanResult> {
+function* readChanges({ node, query }: RouteRequest): Scan<ScanResult> {
   const range = { min: readRevision(query, 'min'), max: readRevision(query, 'max') };
-  const changes = yield* scanBulkChanges(node, readPath(query), range);
-  return toJson(() => ({ changes }));
+  const page = yield* scanChangesPage(node, readPath(query), range);
+  return toJson(() => page);
 }
 
 const fingerprint = (body: Uint8Array): Fingerprint =>
@@ -59,6 +60,7 @@ function* readUndo({ node, query }: RouteRequest): ResponseScan<ScanResult> {
     mayPredateHistory,
     name: formatChangeName(change),
     isGuess: isGuess(change),
+    isUndo: readIntent(first.source).target !== null,
     sender,
     firstRevision: first.revision,
     lastRevision: last.revision,
@@ -116,7 +118,7 @@ const createRoute = (
 });
 
 export const undoRoutes: ReadonlyMap<string, JsonRoute> = new Map([
-  ['/$changes', createRoute(readBulkChanges, 'min', limits.batchBytesMax)],
+  ['/$changes', createRoute(readChanges, 'min', limits.webUndoFilesMax * estimates.webRow)],
   ['/$undo', createRoute(readUndo, 'revision', limits.webUndoFilesMax * estimates.webRow)],
   ['/$replaced', createRoute(readReplaced, 'min', limits.batchBytesMax)],
 ]);

@@ -33,6 +33,8 @@ export type {
 } from '../reports/types.ts';
 export type {
   BulkChange,
+  ChangeNote,
+  ChangesPage,
   EncodedFile,
   Excerpt,
   FilePage,

@@ -1,0 +1,125 @@
+// The list of changes that the command and the web view show: what each was, and whether it is undone.
+import { formatChangeReference, hashChangeTag } from '../../base/index.ts';
+import {
+  type Change,
+  ChangeGrouper,
+  formatChangeName,
+  formatRange,
+  toSenderKey,
+} from './grouper.ts';
+import { type Intent, readIntent, undoActions } from './intent.ts';
+import type { WriteRecord } from './record.ts';
+
+export type LoggedChange = Change &
+  Intent & {
+    /** The change that this one undoes, if the log has exactly that one. */
+    undoneChange: LoggedChange | null;
+    /** How many of its files are back in their earlier state because of an undo. */
+    undone: 'none' | 'some' | 'all';
+  };
+
+/** A file's writes that are in force form a stack. An undo continues from an earlier one. */
+type Write = { readonly change: LoggedChange; readonly revision: number; below: Write | null };
+
+export class ChangeLog {
+  readonly #changes: LoggedChange[] = [];
+  readonly #writesByPath = new Map<string, Write[]>();
+  readonly #grouper = new ChangeGrouper(
+    (change) => {
+      const marks = { undoneChange: null, undone: 'none' as const };
+      this.#changes.push(Object.assign(change, readIntent(change.first.source), marks));
+    },
+    (change, { path, revision }) => {
+      const write = { change: change as LoggedChange, revision, below: null };
+      const writes = this.#writesByPath.get(path);
+      if (writes === undefined) this.#writesByPath.set(path, [write]);
+      else writes.push(write);
+    },
+  );
+
+  /** Takes the selected records, oldest first. */
+  add(record: WriteRecord): void {
+    this.#grouper.add(record);
+  }
+
+  /** Returns the changes, oldest first. */
+  finish(): LoggedChange[] {
+    this.#grouper.finish();
+    const changes = this.#changes;
+    if (changes.every(({ target }) => target === null)) return changes;
+    linkUndos(changes);
+    const inForce = new Set<LoggedChange>();
+    for (const writes of this.#writesByPath.values()) {
+      const stacked = stackWrites(writes);
+      for (const write of writes) {
+        if (stacked.has(write)) inForce.add(write.change);
+        else write.change.undone = 'all';
+      }
+    }
+    for (const change of inForce) if (change.undone === 'all') change.undone = 'some';
+    return changes;
+  }
+}
+
+function linkUndos(changes: readonly LoggedChange[]): void {
+  const byName = new Map<string, LoggedChange>();
+  const byHash = changes.some(({ target }) => target?.kind === 'hash')
+    ? new Map<string, LoggedChange>()
+    : null;
+  for (const change of changes) {
+    const { target } = change;
+    if (target?.kind === 'hash') change.undoneChange = byHash?.get(target.hash) ?? null;
+    else if (target !== null && target.kind !== 'unknown')
+      change.undoneChange = byName.get(formatChangeReference(target)) ?? null;
+    byName.set(formatRange(change), change).set(formatChangeName(change), change);
+    byHash?.set(hashChangeTag(toSenderKey(change.first)), change);
+  }
+}
+
+/** Returns those of a file's writes that no undo has taken back. */
+function stackWrites(writes: readonly Write[]): Set<Write> {
+  const firstPositions = new Map<LoggedChange, number>();
+  for (const [position, write] of writes.entries()) {
+    const { target, undoneChange } = write.change;
+    const firstUndone =
+      (undoneChange && firstPositions.get(undoneChange)) ??
+      (target?.kind === 'range' ? findFirstFrom(writes, target.first, position) : position);
+    // The second write of an undo to a file must not take back its first.
+    const start = firstPositions.has(write.change) ? position : firstUndone;
+    write.below = writes[start - 1] ?? null;
+    if (!firstPositions.has(write.change)) firstPositions.set(write.change, position);
+  }
+  const stacked = new Set<Write>();
+  for (let write = writes.at(-1) ?? null; write !== null; write = write.below) stacked.add(write);
+  return stacked;
+}
+
+/** Returns the position of the first write from `revision` on, but at most `end`. */
+function findFirstFrom(writes: readonly Write[], revision: number, end: number): number {
+  let [low, high] = [0, end];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((writes[middle]?.revision ?? revision) >= revision) high = middle;
+    else low = middle + 1;
+  }
+  return low;
+}
+
+/** Returns the value for `--change` of what a change undoes, or `null` if there is none or it is unknown. */
+export function formatUndoneName({ target, undoneChange }: LoggedChange): string | null {
+  if (undoneChange !== null) return formatChangeName(undoneChange);
+  return target?.kind === 'id' || target?.kind === 'range' ? formatChangeReference(target) : null;
+}
+
+/** Returns text such as `rm -r` or `undo of 41:0a1b2c3d`, or an empty string if nothing is recorded. */
+export function describeIntent(change: LoggedChange): string {
+  const { action, client, target } = change;
+  const name = formatUndoneName(change);
+  const undo = `${action === undoActions.forced ? 'forced ' : ''}undo${name === null ? '' : ` of ${name}`}`;
+  const text = target === null ? action : undo;
+  if (client === 'web') return `web ${text || 'edit'}`;
+  // A program chooses its action freely, and must not pass for a command.
+  return client === 'program' && action !== '' ? `program: ${text}` : text;
+}
+
+export const undoneLabels = { none: '', some: 'partly undone', all: 'undone' } as const;
