@@ -1,6 +1,5 @@
 // Says in the history what a change was, and whether it is undone.
 import { escapeControls } from '../base/index.ts';
-import { undoneLabels } from '../core/undo/index.ts';
 import type { BulkChange, ChangeNote } from '../server/api/web/page-types/index.ts';
 
 /** Describes a change that records nothing about itself. */
@@ -13,7 +12,7 @@ export const formatUndoLabel = ({ isDeletion, isUndo }: BulkChange): string =>
 export const renderNote = ({ description, message, name, undone }: ChangeNote) => (
   <span class="note">
     {description !== '' && <span class="action">{description}</span>}
-    {undone !== 'none' && <span class="kind undone">{undoneLabels[undone]}</span>}
+    {undone !== 'none' && <span class="kind undone">{undone === 'some' && 'partly '}undone</span>}
     {message !== '' && <q dir="auto">{escapeControls(message)}</q>}
     <span class="dim mono">{name}</span>
   </span>

@@ -201,7 +201,7 @@ export class History extends Component<HistoryProps, HistoryState> {
       const page = await getJson<HistoryPage>(url, request.signal);
       if (request.signal.aborted) return;
       const merged = this.merge(known, page, which === 'older');
-      const isSame = known !== null && page.entries.length === 0;
+      const isSame = known !== null && (await this.isUndescribed(page, request.signal));
       const changes = isSame ? this.state.changes : await this.loadChanges(merged, request.signal);
       if (request.signal.aborted) return;
       this.setState({ page: merged, changes, error: '' });
@@ -212,6 +212,13 @@ export class History extends Component<HistoryProps, HistoryState> {
       this.notBeforeMs = performance.now() + retryMs;
     }
     this.request = null;
+  }
+
+  /** Returns true if new entries affect no description. That saves a busy file a scan of its whole history. */
+  async isUndescribed(page: HistoryPage, signal: AbortSignal): Promise<boolean> {
+    if (page.entries.some(({ path }) => path !== this.props.path)) return false;
+    const { changes, notes } = await this.loadChanges(page, signal);
+    return changes.length + notes.length === 0;
   }
 
   async loadChanges({ entries }: HistoryPage, signal: AbortSignal): Promise<ChangesPage> {

@@ -7,7 +7,6 @@ import {
   isGuess,
   type LoggedChange,
   type Span,
-  undoneLabels,
 } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { formatFileCount } from '../files/listing.ts';
@@ -32,7 +31,7 @@ export function describeChange(change: LoggedChange): string {
   const { message, undone } = change;
   return [
     describeIntent(change),
-    undone !== 'none' && `(${undoneLabels[undone]})`,
+    undone !== 'none' && (undone === 'some' ? '(partly undone)' : '(undone)'),
     message && JSON.stringify(message),
   ]
     .filter(Boolean)

@@ -121,5 +121,3 @@ export function describeIntent(change: LoggedChange): string {
   // A program chooses its action freely, and must not pass for a command.
   return client === 'program' && action !== '' ? `program: ${text}` : text;
 }
-
-export const undoneLabels = { none: '', some: 'partly undone', all: 'undone' } as const;

@@ -6,7 +6,6 @@ export {
   describeIntent,
   formatUndoneName,
   type LoggedChange,
-  undoneLabels,
 } from './change-log.ts';
 export { ChangedFile } from './changed-file.ts';
 export { type Fingerprint, toFingerprint } from './fingerprint.ts';
