@@ -5,6 +5,7 @@ import { Network } from '../support/network.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import { nowMs } from '../support/wait.ts';
+import { runFromConfigFile } from './config-file.ts';
 import { Deployment } from './deployment.ts';
 import { Machine, prepareImage } from './machine.ts';
 import { type Machines, withBackup, withoutBackup } from './procedures.ts';
@@ -25,6 +26,7 @@ export const drill: Drill = async (scratch, reporter) => {
   const machines: Machines = [create(0), create(1), create(2), create(3)];
 
   try {
+    await runFromConfigFile(machines, network, reporter);
     for (const procedures of [withoutBackup, withBackup]) {
       const cluster = new Deployment(machines.slice(0, 3), procedures === withBackup);
       await cluster.provision(machines);
