@@ -51,7 +51,7 @@ export function issueNodeCertificate(
   const usage = new x509.KeyUsage(x509.KeyUsageFlags.digitalSignature);
   const purposes = new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth]);
   return createCertificate({
-    commonName: 'doozer node',
+    commonName: 'doozer-node',
     validity,
     issuer: { name: subject, key: authority.key },
     extensions: [

@@ -9,7 +9,6 @@ import {
   listLocalAddresses,
   stripHostBrackets,
 } from '../../io/system/index.ts';
-import { listEtcdPorts } from './etcd-ports.ts';
 import type { DaemonOptions } from './options.ts';
 
 type NodeAddresses = {
@@ -24,8 +23,10 @@ type NodeAddresses = {
 export function listCertifiedHosts(node: NodeAddresses, own = tryListLocalAddresses()): string[] {
   const { address, boundAddresses, etcdHosts, options } = node;
   const { browsers, listen, seedCount, seeds = [], web } = options;
-  const etcd = listEtcdPorts(options).flatMap((port) => (port.isUnix ? [] : port.address));
-  const ports = [address, listen, ...boundAddresses, ...etcd];
+  const { etcd, etcdListenUrls = [], etcdMetricsUrls = [] } = options;
+  const urls = [...etcdListenUrls, ...etcdMetricsUrls].filter(({ isUnix }) => !isUnix);
+  const ports = [address, listen, ...boundAddresses, ...urls.map((url) => url.address)];
+  if (etcd !== undefined) ports.push(etcd);
   if (web !== null && web !== 'default') ports.push(web);
   const portHosts = ports.map(getAddressHost);
   // Any name may lead to this node, and with `seedCount` so may the address of a load balancer.
