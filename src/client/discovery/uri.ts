@@ -38,7 +38,7 @@ const isTlsKey = (key: string): key is keyof typeof tlsKeys => Object.hasOwn(tls
 /**
  * Parses `doozer:?ca=HOST:PORT&ca=...&cn=NAME&sk=SECRET`. The scheme `doozers:` enables TLS and
  * also accepts `tlsca=FILE&tlscert=FILE&tlskey=FILE`. `tlsca=der:...` contains the certificates
- * themselves, which are decoded where a file would be read.
+ * themselves; `tls.caFile` then has that text, which `connect` decodes.
  *
  * `HOST:PORT`, `http://HOST:PORT`, `https://HOST:PORT` and comma-separated lists of them are also
  * accepted. `prefer=HOST:PORT` names a preferred node. The parameters are parsed like an HTTP query: pairs are separated by `&` or
