@@ -116,13 +116,13 @@ export class Admin {
     const { hopsLeft = null, isOffer, revision, waitMs } = query;
     const files = query.files.map(({ body, path }) => ({ path, body: body && copyBody(body) }));
     const request = { kind: 'surveyConfig', files, isOffer, revision, waitMs, hopsLeft } as const;
-    const { programs, unchecked } = await this.#requests.send(
+    const { programs, replicas, unchecked } = await this.#requests.send(
       'Cannot query the programs',
       request,
       captureOptions(options, callRules),
       { defaultTimeoutMs: waitMs + 2 * this.#requests.defaultTimeoutMs },
     );
-    return { programs, unchecked };
+    return hopsLeft === null ? { programs, unchecked } : { programs, unchecked, replicas };
   }
 
   /**

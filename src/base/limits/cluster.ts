@@ -125,6 +125,13 @@ export const clusterLimits = {
   replicaSourceCheckMs: 60_000,
   /** Replicas that a node lists as its readers. Further ones are omitted. */
   replicasShownMax: 100,
+  /**
+   * The files in /ctl/replicas that nodes read. `doozer status` queries all of these replicas at
+   * once. A further replica works, but logs that it is not recorded.
+   */
+  replicaRecordsMax: 250,
+  /** How long a stopping replica waits for the deletion of its record. The record may then remain. */
+  replicaWithdrawMs: 2000,
   /** The tree digests, each at a different index, that a node reports at once. */
   digestPointsMax: 18,
   /** How often nodes compare tree digests. */

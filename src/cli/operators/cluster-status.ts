@@ -2,6 +2,7 @@ import { type Advice, getAdvice, limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
+  adviseOnMismatch,
   type ClusterAlarm,
   type ClusterView,
   clusterAlarmNames,
@@ -10,10 +11,18 @@ import {
   firstObstacle,
   formatObstacle,
   formatRestartAdvice,
+  isMismatch,
   listVotersInAlarm,
 } from '../../core/health/index.ts';
 import { getClockAheadMs, selectReferenceClock } from './clocks.ts';
+import {
+  explainMissingReplicas,
+  listMissingReplicas,
+  type MissingReplica,
+  missingReplicaProblems,
+} from './missing-replicas.ts';
 import { type OldSecretStatus, oldSecretsOfNodes } from './old-secrets.ts';
+import { type OpenAccessStatus, summariseOpenAccess } from './open-access.ts';
 import { type OptionalSecurityStatus, summariseOptionalSecurity } from './optional-security.ts';
 import { listReplicas, type ReplicaStatus } from './replicas.ts';
 import {
@@ -82,6 +91,8 @@ export type ClusterStatus = {
   /** Ordered by severity, each with its remedy. */
   readonly problems: readonly StatusProblem[];
   readonly leader: string | null;
+  /** True if the leader's secret or TLS settings keep this command out. `writes` is then false, but unknown. */
+  readonly isLeaderHidden: boolean;
   readonly term: number;
   readonly commitIndex: number;
   readonly revision: number;
@@ -93,9 +104,13 @@ export type ClusterStatus = {
   readonly upgradeBlockers: readonly string[];
   readonly members: readonly MemberStatus[];
   readonly replicas: readonly ReplicaStatus[];
+  /** The recorded replicas that neither respond nor read from a node that does. */
+  readonly missingReplicas: readonly MissingReplica[];
   readonly oldSecrets: readonly OldSecretStatus[];
   /** `null` unless a node accepts plaintext or anonymous peers while TLS or a secret is introduced. */
   readonly optionalSecurity: OptionalSecurityStatus | null;
+  /** `null` unless a node lets clients without a secret read. */
+  readonly openAccess: OpenAccessStatus | null;
   /** `null` if the cluster runs a release without a memory quota. */
   readonly memory: NonNullable<Health['memory']> | null;
   /** `null` if the memory quota counts all data. */
@@ -140,7 +155,15 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     }),
   };
   const advice = getAdvice(view.program);
-  const evaluation = evaluateCluster(view);
+  // A leader that rejects this command may well be working, so the lack of one is not reported.
+  const isLeaderHidden =
+    !hasLeader &&
+    members.some(
+      ({ node, reason }) => isMismatch(reason) && healths.some(({ leader }) => leader === node),
+    );
+  const evaluation = isLeaderHidden
+    ? { writes: false, failureTolerance: 0, alarms: [] }
+    : evaluateCluster(view);
   const reported = evaluation.alarms.flatMap(({ name }) => listVotersInAlarm(name, view));
   const { writes, failureTolerance } = evaluation;
   const alarms = evaluation.alarms.map((alarm) => ({
@@ -148,6 +171,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     next: adviceForAlarm(alarm, members, view, strangers),
   }));
   const replicas = listReplicas(responsesByAddress, commitIndex);
+  const missingReplicas = listMissingReplicas(survey, replicas);
   const olderMembers = listOlderMembers(survey);
   const isUpgrading = freshestHealth.upgradeWaits === true || olderMembers.length > 0;
   const upgradeBlockers = isUpgrading ? [...olderMembers, ...listBlockingReplicas(survey)] : [];
@@ -159,6 +183,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     ...catchingUpProblems(hasLeader, members, reported),
     ...members.flatMap((one) => alarmProblems(one.address, listOwnAlarms(one, hasLeader))),
     ...unresponsiveReplicaProblems(replicas),
+    ...missingReplicaProblems(missingReplicas),
     ...replicas.flatMap((one) => alarmProblems(one.address, one.alarms)),
     ...clockSkewProblems(members),
   ];
@@ -167,6 +192,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     ...summaryReasons(hasLeader, members, freshestHealth.emptySlots, alarms),
     ...catchingUpProblems(hasLeader, members, reported).map(({ cause }) => cause),
     ...replicas.flatMap(explainUnreadyReplica),
+    ...explainMissingReplicas(missingReplicas),
   ];
   return {
     cluster: freshestHealth.clusterName,
@@ -180,6 +206,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
       (a, b) => Number(b.name === 'disk-full') - Number(a.name === 'disk-full'),
     ),
     leader: hasLeader ? freshestHealth.nodeId : null,
+    isLeaderHidden,
     term: freshestHealth.term,
     commitIndex,
     revision: Math.max(...healths.map((health) => health.revision)),
@@ -189,6 +216,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     upgradeBlockers,
     members,
     replicas,
+    missingReplicas,
     memory:
       [freshestHealth, ...healths].find(({ memory, replica }) => memory && !replica)?.memory ??
       null,
@@ -196,6 +224,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     shortEtcdHistoryMs: findShortHistoryMs(freshestHealth),
     etcdMirror: freshestHealth.etcdMirror ?? null,
     optionalSecurity: summariseOptionalSecurity(healths),
+    openAccess: summariseOpenAccess(healths),
     oldSecrets: oldSecretsOfNodes(healths, addresses),
     configRejections: countConfigRejections(survey, addresses),
   };
@@ -338,7 +367,9 @@ function unresponsiveMemberProblems(
 }
 
 function adviceForMember(one: MemberStatus, advice: Advice): string {
-  const { address, part, silentMs } = one;
+  const { address, part, reason, silentMs } = one;
+  const mismatch = adviseOnMismatch(address, reason);
+  if (mismatch !== null) return mismatch;
   if (silentMs !== null && silentMs < limits.memberAvailableMs) {
     return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
@@ -382,7 +413,7 @@ const unresponsiveReplicaProblems = (
     .map(({ address, reason }) => ({
       name: 'no-answer',
       cause: `the replica at ${address} does not respond: ${reason}`,
-      next: formatRestartAdvice(getAdvice('doozerd'), address),
+      next: adviseOnMismatch(address, reason) ?? formatRestartAdvice(getAdvice('doozerd'), address),
       forMs: null,
       at: null,
     }));

@@ -99,7 +99,7 @@ export async function surveyMembers(context: CommandContext): Promise<ClusterSur
 }
 
 /** Two clusters can have the same name, but never a common member. */
-const isSameCluster = (a: Health, b: Health): boolean =>
+export const isSameCluster = (a: Health, b: Health): boolean =>
   a.clusterName === b.clusterName &&
   (a.members.length === 0 ||
     b.members.length === 0 ||
@@ -147,7 +147,7 @@ export function toSurvey(
 export const collectHealth = (answers: ReadonlyMap<string, NodeResponse>): Health[] =>
   [...answers.values()].flatMap((answer) => (answer.kind === 'health' ? [answer.health] : []));
 
-async function queryNode(context: CommandContext, address: string): Promise<NodeResponse> {
+export async function queryNode(context: CommandContext, address: string): Promise<NodeResponse> {
   try {
     return await withNodeClient(context, address, (client) =>
       queryHealth(client, { timeoutMs: queryTimeoutMs }),

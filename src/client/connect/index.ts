@@ -52,6 +52,7 @@ export type {
   PastChange,
   ReplicaHealth,
   ReplicaReader,
+  ReplicaRecord,
   SeedReport,
   UsageEntry,
   WrittenBy,

@@ -344,7 +344,8 @@ export async function openConnection(
       failed(failure);
     };
     const timer = startDeadline(clock, leftMs, () => {
-      if (connection === null) fail(unreachable(address, 'no response'));
+      const hint = hello.secret === '' ? '' : ' to the secret; nodes delay it if that is wrong';
+      if (connection === null) fail(unreachable(address, `no response${hint}`));
     });
     socket.onClose((reason) => {
       if (connection === null) fail(unreachable(address, reason));

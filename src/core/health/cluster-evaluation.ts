@@ -1,6 +1,7 @@
 import { type Advice, getAdvice, isLoopback, limits, majority } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { computeFailureTolerance, type UnlinkedPair } from './failure-tolerance.ts';
+import { adviseOnMismatch, isMismatch } from './mismatch.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
 /**
@@ -156,6 +157,17 @@ const formatMissingMembers = (members: readonly MemberHealth[]): string =>
 export const formatRestartAdvice = (advice: Advice, addresses: string): string =>
   `${formatRestart(advice, addresses)}; if that does not help, check its log${isLocal(addresses) ? '' : `: ${advice.showLog}`}`;
 
+/** Returns true if each of these members has rejected a connection, so none of them is lost. */
+const areAllRunning = (missing: readonly MemberHealth[]): boolean =>
+  missing.length > 0 && missing.every(({ trouble }) => isMismatch(trouble));
+
+function formatRecoveryAdvice(advice: Advice, missing: readonly MemberHealth[]): string[] {
+  const mismatches = missing.flatMap((one) => adviseOnMismatch(one.address, one.trouble) ?? []);
+  const down = missing.filter(({ trouble }) => !isMismatch(trouble));
+  if (down.length === 0) return mismatches;
+  return [...mismatches, formatRestartAdvice(advice, formatAddresses(down))];
+}
+
 const formatRestart = (advice: Advice, addresses: string): string =>
   `at ${addresses}: ${isLocal(addresses) ? 'restart the node' : advice.restart}`;
 
@@ -195,7 +207,7 @@ function createBlockedAlarm(
     ...(behind.length === 0 ? [] : [`behind: ${formatMembers(behind)}`]),
   ].join('; ');
   const next = [
-    ...(missing.length === 0 ? [] : [formatRestartAdvice(advice, formatAddresses(missing))]),
+    ...formatRecoveryAdvice(advice, missing),
     ...(behind.length === 0 ? [] : [formatRestart(advice, formatAddresses(behind))]),
   ].join('; ');
   if (view.leaderAddress !== null) {
@@ -215,12 +227,15 @@ function createBlockedAlarm(
     missing.length === voters.length && spares.length > 0
       ? `if the voters have moved, restart ${formatAddresses(spares)} with the new address of one: \`${advice.joinOptions('HOST:PORT')}\`; otherwise `
       : '';
+  const ifLost = areAllRunning(missing)
+    ? ''
+    : `; if their data directories are permanently lost, ${advice.recoverQuorum}`;
   return {
     name: 'no-leader',
     cause: `the cluster has no leader: ${cause}`,
     next:
       count < needed
-        ? `${moved}${next}; if their data directories are permanently lost, ${advice.recoverQuorum}`
+        ? `${moved}${next}${ifLost}`
         : `an election takes about a second; check again: ${advice.showStatus}`,
     forMs: null,
   };
@@ -233,11 +248,14 @@ function checkUnresponsiveVoters(
   const silent = voters.filter((voter) => isUnresponsive(voter, view));
   if (silent.length === 0) return [];
   const advice = getAdvice(view.program);
+  const ifLost = areAllRunning(silent)
+    ? []
+    : [`if a machine is permanently lost, ${advice.replaceMember(view)}`];
   return [
     {
       name: 'voter-silent',
       cause: `voter ${formatMissingMembers(silent)} ${isOrAre(silent.length)} unresponsive`,
-      next: `${formatRestartAdvice(advice, formatAddresses(silent))}; if a machine is permanently lost, ${advice.replaceMember(view)}`,
+      next: [...formatRecoveryAdvice(advice, silent), ...ifLost].join('; '),
       forMs: Math.max(...silent.map(({ silentMs }) => silentMs ?? 0)),
     },
   ];
@@ -286,7 +304,7 @@ function checkLinks(
     {
       name: 'voters-unlinked',
       cause: `there is no link between ${shown.join(', nor between ')}${more}: they cannot vote for each other if the leader fails`,
-      next: 'check the firewall, routes and certificates between these nodes, whose logs give the reason; keep the leader running until then',
+      next: 'check the firewall, routes, certificates and secrets between these nodes, whose logs give the reason; keep the leader running until then',
       forMs: null,
     },
   ];

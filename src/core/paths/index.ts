@@ -62,6 +62,8 @@ export {
   nodeFileNames,
   nodesDirectory,
   parseNodeDirectory,
+  replicaFile,
+  replicasDirectory,
   rosterFile,
   seenDirectory,
   slotName,

@@ -6,6 +6,7 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
  *
  * - /ctl/name: the cluster's name, written at bootstrap
  * - /ctl/node/ID/NAME: information that node ID publishes, deleted when it is removed
+ * - /ctl/replicas/ID: the address of replica ID, until it stops cleanly
  * - /ctl/cal/SLOT: a voter slot, created by operators and filled by the cluster
  * - /ctl/roster: the members that were added, updated or removed through the etcd API
  * - /ctl/ns/CLUSTER/ID: an address of CLUSTER (name service)
@@ -27,6 +28,7 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
 export const controlDirectory: Path = path('/ctl');
 export const clusterNameFile: Path = path('/ctl/name');
 export const nodesDirectory: Path = path('/ctl/node');
+export const replicasDirectory: Path = path('/ctl/replicas');
 export const slotsDirectory: Path = path('/ctl/cal');
 export const rosterFile: Path = path('/ctl/roster');
 export const nameServiceDirectory: Path = path('/ctl/ns');
@@ -79,6 +81,7 @@ export const isInSlots = (file: Path): boolean =>
 export const slotPath = (name: string): Path => path(`${slotsDirectory}/${name}`);
 export const slotName = (slot: Path): string => baseName(slot);
 
+export const replicaFile = (id: NodeId): Path => joinPath(replicasDirectory, id);
 export const nodeDirectoryPath = (id: NodeId): Path => joinPath(nodesDirectory, id);
 /** `name` must be a single path segment, such as `addr`. */
 export const nodeFile = (id: NodeId, name: string): Path => path(`${nodesDirectory}/${id}/${name}`);

@@ -47,6 +47,8 @@ export type ConfigSurvey = {
   readonly programs: readonly ConfigProgram[];
   /** The nodes whose programs are unknown. */
   readonly unchecked: readonly { readonly node: string; readonly reason: string }[];
+  /** Between nodes only: the addresses of the replicas to which the query was passed on. */
+  readonly replicas?: readonly string[];
 };
 
 /** What a program has made of the stored configuration. */

@@ -59,6 +59,7 @@ export type {
   PastChange,
   ReplicaHealth,
   ReplicaReader,
+  ReplicaRecord,
   SeedReport,
   UsageEntry,
   WrittenBy,

@@ -305,7 +305,12 @@ const kinds = {
     waitMs: whole,
   }),
   /** Reply to `surveyConfig`. */
-  configSurvey: kind(35, { tag, programs: configPrograms, unchecked: uncheckedNodes }),
+  configSurvey: kind(35, {
+    tag,
+    programs: configPrograms,
+    unchecked: uncheckedNodes,
+    replicas: list(text),
+  }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

@@ -493,7 +493,14 @@ export type NodeHealth = {
   } | null;
   /** The programs on this node that reject their stored configuration. `null` on an older node. */
   readonly configRejections?: number | null;
+  /** What a client without a secret may do with the files. `null` on an older node. */
+  readonly anonymousAccess?: 'none' | 'read' | 'write' | null;
+  /** The replicas that have started and not stopped cleanly, connected or not. `null` on a replica or an older node. */
+  readonly recordedReplicas?: readonly ReplicaRecord[] | null;
 };
+
+/** A file in /ctl/replicas. */
+export type ReplicaRecord = { readonly id: NodeId; readonly address: string };
 
 /** The disk space of a node by its use. All parts but `heldBytes` add up to `dataBytes`. */
 export type DirectoryUsage = {

@@ -431,6 +431,8 @@ const fullHealth: MsgpackCodec<Required<NodeHealth>> = record({
     record({ acceptsPlaintext: flag, acceptsAnonymous: flag, peers: list(text) }),
   ),
   configRejections: sinceVersion(15, whole),
+  anonymousAccess: sinceVersion(15, enumOf(['none', 'read', 'write'])),
+  recordedReplicas: sinceVersion(15, list(record({ id: nodeId, address: text }))),
 });
 
 /** The latest fields are optional in the public type, so that programs that build a `NodeHealth` still compile. */
@@ -449,6 +451,8 @@ export const health: MsgpackCodec<NodeHealth> = {
       etcdMirror: null,
       optionalSecurity: null,
       configRejections: null,
+      anonymousAccess: null,
+      recordedReplicas: null,
       ...value,
     }),
 };

@@ -63,7 +63,7 @@ export type SourceStatus = {
 };
 
 /**
- * A node that is not a member: it counts in no quorum, and the cluster keeps no record of it. It
+ * A node that is not a member: it counts in no quorum, and the leader does not track it. It
  * receives committed entries over its links. It forwards writes and read barriers to the cluster,
  * and replies once it has caught up with the result.
  */

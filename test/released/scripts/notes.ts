@@ -33,6 +33,7 @@ export const notesTestedElsewhere: readonly (readonly [
   test: string,
 ])[] = [
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
+  ['Replicas [record themselves]', 'a replica', 'cli/operators/security-status'],
   ['rejects what it used to misread', 'several schema libraries', 'client/config/directory-rules'],
   ['also runs on [offered values]', 'a node that relays offers', 'cli/config/programs'],
   ['shows the candidates instead of choosing', 'the web view', 'cli/undo/purpose'],

@@ -8,7 +8,9 @@ import {
   summariseCluster,
 } from '../../operators/cluster-status.ts';
 import { checkFiles, type FileCheck } from '../../operators/invalid-files.ts';
+import { addRecordedReplicas } from '../../operators/missing-replicas.ts';
 import { formatOldSecret, oldSecretsOfClients } from '../../operators/old-secrets.ts';
+import { formatOpenAccess } from '../../operators/open-access.ts';
 import { formatOptionalSecurity } from '../../operators/optional-security.ts';
 import type { ReplicaStatus } from '../../operators/replicas.ts';
 import { surveyCluster } from '../../operators/survey.ts';
@@ -28,8 +30,9 @@ export const clusterStatus: Subcommand = {
   help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
 committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
 The last lines show how much of each quota the data uses. During a secret rotation, the summary also lists the
-clients that still use the old secret. It also counts the programs that reject their stored configuration, which
-does not affect the exit status.
+clients that still use the old secret. It also counts the programs that reject their stored configuration, says what
+clients without a secret may do, and names replicas that have disappeared without a clean stop. These do not affect the
+exit status, unless such a replica is seen running.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
 there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
@@ -49,10 +52,11 @@ The last table divides DATA into the LIVE data, its HISTORY, the LOG, DEAD value
 LEFTOVER copies of earlier data, and OTHER files. HELD is in addition to DATA: deleted files that are open for readers.
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
-"term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
-"oldSecrets", "optionalSecurity", "memory", "disk", "shortEtcdHistoryMs", "etcdMirror" and "configRejections".`,
+"isLeaderHidden", "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
+"missingReplicas", "oldSecrets", "optionalSecurity", "openAccess", "memory", "disk", "shortEtcdHistoryMs", "etcdMirror" and
+"configRejections".`,
   run: async (context) => {
-    const surveyed = await surveyCluster(context);
+    const surveyed = await addRecordedReplicas(context, await surveyCluster(context));
     const nodes = summariseCluster(surveyed);
     // Files cannot be read without a leader.
     const canRead = nodes.writes && surveyed.isConnectedToOtherCluster !== true;
@@ -117,6 +121,8 @@ function formatStatus(status: ClusterStatus): string {
     const programs = formatCount(status.configRejections, 'program');
     rows.push(['config', `rejected by ${programs}; run "doozer config status"`]);
   }
+  // The row `not secure` already covers a rollout in progress.
+  if (status.optionalSecurity === null) rows.push(...formatOpenAccess(status.openAccess));
   const summary = `${wrapText(`cluster ${status.cluster} is ${verdict}`, 0)}\n\n${formatTitledRows(rows)}`;
   if (status.members.length === 0) return summary;
   return `${summary}
@@ -185,8 +191,11 @@ function isOnlyFull({ members, problems }: ClusterStatus): boolean {
   );
 }
 
+const unknownWithoutLeader = 'unknown: this command cannot connect to the leader';
+
 function formatWrites(status: ClusterStatus): string {
   const { writes, sinceCommitMs } = status;
+  if (status.isLeaderHidden) return unknownWithoutLeader;
   if (isOnlyFull(status)) return 'NO new data: deletes and overwrites are committed';
   if (!writes) return 'NO: writes are not being committed';
   if (sinceCommitMs === null) return 'are committed';
@@ -198,6 +207,7 @@ function formatWrites(status: ClusterStatus): string {
 function formatFailureTolerance(status: ClusterStatus): string {
   const { writes, failureTolerance: count, members } = status;
   const voters = members.filter(({ part }) => part === 'voter' || part === 'leader').length;
+  if (status.isLeaderHidden) return unknownWithoutLeader;
   if (!writes && !isOnlyFull(status)) return 'none: the cluster is already unavailable';
   if (count === 0) return 'none now: writes stop if another voter fails';
   return `${count} of ${voters} voters`;

@@ -22,6 +22,7 @@ export { readSlots } from './common/health.ts';
 export { findFullestQuota, getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { submit } from './common/pending-requests.ts';
+export { readReplicaRecords } from './common/replica-records.ts';
 export { type Connection, type ConnectionUsage, drainAndClose, type Wire } from './connections.ts';
 export { MessageTimeout } from './flow/message-timeout.ts';
 export {

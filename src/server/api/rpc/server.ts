@@ -42,6 +42,7 @@ import type { ReplicaByConnection } from './common/feed-readers.ts';
 import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
 import { listObstacles } from './common/obstacles.ts';
 import type { ClientPort } from './common/open-connections.ts';
+import { listExpectedReplicas } from './common/replica-records.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { ConfigFollowers } from './config/followers.ts';
 import { ConfigSurveyor } from './config/surveyor.ts';
@@ -359,6 +360,8 @@ export class Server {
           ...this.health(),
           oldSecrets: client.operatorNode === null ? null : this.#listOldSecretUsage(),
           optionalSecurity: nodeInfo.describeOptionalSecurity?.() ?? null,
+          anonymousAccess: this.#authenticator.anonymousAccess,
+          recordedReplicas: status.replica ? null : listExpectedReplicas(this.#deps.node.view()),
         }),
         configFollowers: this.#configFollowers,
         configSurveyor: this.configSurveyor,

@@ -14,6 +14,7 @@ import { connectAs, type QueryTarget, scaleTimeout } from '../query.ts';
 import { type LoadedState, loadStateAtStart } from '../recovery.ts';
 import type { InstanceDeps, InstanceEnd } from '../types.ts';
 import { type ReloadOptions, ReplicaFeed } from './feed.ts';
+import { ReplicaRecorder } from './recorder.ts';
 import { SourceSelector } from './source-selector.ts';
 import { ReplicaUpstream } from './upstream.ts';
 
@@ -30,6 +31,9 @@ export class ReplicaInstance {
   readonly #shell: InstanceShell;
   readonly #common: CommonParts;
   readonly #etcdEnabler: EtcdEnabler | null;
+  readonly #recorder: ReplicaRecorder;
+  /** Outlasts the shutdown signal, because a stopping replica still has to delete its record. */
+  readonly #upstreamLifetime = new AbortController();
   readonly node: Replica;
   readonly server: Server;
   #lineage: Lineage | null;
@@ -103,6 +107,8 @@ export class ReplicaInstance {
     shell.addPart(this.node);
     // Requests that the listener lets finish may still have to connect to the source.
     shell.addPart({ stop: () => shell.abort() });
+    shell.addPart({ stop: () => this.#upstreamLifetime.abort() });
+    shell.onHalt(() => this.#upstreamLifetime.abort());
     this.node.onDiverged(() =>
       this.#setDataAsideAndRestart("its state differs from the majority's", { isContinued: true }),
     );
@@ -113,6 +119,9 @@ export class ReplicaInstance {
       log: store.log,
       getLineage: () => this.#lineage ?? this.#store.rejoinNote?.lineage ?? null,
     });
+    this.#recorder = shell.addTask(
+      new ReplicaRecorder({ node: this.node, clock, logger, address }),
+    );
     this.#etcdEnabler = options.etcdAdvertisedUrls?.length
       ? shell.addTask(new EtcdEnabler({ node: this.node, clock, logger }))
       : null;
@@ -140,7 +149,8 @@ export class ReplicaInstance {
 
   /** Idempotent. */
   stop(): Promise<void> {
-    return this.#shell.end({ kind: 'stopped' });
+    const drain = () => this.#recorder.withdraw().then(() => null);
+    return this.#shell.end({ kind: 'stopped' }, { drain });
   }
 
   async #start(): Promise<void> {
@@ -157,6 +167,7 @@ export class ReplicaInstance {
     logger.info({ address, cluster: options.clusterName, data }, 'listening');
     this.#common.alarmMonitor?.start();
     this.#common.leftoverPruner.start();
+    this.#recorder.start();
     void this.#etcdEnabler?.start();
   }
 
@@ -187,7 +198,7 @@ export class ReplicaInstance {
       addresses,
       prefer,
       lineage: this.#lineage,
-      signal: this.#shell.signal,
+      signal: this.#upstreamLifetime.signal,
     });
   }
 

@@ -93,6 +93,7 @@ test('includes peer connection errors in the no-leader alarm', () => {
   expect(host.alarms.active[0]?.cause).toMatch(
     /cut off; no link with n2:1: secret: peer has another; no link with n3:1: connect ECONNREFUSED$/,
   );
+  expect(host.alarms.active[0]?.next).toMatch(/^give this node and its peers the same secret/);
   monitor.stop();
 });
 

@@ -321,9 +321,11 @@ describe('a replica', () => {
     const before = [replica.nodeId, next.nodeId];
     await scripted.write('w', 10);
     await scripted.until(() => replica.nodeId !== before[0] && next.nodeId !== before[1]);
+    // The second replica may notice first, copy the corrupt state again, and need another reload.
+    await scripted.until(() =>
+      [replica, next].every((one) => isCaughtUp(scripted, one)() && bodyAt(one) === 'right'),
+    );
     for (const one of silenced) one.mockRestore();
-    await scripted.until(isCaughtUp(scripted, next));
-    expect([replica, next].map(bodyAt)).toEqual(['right', 'right']);
   });
 
   test('does not start if every configured source rejects it', async () => {

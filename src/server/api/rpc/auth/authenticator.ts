@@ -156,10 +156,9 @@ export class Authenticator {
    */
   authenticate(given: Uint8Array, address: string, program = ''): AuthResult | PendingAuth {
     if (given.length === 0) {
-      const { anonymousPermissions: permissions } = this;
-      const reads =
-        permissions.getAccessError() === null && permissions.scope()?.canReadAny !== false;
-      return reads ? { kind: 'accepted', permissions } : { kind: 'rejected', delayMs: 0 };
+      return this.anonymousAccess === 'none'
+        ? { kind: 'rejected', delayMs: 0 }
+        : { kind: 'accepted', permissions: this.anonymousPermissions };
     }
     if (this.#isThrottled(address)) return { kind: 'throttled' };
     const found =
@@ -299,6 +298,14 @@ export class Authenticator {
       anonymousPermissions.scope()?.checkCommand(command) ??
       null
     );
+  }
+
+  /** What a client without a secret may currently do with the files. */
+  get anonymousAccess(): 'none' | 'read' | 'write' {
+    if (this.anonymousPermissions.getAccessError() !== null) return 'none';
+    const scope = this.anonymousPermissions.scope();
+    if (scope === null) return 'write';
+    return scope.canReadAny ? 'read' : 'none';
   }
 
   /** True if anonymous clients have restricted access. */

@@ -1,5 +1,10 @@
 import { type Advice, anyIndex, getAdvice, limits } from '../../../../base/index.ts';
-import { type Alarm, checkMirror, clusterAlarmNames } from '../../../../core/health/index.ts';
+import {
+  type Alarm,
+  checkMirror,
+  clusterAlarmNames,
+  isMismatch,
+} from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
@@ -196,6 +201,13 @@ function formatPeerErrors({ peers }: NodeStatus): string {
   return peerErrors.slice(0, peerErrorsShownMax).join('');
 }
 
+/** Peers that reject this node are running, so starting them would not help. */
+function mismatchAdvice({ peers }: NodeStatus): string {
+  return peers.some(({ trouble }) => isMismatch(trouble))
+    ? 'give this node and its peers the same secret, and certificates from the same CA. Otherwise '
+    : '';
+}
+
 /**
  * Advises on a cluster whose nodes have changed address. They announce their new addresses only to
  * current members, so a node that was removed in the meantime cannot find them.
@@ -212,7 +224,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
   const { suspect, leader } = raft;
   const syncMs = host.sustainedSyncMs();
   const advice = getAdvice(host.program);
-  const startVoters = `${movedAdvice(status, advice)}start the missing voters: ${advice.showStatus} lists them`;
+  const startVoters = `${mismatchAdvice(status)}${movedAdvice(status, advice)}start the missing voters: ${advice.showStatus} lists them`;
   return [
     ...(isDiskFull ? [{ ...createDiskFullAlarm(status, host), raiseAfterMs: 0 }] : []),
     ...(syncMs >= limits.slowSyncMs
@@ -252,7 +264,7 @@ function checkLocalNode(status: NodeStatus, host: Host): readonly AlarmCondition
             ? 'this replica cannot find a node to read from'
             : `${replica.sourceAddress}, the source of this replica, has no leader`,
           replica.sourceAddress === null
-            ? 'restart it with --join and the address of a running member: `doozer status` lists them'
+            ? "restart it with the members' secret and TLS settings, and with --join and the address of a running member: `doozer status` lists them"
             : 'start the missing voters: `doozer status` lists them',
           leaderlessMs,
         )

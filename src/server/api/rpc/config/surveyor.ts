@@ -13,6 +13,7 @@ import type { NodeHandle } from '../../../node/index.ts';
 import type { Scope } from '../auth/scope.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
 import type { ReplicaByConnection } from '../common/feed-readers.ts';
+import { listExpectedReplicas } from '../common/replica-records.ts';
 import type { NodeInfo } from '../native/answers.ts';
 import { type ConfigFollowers, maySee, tooManyPrograms } from './followers.ts';
 
@@ -25,6 +26,9 @@ type SurveyorDeps = {
 
 /** A node needs time beyond that of its own replicas, so that it can report their silence. */
 const hopMs = 500;
+
+const missingReplica =
+  'this replica is not connected; "doozer status" shows how to dismiss it if it is gone';
 
 const verdictOrder = { rejects: 0, silent: 1, accepts: 2 } as const;
 
@@ -90,13 +94,18 @@ export class ConfigSurveyor {
       Promise.all(others.map((address) => this.#passOn(address, query, hops))),
     ]);
     if (members.length === 0) rest.push(skip(this.#address, 'it does not know the members yet'));
-    return this.#merge([...own, ...rest]);
+    const survey = this.#merge([...own, ...rest]);
+    const reached = new Set(survey.replicas);
+    const missing = listExpectedReplicas(node.view())
+      .filter(({ address, id }) => id !== node.id && !reached.has(address))
+      .map(({ address }) => ({ node: address, reason: missingReplica }));
+    return { ...survey, unchecked: [...survey.unchecked, ...missing] };
   }
 
-  #surveyBranch(query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey[]> {
+  async #surveyBranch(query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey[]> {
     const { followers, replicas } = this.#deps;
     const addresses = new Set(Array.from(replicas.values(), ({ address }) => address));
-    return Promise.all([
+    const surveys = await Promise.all([
       followers.probe(query, this.#address),
       ...Array.from(addresses, async (address) =>
         hopsLeft === 0
@@ -104,6 +113,7 @@ export class ConfigSurveyor {
           : this.#passOn(address, query, hopsLeft - 1),
       ),
     ]);
+    return [...surveys, { programs: [], unchecked: [], replicas: [...addresses] }];
   }
 
   async #passOn(address: string, query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey> {
@@ -136,7 +146,8 @@ export class ConfigSurveyor {
       else reasonByNode.set(program.node, tooManyPrograms);
     }
     const unchecked = Array.from(reasonByNode, ([node, reason]) => ({ node, reason }));
-    return { programs: [...programByKey.values()], unchecked };
+    const replicas = [...new Set(surveys.flatMap((survey) => survey.replicas ?? []))];
+    return { programs: [...programByKey.values()], unchecked, replicas };
   }
 }
 

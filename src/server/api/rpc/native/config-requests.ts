@@ -85,7 +85,7 @@ export class ConfigRequests {
     client.beginRequest(bytes);
     try {
       const survey = await this.#deps.configSurveyor.survey(client, request, request.hopsLeft);
-      const reply = { kind: 'configSurvey', tag: request.tag, ...survey } as const;
+      const reply = { kind: 'configSurvey', tag: request.tag, replicas: [], ...survey } as const;
       if (!client.isClosed)
         responseGate.sendWhenReady(estimateReply(reply), () => this.#connection.sendReply(reply));
     } catch (error) {
