@@ -1,11 +1,9 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync } from 'node:fs';
-import { join } from 'node:path';
 import type { Drill } from '../run.ts';
+import { startMinio } from '../support/minio.ts';
 import { hubIp, Network } from '../support/network.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
-import type { Scratch } from '../support/processes.ts';
-import { findProgram, Program } from '../support/programs.ts';
+import type { Program } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { run } from '../support/root.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
@@ -38,11 +36,10 @@ const backupSecret = {
 const staleDnsMs = 3000;
 
 export const drill: Drill = async (scratch, reporter) => {
-  const minio = findProgram('minio', 'minio-server from conda-forge');
   const network = Network.make(6);
   scratch.atEnd(async () => network.remove());
   const runtime = new Runtime(scratch, network);
-  await startStore(scratch, network, minio);
+  await startMinio(scratch, network, backupSecret);
   await runKubernetes(runtime, network, reporter);
   await runCompose(runtime, reporter);
 };
@@ -181,28 +178,6 @@ class Group {
     await this.doozer('put', '/drill', this.#written);
     await until('a healthy backup', 20_000, () => this.doozer('backup', 'status'), 1000);
   }
-}
-
-async function startStore(scratch: Scratch, network: Network, minio: string): Promise<void> {
-  const directory = join(scratch.folder, 'minio');
-  mkdirSync(join(directory, 'bucket'), { recursive: true });
-  const server = [minio, 'server', '--address', `${hubIp}:9000`, directory];
-  const env = {
-    PATH: process.env['PATH'],
-    HOME: scratch.folder,
-    MINIO_ROOT_USER: backupSecret.AWS_ACCESS_KEY_ID,
-    MINIO_ROOT_PASSWORD: backupSecret.AWS_SECRET_ACCESS_KEY,
-    MINIO_UPDATE: 'off',
-    MINIO_BROWSER: 'off',
-  };
-  const store = new Program(scratch, 'minio', ['ip', 'netns', 'exec', network.hub, ...server], {
-    env,
-  });
-  const isUp = () => {
-    if (httpStatus(network, `${storeUrl}/minio/health/cluster`) === 200) return true;
-    throw new Error(store.output);
-  };
-  await until('MinIO', 20_000, isUp, 250);
 }
 
 /** Sends a request from outside the containers, as the kubelet does. @throws without a response. */

@@ -8,11 +8,11 @@ const namespaceDirectory = '/run/netns';
 const blackholeMac = '02:00:00:00:ff:ff';
 const port = 8046;
 
-const ipAddress = (nodeIndex: number): string => `10.77.0.${nodeIndex + 1}`;
+const defaultSubnet = '10.77.0';
 const macAddress = (nodeIndex: number): string =>
   `02:00:00:00:00:${(nodeIndex + 1).toString(16).padStart(2, '0')}`;
 /** The address of the clients' namespace. */
-export const hubIp = '10.77.0.254';
+export const hubIp = `${defaultSubnet}.254`;
 const hubMac = '02:00:00:00:00:fe';
 
 /** Returns true if packets from `from` reach `to`. */
@@ -26,9 +26,11 @@ export class Network {
   readonly name: string;
   readonly places: number;
   readonly hub: string;
+  readonly #subnet: string;
   readonly #macByLink = new Map<string, string>();
 
-  constructor(name: string, nodeCount: number) {
+  constructor(name: string, nodeCount: number, subnet = defaultSubnet) {
+    this.#subnet = subnet;
     this.name = name;
     this.places = nodeCount;
     this.hub = `${name}-hub`;
@@ -36,9 +38,10 @@ export class Network {
 
   /**
    * @param index  distinguishes the networks of one process.
+   * @param subnet  the first three numbers of the addresses.
    * @throws CannotRun without root, iproute2 or kernel support.
    */
-  static make(nodeCount: number, index?: number): Network {
+  static make(nodeCount: number, index?: number, subnet?: string): Network {
     requireRoot('it creates network namespaces');
     try {
       run('ip', '-V');
@@ -47,7 +50,7 @@ export class Network {
     }
     removeLeftovers();
     const suffix = index === undefined ? '' : `-${index}`;
-    const network = new Network(`${prefix}${process.pid}${suffix}`, nodeCount);
+    const network = new Network(`${prefix}${process.pid}${suffix}`, nodeCount, subnet);
     try {
       network.#build();
     } catch (error) {
@@ -58,8 +61,12 @@ export class Network {
     return network;
   }
 
+  get hubIp(): string {
+    return `${this.#subnet}.254`;
+  }
+
   get hosts(): string[] {
-    return Array.from({ length: this.places }, (_, nodeIndex) => ipAddress(nodeIndex));
+    return Array.from({ length: this.places }, (_, nodeIndex) => this.#ipAddress(nodeIndex));
   }
 
   get addresses(): string[] {
@@ -99,6 +106,10 @@ export class Network {
     killProcessesIn(this.#namespace(nodeIndex));
   }
 
+  #ipAddress(nodeIndex: number): string {
+    return `${this.#subnet}.${nodeIndex + 1}`;
+  }
+
   #namespace(nodeIndex: number): string {
     return `${this.name}-n${nodeIndex}`;
   }
@@ -108,7 +119,7 @@ export class Network {
     run('ip', 'netns', 'add', hub);
     run('ip', '-n', hub, 'link', 'set', 'lo', 'up');
     run('ip', '-n', hub, 'link', 'add', 'br0', 'address', hubMac, 'type', 'bridge');
-    run('ip', '-n', hub, 'address', 'add', `${hubIp}/24`, 'dev', 'br0');
+    run('ip', '-n', hub, 'address', 'add', `${this.hubIp}/24`, 'dev', 'br0');
     run('ip', '-n', hub, 'link', 'set', 'br0', 'up');
     for (let nodeIndex = 0; nodeIndex < this.places; nodeIndex++) {
       const own = this.#namespace(nodeIndex);
@@ -118,7 +129,7 @@ export class Network {
       const peer = ['peer', 'name', 'eth0', 'address', macAddress(nodeIndex), 'netns', own];
       run('ip', '-n', hub, 'link', 'add', wire, 'type', 'veth', ...peer);
       run('ip', '-n', hub, 'link', 'set', wire, 'master', 'br0', 'up');
-      run('ip', '-n', own, 'address', 'add', `${ipAddress(nodeIndex)}/24`, 'dev', 'eth0');
+      run('ip', '-n', own, 'address', 'add', `${this.#ipAddress(nodeIndex)}/24`, 'dev', 'eth0');
       run('ip', '-n', own, 'link', 'set', 'eth0', 'up');
     }
     this.set(() => true);
@@ -127,7 +138,7 @@ export class Network {
   /** Sets a static neighbour entry. A wrong MAC address cuts the link in one direction. */
   #neighbour(from: number, to: number, mac: string): void {
     if (this.#macByLink.get(`${from} ${to}`) === mac) return;
-    const argv = ['replace', ipAddress(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
+    const argv = ['replace', this.#ipAddress(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
     run('ip', '-n', this.#namespace(from), 'neighbour', ...argv);
     this.#macByLink.set(`${from} ${to}`, mac);
   }
