@@ -6,7 +6,7 @@ const startNewNode: Advice['fillSlot'] = ({ backup, clusterName, leaderAddress }
   const key = store.length > 0 && backup?.keyFingerprint ? ['--backup-key', 'FILE'] : [];
   const at = ['--listen', 'HOST:8046', '--join', leaderAddress ?? 'HOST:8046'];
   const words = ['doozerd', '--cluster', clusterName, ...at, ...store, ...key];
-  return `on a new machine with the same secrets and TLS options: \`${formatShellCommand(words)}\``;
+  return `on a new machine, use the others' --config file or, with the same secrets and TLS options: \`${formatShellCommand(words)}\``;
 };
 
 export const doozerdAdvice: Advice = {

@@ -113,7 +113,7 @@ test('the advice contains copyable commands in backquotes', () => {
     '`doozer promote 10.0.0.2:8046`; `doozer promote 10.0.0.3:8046`',
   );
   expect(next([member(1), member(2), member(3, silent)])).toBe(
-    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, check its log: `journalctl -u doozerd -n 20`; if a machine is permanently lost, on a new machine with the same secrets and TLS options: `doozerd --cluster '~prod' --listen HOST:8046 --join 10.0.0.1:8046`",
+    "at 10.0.0.3:8046: `systemctl restart doozerd`; if that does not help, check its log: `journalctl -u doozerd -n 20`; if a machine is permanently lost, on a new machine, use the others' --config file or, with the same secrets and TLS options: `doozerd --cluster '~prod' --listen HOST:8046 --join 10.0.0.1:8046`",
   );
   expect(next([member(1), member(2), member(3, { ...silent, address: '127.0.0.1:8048' })])).toMatch(
     /^at 127.0.0.1:8048: restart the node; if that does not help, check its log; /,
