@@ -56,6 +56,7 @@ export {
   toChangeLabel,
   toPurposeCode,
   toWriteSource,
+  undoActions,
   unstatedPurpose,
   type WriteSource,
 } from './changes/purpose.ts';

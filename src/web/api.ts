@@ -1,5 +1,5 @@
 // Requests from the page to its node, with the secret that the user signed in with.
-import { errorMessage } from '../base/index.ts';
+import { errorMessage, undoActions } from '../base/index.ts';
 
 /** Longer than the node's own request timeout, so that its explanation normally arrives first. */
 const timeoutMs = 30_000;
@@ -101,9 +101,11 @@ export const beginChange = (action: string): Change => ({
 });
 
 /** @param id  has the digits that release 0.6.0 reads. */
-export const beginUndo = (id: string, undoes: string): Change => ({
+export const beginUndo = (id: string, undoes: string, isForced = false): Change => ({
   id,
-  purpose: String(new URLSearchParams({ action: 'undo', undoes })),
+  purpose: String(
+    new URLSearchParams({ action: undoActions[isForced ? 'forced' : 'plain'], undoes }),
+  ),
 });
 
 /** @param change `null` for a read. */

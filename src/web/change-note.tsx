@@ -13,7 +13,11 @@ export const renderNote = ({ description, message, name, undone }: ChangeNote) =
   <span class="note">
     {description !== '' && <span class="action">{description}</span>}
     {undone !== 'none' && <span class="kind undone">{undone === 'some' && 'partly '}undone</span>}
-    {message !== '' && <q dir="auto">{escapeControls(message)}</q>}
+    {message !== '' && (
+      <q dir="auto" title={escapeControls(message, '\n')}>
+        {escapeControls(message.replace(/\s+/g, ' '))}
+      </q>
+    )}
     <span class="dim mono">{name}</span>
   </span>
 );

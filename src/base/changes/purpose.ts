@@ -20,6 +20,9 @@ export type ChangePurpose = {
   readonly isListImport: boolean;
 };
 
+/** The actions of an undo. It records `forced` only if it overwrites a later write. */
+export const undoActions = { plain: 'undo', last: 'undo --last', forced: 'undo --force' } as const;
+
 /** The purpose of a change whose client states none. Storing it takes no space. */
 export const unstatedPurpose: ChangePurpose = {
   client: 'program',

@@ -148,7 +148,10 @@ export const messageFlag: Flag = {
   description: 'the reason for the change, which "doozer undo" and the web view show',
   validate: (flags) => {
     const message = lastGiven(flags, 'message')?.trim() ?? '';
-    const problem = findPurposeProblem({ ...unstatedPurpose, message });
+    // An empty variable would otherwise make the next option, such as --dry-run, the message.
+    const problem = /^--?[a-z][\w-]*(=|$)/i.test(message)
+      ? 'it looks like an option, as when a variable is not set; put the text in quotes'
+      : findPurposeProblem({ ...unstatedPurpose, message });
     if (problem !== null) throw new CliError(`doozer: invalid --message: ${problem}`, status.usage);
   },
 };

@@ -20,7 +20,7 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'apply <path> [file]',
       argumentCounts: [1, 2],
-      flagNames: ['dry-run', 'force', 'if-revision', 'ignore-silent', 'wait'],
+      flagNames: ['dry-run', 'force', 'if-revision', 'ignore-silent', 'message', 'wait'],
       load: async () => (await import('../config/apply.ts')).applyFile,
     },
   ],
@@ -29,7 +29,16 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'set <path> <setting> <value>',
       argumentCounts: [2, 3],
-      flagNames: ['dry-run', 'force', 'if-revision', 'ignore-silent', 'remove', 'type', 'wait'],
+      flagNames: [
+        'dry-run',
+        'force',
+        'if-revision',
+        'ignore-silent',
+        'message',
+        'remove',
+        'type',
+        'wait',
+      ],
       load: async () => (await import('../config/set.ts')).setSetting,
     },
   ],

@@ -1,6 +1,6 @@
 // `doozer undo --last`: finds the user's latest command that still has files to undo.
-import { escapeControls, limits } from '../../base/index.ts';
-import { getRevisionBefore, undoActions } from '../../core/undo/index.ts';
+import { escapeControls, limits, undoActions } from '../../base/index.ts';
+import { getRevisionBefore } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -42,16 +42,16 @@ export async function findLastCommand(
   });
   const isOwn = ({ by, client }: NamedChange): boolean =>
     client === 'command' && (reader === null || isSameAuthor(by, reader));
-  const changes = await withLongestHistory(context, selection.enclosingGlob, (source) =>
-    listNamedChanges(source, selection),
-  );
-  // Omitting the undos of the user's commands makes a repeated --last step back instead of redoing.
-  const standing = changes.filter(({ undoes }) => undoes === null || !isOwn(undoes));
-  const candidates = standing.filter((change) => change.logged !== null && isOwn(change));
-  const last = await findFirstOpen(context, selection, candidates);
   // A browser often has another address than the shell.
   const isUsers = (change: NamedChange): boolean =>
     isOwn(change) || (change.client === 'web' && change.by.name === reader?.name);
+  const changes = await withLongestHistory(context, selection.enclosingGlob, (source) =>
+    listNamedChanges(source, selection),
+  );
+  // Omitting the undos of the user's changes makes a repeated --last step back instead of redoing.
+  const remaining = changes.filter(({ undoes }) => undoes === null || !isUsers(undoes));
+  const candidates = remaining.filter((change) => change.logged !== null && isOwn(change));
+  const last = await findFirstOpen(context, selection, candidates);
   const skipped = changes
     .slice(0, last === null ? undefined : changes.indexOf(last))
     .filter((change) => isUsers(change) && !isStepBack(change, last, isUsers));
@@ -77,7 +77,7 @@ export async function findLastCommand(
       `doozer: warning: this passes over your later ${describe(skipped[0])}; to take that back instead, run: ${formatUndo('--change', skipped[0].id)}`,
     );
   const undone = new Set(changes.map(({ logged, undoes }) => logged && undoes));
-  const later = standing.slice(0, standing.indexOf(last)).filter((change) => !undone.has(change));
+  const later = remaining.slice(0, remaining.indexOf(last)).filter((change) => !undone.has(change));
   const doubt = describeDoubt(later, reader, isOwn);
   if (doubt !== null && isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run'))
     throw new CliError(

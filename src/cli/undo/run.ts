@@ -1,6 +1,6 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
-import { formatChangeReference, isChangeId } from '../../base/index.ts';
-import { describeGaps, undoActions } from '../../core/undo/index.ts';
+import { formatChangeReference, isChangeId, undoActions } from '../../base/index.ts';
+import { describeGaps } from '../../core/undo/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
 import { warnIfRejected } from '../config/programs.ts';

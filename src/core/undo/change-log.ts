@@ -1,5 +1,5 @@
 // The list of changes that the command and the web view show: what each was, and whether it is undone.
-import { formatChangeReference, hashChangeTag } from '../../base/index.ts';
+import { formatChangeReference, hashChangeTag, undoActions } from '../../base/index.ts';
 import {
   type Change,
   ChangeGrouper,
@@ -7,7 +7,7 @@ import {
   formatRange,
   toSenderKey,
 } from './grouper.ts';
-import { type Intent, readIntent, undoActions } from './intent.ts';
+import { type Intent, readIntent } from './intent.ts';
 import type { WriteRecord } from './record.ts';
 
 export type LoggedChange = Change &
@@ -119,5 +119,5 @@ export function describeIntent(change: LoggedChange): string {
   const text = target === null ? action : undo;
   if (client === 'web') return `web ${text || 'edit'}`;
   // A program chooses its action freely, and must not pass for a command.
-  return client === 'program' && action !== '' ? `program: ${text}` : text;
+  return client === 'program' && text !== '' ? `program: ${text}` : text;
 }

@@ -22,7 +22,7 @@ export {
   type Span,
   toSenderKey,
 } from './grouper.ts';
-export { type Intent, readIntent, undoActions } from './intent.ts';
+export { type Intent, readIntent } from './intent.ts';
 export {
   ChangeMatcher,
   getRevisionBefore,

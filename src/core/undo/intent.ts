@@ -20,9 +20,6 @@ export type Intent = Pick<ChangePurpose, 'client' | 'action' | 'message'> & {
   readonly target: UndoTarget | null;
 };
 
-/** The actions of `doozer undo`. It records `forced` only if it overwrites a later write. */
-export const undoActions = { plain: 'undo', last: 'undo --last', forced: 'undo --force' } as const;
-
 const ofProgram: Intent = { client: 'program', action: '', message: '', target: null };
 
 export function readIntent(source: WriteSource | undefined): Intent {
@@ -35,7 +32,7 @@ export function readIntent(source: WriteSource | undefined): Intent {
   const target: UndoTarget = hash === null ? { kind: 'unknown' } : { kind: 'hash', hash };
   return {
     ...ofProgram,
-    client: isCommand ? 'command' : 'program',
+    client: isCommand ? 'command' : isUndo ? 'web' : 'program',
     target: isUndo ? target : null,
   };
 }

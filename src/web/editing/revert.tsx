@@ -27,17 +27,21 @@ export async function revert(
     const state = `its state before ${formatRevision(path, revision)}`;
     const name = formatPath(path);
     if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
+    const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
     const run = async () => {
       const nonce = createChangeNonce('webRevert', Math.floor(Math.random() * changeNonceLimit));
       const last = Math.max(revision, version.revision);
-      const change = beginUndo(formatChangeId(last, nonce), formatRevisionRange(revision, last));
+      const change = beginUndo(
+        formatChangeId(last, nonce),
+        formatRevisionRange(revision, last),
+        !isLatest,
+      );
       await (before === null
         ? deleteFile(path, version, change)
         : writeFile(path, before, version, change));
       if (before === null) return `Deleted ${name}.`;
       return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
     };
-    const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
     const losesLease = wasLeased && version.lease === 0;
     if (isLatest && before !== null && !losesLease && !isUndo) return notify(await run());
     await confirmAction({
@@ -60,7 +64,13 @@ export async function revert(
           <Diff path={path} before={version.bytes} after={before} />
         </>
       ),
-      action: before === null ? 'Delete' : kind === 'deleted' ? 'Restore' : 'Revert',
+      action: isUndo
+        ? 'Redo'
+        : before === null
+          ? 'Delete'
+          : kind === 'deleted'
+            ? 'Restore'
+            : 'Revert',
       isDestructive: true,
       isWide: true,
       run,

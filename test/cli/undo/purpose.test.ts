@@ -96,6 +96,26 @@ describe('the list', () => {
     expect(() => client().admin.beginChange({ purpose: { mesage: '' } })).toThrow('no field');
   });
 
+  it('does not take an option for the message', async () => {
+    expect((await run(`import ${dir} -m --dry-run`, '{"a": 1}')).errors).toContain(
+      'looks like an option',
+    );
+    expect(await read(dir)).toEqual({});
+  });
+
+  it('records the message of config, and marks the purpose that a program states', async () => {
+    await run(`config apply ${dir}/c.json -m first`, '{"a": 1}');
+    await run(`config set ${dir}/c.json a 2 -m second`);
+    const undoes = await getLatestId();
+    const headers = { 'doozer-purpose': `undoes=${undoes}` };
+    await fetch(`http://${address()}/v1/tree${dir}/other`, { method: 'PUT', headers });
+    expect(await listDescriptions()).toEqual([
+      'config apply "first"',
+      'config set "second"',
+      `program: undo of ${undoes}`,
+    ]);
+  });
+
   it('mentions --last, as does the advice for rollback', async () => {
     await run(`put ${dir}/a 1`);
     for (const line of ['undo', 'rollback'])
@@ -151,6 +171,14 @@ describe('--last', () => {
     expect((await run(`undo ${dir} --last --yes`)).errors).toMatch(
       new RegExp(`passes over.*undo of ${id}`),
     );
+    expect(await read(dir)).toEqual({});
+  });
+
+  it('steps back past a web edit that was undone with --change', async () => {
+    await run(`put ${dir}/first 1`);
+    await editOnWeb('a', 'wrong');
+    await run(`undo --change ${await getLatestId()} --yes`);
+    await run(`undo ${dir} --last --yes`);
     expect(await read(dir)).toEqual({});
   });
 

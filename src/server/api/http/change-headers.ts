@@ -13,7 +13,7 @@ import type { ChangeFields, HttpSession } from './session.ts';
 
 const purposeFields = ['action', 'undoes', 'message'];
 
-/** `Doozer-Change: new` asks for an id, and so does a purpose without one. The response has the id. */
+/** `Doozer-Change: new` requests an id, and so does a purpose without one. The response has the id. */
 export function readChangeHeaders(
   { headers }: IncomingMessage,
   response: ServerResponse,

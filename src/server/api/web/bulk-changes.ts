@@ -1,5 +1,5 @@
 // Describes the changes in the web view's history, and finds those for which it offers an undo.
-import { limits, must } from '../../../base/index.ts';
+import { getRevisionBeforeChange, limits, must } from '../../../base/index.ts';
 import {
   compileGlob,
   controlDirectory,
@@ -18,11 +18,62 @@ import {
   isSupervisorRecord,
   type LoggedChange,
   readIntent,
+  toSenderKey,
   toWriteRecord,
+  type WriteRecord,
 } from '../../../core/undo/index.ts';
 import type { ClientNode } from '../../node/index.ts';
 import { type RevisionRange, scanRetainedEvents } from './retained-events.ts';
 import type { ChangeNote, ChangesPage } from './route-types.ts';
+
+/** Visits the writes at or below `path` that an undo could revert, until `visit` returns false. */
+function scanSelected(
+  node: ClientNode,
+  path: Path,
+  range: RevisionRange,
+  visit: (record: WriteRecord) => boolean,
+): Scan<unknown> {
+  const glob = must(compileGlob(`${path}**`), 'a path followed by ** is a valid glob');
+  return scanRetainedEvents(node, glob, range, (event) => {
+    const isShown = event.path === path || isBelow(event.path, path);
+    const isOmitted = isBelow(event.path, controlDirectory) || isSupervisorRecord(event.path);
+    return !isShown || isOmitted || visit(toWriteRecord(event));
+  });
+}
+
+/**
+ * Finds out how much of each change is undone. That also depends on its writes outside the requested
+ * range, and on the undos after it.
+ */
+function* scanUndone(
+  node: ClientNode,
+  path: Path,
+  changes: readonly LoggedChange[],
+): Scan<Map<string, LoggedChange['undone']>> {
+  const ids = new Set<unknown>(changes.flatMap(({ id }) => id ?? []));
+  const guessed = changes.filter(({ id }) => id === null);
+  const senders = new Set(guessed.map(({ first }) => toSenderKey(first)));
+  const [guessedFrom, guessedThrough] = [
+    guessed[0]?.first.revision ?? 0,
+    Math.max(0, ...guessed.map(({ last }) => last.revision)),
+  ];
+  const min = Math.min(
+    ...changes.map(({ first, id }) =>
+      id === null ? first.revision : getRevisionBeforeChange(id) + 1,
+    ),
+  );
+  const log = new ChangeLog();
+  let count = 0;
+  yield* scanSelected(node, path, { min, max: node.view().revision }, (record) => {
+    const { revision, source } = record;
+    const isGuessed =
+      revision >= guessedFrom && revision <= guessedThrough && senders.has(toSenderKey(record));
+    if (!isGuessed && !ids.has(source?.tag) && readIntent(source).target === null) return true;
+    log.add(record);
+    return ++count < 2 * limits.webUndoFilesMax;
+  });
+  return new Map(log.finish().map((change) => [formatChangeName(change), change.undone]));
+}
 
 /** Describes the changes at or below `path` in a range of revisions. */
 export function* scanChangesPage(
@@ -30,43 +81,36 @@ export function* scanChangesPage(
   path: Path,
   range: RevisionRange,
 ): Scan<ChangesPage> {
-  const glob = must(compileGlob(`${path}**`), 'a path followed by ** is a valid glob');
   const log = new ChangeLog();
-  const paths = new Set<string>();
-  const lastRevisionBySender = new Map<string, number>();
   const undoRevisions: number[] = [];
   let count = 0;
-  // The undo of a change may follow the range.
-  yield* scanRetainedEvents(node, glob, { ...range, max: node.view().revision }, (event) => {
-    const isUndo = readIntent(event.source).target !== null;
-    if (event.revision > range.max) {
-      if (!isUndo || !paths.has(event.path)) return true;
-    } else {
-      const isShown = event.path === path || isBelow(event.path, path);
-      if (!isShown || isBelow(event.path, controlDirectory) || isSupervisorRecord(event.path))
-        return true;
-      paths.add(event.path);
-      if (isUndo) undoRevisions.push(event.revision);
-      if (typeof event.source?.tag === 'string')
-        lastRevisionBySender.set(event.source.tag, event.revision);
-    }
-    log.add(toWriteRecord(event));
+  yield* scanSelected(node, path, range, (record) => {
+    if (readIntent(record.source).target !== null) undoRevisions.push(record.revision);
+    log.add(record);
     return ++count < limits.webUndoFilesMax;
   });
-  const changes = log.finish().filter(({ first }) => first.revision <= range.max);
+  // A page shows no more rows than this, whatever range it requests.
+  const shown = log.finish().slice(-limits.webHistoryRowsMax);
+  let hasUndos = undoRevisions.length > 0;
+  if (!hasUndos && shown.length > 0)
+    yield* scanSelected(
+      node,
+      path,
+      { min: range.max + 1, max: node.view().revision },
+      ({ source }) => {
+        hasUndos = readIntent(source).target !== null;
+        return !hasUndos;
+      },
+    );
+  const undoneByName = hasUndos && shown.length > 0 ? yield* scanUndone(node, path, shown) : null;
   const toNote = (change: LoggedChange): ChangeNote => ({
     name: formatChangeName(change),
-    lastRevision:
-      change.last.revision <= range.max
-        ? change.last.revision
-        : (lastRevisionBySender.get(change.id ?? '') ?? change.first.revision),
+    lastRevision: change.last.revision,
     description: describeIntent(change),
     message: change.message,
     isUndo: change.target !== null,
-    undone: change.undone,
+    undone: undoneByName?.get(formatChangeName(change)) ?? 'none',
   });
-  // A page shows no more rows than this, whatever range it requests.
-  const shown = changes.slice(-limits.webHistoryRowsMax);
   return {
     changes: shown.filter(isWorthOffering).map((change) => ({
       ...toNote(change),

@@ -114,6 +114,10 @@ test('the history describes each change, and marks one whose undo follows the re
     changes: [{ name: undoes, description: 'import', message: 'why', undone: 'some' }],
     notes: [],
   });
+  // The page has loaded only the file that is undone.
+  expect((await get(`/$changes?path=/log&min=${max - 1}&max=${max - 1}`)).notes).toMatchObject([
+    { undone: 'some' },
+  ]);
   expect(await get(`/$changes?path=/log/a&min=${min + 1}&max=${last}`)).toMatchObject({
     changes: [],
     notes: [{ undone: 'all' }, { description: `undo of ${undoes}`, undone: 'none' }],
