@@ -15,6 +15,8 @@ export type MemberHealth = {
    * written to a slot in /ctl/cal.
    */
   readonly part: 'voter' | 'spare' | 'parked';
+  /** Its slot in /ctl/cal, or `null` if none has its id. */
+  readonly slot?: string | null;
   /** Time since the last contact, or `null` if there has been none. */
   readonly silentMs: number | null;
   /** How long the member has been missing committed entries, or `null` if unknown. */
@@ -315,15 +317,18 @@ function emptySlots(view: ClusterView, voters: number): readonly ClusterAlarm[] 
   const [slot] = empty;
   if (slot === undefined) return [];
   const spares = members.filter((member) => member.part === 'spare' && isResponsive(member, view));
+  // The first voters of a cluster are recorded in their slots a moment after their promotion.
+  const unrecorded = members.filter((member) => member.part === 'voter' && member.slot === null);
+  const openCount = Math.max(0, empty.length - unrecorded.length);
   const parked = members.find(({ part }) => part === 'parked');
   const advice = getAdvice(view.program);
   const take = parked === undefined ? advice.fillSlot(view) : advice.promote(parked.address);
   return [
     {
       name: 'slot-empty',
-      cause: `slot ${empty.join(', ')} ${isOrAre(empty.length)} empty: the cluster has ${voters} of ${voters + empty.length} voters`,
+      cause: `slot ${empty.join(', ')} ${isOrAre(empty.length)} empty: the cluster has ${voters} of ${voters + openCount} voters`,
       next:
-        spares.length < empty.length
+        spares.length < openCount
           ? `${take}; or, to run with fewer voters: \`doozer del /ctl/cal/${slot} -1\``
           : 'wait: a spare takes an empty slot once it has received the log',
       forMs: null,

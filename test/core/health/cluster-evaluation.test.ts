@@ -137,3 +137,11 @@ test("if a spare cannot reach any voter, the advice starts with restarting it wi
     /^if the voters have moved, restart 10\.0\.0\.2:8046 with the new address of one: `--join /,
   );
 });
+
+test('a voter that is not yet recorded in its slot counts towards that slot', () => {
+  const members = [member(1), member(2, { slot: null }), member(3, { slot: null })];
+  const view = { leaderAddress: '10.0.0.1:8046', members, emptySlots: ['1', '2'], alarms: [] };
+  expect(evaluateCluster(view).alarms).toMatchObject([
+    { cause: expect.stringContaining('3 of 3 voters'), next: expect.stringMatching(/^wait/) },
+  ]);
+});
