@@ -176,4 +176,4 @@ function formatVerification({ proved, restoreMs }: BackupStatus): string {
 const formatKey = ({ keyFingerprint }: BackupStatus): string =>
   keyFingerprint === null
     ? 'none: anyone who can read the store can read all data'
-    : `${keyFingerprint}: keep a copy of the key file elsewhere, since nothing can be restored without it`;
+    : `${keyFingerprint}: keep a copy of the key elsewhere, since nothing can be restored without it`;

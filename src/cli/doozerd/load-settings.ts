@@ -21,6 +21,7 @@ import {
   type Settings,
   unusableOptionError,
 } from './setting.ts';
+import { adaptFileToReplica, warnIfAuthorityIsPublic } from './shared-file.ts';
 
 type Environment = Terminal['env'];
 
@@ -70,6 +71,8 @@ export async function loadSettings(
     }
   }
   if (isBackupOff) for (const name of ['backup-key', 'backup-secret']) settings.delete(name);
+  adaptFileToReplica(settings);
+  warnIfAuthorityIsPublic(settings, file, terminal);
   reportRepeatedFlags(flags, terminal);
   reportUnknownVariables(terminal, only === undefined && !settings.has('secret'));
   if (only === undefined) reportClientPrefix(settings, terminal);
@@ -141,9 +144,9 @@ function reportClientPrefix(
   for (const name of ['config', ...settingSpecs.map((spec) => spec.name)]) {
     const variable = variableName(name).replace(variablePrefix, 'DOOZER_');
     const option = name.replace(/-file$/, '');
-    // `reportMistakes` handles the secret, and DOOZER_BOOT_URI is valid.
-    if (!env[variable] || settings.has(option) || option === 'secret' || name === 'boot-uri')
-      continue;
+    // `reportMistakes` handles the secret, and `doozer` reads the other two.
+    const isExempt = option === 'secret' || name === 'boot-uri' || name === 'backup-secret';
+    if (!env[variable] || settings.has(option) || isExempt) continue;
     printError(
       `doozerd: warning: ignoring the unknown variable ${variable}; did you mean ${variableName(name)}?`,
     );
@@ -174,6 +177,12 @@ async function fromFile(file: string): Promise<Settings> {
       const expected = spec.isList === true ? 'a value or a list of values' : 'a single value';
       throw fail(line, `"${key}" must be ${expected}`);
     }
+    const [, swallowed] = (spec.isMultiline && /^\s*([a-z][a-z-]*):/m.exec(String(value))) || [];
+    if (swallowed !== undefined)
+      throw fail(
+        line,
+        `"${swallowed}" is indented, and so is part of "${key}"; remove the indentation`,
+      );
     const place = `${file}, line ${line}`;
     const values = [value].flat();
     settings.set(key, {

@@ -27,7 +27,7 @@ const quoteForYaml = (text: string): string => `'${text.replaceAll("'", "''")}'`
 const joinLines = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
 
 export function formatServerFile(plan: ClusterPlan, secrets: ClusterSecrets): string {
-  const { seedCount, store } = plan;
+  const { dataDirectory, seedCount, store } = plan;
   const { cert, key } = secrets.authority;
   return joinLines([
     '# The options of every server of this cluster, for doozerd --config. This file grants full access.',
@@ -35,6 +35,12 @@ export function formatServerFile(plan: ClusterPlan, secrets: ClusterSecrets): st
     `listen: ${quoteForYaml(plan.listen)}`,
     `seed: [${plan.seeds.map(quoteForYaml).join(', ')}]`,
     ...(seedCount === null ? [] : [`seed-count: ${seedCount}`]),
+    ...(dataDirectory === null
+      ? []
+      : [
+          '# Relative to this file. If you move the file, move the directory too.',
+          `data-dir: ${quoteForYaml(dataDirectory)}`,
+        ]),
     `min-voters: ${votersMin}`,
     `secret: ${quoteForYaml(secrets.readWrite)}`,
     '# Without a read-only secret, anyone could read.',
@@ -56,7 +62,8 @@ export function formatOperatorFile(plan: ClusterPlan, secrets: ClusterSecrets): 
   const caFile = formatInlineAuthorities([new X509Certificate(secrets.authority.cert)]);
   const uri = formatUri(plan.seeds, { caFile }, secrets.readWrite);
   return joinLines([
-    `# The operator's variables for the cluster ${plan.name}. This file grants full access.`,
+    // After a byte order mark, a shell reads this line as a command, so it must have no quotes.
+    `# The variables of an operator of the cluster ${plan.name}. This file grants full access.`,
     '# For an application, run "doozer access add NAME --write GLOB --uri" instead.',
     `export DOOZER_URI=${quoteForShell(uri)}`,
     // Otherwise the shell would retain the key of the cluster that it used before.

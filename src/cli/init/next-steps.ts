@@ -4,7 +4,7 @@ import type { ClusterPlan } from './plan.ts';
 export type InitResult = {
   readonly serverFile: string;
   readonly operatorFile: string;
-  /** The directory that `doozerd` uses by default. */
+  /** The data directory of a node that is started beside the file. */
   readonly dataDirectory: string;
 };
 
@@ -39,6 +39,9 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
         formatShellCommand(['doozerd', ...config, ...listen]),
       ),
     ),
+    plan.dataDirectory === null
+      ? 'A node stores its data below its working directory, so always start it in the same one.'
+      : `A node stores its data in ${plan.dataDirectory}, beside ${serverFile}.`,
     step(
       'Check the cluster, and create a URI for each application:',
       formatLoadCommand(operatorFile),
@@ -48,7 +51,7 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
     store === null
       ? `Keep a copy of ${serverFile} for later servers. There is no backup, so the data is lost with the servers.`
       : step(
-          `Keep a copy of ${serverFile} away from the servers and the store: it has the key of the backup.\nIf all servers are lost, put the addresses of the new ones into "seed" in that file.\nThen run this on one of them, and start all as above:`,
+          `Keep a copy of ${serverFile} away from the servers and the store: it has the key of the backup.\nIf all servers are lost, put the addresses of the new ones into "seed" in that file, and into the URIs.\nThen run this on one of them, and start all as above:`,
           formatShellCommand(['doozerd', 'restore', ...config, '--replace', dataDirectory]),
         ),
   ];

@@ -1,5 +1,6 @@
 // Turns the arguments of `doozer init` into the description of a cluster.
 import { isIP } from 'node:net';
+import { isAbsolute } from 'node:path';
 import { limits } from '../../base/index.ts';
 import { isClusterName, parseAdvertisedAddress } from '../../client/discovery/index.ts';
 import {
@@ -21,6 +22,8 @@ export type ClusterPlan = {
   /** True if `listen` suits only the first seed, as when all nodes share a machine. */
   readonly needsOwnListen: boolean;
   readonly isLoopback: boolean;
+  /** Relative to the file. `null` if the nodes may share a machine, and so need their default. */
+  readonly dataDirectory: string | null;
   /** `null` for no backup. */
   readonly store: string | null;
   readonly isStoreDeferred: boolean;
@@ -44,7 +47,14 @@ export function parsePlan(name: string, flags: Flags): ClusterPlan {
   const store = parseStore(flags);
   const isStoreDeferred = isFlagOn(flags, 'defer-backup');
   if (store === null && isStoreDeferred) throw usageError('--defer-backup needs a backup store');
-  return { name, seeds, seedCount, ...chooseListen(seeds), store, isStoreDeferred };
+  // Nothing else would notice a bucket without its scheme.
+  if (store !== null && isStoreDeferred && !store.includes('://') && !isAbsolute(store))
+    throw usageError(
+      'with --defer-backup, --backup must be s3://BUCKET/PREFIX or an absolute path',
+    );
+  const listening = chooseListen(seeds);
+  const dataDirectory = listening.needsOwnListen ? null : `./${name}.doozer`;
+  return { name, seeds, seedCount, ...listening, dataDirectory, store, isStoreDeferred };
 }
 
 function parseSeeds(flags: Flags): string[] {
@@ -65,7 +75,9 @@ function parseSeed(text: string): string {
   const address = parseAdvertisedAddress(text);
   // The URL parser gives each host one spelling, which is also the one that a node advertises.
   const host = address === null ? '' : new URL(`ws://${address}`).hostname;
-  if (address !== null && !isWildcard(host) && /^[\w.:[\]-]+$/.test(host))
+  // It also reads 010.0.0.3 as octal, and completes 10.0.2.
+  const isMistyped = isIP(host) === 4 && host !== getAddressHost(address ?? '');
+  if (address !== null && !isWildcard(host) && !isMistyped && /^[\w.:[\]-]+$/.test(host))
     return `${host}:${getAddressPort(address)}`;
   // A URL may contain a password.
   const shown = text.replace(/.*@/s, '...@');

@@ -12,7 +12,7 @@ import { formatOperatorFile, formatServerFile, generateSecrets } from './content
 import { formatNextSteps, formatStoreCommand } from './next-steps.ts';
 import { parsePlan } from './plan.ts';
 import { createPrivateFiles, removeFiles, requireAbsent } from './private-files.ts';
-import { testStore } from './store.ts';
+import { requireOutsideStore, testStore } from './store.ts';
 
 export async function initCluster(context: CommandContext, name: string): Promise<void> {
   const given = parsePlan(name, context.flags);
@@ -23,6 +23,7 @@ export async function initCluster(context: CommandContext, name: string): Promis
   const backup = location ? await openBackupStore(location, context.terminal.env, null) : null;
   // The store's own name is absolute, so it means the same wherever the file is copied.
   const plan = { ...given, store: backup?.store.name ?? null };
+  if (plan.store !== null) requireOutsideStore(plan.store);
   const report = backup === null || plan.isStoreDeferred ? null : await testStore(backup);
 
   const files = [
@@ -47,13 +48,20 @@ export async function initCluster(context: CommandContext, name: string): Promis
     });
   }
 
-  await context.print(formatNextSteps(plan, { serverFile, operatorFile, dataDirectory }), {
-    cluster: name,
-    serverFile,
-    operatorFile,
-    backup: plan.store,
-    backupReady: report !== null,
-  });
+  await context.print(
+    formatNextSteps(plan, {
+      serverFile,
+      operatorFile,
+      dataDirectory: plan.dataDirectory ?? dataDirectory,
+    }),
+    {
+      cluster: name,
+      serverFile,
+      operatorFile,
+      backup: plan.store,
+      backupReady: report !== null,
+    },
+  );
   for (const warning of report?.warnings ?? []) context.printNotice(`warning: ${warning}`);
   if (plan.store !== null && !plan.store.startsWith('s3://') && !plan.isLoopback)
     context.printNotice(

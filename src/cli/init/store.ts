@@ -1,5 +1,7 @@
 // The backup store of a new cluster. It is tested before the files are written, and initialised
 // after, so that it is never bound to a key that no file contains.
+import { existsSync, realpathSync } from 'node:fs';
+import { isAbsolute, relative, sep } from 'node:path';
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import {
   isWritableOnlyByRoot,
@@ -36,4 +38,14 @@ export async function testStore(backupStore: BackupStore): Promise<StoreReport> 
       `Error: ${error.message}; no file was written. If only the servers reach the store, add --defer-backup`,
     );
   }
+}
+
+/** @throws CliError if the files, which have the backup's key, would be written into the store. */
+export function requireOutsideStore(storeName: string): void {
+  if (!existsSync(storeName)) return;
+  const path = relative(realpathSync(storeName), realpathSync('.'));
+  if (path.split(sep)[0] !== '..' && !isAbsolute(path))
+    throw new CliError(
+      `Error: the current directory is inside ${storeName}, so the backup would contain its own key; run this command elsewhere`,
+    );
 }

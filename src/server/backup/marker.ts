@@ -78,7 +78,7 @@ export async function checkReadable(backupStore: BackupStore): Promise<void> {
 const wrongKeyError = ({ store, key }: BackupStore): ClusterError =>
   unusableStoreError(
     key === null
-      ? `${store.name} contains encrypted backups, but no key was given: pass the key file with --backup-key`
+      ? `${store.name} contains encrypted backups, but no key was given: pass the key file with --backup-key, or load the file of "doozer init"`
       : `key ${key.fingerprint} does not decrypt the backups in ${store.name}: pass the correct key file with --backup-key${describeOrigin(key)}`,
   );
 
@@ -121,7 +121,7 @@ export async function checkStore(backupStore: BackupStore): Promise<StoreMarker>
   if (keyFingerprint === null)
     throw unusableStoreError(`${store.name} is not encrypted: omit the key${describeOrigin(key)}`);
   throw unusableStoreError(
-    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with --backup-key' : `but ${key.isText ? 'the backup secret is' : 'the given file contains'} key ${key.fingerprint}: pass the correct key${key.isText ? '' : ' file'}`}${describeOrigin(key)}`,
+    `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with --backup-key, or load the file of "doozer init"' : `but ${key.isText ? 'the backup secret is' : 'the given file contains'} key ${key.fingerprint}: pass the correct key${key.isText ? '' : ' file'}`}${describeOrigin(key)}`,
   );
 }
 

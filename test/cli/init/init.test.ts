@@ -1,6 +1,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  chmodSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -12,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
@@ -91,7 +92,7 @@ describe('doozer init', () => {
     expect(new Set(secrets.filter((text) => text.length === 64)).size).toBe(3);
     for (const secret of [...secrets, 'PRIVATE']) expect(output + errors).not.toContain(secret);
     expect(output).toContain(
-      `doozerd restore --config prod.yaml --replace ${options.dataDirectory}\n`,
+      `doozerd restore --config prod.yaml --replace ./${basename(options.dataDirectory)}\n`,
     );
     expect(errors).toContain(`every server must mount the same ${store}`);
   });
@@ -239,5 +240,49 @@ describe('doozer init', () => {
     expect(errors).toContain(reason);
     expect(errors).not.toContain('hidden');
     expect([status === 0, readdirSync('.')]).toEqual([false, []]);
+  });
+});
+
+describe('mistakes', () => {
+  it.each([
+    ['--seed 10.0.0.1,10.0.0.2,010.0.0.3 --backup none', 'invalid seed "010.0.0.3"'],
+    ['--seed 10.0.0.1,10.0.0.2,10.0.3 --backup none', 'invalid seed "10.0.3"'],
+    [`${seeds.join(' ')} --backup bucket/prod --defer-backup`, 'or an absolute path'],
+    [`${seeds.join(' ')} --backup .`, 'would contain its own key'],
+    [`${seeds.join(' ')} --backup ..`, 'would contain its own key'],
+  ])('init refuses %s', async (line, reason) => {
+    expect((await init('prod', ...line.split(' '))).errors).toContain(reason);
+    expect(readdirSync('.')).toEqual([]);
+  });
+
+  it('doozerd rejects an option that is indented below the authority', async () => {
+    await init('prod', ...seeds, '--backup', 'none');
+    writeFileSync('prod.yaml', '  web: false\n', { flag: 'a' });
+    const terminal = new FakeTerminal('', {});
+    expect(await doozerd(['--config', 'prod.yaml'], terminal, async () => {})).toBe(2);
+    expect(terminal.errors).toContain('"web" is indented');
+  });
+
+  it('doozerd finds its data from another working directory', async () => {
+    await init('prod', ...seeds, '--backup', 'none');
+    process.chdir('..');
+    const { dataDirectory } = await readOptions('--config', 'work/prod.yaml');
+    expect(dataDirectory).toBe(join(directory, 'work/prod.doozer'));
+  });
+
+  it('doozerd warns if other users can read the file', async () => {
+    await init('prod', ...seeds, '--backup', 'none');
+    chmodSync('prod.yaml', 0o644);
+    const terminal = new FakeTerminal('', {});
+    await doozerd(['--config', 'prod.yaml'], terminal, async () => {});
+    expect(terminal.errors).toContain('run: chmod 600 prod.yaml');
+  });
+});
+
+it("a replica starts from the members' file, and reads from their seeds", async () => {
+  await init('prod', ...seeds, '--backup', '../store');
+  expect(await readOptions('--config', 'prod.yaml', '--replica')).toMatchObject({
+    attach: ['10.0.0.1:8046', '10.0.0.2:8046', '10.0.0.3:8046'],
+    isReplica: true,
   });
 });
