@@ -28,7 +28,7 @@ export const init: BackupAction = {
       ),
       marker.keyFingerprint === null
         ? 'not encrypted: anyone who can read the store can read all data'
-        : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key file elsewhere, because a restore requires it`,
+        : `encrypted with key ${marker.keyFingerprint}: keep a copy of the key elsewhere, because a restore requires it`,
       marker.holdsClaims
         ? 'a cluster that loses all machines is restored automatically'
         : 'this store does not support conditional writes: after losing all machines, run doozerd restore',

@@ -100,6 +100,8 @@ export class ConnectionManager {
    */
   #expectedLineage: Lineage | null;
   #lastFailure: ClusterError | null = null;
+  /** The address whose rejection `#lastFailure` is. */
+  #rejectedBy: string | null = null;
   #behaviourVersion = 0;
   #welcomeRevision = 0;
 
@@ -363,8 +365,13 @@ export class ConnectionManager {
     this.#deps.logger?.debug({ address, reason: error.message }, 'no connection');
     this.#addressBook.recordFailure(address);
     if (!(error instanceof ClusterError)) return;
-    if (this.#connection === null) this.#lastFailure = error;
     if (error.code === 'ERR_WRONG_CLUSTER') this.#addressBook.forget(address);
+    // A node that rejects the client's secret or TLS settings explains more than another that is down.
+    const isRejection = error.retry === 'never' && error.code !== 'ERR_WRONG_CLUSTER';
+    if (this.#connection !== null || !(isRejection || (this.#rejectedBy ?? address) === address))
+      return;
+    this.#lastFailure = error;
+    this.#rejectedBy = isRejection ? address : null;
   }
 
   #onConnected(connection: Connection): void {
@@ -376,7 +383,7 @@ export class ConnectionManager {
     this.#behaviourVersion = welcome.behaviourVersion ?? 0;
     this.#welcomeRevision = welcome.revision ?? 0;
     this.#failedDialRounds = 0;
-    this.#lastFailure = null;
+    this.#lastFailure = this.#rejectedBy = null;
     this.#reportedFirstFailure = 'connected';
     this.outage.end();
     if (clusterId !== null) this.#expectedLineage = { clusterId, epoch, epochId };

@@ -90,6 +90,7 @@ export const describeLostMarker = (backupStore: BackupStore): string =>
   `${backupStore.store.name} contains backups but no "${markerName}", which an expiry rule may have deleted; remove such rules, then run \`${initCommand(backupStore)}\``;
 
 const initCommand = ({ store, key }: BackupStore): string =>
+  (key?.isText ? 'DOOZER_BACKUP_SECRET=SECRET ' : '') +
   formatShellCommand([
     'doozer',
     'backup',
@@ -109,7 +110,7 @@ export async function checkStore(backupStore: BackupStore): Promise<StoreMarker>
     if ((await clustersWithData(store)).length > 0)
       throw unusableStoreError(describeLostMarker(backupStore));
     throw unusableStoreError(
-      `${store.name} has no "${markerName}": check the name, and that the directory is mounted. Initialise a new store with \`${initCommand(backupStore)}\``,
+      `${store.name} has no "${markerName}": check the name, and that the directory is mounted. Initialise a new store with \`${initCommand(backupStore)}\`${describeOrigin(key)}`,
     );
   }
   const marker = parseMarker(bytes);
@@ -118,8 +119,13 @@ export async function checkStore(backupStore: BackupStore): Promise<StoreMarker>
     throw unusableStoreError(`${store.name} was written by a later release`);
   const { keyFingerprint } = marker;
   if (keyFingerprint === (key?.fingerprint ?? null)) return marker;
-  if (keyFingerprint === null)
-    throw unusableStoreError(`${store.name} is not encrypted: omit the key${describeOrigin(key)}`);
+  if (keyFingerprint === null) {
+    const remedy =
+      (await clustersWithData(store)).length > 0
+        ? 'omit the key'
+        : `it has no backups yet, so delete "${markerName}" from it and run \`${initCommand(backupStore)}\`, or omit the key`;
+    throw unusableStoreError(`${store.name} is not encrypted: ${remedy}${describeOrigin(key)}`);
+  }
   throw unusableStoreError(
     `${store.name} is encrypted with key ${keyFingerprint}, ${key === null ? 'but no key was given: pass the key file with --backup-key, or load the file of "doozer init"' : `but ${key.isText ? 'the backup secret is' : 'the given file contains'} key ${key.fingerprint}: pass the correct key${key.isText ? '' : ' file'}`}${describeOrigin(key)}`,
   );

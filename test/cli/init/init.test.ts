@@ -255,6 +255,15 @@ describe('mistakes', () => {
     expect(readdirSync('.')).toEqual([]);
   });
 
+  it('a deferred store that was initialised without the key can be initialised again', async () => {
+    await init('prod', ...seeds, '--backup', store, '--defer-backup');
+    await run(['backup', 'init', store]);
+    const retry = () => run(['backup', 'init', store], readVariables('prod.env'));
+    expect((await retry()).errors).toContain('delete "doozer-backup" from it');
+    rmSync(join(store, 'doozer-backup'));
+    expect((await retry()).output).toContain('encrypted with key');
+  });
+
   it('doozerd rejects an option that is indented below the authority', async () => {
     await init('prod', ...seeds, '--backup', 'none');
     writeFileSync('prod.yaml', '  web: false\n', { flag: 'a' });

@@ -62,6 +62,21 @@ describe('open access', () => {
 
 describe('a node with other settings', () => {
   const tls = `tlsca=${pemFile('ca')}`;
+  test.concurrent.each([
+    [{ secrets }, 'doozer:?sk=wrong', /secret/],
+    [{ tls: nodeTls() }, 'doozer:?', /only TLS/],
+    [{ tls: nodeTls() }, `doozers:?tlsca=${pemFile('ca2')}`, /trusted CA/],
+  ])('is named although another address is down: %#', async (options, start, reason) => {
+    const own = new TestNodes();
+    try {
+      const { address } = await own.start('0', options);
+      const uri = `${start}&ca=${address}&ca=${await findStableAddress()}`;
+      expect((await run(uri, 'get', '/a')).errors).toMatch(reason);
+    } finally {
+      await own.end();
+    }
+  });
+
   test.each([
     ['another secret', { secrets }, 'doozer:?sk=wrong', /same secret/],
     ['a secret', { secrets }, 'doozer:?', /same secret/],
