@@ -3,6 +3,7 @@
 // does no I/O, so the deterministic core can use it. Bounds and timeouts are collected in `limits`.
 // The texts in `refusal-details.ts` must never change.
 export { isAbortSignal } from './abort-signal.ts';
+export { adviseOnMismatch, isMismatch } from './advice/mismatch.ts';
 export { getAdvice } from './advice/select.ts';
 export type { Advice, ServerProgram } from './advice/types.ts';
 export { AssertionError, assert, must, unreachable } from './assert.ts';

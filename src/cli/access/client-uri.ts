@@ -37,7 +37,7 @@ export const describeSecretUse = ({ flags }: CommandContext): string =>
     ? 'the URI contains the secret and will not be shown again; clients take it from DOOZER_URI'
     : 'the secret will not be shown again; clients pass it as sk= in the URI';
 
-/** Prints the CAs that this command trusts. It never asks a node, whose response they must verify. */
+/** Prints the CAs that this command trusts. It never queries a node, whose response they must verify. */
 export async function printAuthorities(context: CommandContext): Promise<void> {
   const { caFile } = (await getTlsFiles(context)) ?? {};
   if (caFile === undefined)

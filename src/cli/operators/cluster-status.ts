@@ -1,8 +1,7 @@
-import { type Advice, getAdvice, limits } from '../../base/index.ts';
+import { type Advice, adviseOnMismatch, getAdvice, isMismatch, limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
-  adviseOnMismatch,
   type ClusterAlarm,
   type ClusterView,
   clusterAlarmNames,
@@ -11,7 +10,6 @@ import {
   firstObstacle,
   formatObstacle,
   formatRestartAdvice,
-  isMismatch,
   listVotersInAlarm,
 } from '../../core/health/index.ts';
 import { getClockAheadMs, selectReferenceClock } from './clocks.ts';

@@ -1,7 +1,7 @@
 // Finds the replicas that the cluster has a record of, but that read from none of its nodes. Such a
 // replica may still serve old data.
-import type { NodeId } from '../../base/index.ts';
-import { adviseOnMismatch, type ClusterAlarm, isMismatch } from '../../core/health/index.ts';
+import { adviseOnMismatch, isMismatch, type NodeId } from '../../base/index.ts';
+import type { ClusterAlarm } from '../../core/health/index.ts';
 import { replicaFile, replicasDirectory } from '../../core/paths/index.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ReplicaStatus } from './replicas.ts';

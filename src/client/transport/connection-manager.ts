@@ -2,6 +2,7 @@ import {
   ClusterError,
   type ErrorCode,
   formatEpoch,
+  isMismatch,
   type Lineage,
   limits,
   must,
@@ -367,7 +368,7 @@ export class ConnectionManager {
     if (!(error instanceof ClusterError)) return;
     if (error.code === 'ERR_WRONG_CLUSTER') this.#addressBook.forget(address);
     // A node that rejects the client's secret or TLS settings explains more than another that is down.
-    const isRejection = error.retry === 'never' && error.code !== 'ERR_WRONG_CLUSTER';
+    const isRejection = isMismatch(error.message);
     if (this.#connection !== null || !(isRejection || (this.#rejectedBy ?? address) === address))
       return;
     this.#lastFailure = error;

@@ -1,7 +1,14 @@
-import { type Advice, getAdvice, isLoopback, limits, majority } from '../../base/index.ts';
+import {
+  type Advice,
+  adviseOnMismatch,
+  getAdvice,
+  isLoopback,
+  isMismatch,
+  limits,
+  majority,
+} from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { computeFailureTolerance, type UnlinkedPair } from './failure-tolerance.ts';
-import { adviseOnMismatch, isMismatch } from './mismatch.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
 /**

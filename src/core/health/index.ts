@@ -19,7 +19,6 @@ export {
 } from './cluster-evaluation.ts';
 export type { MirrorRecord, MirrorStatus } from './etcd-mirror.ts';
 export { checkMirror, evaluateMirror, parseMirrorRecord } from './etcd-mirror.ts';
-export { adviseOnMismatch, isMismatch } from './mismatch.ts';
 export type { NodeCapability, Obstacle } from './node-evaluation.ts';
 export {
   evaluateNode,

@@ -19,7 +19,7 @@ import { followOutput, hasFailed, startAround, startCommand, startScript } from 
 
 /** The commands that have no row, by the reason. */
 export const commandsWithoutRows = {
-  'needs no cluster': ['help', 'completion'],
+  'needs no cluster': ['help', 'completion', 'init'],
   'writes through the same calls as a command with a row': ['add', 'set', 'touch', 'nop', 'edit'],
   'changes the membership': ['promote', 'demote', 'kick', 'transfer', 'finish-upgrade'],
   'needs a secret, a backup or the etcd API': ['access', 'backup', 'etcd'],

@@ -101,6 +101,7 @@ test('raises the slot-empty alarm on the leader once a spare has had time to fil
   const host = new FakeHost();
   const { node, clock } = new NativeConversation();
   const monitor = new AlarmMonitor({ node, clock, host });
+  node.set('/ctl/cal/0', node.id);
   node.set('/ctl/cal/1', '');
   node.isLeading = true;
   monitor.start();

@@ -1,10 +1,5 @@
-import { type Advice, anyIndex, getAdvice, limits } from '../../../../base/index.ts';
-import {
-  type Alarm,
-  checkMirror,
-  clusterAlarmNames,
-  isMismatch,
-} from '../../../../core/health/index.ts';
+import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../../base/index.ts';
+import { type Alarm, checkMirror, clusterAlarmNames } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';

@@ -33,6 +33,7 @@ import {
   type TreeState,
   type View,
 } from '../../../../../src/core/tree/index.ts';
+import { toPastEvent } from '../../../../../src/core/watch/index.ts';
 import { Counters, type NodeCounts } from '../../../../../src/server/node/counters.ts';
 import type {
   Cancel,
@@ -202,6 +203,16 @@ export class FakeNode implements NodeHandle {
       if (event && glob.matches(event.path)) return { kind: 'found', event, matchCost: 1 };
     }
     return { kind: 'none', nextRevision: revision(Math.max(from, end)) };
+  }
+
+  *scanPastChanges({ after, glob, through = this.state.revision }) {
+    yield 1;
+    const start = Math.max(after, this.oldest - 1);
+    const events = this.events
+      .slice(start + 1, through + 1)
+      .filter((event) => event?.path && glob.matches(event.path) && event.kind !== 'nop')
+      .map((event) => toPastEvent(event, undefined));
+    return { after: start, through, completeAfter: start, events };
   }
 
   entryEndAt(at: Revision): Revision {
