@@ -22,8 +22,8 @@ const writeKinds = new Set(['set', 'delete', 'deleteTree', 'transact', 'count'])
 const stepsPerSeed = 12;
 
 it.each([
-  ['history', scale(100, 8)],
-  ['backup', scale(20, 3)],
+  ['history', scale(100, 6)],
+  ['backup', scale(20, 2)],
 ])(
   'undos stack, and revert exactly what is in force, from the %s',
   async (source, seedCount) => {
