@@ -43,7 +43,7 @@ function scanSelected(
 
 /**
  * Finds out how much of each change is undone. That also depends on its writes outside the requested
- * range, and on the undos after it.
+ * range, and on the undos after it. The result is empty if those are too many to read.
  */
 function* scanUndone(
   node: ClientNode,
@@ -63,6 +63,7 @@ function* scanUndone(
     ),
   );
   const log = new ChangeLog();
+  const countMax = 2 * limits.webUndoFilesMax;
   let count = 0;
   yield* scanSelected(node, path, { min, max: node.view().revision }, (record) => {
     const { revision, source } = record;
@@ -70,8 +71,9 @@ function* scanUndone(
       revision >= guessedFrom && revision <= guessedThrough && senders.has(toSenderKey(record));
     if (!isGuessed && !ids.has(source?.tag) && readIntent(source).target === null) return true;
     log.add(record);
-    return ++count < 2 * limits.webUndoFilesMax;
+    return ++count <= countMax;
   });
+  if (count > countMax) return new Map();
   return new Map(log.finish().map((change) => [formatChangeName(change), change.undone]));
 }
 

@@ -124,3 +124,16 @@ test('the history describes each change, and marks one whose undo follows the re
     undoRevisions: [last],
   });
 });
+
+test('a change has no mark if its undo is too large to read', async () => {
+  const paths = ['a', 'b', 'c'].map((name) => `/large/${name}`);
+  writer.admin.beginChange();
+  const { revision } = await writer.transact({ ifTrue: paths.map((path) => put(path, '')) });
+  writer.admin.beginChange({ purpose: { undoes: writer.admin.getChangeId() } });
+  await writer.transact({ ifTrue: paths.map((path) => del(path)) });
+  const url = `/$changes?path=/large&min=${revision - 1}&max=${revision}`;
+  expect((await get(url)).changes).toMatchObject([{ undone: 'all' }]);
+  const spy = vi.spyOn(limits, 'webUndoFilesMax', 'get').mockReturnValue(2);
+  onTestFinished(() => spy.mockRestore());
+  expect((await get(url)).changes).toMatchObject([{ undone: 'none' }]);
+});
