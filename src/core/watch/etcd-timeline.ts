@@ -107,7 +107,7 @@ export class EtcdTimeline {
     this.#treeRevisions.push(treeRevision);
     this.#authors.push(by);
     this.#wallSeconds.push(wallSeconds);
-    this.#tags.push(tag ?? null);
+    this.#tags.push(tag === undefined ? null : withoutMessage(tag));
     if (this.#treeRevisions.endIndex - this.oldestRevision <= this.#lengthMax) return;
     this.#treeRevisions.shift();
     this.#authors.shift();
@@ -116,3 +116,9 @@ export class EtcdTimeline {
     this.startSeconds = this.#wallSeconds.at(this.oldestRevision) || this.startSeconds;
   }
 }
+
+/** The timeline is limited by its length, not by bytes, so messages could multiply its size. */
+const withoutMessage = (label: ChangeLabel): ChangeLabel =>
+  typeof label === 'object' && label.purpose.message !== ''
+    ? { tag: label.tag, purpose: { ...label.purpose, message: '' } }
+    : label;
