@@ -20,7 +20,11 @@ export async function initCluster(context: CommandContext, name: string): Promis
   for (const path of [serverFile, operatorFile]) requireAbsent(path);
   const secrets = generateSecrets(name);
   const location = given.store && { url: given.store, keyFile: null, keyText: secrets.backup };
-  const backup = location ? await openBackupStore(location, context.terminal.env, null) : null;
+  const backup = location
+    ? await openBackupStore(location, context.terminal.env, null).catch((error: unknown) => {
+        throw new CliError(`Error: ${errorMessage(error)}; no file was written`);
+      })
+    : null;
   // The store's own name is absolute, so it means the same wherever the file is copied.
   const plan = { ...given, store: backup?.store.name ?? null };
   if (plan.store !== null) requireOutsideStore(plan.store);

@@ -248,6 +248,7 @@ describe('mistakes', () => {
     ['--seed 10.0.0.1,10.0.0.2,010.0.0.3 --backup none', 'invalid seed "010.0.0.3"'],
     ['--seed 10.0.0.1,10.0.0.2,10.0.3 --backup none', 'invalid seed "10.0.3"'],
     [`${seeds.join(' ')} --backup bucket/prod --defer-backup`, 'or an absolute path'],
+    [`${seeds.join(' ')} --backup s3://`, 'Error: Invalid S3 URL'],
     [`${seeds.join(' ')} --backup .`, 'would contain its own key'],
     [`${seeds.join(' ')} --backup ..`, 'would contain its own key'],
   ])('init refuses %s', async (line, reason) => {
