@@ -14,6 +14,27 @@ import { operatorName } from '../core/tree/index.ts';
 
 export type SecretHash = { readonly salt: string; readonly sha256: string };
 
+/** The keys of `"limits"` in an account's file, and the options of `doozer access limit` that set them. */
+export const accountLimitOptions = {
+  connections: 'connections',
+  watches: 'watches',
+  leases: 'leases',
+  writesPerSecond: 'writes-per-second',
+} as const;
+
+export type AccountLimitName = keyof typeof accountLimitOptions;
+
+export const accountLimitNames = Object.keys(accountLimitOptions) as readonly AccountLimitName[];
+
+/** A limit that is absent is off. */
+export type AccountLimits = { readonly [Name in AccountLimitName]?: number };
+
+/** The first version of the native protocol whose nodes enforce `AccountLimits`. */
+export const accountLimitsProtocol = 15;
+
+export const isAccountLimit = (value: unknown): value is number =>
+  Number.isSafeInteger(value) && (value as number) > 0;
+
 export type AccessEntry = {
   /** Path globs. Write permission implies read permission. */
   readonly read: readonly string[];
@@ -22,6 +43,8 @@ export type AccessEntry = {
   readonly secrets: readonly SecretHash[];
   /** Certificates with these common names identify the client, as does one with its own name. */
   readonly commonNames?: readonly string[];
+  /** Absent if the account has no limit. */
+  readonly limits?: AccountLimits | undefined;
 };
 
 /** The time (by a node's clock) and address of a client's last connection. */
@@ -70,8 +93,10 @@ export function nameInSecret(secret: string): string | null {
   return isAccessName(name) ? name : null;
 }
 
-export const formatAccess = ({ read, write, secrets, commonNames }: AccessEntry): string =>
-  JSON.stringify({ read, write, secrets, commonNames });
+export function formatAccess(entry: AccessEntry): string {
+  const { read, write, secrets, commonNames } = entry;
+  return JSON.stringify({ read, write, secrets, commonNames, limits: entry.limits });
+}
 
 /**
  * Parses a file in `/ctl/access`. Returns `null` if it is invalid, in which case the client has no
@@ -100,8 +125,24 @@ export function readAccess(body: Uint8Array): AccessEntry | string {
   if (!isListOf(write, isGlob)) return '"write" must be a list of globs';
   if (!isListOf(secrets, isSecretHash)) return '"secrets" must be a list of {"salt","sha256"}';
   if (secrets.length > accessSecretsMax) return `it has more than ${accessSecretsMax} secrets`;
-  // Earlier releases ignore this key, so an invalid value must not cost the client its permissions.
-  return { read, write, secrets, ...(isListOf(commonNames, isString) && { commonNames }) };
+  // Earlier releases ignore these keys, so an invalid value must not cost the client its permissions.
+  const accountLimits = toAccountLimits(value['limits']);
+  return {
+    read,
+    write,
+    secrets,
+    ...(isListOf(commonNames, isString) && { commonNames }),
+    ...(accountLimits && { limits: accountLimits }),
+  };
+}
+
+/** Returns the valid limits in `value`, or `undefined` if it has none. */
+export function toAccountLimits(value: unknown): AccountLimits | undefined {
+  if (typeof value !== 'object' || value === null) return undefined;
+  const valid = accountLimitNames
+    .map((name) => [name, (value as Record<string, unknown>)[name]] as const)
+    .filter(([, max]) => isAccountLimit(max));
+  return valid.length === 0 ? undefined : Object.fromEntries(valid);
 }
 
 const isListOf = <T>(value: unknown, isItem: (item: unknown) => item is T): value is readonly T[] =>

@@ -14,9 +14,15 @@ export {
 } from '../core/tree/index.ts';
 export {
   type AccessEntry,
+  type AccountLimitName,
+  type AccountLimits,
+  accountLimitNames,
+  accountLimitOptions,
+  accountLimitsProtocol,
   formatAccess,
   formatSeen,
   isAccessName,
+  isAccountLimit,
   isUsablePasswordHash,
   type LastSeen,
   nameInSecret,
@@ -26,6 +32,7 @@ export {
   parseTimestamp,
   readAccess,
   type SecretHash,
+  toAccountLimits,
 } from './access.ts';
 export {
   type ClockPair,

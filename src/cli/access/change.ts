@@ -1,7 +1,13 @@
-// `doozer access change`: replaces a client's permissions and keeps its secrets.
-import { decodeText, utf8 } from '../../base/index.ts';
+// `doozer access change`: replaces a client's permissions and keeps its secrets and limits.
+import { decodeText, parseRecord, utf8 } from '../../base/index.ts';
 import { accessDirectory } from '../../core/paths/index.ts';
-import { formatAccess, parseAccess, type SecretHash } from '../../protocol/index.ts';
+import {
+  type AccountLimits,
+  formatAccess,
+  parseAccess,
+  type SecretHash,
+  toAccountLimits,
+} from '../../protocol/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
@@ -28,10 +34,11 @@ export async function changeAccess(context: CommandContext, text: string): Promi
       `Error: cannot read the secrets in ${path}; run "doozer access remove ${name}", then add the client again`,
     );
   }
+  const limits = before === null ? recoverLimits(file.body) : before.limits;
   const { put, when } = await import('../../client/connect/index.ts');
   const { succeeded } = await client.transact({
     compares: [when.changed(path, '=', file.revision)],
-    ifTrue: [put(path, formatAccess({ ...permissions, secrets }))],
+    ifTrue: [put(path, formatAccess({ ...permissions, secrets, limits }))],
   });
   if (!succeeded) throw concurrentChangeError(name);
   await context.print(`${name} ${formatPermissions(permissions)}\n`, { name, ...permissions });
@@ -52,4 +59,9 @@ function recoverSecrets(body: Uint8Array): readonly SecretHash[] | null {
   if (key < 0 || start < 0 || end < 0) return null;
   const list = text.slice(start, end + 1).replaceAll(/,(?=\s*[\]}])/g, '');
   return parseAccess(utf8(`{"read":[],"write":[],"secrets":${list}}`))?.secrets ?? null;
+}
+
+function recoverLimits(body: Uint8Array): AccountLimits | undefined {
+  const [, text = ''] = /"limits"\s*:\s*(\{[^{}]*\})/.exec(decodeText(body) ?? '') ?? [];
+  return toAccountLimits(parseRecord(text.replace(/,\s*\}$/, '}')));
 }

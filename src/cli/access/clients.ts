@@ -4,6 +4,7 @@ import type { Client } from '../../client/index.ts';
 import { accessDirectory, seenDirectory } from '../../core/paths/index.ts';
 import {
   type AccessEntry,
+  type AccountLimits,
   isAccessName,
   type LastSeen,
   parseSeen,
@@ -20,6 +21,7 @@ export type NamedClient = {
   readonly permissions: ClientPermissions | null;
   /** The reason why the client's file is ignored, or `null` if it is valid. */
   readonly invalidReason: string | null;
+  readonly limits: AccountLimits | null;
   /** The number of valid secrets. */
   readonly secretCount: number;
   /** `null` if the client has never connected. */
@@ -43,6 +45,7 @@ export async function listNamedClients(client: Client, timeoutMs?: number): Prom
       name,
       permissions,
       invalidReason,
+      limits: permissions?.limits ?? null,
       secretCount,
       lastSeen: seen.get(name) ?? null,
     });
@@ -56,6 +59,7 @@ export const clientJson = ({
   secretCount,
   lastSeen,
   invalidReason,
+  limits,
 }: NamedClient): Json => ({
   name,
   read: permissions?.read ?? [],
@@ -65,6 +69,7 @@ export const clientJson = ({
   oldSecrets: Math.max(0, secretCount - 1),
   oldLastSeen: lastSeen?.old?.at ?? null,
   ...(permissions?.commonNames && { commonNames: permissions.commonNames }),
+  ...(limits && { limits }),
   ...(invalidReason !== null && { trouble: invalidReason }),
 });
 

@@ -113,7 +113,7 @@ type StoredClient = {
 };
 
 /** @throws CliError if the client does not exist or its file is invalid. */
-async function readClient(client: Client, text: string): Promise<StoredClient> {
+export async function readClient(client: Client, text: string): Promise<StoredClient> {
   const name = parseClientName(text);
   const file = await client.get(`${accessDirectory}/${name}`);
   if (file === null) {

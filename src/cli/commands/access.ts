@@ -16,6 +16,7 @@ import {
   listNamedClients,
 } from '../access/clients.ts';
 import { chooseCommonNames } from '../access/common-names.ts';
+import { formatLimits, limitAccount, limitFlags } from '../access/limit.ts';
 import {
   dropOldSecrets,
   generateSecret,
@@ -35,6 +36,7 @@ const actions: Readonly<Record<string, (context: CommandContext, text: string) =
     remove,
     renew: renewSecret,
     'drop-old': dropOldSecrets,
+    limit: limitAccount,
   };
 
 const actionNames = [...Object.keys(actions), 'ca'];
@@ -44,7 +46,7 @@ export const access: Subcommand = {
   argumentNames: ['[action]', '[client...]'],
   takesAction: true,
   usage:
-    '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | ca]',
+    '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | limit NAME | ca]',
   choicesByArgument: { action: actionNames },
   flags: [
     {
@@ -68,6 +70,7 @@ export const access: Subcommand = {
       valuePlaceholder: null,
       description: "print a URI with the voters, the CA's certificate and the new secret",
     },
+    ...limitFlags,
     forceFlag,
   ],
   summary: 'manage client secrets and permissions',
@@ -86,6 +89,8 @@ The list also has etcd's users and roles, which etcdctl manages.
   renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
   drop-old NAME  revokes the old secret. Without --force, this is rejected while a client still uses the old secret
                  or if none has used the new one since
+  limit NAME     sets the client's limits, or prints them if no option is given. "none" removes a limit. Writes
+                 above the rate wait; a connection, watch or lease above its limit is refused
   ca             prints the CA certificates of --address or DOOZER_URI as PEM, for programs such as curl and etcdctl
 
 With --uri, add and renew print a URI with which a program connects and verifies the nodes, without any file.
@@ -96,11 +101,18 @@ With --uri, add and renew print a URI with which a program connects and verifies
 With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client,
 {"user", "roles", "hasPassword"} for each etcd user, and {"role", "permissions"} for each role;
 add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
-renew {"name", "secret"}; drop-old {"name", "dropped"}; and ca {"pem"}. --uri adds "uri".`,
+renew {"name", "secret"}; drop-old {"name", "dropped"}; limit {"name", "limits"}; and ca {"pem"}.
+--uri adds "uri". In the list, a client with limits also has "limits".`,
   run: async (context, [name, ...words]) => {
     if (isFlagOn(context.flags, 'uri') && name !== 'add' && name !== 'renew')
       throw new CliError(
         'doozer: --uri needs a new secret; use it with "access add" or "access renew"',
+        status.usage,
+      );
+    const limitFlag = limitFlags.find((flag) => allGiven(context.flags, flag.name).length > 0);
+    if (limitFlag !== undefined && name !== 'limit')
+      throw new CliError(
+        `doozer: --${limitFlag.name} sets a limit; use: doozer access limit NAME --${limitFlag.name} N`,
         status.usage,
       );
     if (name === undefined) return print(context);
@@ -153,7 +165,8 @@ async function print({ connect, isJson, printNotice, terminal }: CommandContext)
     );
   else if (tables.length > 0) await terminal.write(tables.join('\n'));
   else printNotice(`no clients have been added; see "doozer help access"`);
-  for (const { name, permissions, secretCount, invalidReason } of clients) {
+  for (const { name, permissions, limits, secretCount, invalidReason } of clients) {
+    if (limits !== null) printNotice(formatLimits(name, limits));
     if (permissions?.commonNames)
       printNotice(`${name} has the common names ${JSON.stringify(permissions.commonNames)}`);
     if (secretCount > 1) {

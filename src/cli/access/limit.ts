@@ -1,0 +1,93 @@
+// `doozer access limit`: sets or prints the limits of an account.
+import { escapeControls, truncateForMessage } from '../../base/index.ts';
+import { accessDirectory } from '../../core/paths/index.ts';
+import {
+  type AccountLimitName,
+  type AccountLimits,
+  accountLimitNames,
+  accountLimitOptions,
+  accountLimitsProtocol,
+  formatAccess,
+  isAccountLimit,
+  toAccountLimits,
+} from '../../protocol/index.ts';
+import { type Flag, lastGiven } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { concurrentChangeError, readClient } from './renew.ts';
+
+const descriptions: Readonly<Record<AccountLimitName, string>> = {
+  connections: 'the connections that the client may have on each node',
+  watches: 'the watches and waits that the client may have on each node',
+  leases: 'the leases that the client may have in the cluster',
+  writesPerSecond: 'the writes per second that each node accepts from the client',
+};
+
+export const limitFlags: readonly Flag[] = accountLimitNames.map((name) => ({
+  name: accountLimitOptions[name],
+  valuePlaceholder: 'n',
+  description: `with limit, ${descriptions[name]}, or "none"`,
+}));
+
+export function formatLimits(name: string, limits: AccountLimits | undefined): string {
+  if (limits === undefined) return `${name} has no limits`;
+  const options = accountLimitNames.flatMap((key) =>
+    key in limits ? [`--${accountLimitOptions[key]} ${limits[key]}`] : [],
+  );
+  return `${name} has the limits ${options.join(' ')}`;
+}
+
+export async function limitAccount(context: CommandContext, text: string): Promise<void> {
+  const changes = parseChanges(context);
+  const client = await context.connect();
+  const { name, entry, revision } = await readClient(client, text);
+  const limits = toAccountLimits({ ...entry.limits, ...Object.fromEntries(changes) });
+  if (changes.length > 0) {
+    const { put, when } = await import('../../client/connect/index.ts');
+    const file = `${accessDirectory}/${name}`;
+    const { succeeded } = await client.transact({
+      compares: [when.changed(file, '=', revision)],
+      ifTrue: [put(file, formatAccess({ ...entry, limits }))],
+    });
+    if (!succeeded) throw concurrentChangeError(name);
+  }
+  if (limits !== undefined) await verifyEnforcement(context, name, limits);
+  await context.print(`${formatLimits(name, limits)}\n`, { name, limits: limits ?? {} });
+}
+
+/** Returns the limits that the options name, with `null` for those to remove. @throws CliError */
+function parseChanges({ flags }: CommandContext): [AccountLimitName, number | null][] {
+  return accountLimitNames.flatMap((name): [AccountLimitName, number | null][] => {
+    const option = accountLimitOptions[name];
+    const text = lastGiven(flags, option);
+    if (text === null) return [];
+    if (text === 'none') return [[name, null]];
+    if (/^[0-9]+$/.test(text) && isAccountLimit(Number(text))) return [[name, Number(text)]];
+    throw new CliError(
+      `doozer: invalid value "${escapeControls(truncateForMessage(text))}" for --${option}: expected a whole number from 1, or "none" to remove the limit`,
+      status.usage,
+    );
+  });
+}
+
+/** @throws CliError if a node runs a release that ignores the limits. */
+async function verifyEnforcement(
+  context: CommandContext,
+  name: string,
+  limits: AccountLimits,
+): Promise<void> {
+  const { surveyMembers } = await import('../operators/survey.ts');
+  const older: string[] = [];
+  for (const [address, response] of (await surveyMembers(context)).responsesByAddress) {
+    if (response.kind === 'none')
+      context.printNotice(
+        `doozer: cannot verify that ${address} runs a release that enforces limits: ${response.reason}`,
+      );
+    else if (response.health.protocol < accountLimitsProtocol)
+      older.push(`${address} (${response.health.version})`);
+  }
+  if (older.length === 0) return;
+  throw new CliError(
+    `Error: ${formatLimits(name, limits)}, but nodes of an older release ignore them: ${older.join(', ')}; the limits apply there once you upgrade those nodes`,
+  );
+}
