@@ -80,6 +80,7 @@ export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: 
   barrier: [{}],
   deleteTree: [{ path: '/many', from: null, upTo: null, limit: 1000, isCheck: true, ...write }, { allowedErrors: /^ERR_OVERLOADED/ }],
   enqueue: [{ prefix: '/queue/', body: smallValue, lengthMs: 1000, ...write }],
+  quotas: [{}],
   leaseList: [{ after: null }],
   history: [{ glob: '/**', unit: 'oldest', after: 0, includesBodies: true }],
   usage: [{ path: '/many', depth: 1, after: null }],

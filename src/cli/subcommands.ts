@@ -8,6 +8,7 @@ import { logLevel } from './commands/cluster/log-level.ts';
 import { lostKeys } from './commands/cluster/lost-keys.ts';
 import { members } from './commands/cluster/members.ts';
 import { promote } from './commands/cluster/promote.ts';
+import { quota } from './commands/cluster/quota.ts';
 import { clusterStatus } from './commands/cluster/status.ts';
 import { transfer } from './commands/cluster/transfer.ts';
 import { completion } from './commands/completion.ts';
@@ -58,7 +59,7 @@ export const commandGroups: readonly CommandGroup[] = [
   { title: 'Inspect the cluster', commands: [clients, du, logLevel, self] },
   {
     title: 'Change the cluster',
-    commands: [init, access, promote, demote, kick, transfer, finishUpgrade, lostKeys],
+    commands: [init, access, quota, promote, demote, kick, transfer, finishUpgrade, lostKeys],
   },
   { title: 'Move and recover data', commands: [exportTree, importTree, backup, etcd] },
   { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },

@@ -18,6 +18,7 @@ import type {
   MemberChange,
   NodeHome,
   NodeReport,
+  QuotaEntry,
   UsageEntry,
 } from '../protocol/native/index.ts';
 import { copyBody } from './arguments/arguments.ts';
@@ -166,6 +167,16 @@ export class Admin {
       after = page.next;
     } while (after !== null);
     return totals.entries;
+  }
+
+  /**
+   * Returns the quotas of directories with their usage, sorted by path. It omits a directory unless the client may read
+   * everything in it.
+   *
+   * @throws ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
+   */
+  async quotas(options: CallOptions = {}): Promise<readonly QuotaEntry[]> {
+    return (await this.#send('Cannot list the quotas', { kind: 'quotas' }, options)).quotas;
   }
 
   /**

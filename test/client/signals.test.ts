@@ -83,6 +83,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
   connections: (client, bounds) => client.admin.connections(bounds),
   disconnect: (client, bounds) => client.admin.disconnect('10.0.0.7', bounds),
   leases: (client, bounds) => client.admin.leases(bounds),
+  quotas: (client, bounds) => client.admin.quotas(bounds),
   usage: (client, bounds) => client.admin.usage('/a', 1, bounds),
   history: (client, bounds) =>
     client.admin.history({ glob: '/a', unit: 'oldest', after: 0, includesBodies: false }, bounds),

@@ -1,7 +1,8 @@
 // Limits a user's requests per minute across all machines. Each allowed request costs one write, which suits logins or
-// emails. For thousands per second, reserve a batch with one count and hand it out locally. Each counter takes one of the
-// cluster's 100,000 leases for a minute, so count by a name that a visitor cannot change freely.
+// emails. For thousands per second, reserve a batch with one count and hand it out locally. Visitors decide how many
+// counters exist, and each takes one of the cluster's 100,000 leases for a minute, so give them a quota.
 //
+//   doozer quota /rate --files 50000
 //   npx tsx limit.mts ada 5
 import { createHash } from 'node:crypto';
 import { type Client, ClusterError, connect } from 'doozer';
@@ -21,8 +22,14 @@ async function checkLimit(client: Client, name: string, limit: number): Promise<
   const lease = file?.lease && Number(file.text()) >= limit ? await client.lease(file.lease) : null;
   if (lease !== null) return Math.ceil(lease.leftMs / 1000);
   // The counter is deleted a minute after its first count. If it has lost its expiry, as by a reset to 0, it gets a new one.
-  const { value, leftMs } = await client.countInWindow(counter, 1, { ttl: '1m' });
-  return value <= limit ? null : Math.ceil(leftMs / 1000);
+  try {
+    const { value, leftMs } = await client.countInWindow(counter, 1, { ttl: '1m' });
+    return value <= limit ? null : Math.ceil(leftMs / 1000);
+  } catch (error) {
+    // At the quota, only users without a counter are denied, until others expire.
+    if (error instanceof ClusterError && error.code === 'ERR_QUOTA_EXCEEDED') return 60;
+    throw error;
+  }
 }
 
 let client: Client | undefined;

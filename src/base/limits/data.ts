@@ -17,6 +17,12 @@ export const dataLimits = {
   watchersMax: 1_000_000,
   /** The share of the memory quota, or of another limit that can fill up, at which an alarm is raised. */
   capacityAlarmPercent: 80,
+  /**
+   * At a full quota, accounts can still be added until there are this many, and so can etcd's users and
+   * roles. An account's file can be written up to this size.
+   */
+  quotaExemptAccountsMax: 1000,
+  quotaExemptAccountBytesMax: 16 * kib,
   /** The range of `--quota`. */
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,

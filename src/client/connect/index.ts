@@ -50,6 +50,7 @@ export type {
   NodeHome,
   NodeReport,
   PastChange,
+  QuotaEntry,
   ReplicaHealth,
   ReplicaReader,
   ReplicaRecord,

@@ -35,6 +35,7 @@ const requests = {
   rev: { retryRule: 'read', replyKind: 'revision' },
   lease: { retryRule: 'read', replyKind: 'leaseFiles' },
   leaseList: { retryRule: 'read', replyKind: 'leaseList' },
+  quotas: { retryRule: 'read', replyKind: 'quotas' },
   usage: { retryRule: 'read', replyKind: 'usage', needsValidation: true },
   history: { retryRule: 'read', replyKind: 'history', needsValidation: true },
   self: { retryRule: 'read', replyKind: 'self' },

@@ -62,6 +62,7 @@ export {
   nodeFileNames,
   nodesDirectory,
   parseNodeDirectory,
+  quotasDirectory,
   replicaFile,
   replicasDirectory,
   rosterFile,

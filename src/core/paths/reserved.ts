@@ -14,13 +14,14 @@ import { baseName, isBelow, joinPath, type Path, parentPath, path } from './path
  * - /ctl/kept/CLUSTER/ID: a node whose data directory holds CLUSTER (name service)
  * - /ctl/access/NAME: the permissions and secret hash of client NAME
  * - /ctl/seen/NAME: when and from where that client was last seen
+ * - /ctl/quota/DIRECTORY/.quota: the quota of DIRECTORY
  * - /ctl/etcd-auth: the users and roles of the etcd API
  * - /ctl/keys/SPACE: the keys issued in SPACE
  * - /ctl/keys/HELD: marks that it is unknown which keys have been issued elsewhere
  * - /ctl/epoch: the first index of the current epoch; absent in the first epoch
  * - /ctl/err: why the last operation was rejected
  *
- * Writes to slots are validated, and only key requests can write below /ctl/keys. As in the
+ * Writes to slots and quotas are validated, and only key requests can write below /ctl/keys. As in the
  * original doozerd, clients may write the other files, of which only /ctl/epoch, /ctl/roster and
  * `awaits-seeds` affect behaviour.
  */
@@ -45,6 +46,7 @@ export const errorFile: Path = path('/ctl/err');
 /** Only operators can read /ctl/access and /ctl/seen. */
 export const accessDirectory: Path = path('/ctl/access');
 export const seenDirectory: Path = path('/ctl/seen');
+export const quotasDirectory: Path = path('/ctl/quota');
 /** Only operators can read this directory, and only etcd's Auth service can write to it. */
 export const etcdAuthDirectory: Path = path('/ctl/etcd-auth');
 /** Only requests for unique keys can write to this directory. */

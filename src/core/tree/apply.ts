@@ -36,6 +36,8 @@ import {
   type LeasePool,
   leasePoolFor,
 } from './lease-counts.ts';
+import { applyQuotaFiles, checkQuotas } from './quotas/apply.ts';
+import { isQuotaFile } from './quotas/files.ts';
 import { SavedReplies } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import { runAllSteps, type Steps } from './steps.ts';
@@ -138,6 +140,8 @@ function applyEnvelope(
   draft.mayUseAnyLease = authorization === 'allowedWithAnyLease';
   if (isStepped(command)) return applyInSteps(draft, state, change, envelope, command);
   const outcome = applyCommand(draft, state, change, envelope, command);
+  if ('guard' in command && isQuotaFile(command.path))
+    return finishQuotaChange(draft, state, change, envelope, outcome);
   return finishCommand(draft, state, change, envelope, outcome);
 }
 
@@ -174,7 +178,21 @@ function* applyInSteps(
         ? etcdReply(state, { kind: 'rejected', reason: outcome })
         : etcdReply(draft, outcome);
   }
-  return finishCommand(draft, state, change, envelope, reply);
+  return command.kind === 'transaction'
+    ? yield* finishQuotaChange(draft, state, change, envelope, reply)
+    : finishCommand(draft, state, change, envelope, reply);
+}
+
+/** Finishes a command that may have changed a quota. A new one must count its directory's files. */
+function* finishQuotaChange(
+  draft: Draft,
+  state: TreeState,
+  change: Change,
+  envelope: CommandEnvelope,
+  outcome: Reply | Refusal,
+): Steps<ApplyResult> {
+  const refusal = 'errorFileText' in outcome ? outcome : yield* applyQuotaFiles(draft, state);
+  return finishCommand(draft, state, change, envelope, refusal ?? outcome);
 }
 
 function finishCommand(
@@ -192,6 +210,11 @@ function finishCommand(
       rejected.etcd = compactToLimit(state.etcd);
     }
     return finishRejected(rejected, state, change, envelope, outcome);
+  }
+  const excess = checkQuotas(draft, state);
+  if (excess !== null) {
+    const reply = refuseWithoutNote(state, 'ERR_QUOTA_EXCEEDED', excess);
+    return finishRejected(new Draft(state, envelope), state, change, envelope, reply);
   }
   if (!saveReply(draft, state, envelope, outcome)) {
     return refuse(state, change, envelope, replyCacheFull(state));
@@ -302,6 +325,7 @@ function finish(
     fileBytes: draft.fileBytes,
     largeValueBytes: draft.largeValueBytes,
     leaseBytes: draft.leaseBytes,
+    quotas: draft.quotas,
     etcd: draft.getCompactedEtcd(),
   };
   assert(
@@ -390,8 +414,8 @@ const toDenial = (state: TreeState, { kind }: Command): Reply | Refusal =>
 const applied = ({ revision }: Draft): Reply => ({ kind: 'applied', revision });
 
 /**
- * Builds an error reply without writing to /ctl/err, because commands that affect only leases never
- * consume a revision. `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
+ * Builds an error reply without writing to /ctl/err, so that it consumes no revision.
+ * `detail` is hashed into the digest, so its wording is frozen (see `Refusal`).
  */
 const refuseWithoutNote = ({ revision }: TreeState, code: ErrorCode, detail: string): Reply => ({
   kind: 'refused',

@@ -39,6 +39,7 @@ import {
   withoutLeasedFile,
 } from './lease.ts';
 import type { LeaseCounts } from './lease-counts.ts';
+import type { DirectoryQuotas } from './quotas/directory-quotas.ts';
 import type { SavedReply } from './saved-replies.ts';
 import { DigestSum, mixFileFields } from './snapshot/digest.ts';
 import { emptyTree, type TreeState } from './state.ts';
@@ -71,6 +72,7 @@ export class Draft {
   largeValueBytes: number;
   leaseBytes: number;
   leaseCounts: LeaseCounts;
+  quotas: DirectoryQuotas;
   etcd: EtcdState | null;
   mayUseAnyLease = false;
   readonly #etcdBefore: EtcdState | null;
@@ -106,6 +108,7 @@ export class Draft {
     this.largeValueBytes = state.largeValueBytes;
     this.leaseBytes = state.leaseBytes;
     this.leaseCounts = state.leaseCounts;
+    this.quotas = state.quotas;
     this.etcd = state.etcd;
     this.#etcdBefore = state.etcd;
     this.#isEtcdMirror = isEtcdMirror(state);
@@ -426,5 +429,6 @@ export class Draft {
   #adjustByteTotals(path: Path, file: File, sign: 1 | -1): void {
     this.fileBytes += sign * fileUsage(path, file);
     this.largeValueBytes += sign * fileLargePartBytes(path, bodyLength(file));
+    if (this.quotas.size > 0) this.quotas = this.quotas.withFile(path, bodyLength(file), sign);
   }
 }

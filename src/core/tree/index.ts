@@ -108,6 +108,9 @@ export type { Lease, Session } from './lease.ts';
 export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';
 export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
+export { isDirectoryQuotaRefusal } from './quotas/apply.ts';
+export type { DirectoryQuota, QuotaLimits } from './quotas/directory-quotas.ts';
+export { checkQuotaDirectory, formatQuotaLimits, toQuotaFile } from './quotas/files.ts';
 export type { ChildAt, ListingSource, Scan } from './scans.ts';
 export {
   listMatches,
@@ -189,6 +192,7 @@ export {
   compactKeysVersion,
   deadlinesVersion,
   deleteTreeVersion,
+  directoryQuotasVersion,
   diskValuesVersion,
   enqueueVersion,
   etcdMirrorVersion,

@@ -3,9 +3,12 @@ import { commonPrefixLength, isBelow, type Path, rootPath } from '../paths/index
 import { checkEtcd } from './etcd/invariants.ts';
 import { createSavedReply, leaseDigest, leaseKey } from './lease.ts';
 import { LeaseCounts, leasePoolFor } from './lease-counts.ts';
+import { countFiles } from './quotas/apply.ts';
+import { parseQuotaLimits, toQuotaFile } from './quotas/files.ts';
 import { listSlots } from './slots.ts';
 import { DigestSum, sameDigest, zeroDigest } from './snapshot/digest.ts';
 import type { TreeState } from './state.ts';
+import { runAllSteps } from './steps.ts';
 import { directoryAt, listNewDirectories } from './storage/directories.ts';
 import { fileLargePartBytes } from './storage/large-values.ts';
 import { bodyLength } from './storage/stored.ts';
@@ -22,6 +25,7 @@ export function checkTree(state: TreeState): void {
   checkLeases(state);
   checkUsage(state);
   checkLeaseCounts(state);
+  checkQuotaUsage(state);
   if (state.etcd !== null) checkEtcd(state, state.etcd);
   assert(
     (state.lastEvent?.revision ?? 0) === state.revision,
@@ -105,6 +109,22 @@ function checkLeaseCounts({ leases, leaseCounts }: TreeState): void {
   for (const [, lease] of leases.entries()) {
     const pool = leasePoolFor(lease.session?.window ?? 0);
     assert(counts.countHeldBy(pool, lease) === leaseCounts.countHeldBy(pool, lease), message);
+  }
+}
+
+function checkQuotaUsage(state: TreeState): void {
+  for (const quota of state.quotas.list()) {
+    const file = must(state.files.get(toQuotaFile(quota.path)), 'a quota must have its file');
+    const limits = parseQuotaLimits(file.body);
+    assert(
+      limits?.filesMax === quota.filesMax && limits.bytesMax === quota.bytesMax,
+      'a quota must have the limits of its file',
+    );
+    const { files, bytes } = runAllSteps(countFiles(state, quota.path));
+    assert(
+      files === quota.files && bytes === quota.bytes,
+      "a quota's usage must equal the sum over its directory",
+    );
   }
 }
 

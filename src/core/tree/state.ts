@@ -16,6 +16,7 @@ import type { Path } from '../paths/index.ts';
 import type { EtcdState } from './etcd/state.ts';
 import { estimateLeaseRetainedBytes, type Lease } from './lease.ts';
 import { LeaseCounts } from './lease-counts.ts';
+import { DirectoryQuotas } from './quotas/directory-quotas.ts';
 import { zeroDigest } from './snapshot/digest.ts';
 import { Directories } from './storage/directories.ts';
 import { FileMap } from './storage/file-map.ts';
@@ -67,6 +68,8 @@ export type TreeState = {
   readonly leaseBytes: number;
   /** The part of `fileBytes` that a node with a data directory keeps on disk. */
   readonly largeValueBytes: number;
+  /** Each has its file in /ctl/quota. Empty before `directoryQuotasVersion`. */
+  readonly quotas: DirectoryQuotas;
   /** The index of the files under /etcd, or `null` until the etcd API is enabled. */
   readonly etcd: EtcdState | null;
 };
@@ -83,6 +86,7 @@ export type View = {
   readonly leases: Pick<PathMap<VisibleLease>, 'get' | 'scan'>;
   /** These are absent in a view of a past revision. */
   readonly behaviourVersion?: number | undefined;
+  readonly quotas?: Pick<DirectoryQuotas, 'list'> | undefined;
   readonly etcd?: Pick<EtcdState, 'leasesByTreeId'> | null | undefined;
 };
 
@@ -146,6 +150,7 @@ export function emptyTree(): TreeState {
     fileBytes: 0,
     largeValueBytes: 0,
     leaseBytes: 0,
+    quotas: new DirectoryQuotas(),
     etcd: null,
   };
 }

@@ -199,7 +199,7 @@ export type Command =
       /** Deletes nothing, and only reports the files that would be kept. */
       readonly isCheck: boolean;
     }
-  /** A command of the etcd API. Its reply has the kind `etcd`, even if it is rejected. */
+  /** A command of the etcd API. Its reply has the kind `etcd` even if etcd's rules reject it. */
   | { readonly kind: 'etcd'; readonly action: EtcdAction }
   /** A command that this release cannot decode. Every node rejects it in the same way. */
   | { readonly kind: 'unreadable' };
@@ -245,6 +245,8 @@ export const sparseHistoryVersion = 7;
 export const emptyMirrorVersion = 7;
 /** The behaviour version from which a change records its purpose. */
 export const changePurposesVersion = 8;
+/** The behaviour version that added the quotas of directories. */
+export const directoryQuotasVersion = 8;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 8;
 
@@ -384,8 +386,8 @@ export type Reply =
     }
   /**
    * The command was committed but rejected, and only wrote the reason to /ctl/err at `revision`.
-   * Rejections that concern only leases or the session do not write that file and consume no
-   * revision.
+   * Rejections that concern only leases, the session or a directory's quota do not write that file
+   * and consume no revision.
    */
   | {
       readonly kind: 'refused';

@@ -1,11 +1,23 @@
 // Estimates the memory that a tree occupies, for the quota. The estimate is a function of the state alone, so
 // all nodes of one release report the same figure. It is not part of snapshots or digests.
 import { fileLeaseWindow, limits, type MemoryBudget, noLease } from '../../base/index.ts';
-import { isSlot, keySpaceFile, type Path, rootPath, slotsDirectory } from '../paths/index.ts';
+import {
+  accessDirectory,
+  controlDirectory,
+  isBelow,
+  isSlot,
+  keySpaceFile,
+  type Path,
+  parentPath,
+  rootPath,
+  seenDirectory,
+  slotsDirectory,
+} from '../paths/index.ts';
 import { addsAuthData } from './auth/types.ts';
 import { type EtcdState, longKeyPart } from './etcd/state.ts';
 import type { EtcdAction, EtcdImportedKey, EtcdOperation, EtcdPut } from './etcd/types.ts';
 import type { Lease } from './lease.ts';
+import { isQuotaFile } from './quotas/files.ts';
 import { resultBytes } from './saved-replies.ts';
 import type { TreeState } from './state.ts';
 import { isDeep, listNewDirectories, shallowDepthMax } from './storage/directories.ts';
@@ -13,6 +25,7 @@ import { bodyLength } from './storage/stored.ts';
 import {
   type Command,
   compactKeysVersion,
+  directoryQuotasVersion,
   diskValuesVersion,
   type File,
   isExpiringCount,
@@ -100,14 +113,15 @@ const smallValueBytes = 128;
 /**
  * Returns an upper bound on the memory usage that `command` adds to `state`, or 0 if it only
  * deletes, shrinks or overwrites files. Deletes are not subtracted, because concurrent commands
- * could all delete the same file. Sessions, slots and the members' status files count as 0, because
- * operators need them to recover a cluster that has reached its quota.
+ * could all delete the same file. Sessions, slots, accounts, quotas and the members' status files count
+ * as 0, because operators need them to recover a cluster that has reached its quota.
  */
 export function commandGrowth(state: TreeState, command: Command | Operation): number {
   switch (command.kind) {
     case 'set': {
       if (isSlot(command.path) && slotCount(state) < limits.slotsMax) return 0;
       const { path, body, lease = noLease } = command;
+      if (managesAccess(state, path, body)) return 0;
       const old = state.files.get(path);
       if (old === undefined) return newFileBytes(path) + body.length;
       const isTied = lease !== noLease && old.lease === noLease;
@@ -147,8 +161,9 @@ function etcdGrowth(etcd: EtcdState | null, action: EtcdAction | EtcdOperation):
         etcdBranchGrowth(etcd, action.failure),
       );
     case 'auth':
-      // Operators must be able to withdraw access at the quota.
-      return addsAuthData(action.change) ? overheadBytes.file + 2 * smallValueBytes : 0;
+      return addsAuthData(action.change) && !hasFewUsers(etcd)
+        ? overheadBytes.file + 2 * smallValueBytes
+        : 0;
     case 'importKeys':
     case 'mirrorChanges':
       return action.keys.reduce((bytes, key) => bytes + keyGrowth(etcd, key), 0);
@@ -194,6 +209,20 @@ export function replyGrowth({ files }: TreeState, command: Command): number {
   }
   return bytes;
 }
+
+/** The exempt files are few and small, because in a cluster without a secret every client can write them. */
+function managesAccess(state: TreeState, path: Path, body: Uint8Array): boolean {
+  if (!isBelow(path, controlDirectory)) return false;
+  // From this version on, the tree limits their number and size.
+  if (isQuotaFile(path)) return state.behaviourVersion >= directoryQuotasVersion;
+  const directory = parentPath(path);
+  if (directory !== accessDirectory && directory !== seenDirectory) return false;
+  const count = state.files.has(path) ? 0 : (state.directories.get(directory) ?? 0);
+  return count < limits.quotaExemptAccountsMax && body.length <= limits.quotaExemptAccountBytesMax;
+}
+
+const hasFewUsers = (etcd: EtcdState | null): boolean =>
+  etcd !== null && etcd.auth.users.size + etcd.auth.roles.size < limits.quotaExemptAccountsMax;
 
 const slotCount = (state: TreeState): number => state.directories.get(slotsDirectory) ?? 0;
 

@@ -57,6 +57,7 @@ export type {
   OldSecret,
   OldSecretUser,
   PastChange,
+  QuotaEntry,
   ReplicaHealth,
   ReplicaReader,
   ReplicaRecord,

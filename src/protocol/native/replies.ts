@@ -37,6 +37,7 @@ import {
   membership,
   pastChange,
   position,
+  quotaEntry,
   report,
   result,
   usageEntry,
@@ -311,6 +312,8 @@ const kinds = {
     unchecked: uncheckedNodes,
     replicas: list(text),
   }),
+  /** Reply to `quotas`. */
+  quotas: kind(36, { tag, quotas: list(quotaEntry) }),
 };
 
 export type NativeReply = OneOf<typeof kinds>;

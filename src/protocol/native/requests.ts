@@ -298,6 +298,8 @@ const requests = {
     waitMs: whole,
     hopsLeft: orNull(whole),
   }),
+  /** Returns the quotas of the directories that the client may read in full. */
+  quotas: kind(48, { tag }),
 };
 
 /**

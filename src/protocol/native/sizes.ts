@@ -20,6 +20,11 @@ export function sizeHint(reply: NativeReply): number {
       return reply.names.reduce((sum, name) => sum + name.length + 2, overheadBytes);
     case 'leaseFiles':
       return reply.paths.reduce((sum, path) => sum + path.length + 2, overheadBytes);
+    case 'quotas':
+      return reply.quotas.reduce(
+        (sum, { path }) => sum + overheadBytes + path.length,
+        overheadBytes,
+      );
     case 'leaseList':
       return reply.leases.reduce(
         (sum, one) => sum + 100 + (one.firstPath?.length ?? 0),

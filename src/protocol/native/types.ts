@@ -240,6 +240,16 @@ export type UsageEntry = {
   readonly bytes: number;
 };
 
+/** The quota of a directory, and what it holds. A maximum is `null` if it is not set. */
+export type QuotaEntry = {
+  readonly path: string;
+  readonly filesMax: number | null;
+  readonly bytesMax: number | null;
+  readonly files: number;
+  /** The sizes of the paths and values, and 400 bytes for each file. */
+  readonly bytes: number;
+};
+
 /** Selects the changes to the files that match `glob`, after a point in the past. */
 export type HistoryQuery = {
   readonly glob: string;

@@ -58,6 +58,7 @@ import type {
   NodeReport,
   OldSecret,
   PastChange,
+  QuotaEntry,
   UsageEntry,
   WrittenBy,
 } from './types.ts';
@@ -290,6 +291,14 @@ export const usageEntry: MsgpackCodec<UsageEntry> = record({
   isDirectory: flag,
   files: whole,
   valueBytes: whole,
+  bytes: whole,
+});
+
+export const quotaEntry: MsgpackCodec<QuotaEntry> = record({
+  path: text,
+  filesMax: orNull(whole),
+  bytesMax: orNull(whole),
+  files: whole,
   bytes: whole,
 });
 

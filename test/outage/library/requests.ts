@@ -60,6 +60,7 @@ export const requestRows: Record<string, LibraryRow> = {
     (client) => client.leader(stored.election, { local: true }),
     true,
   ),
+  'Admin.quotas': reading(async (client) => Array.isArray(await client.admin.quotas()), true),
   'Admin.usage': reading(async (client) => (await client.admin.usage(stored.file, 0)).length, true),
   'Admin.leases': reading(
     async (client) => (await client.admin.leases()).some(({ lengthMs }) => lengthMs === 3_600_000),

@@ -19,7 +19,7 @@ describe('the table', () => {
       ...doozerdCommands.map(({ name }) => `doozerd ${name}`),
     ];
     // No release has these yet. Each needs a row once one does.
-    const unreleased = ['doozer config', 'doozer init'];
+    const unreleased = ['doozer config', 'doozer init', 'doozer quota'];
     expect(commands.filter((name) => !used.has(name))).toEqual(unreleased);
   });
 

@@ -68,6 +68,7 @@ export class EtcdBulkImport {
       state.behaviourVersion >= largeEtcdRequestsVersion,
       'a bulk import does not limit the keys of a lease',
     );
+    assert(state.quotas.size === 0, 'a bulk import does not count towards quotas');
     this.#start = state;
     this.#etcd = etcd;
     this.#values = values;

@@ -29,6 +29,7 @@ import { RecentFiles } from '../etcd/recent-files.ts';
 import { type EtcdHeader, EtcdIndexReader, readEtcdHeader } from '../etcd/snapshot.ts';
 import { createShortEtcdFile, type EtcdFile, isShortValue, LongEtcdFile } from '../etcd/version.ts';
 import { describeLaterVersion, LaterReleaseError } from '../later-release.ts';
+import { readQuotas } from '../quotas/snapshot.ts';
 import { defaultTreeLimits, type TreeState } from '../state.ts';
 import { createEtcdFiles, FileMap } from '../storage/file-map.ts';
 import { readFileRecord } from '../storage/file-record.ts';
@@ -489,10 +490,11 @@ export function readHeader(reader: ByteReader): SnapshotHeader {
       limits,
       membership,
       membershipInForce,
+      quotas: readQuotas(reader, behaviourVersion),
       lastEvent: null,
     },
     lastEvent,
-    leaseCount: readLeasesCount(reader),
+    leaseCount: reader.varint(),
     fileCount: reader.varint(),
     etcd:
       behaviourVersion >= etcdVersion && reader.remainingBytes > 0 ? readEtcdHeader(reader) : null,
@@ -509,11 +511,6 @@ function readLimits(reader: ByteReader, behaviourVersion: number): TreeLimits {
     for (const name of laterLimits) later[name] = reader.varint();
   }
   return { ...defaultTreeLimits, ...later, valueBytesMax, pathBytesMax };
-}
-
-function readLeasesCount(reader: ByteReader): number {
-  if (reader.varint() !== 0) return reader.fail('nonzero count in the unused sessions field');
-  return reader.varint();
 }
 
 function readFlag(reader: ByteReader): boolean {

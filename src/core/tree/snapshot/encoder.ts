@@ -2,6 +2,7 @@ import { assert, compareText, type Membership, noBytes } from '../../../base/ind
 import { AuthorWriter, noAuthorship } from '../authors.ts';
 import { writeEtcdHeader, writeEtcdRecords } from '../etcd/snapshot.ts';
 import type { Lease } from '../lease.ts';
+import { writeQuotas } from '../quotas/snapshot.ts';
 import type { TreeState } from '../state.ts';
 import { WrittenFile } from '../storage/stored.ts';
 import {
@@ -30,7 +31,8 @@ import { writeReply } from './replies.ts';
  * - Header: behaviour version, applied index, applied term, cluster time, revision; 0, or 1
  *   followed by cluster id, epoch and epoch id; name; value and path limits, and from behaviour
  *   version 2 the other limits; the last final membership and the membership in force; kind and
- *   path of the last event, and from behaviour version 3 its author; 0; lease count; file count.
+ *   path of the last event, and from behaviour version 3 its author; the quotas, of which
+ *   there are none before behaviour version 8 (`quotas/snapshot.ts`); lease count; file count.
  * - Previous value of the last event's file (from behaviour version 2, if there is a last event):
  *   0, or 1 followed by the body.
  * - One per lease, sorted by id as a string: id, length, and from behaviour version 3 the owner;
@@ -52,7 +54,7 @@ import { writeReply } from './replies.ts';
  * Format 3 is used from behaviour version 5. It adds a lease's address after its deadline, and its
  * digest covers a replaced etcd value by that value's CRC-32. `references.ts` defines its local form.
  *
- * Formats 5 to 7 are used in behaviour versions 6 to 8, and differ only in their number. They have the same local form.
+ * Formats 5 to 7 are used in behaviour versions 6 to 8, and differ only in their number and the quotas. They have the same local form.
  */
 export const newestSnapshotFormat = 7;
 
@@ -228,8 +230,7 @@ function encodeHeader(state: TreeState): Uint8Array {
   if (state.behaviourVersion >= authorsVersion) {
     new AuthorWriter().write(writer, lastEvent ?? noAuthorship);
   }
-  // Unused field: behaviour version 1 reserved it for a separate session count.
-  writer.varint(0);
+  writeQuotas(writer, state.quotas);
   writer.varint(state.leases.size);
   writer.varint(state.files.size);
   if (state.etcd !== null) writeEtcdHeader(writer, state.etcd);

@@ -1,4 +1,5 @@
 import { type ClusterError, limits } from '../../../base/index.ts';
+import { isDirectoryQuotaRefusal } from '../../../core/tree/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -109,8 +110,12 @@ export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effe
     case 'ERR_OVERLOADED':
       return etcdErrors.tooManyRequests;
     case 'ERR_DISK_FULL':
-    case 'ERR_QUOTA_EXCEEDED':
       return etcdErrors.noSpace;
+    case 'ERR_QUOTA_EXCEEDED':
+      // etcd's own text would send operators to compact and defragment.
+      return isDirectoryQuotaRefusal(error.message)
+        ? { code: etcdErrors.noSpace.code, message: `etcdserver: ${error.message}` }
+        : etcdErrors.noSpace;
     case 'ERR_TOO_LARGE':
       return etcdErrors.requestTooLarge;
     case 'ERR_NO_LEASE':

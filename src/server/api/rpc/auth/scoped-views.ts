@@ -40,8 +40,12 @@ export class ScopedViews {
       scan: (from: Path, isAfter: boolean) => view.leases.scan(from, isAfter),
     };
     const etcd = view.etcd && { leasesByTreeId: view.etcd.leasesByTreeId };
+    const quotas = {
+      // The usage of a directory would reveal files that the client may not read.
+      list: () => view.quotas?.list().filter(({ path }) => this.#scope.mayReadAllIn(path)) ?? [],
+    };
     const { revision, behaviourVersion } = view;
-    return { revision, behaviourVersion, files, directories, leases, etcd };
+    return { revision, behaviourVersion, files, directories, leases, etcd, quotas };
   }
 
   /** Returns the lease with only its readable files, or `undefined` if it is not visible. */

@@ -1,4 +1,5 @@
 import type { ClusterError, ErrorCode } from '../../../../base/index.ts';
+import { isDirectoryQuotaRefusal } from '../../../../core/tree/index.ts';
 import { type DoozerError, doozerErrors } from '../../../../protocol/legacy/index.ts';
 
 /** Maps each error code to a legacy protocol error. Only OTHER carries a `detail`. */
@@ -65,6 +66,7 @@ export function createLegacyError(code: ErrorCode, message: string): LegacyRefus
   const row: { readonly name: DoozerError; readonly detail?: string } = legacyErrorsByCode[code];
   const { name, detail } = row;
   if (detail === undefined) return { code: doozerErrors[name], detail: null };
+  if (isDirectoryQuotaRefusal(message)) return { code: doozerErrors[name], detail: message };
   // Some messages already start with the prefix.
   const hasPrefix = detail === '' || message.toLowerCase().startsWith(detail);
   const text = hasPrefix ? `${detail}${message.slice(detail.length)}` : `${detail}: ${message}`;

@@ -243,6 +243,7 @@ export class NativeConnection implements Connection {
 const readOnlyReplyKinds: ReadonlySet<NativeReply['kind']> = new Set([
   ...(['value', 'stat', 'names', 'files', 'leaseFiles', 'event', 'events'] as const),
   ...(['status', 'health', 'entries', 'piece', 'leaseList', 'usage', 'history'] as const),
+  'quotas',
 ]);
 
 /**

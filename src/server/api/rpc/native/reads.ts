@@ -108,6 +108,8 @@ export function* scanNativeRead(
       return checkPage(request) ?? (yield* scanLeaseFiles(request, read.view));
     case 'leaseList':
       return yield* scanLeasePage(request, read);
+    case 'quotas':
+      return { kind: 'quotas', tag: request.tag, quotas: read.view.quotas?.list() ?? [] };
     case 'usage':
       return yield* scanUsagePage(request, read);
     case 'history':

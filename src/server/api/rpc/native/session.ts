@@ -196,6 +196,7 @@ export class NativeSession implements Responder<NativeRequest> {
         return this.#readByGlob(request);
       case 'lease':
       case 'leaseList':
+      case 'quotas':
       case 'usage':
         if (this.#authorize(request, 'read')) readAt(this, request, null);
         return;
@@ -548,7 +549,7 @@ export class NativeSession implements Responder<NativeRequest> {
     assert('session' in request, 'only write requests may be proposed');
     const response = toWriteReply(request, reply);
     if (response.kind === 'decided') this.#respondWhenMemoryAllows(response);
-    else this.#respond(response);
+    else this.#respond(this.#withKnownCode(response));
   }
 
   onRead(request: NativeRequest, view: View): void {
@@ -568,12 +569,19 @@ export class NativeSession implements Responder<NativeRequest> {
 
   onError(request: NativeRequest, error: ClusterError): void {
     this.#unregisterWait(request);
-    const reply = errorReply(this.client.node, request.tag, error);
-    // Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
-    // registrations.
+    this.#respond(this.#withKnownCode(errorReply(this.client.node, request.tag, error)));
+  }
+
+  /**
+   * Older clients treat an unknown code as ERR_BAD_ARGUMENT, which permanently ends their service
+   * registrations.
+   */
+  #withKnownCode(reply: NativeReply): NativeReply {
     const isUnknown =
-      error.code === 'ERR_QUOTA_EXCEEDED' && this.#clientProtocolVersionMax < quotaVersion;
-    this.#respond(isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply);
+      reply.kind === 'error' &&
+      reply.code === 'ERR_QUOTA_EXCEEDED' &&
+      this.#clientProtocolVersionMax < quotaVersion;
+    return isUnknown ? { ...reply, code: 'ERR_DISK_FULL' } : reply;
   }
 
   onException(request: NativeRequest, error: unknown, effect: Effect): void {

@@ -136,7 +136,7 @@ describe.for([
     }
     expect(allowed.sort()).toEqual(
       words(
-        `rev self ping${ifUser('nop status members health history logLevel grant revoke keepAlive lease leaseList')}`,
+        `rev self ping${ifUser('nop status members health history logLevel grant revoke keepAlive lease leaseList quotas')}`,
       ),
     );
   });

@@ -65,6 +65,8 @@ export function describe(reply: NativeReply): string {
       return `${tag} leaseFiles @${reply.at} ${reply.lengthMs} ms ${reply.paths.join(',')}${reply.more ? ' more' : ''}`;
     case 'leaseList':
       return `${tag} leaseList ${JSON.stringify(reply.leases)} next=${reply.next}`;
+    case 'quotas':
+      return `${tag} quotas ${JSON.stringify(reply.quotas)}`;
     case 'history':
       return `${tag} history ${JSON.stringify(reply.changes)} through ${reply.through}`;
     case 'usage':

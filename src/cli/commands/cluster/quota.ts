@@ -1,0 +1,189 @@
+import { formatByteSize, parseByteSize, truncateForMessage } from '../../../base/index.ts';
+import type { Client } from '../../../client/index.ts';
+import type { Path } from '../../../core/paths/index.ts';
+import {
+  checkQuotaDirectory,
+  formatQuotaLimits,
+  type QuotaLimits,
+  toQuotaFile,
+} from '../../../core/tree/index.ts';
+import type { QuotaEntry } from '../../../protocol/native/index.ts';
+import { isFlagOn, lastGiven, type ParsedFlags } from '../../arguments/flags.ts';
+import { parsePathArgument } from '../../arguments/path-argument.ts';
+import { writeBuffered } from '../../files/buffered-output.ts';
+import { adviseOnMissingPath } from '../../files/missing-path.ts';
+import { explainOlderNode } from '../../operators/older-node.ts';
+import { formatTable } from '../../operators/table.ts';
+import { CliError, status } from '../../output/cli-error.ts';
+import { jsonLine } from '../../output/output.ts';
+import type { CommandContext, Subcommand } from '../../subcommand.ts';
+
+export const quota: Subcommand = {
+  name: 'quota',
+  argumentNames: ['[path]'],
+  flags: [
+    {
+      name: 'files',
+      valuePlaceholder: 'count',
+      description: 'allow this many files below <path>, or "none" for no limit',
+      validate: (flags) => void parseMaximum(flags, 'files'),
+    },
+    {
+      name: 'bytes',
+      valuePlaceholder: 'size',
+      description: 'allow this size below <path>, such as 64MiB, or "none" for no limit',
+      validate: (flags) => void parseMaximum(flags, 'bytes'),
+    },
+    { name: 'remove', valuePlaceholder: null, description: 'remove the quota of <path>' },
+  ],
+  summary: 'limit the files and bytes in a directory',
+  help: `Sets a quota on the directory <path>, which need not exist yet. A write that would take the directory beyond it fails
+with ERR_QUOTA_EXCEEDED, in every protocol. Deleting and shrinking always work. A maximum that you omit stays as it is.
+
+The quota covers all levels below <path>. A file counts with its path, its value and 400 bytes. The etcd keys with the
+prefix /app/ are in /etcd/app. Setting a quota needs the read-write secret.
+
+Without options, prints the quota of <path>, or all quotas. Exit status 1 if <path> has none.
+
+With --json, each line is {"path", "files", "filesMax", "bytes", "bytesMax"}, where a maximum is null if it is not set.`,
+  examples: [
+    'doozer quota /shop --files 10000 --bytes 64MiB',
+    'doozer quota',
+    'doozer quota /shop --remove',
+  ],
+  run: async (context, [given]) => {
+    const changes = parseChanges(context.flags);
+    if (given === undefined) {
+      if (changes !== null)
+        throw new CliError(
+          'Error: name a directory, as in "doozer quota /shop --files 10000"',
+          status.usage,
+        );
+      const quotas = await listQuotas(await context.connect());
+      if (quotas.length === 0) context.printNotice('doozer: no quotas');
+      await print(context, quotas);
+      return status.done;
+    }
+    const path = parsePathArgument(given) as Path;
+    const problem = checkQuotaDirectory(path);
+    if (problem !== null) throw new CliError(`Error: ${problem}`, status.usage);
+    const client = await context.connect();
+    // The guard protects a maximum that the command keeps from another operator's change.
+    const guard = changes === null ? 0 : ((await client.get(toQuotaFile(path)))?.revision ?? 0);
+    const old = await findQuota(client, path);
+    const wanted = { filesMax: old?.filesMax ?? null, bytesMax: old?.bytesMax ?? null, ...changes };
+    const isUnlimited = wanted.filesMax === null && wanted.bytesMax === null;
+    if (isUnlimited && old === undefined) {
+      // A client does not see the quota of a directory that it may read only in part.
+      context.printNotice(`doozer: ${path} has no quota, or you may not read all of it`);
+      return status.not;
+    }
+    if (changes === null) await print(context, old === undefined ? [] : [old]);
+    else if (isUnlimited) await remove(context, path, guard);
+    else await set(context, path, wanted, guard);
+    return status.done;
+  },
+};
+
+/** Returns `undefined` if the option is not given, and `null` for "none". @throws CliError */
+function parseMaximum(
+  flags: Pick<ParsedFlags, 'given'>,
+  name: 'files' | 'bytes',
+): number | null | undefined {
+  const text = lastGiven(flags, name);
+  if (text === null) return undefined;
+  if (text === 'none') return null;
+  const count = /^[0-9]+$/.test(text) ? Number(text) : null;
+  const maximum = name === 'files' ? count : parseByteSize(text);
+  if (Number.isSafeInteger(maximum)) return maximum;
+  const wanted = name === 'files' ? 'a whole number, such as 10000' : 'a size, such as 64MiB';
+  throw new CliError(
+    `doozer: invalid value "${truncateForMessage(text)}" for --${name}: expected ${wanted}, or "none"`,
+  );
+}
+
+/** Returns `null` if no option changes the quota. */
+function parseChanges(flags: Pick<ParsedFlags, 'given'>): Partial<QuotaLimits> | null {
+  const [filesMax, bytesMax] = [parseMaximum(flags, 'files'), parseMaximum(flags, 'bytes')];
+  const isRemoval = isFlagOn(flags, 'remove');
+  if (filesMax === undefined && bytesMax === undefined)
+    return isRemoval ? { filesMax: null, bytesMax: null } : null;
+  if (isRemoval)
+    throw new CliError(
+      'Error: --remove removes both maximums; to remove one, use "--files none" or "--bytes none"',
+      status.usage,
+    );
+  return {
+    ...(filesMax !== undefined && { filesMax }),
+    ...(bytesMax !== undefined && { bytesMax }),
+  };
+}
+
+const listQuotas = (client: Client): Promise<readonly QuotaEntry[]> =>
+  client.admin.quotas().catch(explainOlderNode('use quotas'));
+
+const findQuota = async (client: Client, path: Path): Promise<QuotaEntry | undefined> =>
+  (await listQuotas(client)).find((entry) => entry.path === path);
+
+async function remove(context: CommandContext, path: Path, guard: number): Promise<void> {
+  const client = await context.connect();
+  await client.delete(toQuotaFile(path), guard);
+  await context.print(`removed the quota of ${path}\n`, { removed: path });
+}
+
+async function set(
+  context: CommandContext,
+  path: Path,
+  wanted: QuotaLimits,
+  guard: number,
+): Promise<void> {
+  const client = await context.connect();
+  const existing = await client.stat(path);
+  if (existing?.kind === 'file')
+    throw new CliError(`Error: ${path} is a file; set the quota on its directory`);
+  const file = toQuotaFile(path);
+  const revision = await client.set(file, formatQuotaLimits(wanted), guard);
+  const stored = await findQuota(client, path);
+  if (stored === undefined) {
+    // Before the upgrade is finished, the file is an ordinary one, and it would never take effect.
+    await client.delete(file, revision);
+    throw new CliError(
+      `Error: the quota of ${path} did not take effect; upgrade all nodes, run "doozer finish-upgrade", and set it again`,
+    );
+  }
+  if (existing === null)
+    context.printNotice(
+      `doozer: warning: ${path} does not exist yet${await adviseOnMissingPath(context, path)}`,
+    );
+  await print(context, [stored]);
+}
+
+async function print(context: CommandContext, quotas: readonly QuotaEntry[]): Promise<void> {
+  if (quotas.length === 0) return;
+  if (context.isJson) {
+    const lines = quotas.map(({ path, files, filesMax, bytes, bytesMax }) =>
+      jsonLine({ path, files, filesMax, bytes, bytesMax }),
+    );
+    await writeBuffered(context.terminal, lines);
+    return;
+  }
+  const rows = quotas.map((entry) => [
+    String(entry.files),
+    String(entry.filesMax ?? '-'),
+    formatByteSize(entry.bytes),
+    formatByteSize(entry.bytesMax),
+    `${Math.floor(100 * toShare(entry))} %`,
+    entry.path,
+  ]);
+  const heading = ['FILES', 'MAX-FILES', 'SIZE', 'MAX-SIZE', 'USED', 'PATH'];
+  await writeBuffered(context.terminal, [formatTable([heading, ...rows])]);
+  for (const { path } of quotas.filter((entry) => toShare(entry) >= 1))
+    context.printNotice(`doozer: warning: ${path} is full, so writes that add to it fail`);
+}
+
+/** A maximum of 0 counts as used up. */
+function toShare({ files, filesMax, bytes, bytesMax }: QuotaEntry): number {
+  const share = (used: number, max: number | null): number =>
+    max === null ? 0 : max === 0 ? 1 : used / max;
+  return Math.max(share(files, filesMax), share(bytes, bytesMax));
+}
