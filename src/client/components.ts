@@ -1,5 +1,6 @@
 import { limits } from '../base/index.ts';
 import { checkDuration, checkLeaseLength, checkString } from './arguments/arguments.ts';
+import { WatchQueue } from './data/watch-queue.ts';
 import { ConnectionEvents } from './events.ts';
 import { ClientKeepAlives } from './leases/keep-alives.ts';
 import { ClientLeases } from './leases/leases.ts';
@@ -31,6 +32,7 @@ export type ClientComponents = {
   readonly privateFiles: PrivateFiles | undefined;
   readonly requests: Requests;
   readonly sessions: SessionManager;
+  readonly watchQueue: WatchQueue;
 };
 
 /**
@@ -77,6 +79,8 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     warnEachTime(message);
   });
   connectionEvents.getListeners('connected').add(rollbackCheck.onConnected);
+  const watchQueue = new WatchQueue(common);
+  connectionEvents.getListeners('connected').add(watchQueue.onCapacity);
   const leases = new ClientLeases(requests, keepAlives, cleanups);
   const enqueuer = new Enqueuer(requests, leases, lengthMs);
   let { warn } = deps;
@@ -96,5 +100,6 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     requests,
     sessions,
     warnOnce,
+    watchQueue,
   };
 }

@@ -125,12 +125,12 @@ export class Namespace {
   readonly #lockQueueClient: QueueClient;
 
   constructor(components: ClientComponents, prefix: PathPrefix) {
-    const { cleanups, enqueuer, leases, requests, sessions } = components;
+    const { cleanups, enqueuer, leases, requests, sessions, watchQueue } = components;
     this.#components = components;
     this.#prefix = prefix;
     this.#requests = requests;
     this.#leases = leases;
-    this.#watches = new Watches(requests, sessions, prefix);
+    this.#watches = new Watches(requests, sessions, watchQueue, prefix);
     this.#lockQueueClient = {
       joinLimiter: new JoinLimiter(),
       waitForOutageEnd: requests.deps.connections.outage.waitForEnd,
@@ -144,7 +144,7 @@ export class Namespace {
       transact: (...args) => this.transact(...args),
       read: (...args) => this.read(...args),
       walk: (...args) => this.walk(...args),
-      watch: (...args) => this.watch(...args),
+      watch: (glob, options = {}) => this.#watches.startForLock(glob, options),
       firstPage: (...args) => readFirstPage(requests, prefix, ...args),
     };
     registerChangesSource(this, {

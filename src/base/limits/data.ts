@@ -15,6 +15,10 @@ export const dataLimits = {
    * with little memory.
    */
   watchersMax: 1_000_000,
+  /** The watches that the library sends before it waits for the node. Further ones are queued. */
+  watchStartsMax: 256,
+  /** The library warns once the node has refused its watches for this long. */
+  watchRefusalWarningMs: 1000,
   /** The share of the memory quota, or of another limit that can fill up, at which an alarm is raised. */
   capacityAlarmPercent: 80,
   /**

@@ -1,20 +1,19 @@
-import { assert, ClusterError, type Prng } from '../../base/index.ts';
+import { assert, ClusterError, limits } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
-import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { NativeEvent, NativeReply, NativeRequest } from '../../protocol/native/index.ts';
 import { checkInteger } from '../arguments/arguments.ts';
 import type { PathPrefix } from '../arguments/path-prefix.ts';
 import { bindMethods } from '../bind-methods.ts';
 import { rethrowWithCallerStack } from '../transport/caller-stack.ts';
-import type { Connection, PendingRequest } from '../transport/connection.ts';
+import type { Connection } from '../transport/connection.ts';
 import type { ConnectionManager } from '../transport/connection-manager.ts';
 import { toClusterError } from '../transport/reply-errors.ts';
 import type { Requests } from '../transport/requests.ts';
-import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { SessionManager } from '../transport/session-manager.ts';
 import type { EventOptions, WatchOptions } from '../types.ts';
 import { Event } from './bodies.ts';
 import { EntryCollector } from './entry-collector.ts';
+import type { QueuedWatch, WatchQueue } from './watch-queue.ts';
 
 /**
  * The maximum number of events that a watch buffers. The node sends only as many events as the
@@ -38,6 +37,8 @@ type WatchPlan = {
   readonly includesPreviousBody: boolean;
   /** If true, the items are the events of one log entry, and otherwise single events. */
   readonly groupsByEntry: boolean;
+  /** If true, the watch precedes others, and ends if the node has no capacity. The lock then reads its files. */
+  readonly isForLock: boolean;
   /** If set, the watch fails with ERR_COMPACTED unless the client has this scope id. */
   readonly scopeId?: number | undefined;
   /** The first revision to include, or `null` for the one after `getCurrentRevision`. */
@@ -54,8 +55,7 @@ type WatchPlan = {
 
 type WatchDeps = {
   readonly connections: ConnectionManager;
-  readonly clock: Clock;
-  readonly prng: Prng;
+  readonly queue: WatchQueue;
 };
 
 type PendingNext<Item> = {
@@ -71,7 +71,7 @@ type PendingNext<Item> = {
  * new connection. Earlier events are dropped, and a lagging node waits until it has caught up.
  */
 export class Watch<Item extends Event | readonly Event[] = Event>
-  implements PendingRequest, AsyncIterableIterator<Item, undefined>
+  implements QueuedWatch, AsyncIterableIterator<Item, undefined>
 {
   readonly expectsPromptReply = false;
   readonly sizeBytes = 0;
@@ -90,8 +90,6 @@ export class Watch<Item extends Event | readonly Event[] = Event>
    * capacity.
    */
   #credits = 0;
-  #retryCount = 0;
-  #retryTimer: Timer | null = null;
   /** Set when the watch ends, with the error or `null`. Queued events are delivered first. */
   #ended: { readonly error: ClusterError | null } | null = null;
 
@@ -103,13 +101,17 @@ export class Watch<Item extends Event | readonly Event[] = Event>
     bindMethods(this, ['next', 'return']);
   }
 
+  get isForLock(): boolean {
+    return this.#plan.isForLock;
+  }
+
   start(): this {
     const { signal } = this.#plan;
     if (signal?.aborted === true || this.#nextRevision > this.#throughRevision) this.#end(null);
     else {
       onAbort(signal, this.#onAbort);
       onAbort(this.#plan.rollback, this.#onRollback);
-      if (this.#plan.fromRevision !== null) this.#deps.connections.submit(this);
+      if (this.#plan.fromRevision !== null) this.#deps.queue.add(this);
       else void this.#startFromNow();
     }
     return this;
@@ -118,7 +120,7 @@ export class Watch<Item extends Event | readonly Event[] = Event>
   async #startFromNow(): Promise<void> {
     try {
       this.#advanceNextRevision((await this.#plan.getCurrentRevision()) + 1);
-      if (this.#ended === null) this.#deps.connections.submit(this);
+      if (this.#ended === null) this.#deps.queue.add(this);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       this.#end(error);
@@ -167,7 +169,6 @@ export class Watch<Item extends Event | readonly Event[] = Event>
 
   onReply(reply: NativeReply): 'more' | 'done' {
     if (reply.kind === 'events') {
-      this.#retryCount = 0;
       const { entryEnds, events } = reply;
       for (const [i, event] of events.entries())
         this.#onEvent(event, entryEnds?.[i] ?? event.revision);
@@ -191,8 +192,9 @@ export class Watch<Item extends Event | readonly Event[] = Event>
   }
 
   onConnectionLost(): void {
+    const wasActive = this.#activeRequest !== null;
     this.#activeRequest = null;
-    if (this.#ended === null && this.#retryTimer === null) this.#deps.connections.submit(this);
+    if (wasActive) this.#deps.queue.resume(this);
   }
 
   onRefused(failure: ClusterError): void {
@@ -260,13 +262,12 @@ export class Watch<Item extends Event | readonly Event[] = Event>
     if (this.#ended !== null) return;
     if (failure.effect === 'unknown' || (failure.retry !== 'same' && failure.retry !== 'leader')) {
       this.#end(failure);
+      this.#deps.queue.onCapacity();
       return;
     }
-    const { clock, connections, prng } = this.#deps;
-    this.#retryTimer = clock.after(retryDelayMs(this.#retryCount++, prng), () => {
-      this.#retryTimer = null;
-      connections.submit(this);
-    });
+    this.#deps.queue.recordRefusal(this, failure);
+    if (this.isForLock && failure.code === 'ERR_OVERLOADED') this.#end(null);
+    else this.#deps.queue.add(this);
   }
 
   readonly #onAbort = (): void => {
@@ -279,13 +280,14 @@ export class Watch<Item extends Event | readonly Event[] = Event>
   #end(failure: ClusterError | null): void {
     if (this.#ended !== null) return;
     this.#ended = { error: failure };
-    this.#retryTimer?.cancel();
+    this.#deps.queue.remove(this);
     offAbort(this.#plan.signal, this.#onAbort);
     offAbort(this.#plan.rollback, this.#onRollback);
     this.#deps.connections.withdraw(this);
     const inFlight = this.#activeRequest;
     this.#activeRequest = null;
     inFlight?.connection.abandonRequest(inFlight.tag);
+    if (inFlight !== null) this.#deps.queue.onCapacity();
     for (const reader of this.#waitingReaders.splice(0)) {
       if (failure === null) reader.resolve({ value: undefined, done: true });
       else reader.reject(failure);
@@ -304,8 +306,12 @@ export class Watches {
   readonly #requests: Requests;
   readonly #sessions: SessionManager;
   readonly #prefix: PathPrefix;
+  readonly #watchDeps: WatchDeps;
+  #revisionReadCount = 0;
+  #sharedRevisionRead: Promise<number> | null = null;
 
-  constructor(requests: Requests, sessions: SessionManager, prefix: PathPrefix) {
+  constructor(requests: Requests, sessions: SessionManager, queue: WatchQueue, prefix: PathPrefix) {
+    this.#watchDeps = { connections: requests.deps.connections, queue };
     this.#prefix = prefix;
     this.#requests = requests;
     this.#sessions = sessions;
@@ -318,7 +324,12 @@ export class Watches {
     bufferedEventsMax = watchCapacity,
   ): Watch {
     const plan = { ...this.#createPlan(errorPrefix, glob, options), bufferedEventsMax };
-    return new Watch(this.#requests.deps, plan).start();
+    return new Watch(this.#watchDeps, plan).start();
+  }
+
+  startForLock(glob: string, options: WatchOptions): Watch {
+    const plan = { ...this.#createPlan(`Cannot watch ${glob}`, glob, options), isForLock: true };
+    return new Watch(this.#watchDeps, plan).start();
   }
 
   startGrouped(
@@ -328,7 +339,7 @@ export class Watches {
     scopeId?: number,
   ): Watch<readonly Event[]> {
     const plan = { ...this.#createPlan(errorPrefix, glob, options), groupsByEntry: true, scopeId };
-    return new Watch<readonly Event[]>(this.#requests.deps, plan).start();
+    return new Watch<readonly Event[]>(this.#watchDeps, plan).start();
   }
 
   #createPlan(
@@ -343,9 +354,10 @@ export class Watches {
       bufferedEventsMax: watchCapacity,
       includesPreviousBody,
       groupsByEntry: false,
+      isForLock: false,
       fromRevision: from === undefined ? null : Math.max(1, checkInteger(from, 'from')),
       throughRevision: to === undefined ? null : checkInteger(to, 'to'),
-      getCurrentRevision: () => this.#readRevisionHoldingWrites(signal ? { signal } : {}),
+      getCurrentRevision: () => this.#readStartRevision(signal),
       signal,
       rollback: this.#requests.rollback,
       onRevision: this.#requests.onRevision,
@@ -369,6 +381,19 @@ export class Watches {
     return event;
   }
 
+  /** In a burst, the watches that start together share one read, so that other requests find capacity. */
+  #readStartRevision(signal: AbortSignal | undefined): Promise<number> {
+    if (this.#revisionReadCount < limits.watchStartsMax)
+      return this.#readRevisionHoldingWrites(signal ? { signal } : {});
+    if (this.#sharedRevisionRead === null) {
+      this.#sharedRevisionRead = this.#readRevisionHoldingWrites();
+      void Promise.resolve().then(() => {
+        this.#sharedRevisionRead = null;
+      });
+    }
+    return this.#sharedRevisionRead;
+  }
+
   /**
    * Returns the current revision, and delays this client's later writes until it is known.
    * Otherwise the revision might include those writes, and a watch from the next revision would
@@ -376,9 +401,11 @@ export class Watches {
    */
   async #readRevisionHoldingWrites(options: EventOptions = {}): Promise<number> {
     const release = this.#sessions.holdLaterWrites();
+    this.#revisionReadCount += 1;
     try {
       return await this.#requests.fetchRevision(options);
     } finally {
+      this.#revisionReadCount -= 1;
       release();
     }
   }

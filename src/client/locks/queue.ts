@@ -416,7 +416,7 @@ export class QueueEntry implements Lock {
         const deletion = await waitForEvent(this.#client, this.path, { from, signal }, isFinal);
         if (signal.aborted) return;
         if (deletion !== null) return this.#markLost('its file was deleted');
-        // The history was compacted, so read the current state.
+        // The watch may have missed events, so read the current state.
         const { at, file } = await this.#client.read(this.path, { signal });
         if (file?.created !== this.token) return this.#markLost('its file was deleted');
         if (file.lease !== this.lease.id) this.#onDetachedFromLease();
@@ -489,8 +489,8 @@ async function waitForBlocker(
 }
 
 /**
- * Returns the next event that `isRelevant` accepts, or `null` if the start revision was compacted or
- * the signal is aborted.
+ * Returns the next event that `isRelevant` accepts, or `null` if the start revision was compacted, the
+ * node has no capacity for a lock's watch, or the signal is aborted.
  */
 export async function waitForEvent(
   client: Pick<QueueClient, 'watch'>,
