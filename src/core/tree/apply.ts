@@ -138,6 +138,7 @@ function applyEnvelope(
   if (authorization === 'denied')
     return finishCommand(draft, state, change, envelope, toDenial(state, command));
   draft.mayUseAnyLease = authorization === 'allowedWithAnyLease';
+  if (state.quotas.size > 0 || command.kind === 'transaction') draft.prepareDiscard();
   if (isStepped(command)) return applyInSteps(draft, state, change, envelope, command);
   const outcome = applyCommand(draft, state, change, envelope, command);
   if ('guard' in command && isQuotaFile(command.path))
@@ -202,8 +203,12 @@ function finishCommand(
   envelope: CommandEnvelope,
   outcome: Reply | Refusal,
 ): ApplyResult {
-  if ('errorFileText' in outcome) return refuse(state, change, envelope, outcome);
+  if ('errorFileText' in outcome) {
+    draft.discard();
+    return refuse(state, change, envelope, outcome);
+  }
   if (outcome.kind === 'etcd' && outcome.outcome.kind === 'rejected') {
+    draft.discard();
     const rejected = new Draft(state, envelope);
     // A transaction treats a history above its limit as compacted, which must then hold for all reads.
     if (outcome.outcome.reason === 'compacted' && state.etcd !== null) {
@@ -213,10 +218,12 @@ function finishCommand(
   }
   const excess = checkQuotas(draft, state);
   if (excess !== null) {
+    draft.discard();
     const reply = refuseWithoutNote(state, 'ERR_QUOTA_EXCEEDED', excess);
     return finishRejected(new Draft(state, envelope), state, change, envelope, reply);
   }
   if (!saveReply(draft, state, envelope, outcome)) {
+    draft.discard();
     return refuse(state, change, envelope, replyCacheFull(state));
   }
   return finish(draft, state, change, withSettings(state, envelope.command), outcome);

@@ -99,6 +99,7 @@ export class Draft {
   #emptiedSingleFileLeaseIds: LeaseId[] | null = null;
   /** The lease that `endLease` last ended. Its files are not detached one by one, which saves a third of the time. */
   #endingLeaseId: LeaseId = noLease;
+  #rollbacks: readonly (() => void)[] | null = null;
   readonly #authorship: Authorship;
 
   /** @param authorship  recorded on every file and event that this draft writes. */
@@ -151,6 +152,18 @@ export class Draft {
 
   get leasesDigest(): Digest {
     return this.#leasesDigestSum ?? this.#leasesDigestBefore;
+  }
+
+  /** Call before the first write of a command that may be refused after it. */
+  prepareDiscard(): void {
+    const { shallowChildCounts, deepChildCounts } = this.#directories;
+    const maps = [this.#nativeFiles, shallowChildCounts, deepChildCounts];
+    this.#rollbacks = maps.map((map) => map.prepareRollback());
+  }
+
+  /** Frees the writes since `prepareDiscard`, which the history would retain without counting them. */
+  discard(): void {
+    for (const rollBack of this.#rollbacks ?? []) rollBack();
   }
 
   lease(id: LeaseId): Lease | undefined {

@@ -64,6 +64,37 @@ describe('a persistent map', () => {
     expect(again.with(c, 1).isDerivableFrom(again, 1)).toBe(true);
   });
 
+  test('rolls writes back without changing older versions, whichever of them were read meanwhile', () => {
+    const round = fc.record({
+      steps: fc.array(step, { maxLength: 12 }),
+      isRolledBack: fc.boolean(),
+      readers: fc.array(fc.nat({ max: 3 }), { maxLength: 2 }),
+    });
+    fc.assert(
+      fc.property(fc.array(round, { maxLength: 30, size: 'max' }), (rounds) => {
+        // Heavy values end a chunk of the undo log every few writes.
+        const kept = [{ map: PathMap.empty<number>(() => 100_000), model: new Map() }];
+        for (const { steps, isRolledBack, readers } of rounds) {
+          const before = kept[0];
+          const rollBack = before.map.prepareRollback();
+          const model = new Map(before.model);
+          const map = steps.reduce((each, one) => run(each, model, one), before.map);
+          for (const { path } of steps) kept.at(-1).map.get(path);
+          for (const age of readers) kept[age]?.map.detachFromUndoLog(Number.POSITIVE_INFINITY);
+          if (!isRolledBack) kept.unshift({ map, model });
+          else rollBack();
+          if (isRolledBack && !readers.some(Boolean)) expect(before.map.laterWriteCount).toBe(0);
+        }
+        const paths = rounds.flatMap(({ steps }) => steps.map(({ path }) => path));
+        for (const { map, model } of kept) {
+          expect(paths.map((at) => map.get(at))).toEqual(paths.map((at) => model.get(at)));
+          expect([...map.entries()]).toEqual(sortedOf(model));
+        }
+      }),
+      { numRuns: scale(60) },
+    );
+  });
+
   test('grows to thousands of entries and shrinks to none, in any order', () => {
     const count = scale(5000, 2000);
     const order = (i: number, stride: number): Path => numbered((i * stride) % count);

@@ -98,6 +98,19 @@ describe('a full directory', () => {
   });
 });
 
+test('an old state retains nothing of refused writes', () => {
+  const driver = createTree(8, false);
+  for (const directory of ['/app', '/etcd']) setQuota(driver, directory, { files: 0 });
+  const { files, directories } = driver.state;
+  const maps = [files.native.versionAfterWrites(0), directories.shallowChildCounts];
+  for (const command of [set('/app/a'), transaction(set('/b'), set('/app/a')), etcdPut('/a/b')])
+    expect(driver.command(command).reply).toMatchObject(exceeded);
+  expect(maps.map((map) => map.laterWriteCount)).toEqual([0, 0]);
+  // This refusal writes /ctl/err, and nothing else.
+  driver.command(transaction(set('/b'), set('/b/c')));
+  expect(maps[0].laterWriteCount).toBe(1);
+});
+
 test('every quota above a file applies, and none counts /ctl', () => {
   const driver = createTree();
   setQuota(driver, '/', { files: 2 });

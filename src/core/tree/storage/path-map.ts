@@ -55,6 +55,8 @@ class LatestVersion<V> {
   lastUndoChunk = new UndoChunk<V>();
   /** The total number of writes. */
   writeCount = 0;
+  /** How often an old version has advanced along the undo log. */
+  advanceCount = 0;
 
   constructor(
     values: ShardedMap<V>,
@@ -115,6 +117,8 @@ class VersionDifferences<V> {
   readonly deletedPaths = new SortedPaths<never>();
   /** The number of writes recorded. */
   writeCount = 0;
+  /** This version's part of `LatestVersion.advanceCount`. */
+  advanceCount = 0;
   bytes = 0;
 
   /**
@@ -374,6 +378,28 @@ export class PathMap<V> {
     if (this.laterWriteCount > 0) this.#collectDifferences(writesMax);
   }
 
+  /**
+   * Returns a function that erases all writes from now until it is called, and invalidates the versions
+   * that they created. Otherwise every older version would retain those writes, even after they were undone.
+   * It leaves them in the log if another version may have read that part.
+   */
+  prepareRollback(): () => void {
+    if (!this.#isLatest()) this.#restoreAsLatest();
+    const latest = this.#latest;
+    const { advanceCount, lastUndoChunk: chunk, writeCount } = latest;
+    const { replacedValueBytes } = chunk;
+    const offset = this.#undoOffset;
+    return () => {
+      if (latest.writeCount === writeCount) return;
+      if (latest.advanceCount - advanceCount !== (this.#differences?.advanceCount ?? 0)) return;
+      this.#restoreAsLatest();
+      chunk.truncate(offset, replacedValueBytes);
+      latest.lastUndoChunk = this.#undoChunk = chunk;
+      latest.writeCount = this.#writeCountAtVersion = writeCount;
+      this.#undoOffset = offset;
+    };
+  }
+
   #write(path: Path, value: V | undefined): PathMap<V> {
     const latest = this.#latest;
     if (!this.#isLatest()) this.#restoreAsLatest();
@@ -442,6 +468,8 @@ export class PathMap<V> {
   #collectDifferences(writesMax = Number.POSITIVE_INFINITY): VersionDifferences<V> {
     this.#differences ??= new VersionDifferences<V>();
     const differences = this.#differences;
+    differences.advanceCount++;
+    this.#latest.advanceCount++;
     for (let left = writesMax; ; ) {
       const { paths, previousValues, next } = this.#undoChunk;
       for (; this.#undoOffset < paths.length; this.#undoOffset++) {

@@ -21,20 +21,29 @@ export class UndoChunk<V> {
   readonly previousValues: (V | undefined)[] = [];
   /** The next chunk, or `null` if this chunk is still being appended to. */
   next: UndoChunk<V> | null = null;
-  #replacedValueBytes = 0;
+  replacedValueBytes = 0;
   #originalValues: Map<Path, V | undefined> | null = null;
 
   /** Records a write and returns the chunk for the next one. */
   recordWrite(path: Path, was: V | undefined, bytes: number): UndoChunk<V> {
     this.paths.push(path);
     this.previousValues.push(was);
-    this.#replacedValueBytes += bytes;
-    if (this.paths.length < undoWritesMax && this.#replacedValueBytes < undoBytesMax) return this;
+    this.replacedValueBytes += bytes;
+    if (this.paths.length < undoWritesMax && this.replacedValueBytes < undoBytesMax) return this;
     this.next = new UndoChunk<V>();
     return this.next;
   }
 
-  /** Returns false if `first` was already built. */
+  /** Makes this the last chunk, with only its first `length` writes. */
+  truncate(length: number, replacedValueBytes: number): void {
+    this.paths.length = length;
+    this.previousValues.length = length;
+    this.replacedValueBytes = replacedValueBytes;
+    this.next = null;
+    this.#originalValues = null;
+  }
+
+  /** Returns false if the index was already built. */
   buildIndex(): boolean {
     if (this.#originalValues !== null) return false;
     this.#originalValues = indexFirstValues(this.paths, this.previousValues);
