@@ -105,6 +105,20 @@ export class Admin {
   }
 
   /**
+   * Closes the connections of the account `name` to the connected node, and returns them. Used by
+   * `doozer access evict`.
+   *
+   * @throws The same errors as `connections`.
+   */
+  async disconnectAccount(
+    name: string,
+    options: CallOptions = {},
+  ): Promise<readonly ConnectionReport[]> {
+    const request = { kind: 'disconnectAccount', name } as const;
+    return (await this.#send('Cannot close connections', request, options)).connections;
+  }
+
+  /**
    * Checks whether the programs on all nodes accept a configuration, as `doozer config` does. An offer needs
    * permission to write its files. Nodes set `hopsLeft` when they pass a query on.
    *

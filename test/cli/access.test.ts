@@ -87,7 +87,7 @@ describe('doozer access add', () => {
     [
       'list',
       127,
-      'unknown action "list"; use add, change, remove, renew, drop-old, ca, or omit it',
+      'unknown action "list"; use add, change, remove, renew, drop-old, limit, evict, ca, or omit it',
     ],
   ])('rejects "%s" and explains the fix', async (words, status, errors) => {
     expect(await access(...words.split(' '))).toMatchObject({
@@ -252,7 +252,7 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
     cluster.set('/config/a');
     const complete = async (...words: string[]) =>
       (await run('completion', 'candidates', 'doozer', 'access', ...words)).output;
-    expect(await complete('')).toBe('add\nchange\nremove\nrenew\ndrop-old\nca\n');
+    expect(await complete('')).toBe('add\nchange\nremove\nrenew\ndrop-old\nlimit\nevict\nca\n');
     expect(await complete('add', 'x', '--w')).toMatch(/^--write\t/);
     expect(await complete('add', 'x', '-write', '/con')).toBe('/config/\n');
     expect(await complete('remove', 'd')).toBe('deploy\n');

@@ -81,6 +81,7 @@ const waits: Readonly<Record<string, (client: Client, bounds: Bounds) => Promise
     client.admin.surveyConfig({ files: [], isOffer: false, revision: 0, waitMs: 1 }, bounds),
   lostValues: (client, bounds) => client.admin.lostValues({ recheck: 'none', from: 0 }, bounds),
   connections: (client, bounds) => client.admin.connections(bounds),
+  disconnectAccount: (client, bounds) => client.admin.disconnectAccount('shop', bounds),
   disconnect: (client, bounds) => client.admin.disconnect('10.0.0.7', bounds),
   leases: (client, bounds) => client.admin.leases(bounds),
   quotas: (client, bounds) => client.admin.quotas(bounds),

@@ -107,6 +107,24 @@ export const connectionsLimits = {
    * Addresses tracked for wrong secrets. At the limit, the one with the oldest failure is evicted.
    */
   wrongSecretAddressesMax: 4096,
+  /**
+   * Rejected secrets of accounts that a node remembers, so that repeating one does not count as a
+   * guess. At the limit, the oldest is evicted.
+   */
+  rejectedSecretsMax: 1024,
+  /** The sessions that an account may have beyond the number of its `--leases`. Further ones are rejected. */
+  accountSessionsExtra: 1000,
+  /**
+   * The least number of grants and revocations that an account with `--writes-per-second` may send at
+   * once. Further ones wait like other writes.
+   */
+  accountLeaseBurstMin: 100,
+  /** The writes of one connection that wait for `--writes-per-second`. Further ones are rejected. */
+  delayedWritesMax: 2048,
+  /** The longest that a write waits for `--writes-per-second`. It is then rejected. */
+  delayedWriteMsMax: 50_000,
+  /** The time in which a connection above its account's limit can read the refusal. It is then closed. */
+  refusedConnectionMs: 250,
   /** How often the node rechecks connections whose permissions may have been revoked. */
   accessCheckMs: 500,
   /**

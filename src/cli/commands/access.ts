@@ -29,6 +29,8 @@ import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
 import type { CommandContext, Subcommand } from '../subcommand.ts';
 
+const loadEviction = () => import('../access/evict.ts');
+
 const actions: Readonly<Record<string, (context: CommandContext, text: string) => Promise<void>>> =
   {
     add,
@@ -37,6 +39,7 @@ const actions: Readonly<Record<string, (context: CommandContext, text: string) =
     renew: renewSecret,
     'drop-old': dropOldSecrets,
     limit: limitAccount,
+    evict: async (context, text) => (await loadEviction()).evictAccount(context, text),
   };
 
 const actionNames = [...Object.keys(actions), 'ca'];
@@ -46,7 +49,7 @@ export const access: Subcommand = {
   argumentNames: ['[action]', '[client...]'],
   takesAction: true,
   usage:
-    '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | limit NAME | ca]',
+    '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | limit NAME | evict NAME | ca]',
   choicesByArgument: { action: actionNames },
   flags: [
     {
@@ -85,12 +88,14 @@ The list also has etcd's users and roles, which etcdctl manages.
   change NAME    replaces the client's permissions with the given --read and --write, and keeps its secret. Also
                  repairs a file in /ctl/access that a manual edit made invalid. --common-name replaces the
                  client's common names, and an empty value removes them
-  remove NAME    revokes all permissions of the client, including on open connections
+  remove NAME    revokes all permissions of the client and closes its connections. Its leases remain until they expire
   renew NAME     creates a new secret and prints it, only this once. The old secret stays valid until drop-old
   drop-old NAME  revokes the old secret. Without --force, this is rejected while a client still uses the old secret
                  or if none has used the new one since
   limit NAME     sets the client's limits, or prints them if no option is given. "none" removes a limit. Writes
                  above the rate wait; a connection, watch or lease above its limit is refused
+  evict NAME     closes the client's connections on all nodes and ends its leases and sessions, also after remove.
+                 Its programs lose their locks, although they may not notice at once
   ca             prints the CA certificates of --address or DOOZER_URI as PEM, for programs such as curl and etcdctl
 
 With --uri, add and renew print a URI with which a program connects and verifies the nodes, without any file.
@@ -101,7 +106,8 @@ With --uri, add and renew print a URI with which a program connects and verifies
 With --json, the list has {"name", "read", "write", "lastSeen", "address", "oldSecrets", "oldLastSeen"} for each client,
 {"user", "roles", "hasPassword"} for each etcd user, and {"role", "permissions"} for each role;
 add prints {"name", "read", "write", "secret"}; change {"name", "read", "write"}; remove {"removed": NAME};
-renew {"name", "secret"}; drop-old {"name", "dropped"}; limit {"name", "limits"}; and ca {"pem"}.
+renew {"name", "secret"}; drop-old {"name", "dropped"}; limit {"name", "limits"};
+evict {"name", "connections", "leases", "sessions"}; and ca {"pem"}.
 --uri adds "uri". In the list, a client with limits also has "limits".`,
   run: async (context, [name, ...words]) => {
     if (isFlagOn(context.flags, 'uri') && name !== 'add' && name !== 'renew')
@@ -237,6 +243,7 @@ async function remove(context: CommandContext, text: string): Promise<void> {
   });
   if (!succeeded) throw unknownClientError(name, names);
   await context.print(`${name} is removed and no longer has access\n`, { removed: name });
+  await (await loadEviction()).reportRemainingLeases(context, name);
   if (names.length === 1) {
     context.printNotice(
       'this was the last named client, so clients without a secret can read again, unless DOOZERD_READ_ONLY_SECRET is set',

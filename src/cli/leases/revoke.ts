@@ -51,7 +51,7 @@ async function confirm({ terminal }: CommandContext, leases: readonly LeaseEntry
 }
 
 /** Returns the number of leases that still existed. */
-function revokeAll(
+export function revokeAll(
   { printNotice, terminal }: CommandContext,
   client: Client,
   leases: readonly LeaseEntry[],
@@ -106,7 +106,7 @@ async function revoke(client: Client, id: number): Promise<ClusterError | null> 
   }
 }
 
-async function withoutSession<T>(
+export async function withoutSession<T>(
   context: CommandContext,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {

@@ -399,7 +399,9 @@ export class Call<Kind extends RequestKind> implements PendingRequest, NumberWai
     const { timeoutMs } = this.#plan;
     const { progressAtMs } = this.#inFlight?.connection ?? this.#deps.connections;
     const sinceMs = Math.max(this.#startedAtMs, progressAtMs) + this.#replicationAllowanceMs;
-    return Math.min(sinceMs, this.#startedAtMs + limits.transferMsMax) + timeoutMs;
+    // A write that was queued here for long must still outlast its wait on the node.
+    const fromMs = (this.#isWrite ? this.#sentAt?.firstMs : undefined) ?? this.#startedAtMs;
+    return Math.min(sinceMs, fromMs + limits.transferMsMax) + timeoutMs;
   }
 
   /**

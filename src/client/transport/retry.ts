@@ -46,6 +46,7 @@ const requests = {
   lostValues: { retryRule: 'read', replyKind: 'lostValues' },
   connections: { retryRule: 'read', replyKind: 'connections' },
   disconnect: { retryRule: 'repeat', replyKind: 'connections', needsValidation: true },
+  disconnectAccount: { retryRule: 'repeat', replyKind: 'connections', needsValidation: true },
   entries: { retryRule: 'read', replyKind: 'entries', needsValidation: true, isPatient: true },
   surveyConfig: {
     retryRule: 'read',

@@ -35,6 +35,14 @@ export class LeaseCounts {
     return this.#byHolder.get(toKey(pool, holder))?.count ?? 0;
   }
 
+  /** Sums over the addresses of an account, so that a grant need not maintain a second count. */
+  countOwnedBy(pool: LeasePool, account: string): number {
+    // Keys continue with a space, which precedes "!".
+    const [from, to] = [`${pool} ${account} `, `${pool} ${account}!`];
+    const holders = this.#byHolder.slice(this.#byHolder.rank(from), this.#byHolder.rank(to));
+    return holders.reduce((sum, { count }) => sum + count, 0);
+  }
+
   with(lease: Lease): LeaseCounts {
     return this.#withCountDelta(lease, 1);
   }

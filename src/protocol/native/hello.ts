@@ -41,7 +41,8 @@ import { memberAddress } from './values.ts';
  *   scope ids; implies support for behaviour version 7.
  * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
  *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections;
- *   the purposes of changes; `quotas`; implies support for behaviour version 8.
+ *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; implies support for
+ *   behaviour version 8.
  */
 export const nativeProtocol = { newest: 15, oldest: 4 } as const;
 

@@ -247,7 +247,7 @@ const kinds = {
   }),
   /** Reply to `relay`: the tree's reply, in snapshot encoding. */
   relayed: kind(24, { tag, reply: bytes }),
-  /** Reply to `connections` (all connections) and `disconnect` (the closed ones). */
+  /** Reply to `connections` (all connections) and both `disconnect` requests (the closed ones). */
   connections: kind(25, { tag, connections: list(connection) }),
   /** Reply to `barrier`: the log index that the node has applied. */
   index: kind(26, { tag, index: whole }),

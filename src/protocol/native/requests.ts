@@ -300,6 +300,8 @@ const requests = {
   }),
   /** Returns the quotas of the directories that the client may read in full. */
   quotas: kind(48, { tag }),
+  /** Closes the connections of an account to this node. */
+  disconnectAccount: kind(49, { tag, name: text }),
 };
 
 /**

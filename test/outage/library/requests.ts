@@ -170,6 +170,7 @@ export const requestRows: Record<string, LibraryRow> = {
   ),
   'Admin.finishUpgrade': querying((client) => client.admin.finishUpgrade()),
   'Admin.connections': querying((client) => client.admin.connections()),
+  'Admin.disconnectAccount': querying((client) => client.admin.disconnectAccount('nobody')),
   'Admin.disconnect': querying((client) => client.admin.disconnect('nowhere')),
   'Admin.history': querying((client) =>
     client.admin.history({ glob: stored.file, unit: 'oldest', after: 0, includesBodies: false }),

@@ -18,6 +18,7 @@ import type { Clock } from '../../../io/interfaces/index.ts';
 import { type EtcdError, etcdErrors, type Method } from '../../../protocol/etcd/index.ts';
 import type { Lane } from '../../node/index.ts';
 import {
+  AccountLimitError,
   type ClientConnection,
   type MemoryShare,
   type ScanEnvironment,
@@ -89,6 +90,7 @@ export type CallOwner = {
   /** The open calls that have reserved their own memory. */
   admittedCallCount: number;
   readonly release: (call: EtcdCall<unknown>) => void;
+  readonly onLogin: (token: string) => EtcdError | null;
 };
 
 /**
@@ -151,6 +153,11 @@ export class EtcdCall<Response> implements CallInput {
   readonly isPastDeadline = (): boolean =>
     this.deadlineMs !== null && this.deadlineMs <= this.#owner.context.clock.now();
 
+  /** Returns the time after which no client waits for the result, if it is known. */
+  getDeadlineMs(): number | null {
+    return this.#isEnded ? this.startedAtMs : this.deadlineMs;
+  }
+
   get requiresLeader(): boolean {
     return this.#stream.requiresLeader;
   }
@@ -158,6 +165,11 @@ export class EtcdCall<Response> implements CallInput {
   /** The error for a missing permission. Clients log in when they receive `user name is empty`. */
   get permissionError(): EtcdError {
     return this.client.author.name === '' ? etcdErrors.userNameEmpty : etcdErrors.permissionDenied;
+  }
+
+  /** Counts the connection towards the account of `token`, or returns the refusal. */
+  recordLogin(token: string): EtcdError | null {
+    return this.#owner.onLogin(token);
   }
 
   mayRead(key: string, rangeEnd: string): boolean {
@@ -277,6 +289,7 @@ export class EtcdCall<Response> implements CallInput {
         this.#onProposalFailed(error, proposedAtMs, () => this.propose(action, applied)),
       onException: (error) => this.onException(error),
       isOverdue: this.isPastDeadline,
+      getDeadlineMs: this.client.account && this.getDeadlineMs.bind(this),
     });
   }
 
@@ -310,6 +323,7 @@ export class EtcdCall<Response> implements CallInput {
     const hasTimedOutInQueue =
       error.code === 'ERR_OVERLOADED' &&
       error.effect === 'none' &&
+      !(error instanceof AccountLimitError) &&
       nowMs - proposedAtMs >= limits.requestTimeoutMs / 2;
     if (hasTimedOutInQueue && nowMs - this.startedAtMs < limits.etcdWriteWaitMs)
       clock.soon(() => this.runGuarded(retry));

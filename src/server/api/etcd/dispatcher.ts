@@ -1,5 +1,6 @@
-import { type ClusterError, internalError, ShortLivedSet } from '../../../base/index.ts';
+import { type ClusterError, internalError, limits, ShortLivedSet } from '../../../base/index.ts';
 import { isUserAuthorName } from '../../../core/tree/index.ts';
+import type { Timer } from '../../../io/interfaces/index.ts';
 import {
   type EtcdError,
   etcdErrors,
@@ -48,6 +49,7 @@ export class CallDispatcher implements CallOwner {
   readonly #calls = new ShortLivedSet<EtcdCall<unknown>>();
   #shortLivedCallCount = 0;
   #isStopping = false;
+  #disconnectTimer: Timer | null = null;
 
   constructor(deps: CallDispatcherDeps, peer: EtcdPeer, memory: ClientMemory) {
     this.#deps = deps;
@@ -90,6 +92,17 @@ export class CallDispatcher implements CallOwner {
     if (this.#calls.delete(call) && !call.handler.isLongLived) this.#shortLivedCallCount -= 1;
   }
 
+  /** A leaked client may make no call after its login, and must count towards its account all the same. */
+  onLogin(token: string): EtcdError | null {
+    if (isUserAuthorName(token)) return null;
+    const permissions = this.#authenticator.authenticate(token);
+    if (permissions instanceof CallRejection || permissions.account === undefined) return null;
+    const client = this.#clientByPermissions.get(permissions) ?? this.#addClient(permissions);
+    if (client instanceof CallRejection) return client.error;
+    this.latestClient = client;
+    return null;
+  }
+
   rejectNewCalls(): void {
     this.#isStopping = true;
   }
@@ -115,6 +128,7 @@ export class CallDispatcher implements CallOwner {
     for (const { memory } of this.#calls)
       memory.moveRequestTo(this.context.server.memory.abandonedRequests);
     this.#deadlines.stop();
+    this.#disconnectTimer?.cancel();
     for (const client of this.#clientByPermissions.values()) client.close();
     this.#clientByPermissions.clear();
     this.#deps.onClosed(this);
@@ -144,6 +158,7 @@ export class CallDispatcher implements CallOwner {
       : this.#authenticator.authenticate(stream.token);
     if (permissions instanceof CallRejection) return permissions;
     const client = this.#clientByPermissions.get(permissions) ?? this.#addClient(permissions);
+    if (client instanceof CallRejection) return client;
     if (!handler.isPublic || this.latestClient === null) this.latestClient = client;
     client.receivedRequestCount += 1;
     return new EtcdCall(stream, handler, client, this);
@@ -154,7 +169,20 @@ export class CallDispatcher implements CallOwner {
     if (call.requiresLeader) call.onEnd(leaderMonitor.onLost(() => call.fail(etcdErrors.noLeader)));
   }
 
-  #addClient(permissions: ClientPermissions): ClientConnection {
+  /** Closes a refused connection soon, unless a proxy shares it with a client that was admitted. */
+  #disconnectUnlessShared(): void {
+    this.#disconnectTimer ??= this.context.clock.after(limits.refusedConnectionMs, () => {
+      this.#disconnectTimer = null;
+      if (!this.latestClient?.author.name) this.#peer.disconnect?.();
+    });
+  }
+
+  #addClient(permissions: ClientPermissions): ClientConnection | CallRejection {
+    const refusal = permissions.account?.checkConnection(this.#memory);
+    if (refusal) {
+      this.#disconnectUnlessShared();
+      return new CallRejection(toEtcdError(refusal));
+    }
     this.#closeUnusedClients();
     const { server } = this.context;
     const client = server.createClient(

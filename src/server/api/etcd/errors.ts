@@ -6,6 +6,7 @@ import {
   grpcCodes,
   type MethodName,
 } from '../../../protocol/etcd/index.ts';
+import { AccountLimitError } from '../rpc/index.ts';
 
 /** Creates the error for a call that had no effect and may succeed later or on another node. */
 const unavailable = (reason: string): EtcdError => ({
@@ -92,6 +93,9 @@ export const getUnknownOutcomeError = (method: MethodName): EtcdError =>
 /** Returns the etcd error that tells a client the same as `error`. */
 export function toEtcdError(error: Pick<ClusterError, 'code' | 'message' | 'effect'>): EtcdError {
   if (error.effect === 'unknown') return etcdErrors.timedOut;
+  // Clients do not repeat a call that ends with this code.
+  if (error instanceof AccountLimitError)
+    return { code: grpcCodes.resourceExhausted, message: `etcdserver: ${error.message}` };
   switch (error.code) {
     case 'ERR_NO_LEADER':
     case 'ERR_NOT_LEADER':

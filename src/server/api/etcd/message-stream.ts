@@ -4,6 +4,8 @@ import type { MemoryShare } from '../rpc/index.ts';
 
 /** The remote end of a connection. */
 export type EtcdPeer = {
+  /** Closes the connection. */
+  readonly disconnect?: () => void;
   /** The address without the port. */
   readonly address: string;
   /** The common name of a verified client certificate, or `null`. */

@@ -82,9 +82,10 @@ export async function openSession(
   const { delayMs = 0, hello: refused } = opened as Extract<typeof opened, { session: null }>;
   if (delayMs > 0) await new Promise<void>((resolve) => void clock.after(delayMs, resolve));
   const { code, detail } = refused;
-  // ERR_OVERLOADED means too many failed authentication attempts. After any other error, the
-  // request may succeed on another node.
-  if (code === 'ERR_OVERLOADED') throw new Problem(code, detail, { status: 429 });
+  // ERR_OVERLOADED means too many failed authentication attempts, or too many connections of the
+  // account. After any other error, the request may succeed on another node.
+  if (code === 'ERR_OVERLOADED')
+    throw new Problem(code, detail, { status: 429, headers: { connection: 'close' } });
   if (code !== 'ERR_ACCESS_DENIED') throw new Problem(code, detail);
   throw new Problem(code, detail, { status: 401, headers: authChallengeHeaders });
 }

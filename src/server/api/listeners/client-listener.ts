@@ -138,6 +138,7 @@ export class ClientListener {
 
   async #stop(): Promise<void> {
     this.#port.stopAccepting();
+    this.#deps.server.accountUsages.failDelayedWrites();
     const all = () => [
       ...this.#clients.connections.values(),
       ...this.#httpApi.connections.values(),

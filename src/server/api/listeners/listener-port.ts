@@ -42,6 +42,8 @@ export type ListenerPortDeps = {
    * view's port.
    */
   readonly getConnectionUsage: ((socket: Socket) => ConnectionUsage | null) | null;
+  /** Names the client of a connection that has no usage. */
+  readonly getAccountName?: (socket: Socket) => string;
 };
 
 /**
@@ -166,7 +168,7 @@ export class ListenerPort {
         port: socket.remotePort ?? 0,
         protocol: usage?.protocol ?? defaultProtocol,
         program,
-        name: client?.author.name ?? '',
+        name: client?.author.name ?? this.#deps.getAccountName?.(socket) ?? '',
         openMs: Math.round(nowMs - sinceMs),
         requests: requestCount,
         waits: client?.waitCount ?? 0,

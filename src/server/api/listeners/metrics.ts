@@ -1,5 +1,6 @@
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { type HistogramView, isVoter, listMembers } from '../../../base/index.ts';
+import { accountLimitNames, accountLimitOptions } from '../../../protocol/index.ts';
 import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
 import { getDirectoryUsage, readSlots, type Server } from '../rpc/index.ts';
@@ -202,6 +203,9 @@ const counters: readonly Metric[] = [
     read: ({ deps }) => deps.server.errors.counts.map(([source, count]) => [{ source }, count]) },
   { name: 'doozer_connections_refused_total', help: 'Connections rejected because the limit per node or per address was reached', labels: ['full'],
     read: ({ deps }) => Object.entries(deps.getConnectionCounts().refused).map(([full, count]) => [{ full }, count]) },
+  { name: 'doozer_account_refusals_total', help: 'Requests and connections refused by a limit of an account', labels: ['limit'],
+    read: ({ deps }) => accountLimitNames.map((name) => [{ limit: accountLimitOptions[name] }, deps.server.accountUsages.counts.refusalsByLimit[name]]) },
+  { name: 'doozer_account_delayed_writes_total', help: 'Writes that waited for the write rate of their account', read: ({ deps }) => deps.server.accountUsages.counts.delayedWrites },
   { name: 'doozer_stalled_clients_total', help: 'Clients that were disconnected because they stopped reading or sending', read: ({ deps }) => deps.server.memory.stallDisconnectCount },
   { name: 'doozer_received_bytes_total', help: 'Bytes received from clients', read: ({ deps }) => sumPorts(deps, 'receivedBytes') },
   { name: 'doozer_sent_bytes_total', help: 'Bytes sent to clients', read: ({ deps }) => sumPorts(deps, 'sentBytes') },

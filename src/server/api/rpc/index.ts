@@ -6,6 +6,7 @@
 // account that bounds what the clients of all protocols hold (invariant N3), and `flow` connects
 // native and legacy connections to it. An unexpected exception fails one request or connection,
 // never the node.
+export { AccountLimitError } from './account-limits/refusal.ts';
 export type { AuthResult } from './auth/authenticator.ts';
 export type { PossibleNode } from './auth/node-admission.ts';
 export type { MemberProof } from './auth/node-rules.ts';

@@ -27,6 +27,7 @@ import {
   type ServerHello,
 } from '../../../protocol/native/index.ts';
 import { type Cancel, type NodeHandle, Scheduler } from '../../node/index.ts';
+import { AccountUsages } from './account-limits/account-usage.ts';
 import { Authenticator, type AuthResult, type PendingAuth } from './auth/authenticator.ts';
 import { NodeAdmission, type NodeAdmissionDeps, type PossibleNode } from './auth/node-admission.ts';
 import { PermissionWatcher } from './auth/permission-watcher.ts';
@@ -41,7 +42,7 @@ import {
 import type { ReplicaByConnection } from './common/feed-readers.ts';
 import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
 import { listObstacles } from './common/obstacles.ts';
-import type { ClientPort } from './common/open-connections.ts';
+import { type ClientPort, disconnectAccount } from './common/open-connections.ts';
 import { listExpectedReplicas } from './common/replica-records.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { ConfigFollowers } from './config/followers.ts';
@@ -110,6 +111,7 @@ export class Server {
   readonly errors: InternalErrors;
   /** The memory of the clients of all protocols. */
   readonly memory: MemoryAccount;
+  readonly accountUsages: AccountUsages;
   readonly waitCounter: WaitCounter = { waitCount: 0 };
   readonly #replicas: ReplicaByConnection = new Map();
   readonly #configFollowers: ConfigFollowers;
@@ -127,8 +129,15 @@ export class Server {
     this.errors = new InternalErrors(deps);
     const budget = { ...unlimitedBudget.clients, ...deps.clientBudget };
     this.memory = new MemoryAccount({ ...deps, budget, errors: this.errors });
+    this.accountUsages = new AccountUsages({
+      ...deps,
+      // The writes of other clients need the same memory.
+      delayedBytesMax: budget.requests / 4,
+      disconnect: (name) => disconnectAccount(this.clientPorts, name),
+    });
     this.#authenticator = new Authenticator({
       ...deps,
+      accountUsages: this.accountUsages,
       errors: this.errors,
       wallMs: deps.nodeInfo.host?.wallClockMs,
     });
@@ -334,6 +343,8 @@ export class Server {
       result.kind === 'accepted' && hello.secret !== ''
         ? result.permissions
         : this.nodeAdmission.getPermissions(address, hello.client, possibleNode);
+    const refusal = permissions.account?.checkConnection(memory);
+    if (refusal) return rejectHandshake(refusal.code, refusal.message);
     const client = this.createClient(permissions, onCapacity, address, hello.client, memory);
     const { clock, nodeInfo, random } = this.#deps;
     const maySeeMembers = client.getRefusal('inspect') === null;

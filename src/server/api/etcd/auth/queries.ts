@@ -101,8 +101,11 @@ function logIn(
   );
   if (result.kind === 'pending')
     return call.onEnd(result.wait(() => call.runGuarded(() => logIn(context, call, request))));
-  if (result.kind === 'accepted')
+  if (result.kind === 'accepted') {
+    const refusal = call.recordLogin(result.token);
+    if (refusal !== null) return call.fail(refusal);
     return call.respond({ header: context.header(), token: result.token });
+  }
   const hasNoPassword = context.etcdState().auth.users.get(name)?.passwordHash === null;
   const { error, delayMs } = toCallRejection(
     result,

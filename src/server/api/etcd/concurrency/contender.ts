@@ -36,7 +36,7 @@ export const unknownError = (message: string): EtcdError => ({ code: grpcCodes.u
 export function countAsWatch(call: EtcdCall<never>): boolean {
   const wait = { abandon: () => {} };
   if (call.client.registerWait(wait)) call.onEnd(() => call.client.unregisterWait(wait));
-  else call.fail(etcdErrors.tooManyRequests);
+  else call.fail(call.client.account?.checkWatch() ?? etcdErrors.tooManyRequests);
   return !call.isEnded;
 }
 
@@ -198,6 +198,8 @@ class Contender {
       onFailed: guarded(failed),
       onException,
       isOverdue,
+      // Unlike the put, the removal of the key outlives the call.
+      getDeadlineMs: isOverdue && (() => this.#call.getDeadlineMs()),
     };
     submit(client, { kind: 'etcd', action }, waiter);
   }

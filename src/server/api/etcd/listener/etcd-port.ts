@@ -158,6 +158,7 @@ export class EtcdPort {
   async stop(): Promise<void> {
     this.#port.stopAccepting();
     for (const socket of this.#heldSockets) socket.destroy();
+    this.#deps.server.accountUsages.failDelayedWrites();
     const isClosed = () => this.#port.connectionCount === 0;
     await drainAndClose(() => this.#transports.values(), this.#deps.clock, isClosed);
     this.#port.destroyAll();
@@ -199,7 +200,11 @@ export class EtcdPort {
     // Without --tls-client-auth, a certificate from the CA grants nothing.
     const commonName =
       this.#deps.tls?.clientsCertified === true ? getVerifiedCommonName(socket) : null;
-    return this.#etcd.createDispatcher({ address: socket.remoteAddress ?? '', commonName }, memory);
+    const disconnect = () => void socket.destroy();
+    return this.#etcd.createDispatcher(
+      { address: socket.remoteAddress ?? '', commonName, disconnect },
+      memory,
+    );
   }
 
   #track(socket: Socket, transport: GrpcTransport | JsonTransport): void {

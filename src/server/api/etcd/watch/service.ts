@@ -120,6 +120,8 @@ class EtcdWatchStream implements RequestReceiver<WatchRequest> {
     };
     if (!client.registerWait(entry, etcdEstimates.watch + key.length + rangeEnd.length)) {
       this.#watches.delete(entry.watch);
+      const refusal = client.account?.checkWatch();
+      if (refusal) return reject(`${etcdErrors.tooManyRequests.message}: ${refusal.message}`);
       const { watchersPerConnectionMax } = client.limits;
       return reject(
         `${etcdErrors.tooManyRequests.message}: a connection may have ${watchersPerConnectionMax} watches, and this node as many as its memory allows`,

@@ -15,7 +15,7 @@ import {
   rootName,
 } from '../../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../../io/interfaces/index.ts';
-import { operatorName } from '../../../../protocol/index.ts';
+import { nameInSecret, operatorName } from '../../../../protocol/index.ts';
 import type { OldSecret } from '../../../../protocol/native/index.ts';
 import { ClientAccounts, type ClientAccountsDeps } from './client-accounts.ts';
 import { EtcdUsers, type EtcdUsersDeps } from './etcd-users.ts';
@@ -86,6 +86,8 @@ export class Authenticator {
   readonly #sha256: AuthenticatorDeps['sha256'];
   readonly #clock: Clock;
   readonly #throttle = new AuthThrottle();
+  /** The hashes of recently rejected secrets and tokens of accounts, oldest first. */
+  readonly #rejectedHashes = new Set<string>();
   readonly #accounts: ClientAccounts;
   readonly #operatorPermissions: ClientPermissions;
   readonly #readOnlyPermissions: ClientPermissions;
@@ -165,7 +167,7 @@ export class Authenticator {
       this.#findPermissions(given) ?? this.#findByUserAndPassword(decodeUtf8(given), address);
     return typeof found === 'function'
       ? { kind: 'pending', wait: found }
-      : this.#toResult(found, address, program);
+      : this.#toResult(found, address, program, decodeUtf8(given));
   }
 
   #findByUserAndPassword(pair: string, address: string): Lookup | PendingCheck {
@@ -197,7 +199,7 @@ export class Authenticator {
         ? bySecret
         : this.users.findByPassword(user, password, address);
     if (typeof found === 'function') return { kind: 'pending', wait: found };
-    const result = this.#toResult(found, address, program);
+    const result = this.#toResult(found, address, program, password, user);
     return result.kind === 'accepted'
       ? { kind: 'accepted', token: token ?? this.users.issueToken(user) }
       : result;
@@ -231,7 +233,7 @@ export class Authenticator {
     // Nor is a token that etcd issued before a migration.
     if (!hasSignature(token)) return { kind: 'rejected', delayMs: 0 };
     if (this.#isThrottled(address)) return { kind: 'throttled' };
-    return this.#toResult(this.#findBySecretToken(token), address, program);
+    return this.#toResult(this.#findBySecretToken(token), address, program, token);
   }
 
   #findBySecretToken(token: string): Lookup {
@@ -262,19 +264,38 @@ export class Authenticator {
   }
 
   /** Also records a wrong credential in the throttle. */
-  #toResult(permissions: Lookup, address: string, program: string): AuthResult {
+  #toResult(
+    permissions: Lookup,
+    address: string,
+    program: string,
+    credential: string,
+    user = '',
+  ): AuthResult {
     if (permissions instanceof ClusterError) return { kind: 'unverifiable', error: permissions };
     if (permissions !== null) {
       permissions.oldSecretUsers?.recordUse(address, program);
       return { kind: 'accepted', permissions };
     }
+    const isGuess =
+      (this.requiresSecret || this.#secrets.isPeerOnly) && !this.#isRepeated(credential, user);
     return {
       kind: 'rejected',
-      delayMs:
-        this.requiresSecret || this.#secrets.isPeerOnly
-          ? this.#throttle.recordFailure(address, this.#clock.now())
-          : 0,
+      delayMs: isGuess ? this.#throttle.recordFailure(address, this.#clock.now()) : 0,
     };
+  }
+
+  /**
+   * Returns true if this credential of an account was rejected before. The clients of a removed account
+   * all reconnect with it, and must not lock out the other programs at their address.
+   */
+  #isRepeated(credential: string, user: string): boolean {
+    if (this.#sha256 === undefined || nameInSecret(credential) === null) return false;
+    const hash = this.#sha256(`${user} ${credential}`);
+    const hashes = this.#rejectedHashes;
+    if (hashes.has(hash)) return true;
+    const [oldest = hash] = hashes.add(hash);
+    if (hashes.size > limits.rejectedSecretsMax) hashes.delete(oldest);
+    return false;
   }
 
   /**

@@ -27,6 +27,7 @@ import {
 } from '../../../../protocol/index.ts';
 import { formatTimestamp } from '../../../../protocol/native/index.ts';
 import type { ClientNode, NodeHandle } from '../../../node/index.ts';
+import type { AccountUsage, AccountUsages } from '../account-limits/account-usage.ts';
 import { AuthorizedNode } from './authorized-node.ts';
 import type { ClientPermissions } from './permissions.ts';
 import { emptyScope, permissionDenied, Scope } from './scope.ts';
@@ -38,6 +39,7 @@ export type ClientAccountsDeps = {
   readonly node: NodeHandle;
   readonly clock: Pick<Clock, 'now'>;
   readonly errors: InternalErrors;
+  readonly accountUsages: AccountUsages;
   /**
    * Returns the SHA-256 hash of a string in hexadecimal. If absent, client accounts are disabled.
    */
@@ -144,10 +146,12 @@ export class ClientAccounts {
   #getCachedPermissions(name: string, credential: Credential): ClientPermissions {
     const key = `${name} ${typeof credential === 'string' ? `CN=${credential}` : credential.sha256}`;
     const known = this.#permissionsCache.get(key);
-    if (known !== undefined) return known;
+    if (known?.isRevoked === false) return known;
     for (const [old, { isRevoked }] of this.#permissionsCache)
       if (isRevoked) this.#permissionsCache.delete(old);
     const permissions = new AccountPermissions(name, credential, this.#deps, this);
+    // The caller checks the account's limits next.
+    permissions.scope();
     this.#permissionsCache.set(key, permissions);
     return permissions;
   }
@@ -173,6 +177,7 @@ class AccountPermissions implements ClientPermissions {
   readonly operatorNode = null;
   readonly node: ClientNode;
   readonly needsPolling = true;
+  readonly account: AccountUsage;
   readonly #deps: ClientAccountsDeps;
   /** `null` for a client that was identified by its certificate. */
   readonly secretHash: SecretHash | null;
@@ -197,6 +202,7 @@ class AccountPermissions implements ClientPermissions {
     this.#deps = deps;
     this.#accounts = names;
     this.node = new AuthorizedNode(deps.node, this);
+    this.account = deps.accountUsages.get(name);
   }
 
   get isRevoked(): boolean {
@@ -207,7 +213,9 @@ class AccountPermissions implements ClientPermissions {
     const file = this.#deps.node.view().files.get(getAccountPath(this.name));
     if (file !== this.#lastParsedAccountFile) {
       this.#lastParsedAccountFile = file;
-      this.#scope = file === undefined ? emptyScope : this.#parseScope(file);
+      const entry = file === undefined ? null : readAccessEntry(this.name, file, this.#deps);
+      this.#scope = entry === null ? emptyScope : this.#toScope(entry);
+      this.account.update(file === undefined ? null : (entry?.limits ?? {}));
     }
     return this.#scope;
   };
@@ -233,9 +241,7 @@ class AccountPermissions implements ClientPermissions {
     this.#deps.errors.runCatching('file', joinPath(seenDirectory, this.name), note, () => {});
   };
 
-  #parseScope(file: File): Scope {
-    const entry = readAccessEntry(this.name, file, this.#deps);
-    if (entry === null) return emptyScope;
+  #toScope(entry: AccessEntry): Scope {
     const credential = this.#credential;
     if (typeof credential === 'string') {
       const isListed = credential === this.name || entry.commonNames?.includes(credential);

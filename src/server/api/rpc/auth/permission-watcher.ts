@@ -77,8 +77,11 @@ export class PermissionWatcher {
   readonly #poll = (): void => {
     this.#pollTimer = this.#deps.clock.after(limits.accessCheckMs, this.#poll);
     for (const [permissions, group] of [...this.#polledGroups]) {
-      if (!this.#notifyIfChanged(permissions, group) && !group.wasRefusedAtLastCheck)
-        permissions.recordSeen?.();
+      if (this.#notifyIfChanged(permissions, group)) continue;
+      // The previous check ended the waits, so their clients have had time to read the reason.
+      if (group.wasRefusedAtLastCheck)
+        this.#runGuarded(() => permissions.account?.disconnectIfRemoved());
+      else permissions.recordSeen?.();
     }
   };
 

@@ -2,6 +2,7 @@ import type { ClusterError } from '../../../../base/index.ts';
 import { type EtcdAuth, getEtcdAuth } from '../../../../core/tree/index.ts';
 import type { SecretHash } from '../../../../protocol/index.ts';
 import type { ClientNode, NodeHandle } from '../../../node/index.ts';
+import type { AccountUsage } from '../account-limits/account-usage.ts';
 import { AuthorizedNode, type CurrentPermissions } from './authorized-node.ts';
 import type { OldSecretUsers } from './old-secret-users.ts';
 import { emptyScope, permissionDenied, type Scope } from './scope.ts';
@@ -33,6 +34,8 @@ export type ClientPermissions = {
   readonly oldSecretUsers?: OldSecretUsers;
   /** The stored hash of the secret, if it belongs to an account. */
   readonly secretHash?: SecretHash | null;
+  /** Present for an account. `scope` brings its limits up to date. */
+  readonly account?: AccountUsage | undefined;
   /** True if the permissions depend on a named client, whose changes the node does not report. */
   readonly needsPolling?: boolean;
   /** True for operators if the node has a read-write secret, which is needed to remove accounts later. */

@@ -1,6 +1,6 @@
 import {
   assert,
-  type ClusterError,
+  ClusterError,
   changeNonceLimit,
   type Effect,
   formatChangeId,
@@ -20,6 +20,7 @@ import {
 } from '../../../../core/tree/index.ts';
 import type { Logger, Random } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, Lane, NodeHandle } from '../../../node/index.ts';
+import type { AccountUsage } from '../account-limits/account-usage.ts';
 import { audit } from '../auth/audit.ts';
 import type { ClientPermissions } from '../auth/permissions.ts';
 import { operatorRequirementText, permissionDenied, type Scope } from '../auth/scope.ts';
@@ -134,6 +135,8 @@ export class ClientConnection {
   onRevoked: (error: ClusterError) => void = () => {};
   /** Set by the session. Called when the paths that the client may access have changed. */
   onScopeChanged: () => void = () => {};
+  /** Set by the transport. Called periodically while writes wait for the account's rate. */
+  onStillDelayed: () => void = () => {};
   /** The number of requests received so far, excluding pings. */
   receivedRequestCount = 0;
   #pendingRequestCount = 0;
@@ -147,7 +150,22 @@ export class ClientConnection {
     this.#deps = deps;
     this.#permissions = deps.permissions;
     this.#author = { name: deps.permissions.name, address: deps.address };
+    this.#joinAccount();
     this.#watchPermissions();
+  }
+
+  /** The usage and limits of the client's account, if it has one. */
+  get account(): AccountUsage | undefined {
+    return this.#permissions.account;
+  }
+
+  /** True while writes of this connection wait for the account's rate. */
+  get hasDelayedWrites(): boolean {
+    return this.account?.pacer.isDelaying(this) === true;
+  }
+
+  onDelayEnded(): void {
+    if (!this.#isClosed) this.#deps.onCapacity();
   }
 
   /** The node, filtered by this client's permissions. */
@@ -288,12 +306,32 @@ export class ClientConnection {
 
   /**
    * Replaces the client's permissions with those of its latest secret. An operator keeps its
-   * permissions.
+   * permissions. Returns the refusal if the secret's account has too many connections.
    */
-  setPermissionsUnlessOperator(permissions: ClientPermissions): void {
-    if (this.operatorNode !== null) return;
+  setPermissionsUnlessOperator(permissions: ClientPermissions): ClusterError | null {
+    if (this.operatorNode !== null) return null;
+    const refusal = permissions.account?.checkConnection(this.memory) ?? null;
+    if (refusal !== null) return refusal;
+    this.#leaveAccount();
     this.#permissions = permissions;
+    this.#joinAccount();
     this.#watchPermissions();
+    return null;
+  }
+
+  #joinAccount(): void {
+    this.account?.holdConnection(this.memory);
+    this.#countAccountWaits(this.waitCount);
+  }
+
+  #leaveAccount(): void {
+    this.account?.releaseConnection(this.memory);
+    this.#countAccountWaits(-this.waitCount);
+  }
+
+  #countAccountWaits(delta: number): void {
+    const { account } = this;
+    if (account !== undefined) account.waitCount += delta;
   }
 
   #watchPermissions(): void {
@@ -339,13 +377,18 @@ export class ClientConnection {
     if (!this.isAtCapacity && !this.#isClosed) this.#deps.onCapacity();
   }
 
-  /** Registers a wait until `unregisterWait` is called. Returns false if a limit on waits is reached. */
-  registerWait(wait: AbandonableWait, bytes: number = estimates.wait): boolean {
+  /**
+   * Registers a wait until `unregisterWait` is called. Returns false if a limit on waits is reached.
+   * A read that only waits for this node to catch up may exceed the account's limit.
+   */
+  registerWait(wait: AbandonableWait, bytes: number = estimates.wait, isCatchUp = false): boolean {
+    if (!isCatchUp && this.account?.isAtWatchLimit) return false;
     if (this.#bytesByOpenWait.size >= this.limits.watchersPerConnectionMax) return false;
     if (this.#deps.waitCounter.waitCount >= this.limits.watchersMax) return false;
     if (!this.memory.streams.tryReserve(bytes)) return false;
     this.#bytesByOpenWait.set(wait, bytes);
     this.#deps.waitCounter.waitCount += 1;
+    this.#countAccountWaits(1);
     assert(
       this.#bytesByOpenWait.size <= this.limits.watchersPerConnectionMax,
       'N3: the number of waits on a connection must not exceed its limit',
@@ -358,11 +401,12 @@ export class ClientConnection {
     if (bytes === undefined) return;
     this.#bytesByOpenWait.delete(wait);
     this.#deps.waitCounter.waitCount -= 1;
+    this.#countAccountWaits(-1);
     this.memory.streams.release(bytes);
   }
 
   /**
-   * Abandons all waits. Writes that were already proposed continue, but their responses are
+   * Abandons all waits and delayed writes. Writes that were already proposed continue, but their responses are
    * discarded.
    */
   close(): void {
@@ -374,5 +418,10 @@ export class ClientConnection {
     const waiting = [...this.#bytesByOpenWait.keys()];
     for (const wait of waiting) this.unregisterWait(wait);
     for (const wait of waiting) wait.abandon();
+    this.#leaveAccount();
+    this.account?.pacer.failDelayed(createClosedError, this);
   }
 }
+
+const createClosedError = (): ClusterError =>
+  new ClusterError('ERR_UNREACHABLE', 'The connection closed before the write had its turn');

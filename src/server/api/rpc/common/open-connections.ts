@@ -1,4 +1,5 @@
 import { unmapIpv4Address } from '../../../../base/index.ts';
+import { isAccessName } from '../../../../protocol/index.ts';
 import type { ConnectionReport } from '../../../../protocol/native/index.ts';
 import type { ClientConnection } from './client-connection.ts';
 
@@ -43,6 +44,17 @@ export function disconnect(
   const from = unmapIpv4Address(address);
   const matching = listOtherConnections(requester, ports).filter(
     ({ report }) => report.address === from && (port === null || report.port === port),
+  );
+  for (const { destroy } of matching) destroy();
+  return matching.map(({ report }) => report);
+}
+
+/** Closes the connections of an account, and returns their reports. */
+export function disconnectAccount(ports: Iterable<ClientPort>, name: string): ConnectionReport[] {
+  // Operators, anonymous clients and nodes have names that no account can have.
+  if (!isAccessName(name)) return [];
+  const matching = [...ports].flatMap((port) =>
+    [...port.listOpenConnections()].filter(({ report }) => report.name === name),
   );
   for (const { destroy } of matching) destroy();
   return matching.map(({ report }) => report);

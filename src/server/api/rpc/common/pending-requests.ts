@@ -11,6 +11,7 @@ import type { Path } from '../../../../core/paths/index.ts';
 import type { Command, Event, InSession, Reply, View } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import type { Cancel, ClientNode, ProposalWaiter, ViewWaiter } from '../../../node/index.ts';
+import type { AccountUsage, WriteWaiter } from '../account-limits/account-usage.ts';
 import {
   isAuditedForAllClients,
   mayChangeAccounts,
@@ -51,9 +52,11 @@ export const estimateWait = <R>(responder: Responder<R>, request: R): number =>
   responder.estimateRequest(request) - estimates.request + estimates.wait;
 
 export const tooManyWaitsError = ({
+  account,
   limits,
   waitCount,
 }: Responder<unknown>['client']): ClusterError =>
+  account?.checkWatch() ??
   new ClusterError(
     'ERR_OVERLOADED',
     waitCount >= limits.watchersPerConnectionMax
@@ -77,13 +80,36 @@ export function propose<R>(
   }
 }
 
-/** Proposes `command` with the client's permissions and name, and audits it if required. */
+/** Proposes `command` with the client's permissions, limits and name, and audits it if required. */
 export function submit(
   client: ClientConnection,
   command: Command,
-  pending: Required<ErrorBoundary> & ProposalWaiter,
+  pending: WriteWaiter,
   inSession?: InSession,
   label?: ChangeLabel,
+): void {
+  const { account } = client;
+  if (account?.limitsWrites)
+    submitWithinLimits(account, client, command, pending, inSession, label);
+  else submitNow(client, command, pending, inSession, label);
+}
+
+/** Separate from `submit`, so that other writes do not allocate the closure's context. */
+function submitWithinLimits(
+  account: AccountUsage,
+  ...[client, command, pending, inSession, label]: Parameters<typeof submitNow>
+): void {
+  account.admitWrite(client, command, inSession, pending, (waiter) =>
+    submitNow(client, command, waiter, inSession, label),
+  );
+}
+
+function submitNow(
+  client: ClientConnection,
+  command: Command,
+  pending: WriteWaiter,
+  inSession: InSession | undefined,
+  label: ChangeLabel | undefined,
 ): void {
   const { author, operatorNode } = client;
   const changeTag = label ?? client.connectionNumber;
@@ -158,7 +184,7 @@ export function readAtLeast<R>(
     responder.onRead(request, view);
     return null;
   }
-  return new WaitingRequest(responder, request).start((wait) => {
+  return new WaitingRequest(responder, request, true).start((wait) => {
     const answer = () => wait.runGuarded(() => wait.onReady(node.view()));
     const waiter: ViewWaiter & ErrorBoundary = {
       onReady: answer,
@@ -188,7 +214,7 @@ export function awaitLocalState<R>(
   retry: () => void,
 ): AbandonableWait | null {
   const { node } = responder.client;
-  return new WaitingRequest(responder, request).start((wait) =>
+  return new WaitingRequest(responder, request, true).start((wait) =>
     node.waitForLocalRead(path, isBrief, () =>
       wait.runGuarded(() => {
         const error = node.checkLocalRead(path);
@@ -288,8 +314,11 @@ export class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoun
   readonly #request: R;
   #cancel: Cancel | null = null;
   #isDone = false;
+  /** See `ClientConnection.registerWait`. */
+  readonly #isCatchUp: boolean;
 
-  constructor(responder: Responder<R>, request: R) {
+  constructor(responder: Responder<R>, request: R, isCatchUp = false) {
+    this.#isCatchUp = isCatchUp;
     this.#responder = responder;
     this.#request = request;
   }
@@ -300,7 +329,7 @@ export class WaitingRequest<R> implements ViewWaiter, AbandonableWait, ErrorBoun
    */
   start(begin: (wait: this) => Cancel): AbandonableWait | null {
     const { client } = this.#responder;
-    if (!client.registerWait(this, estimateWait(this.#responder, this.#request))) {
+    if (!client.registerWait(this, estimateWait(this.#responder, this.#request), this.#isCatchUp)) {
       this.#responder.onError(this.#request, tooManyWaitsError(client));
       return null;
     }

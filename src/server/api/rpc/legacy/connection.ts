@@ -44,7 +44,9 @@ export class LegacyConnection implements Connection {
         decode: (chunk) => this.#decode(chunk),
         getAdmissionBytes: (request) => this.#session.estimateRequest(request),
         handle: (request) => this.#handle(request),
-        canHandleRequest: () => !this.#session.client.isAtCapacity,
+        // The protocol has no keep-alives, so later requests can wait in the socket for a delayed write.
+        canHandleRequest: () =>
+          !(this.#session.client.isAtCapacity || this.#session.client.hasDelayedWrites),
         onError: (error) => this.#onException(error),
       },
       responses: {

@@ -5,6 +5,7 @@ import {
   type ErrorBoundary,
   type ErrorCode,
   internalError,
+  limits,
   noBytes,
   utf8,
 } from '../../../../base/index.ts';
@@ -290,11 +291,22 @@ export class LegacySession implements Responder<DoozerRequest> {
         return this.#sink.dropConnection(result.error.message);
       case 'rejected':
         return this.#rejectAfterDelay(request, result.delayMs);
-      case 'accepted':
+      case 'accepted': {
         // An empty secret grants nothing beyond what the client already has.
-        if (given.length > 0) this.client.setPermissionsUnlessOperator(result.permissions);
+        const refusal =
+          given.length > 0 ? this.client.setPermissionsUnlessOperator(result.permissions) : null;
+        if (refusal !== null) return this.#refuseAndClose(request, refusal);
         return this.#respondInOrder(okResponse(request.tag));
+      }
     }
+  }
+
+  #refuseAndClose(request: DoozerRequest, refusal: ClusterError): void {
+    this.client.startThrottling();
+    this.#respondInOrder(errorResponse(request.tag, refusal));
+    this.#accessDelay = this.#clock.after(limits.refusedConnectionMs, () =>
+      this.#sink.dropConnection(refusal.message),
+    );
   }
 
   /** Stalls the connection while a password is verified, because later requests depend on the result. */

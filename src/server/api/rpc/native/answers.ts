@@ -204,7 +204,15 @@ export const writtenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
 
 const treeIndependentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
   ...(['status', 'home', 'health', 'logLevel', 'transfer', 'lostValues'] as const),
-  ...(['self', 'ping', 'credit', 'cancel', 'connections', 'disconnect'] as const),
+  ...([
+    'self',
+    'ping',
+    'credit',
+    'cancel',
+    'connections',
+    'disconnect',
+    'disconnectAccount',
+  ] as const),
   ...(['reportConfig', 'surveyConfig'] as const),
 ]);
 

@@ -78,11 +78,7 @@ export class NativeConnection implements Connection {
         onException: (error) => this.#onException(error),
       },
       messageTimeoutMs: deps.partialMessageTimeoutMs,
-      onStillPaused: () => {
-        // The clients of a node that cannot serve should time out and move to another.
-        if (deps.server.notReadyReason(['values-damaged', 'repairing-values']) === null)
-          wire.reportProgress?.();
-      },
+      onStillPaused: this.#reportProgress,
       onStalled: (reason) => {
         this.drop(closeCodes.refused, reason);
         // A stalled client would not complete the closing handshake.
@@ -90,6 +86,12 @@ export class NativeConnection implements Connection {
       },
     });
   }
+
+  readonly #reportProgress = (): void => {
+    // The clients of a node that cannot serve should time out and move to another.
+    if (this.#deps.server.notReadyReason(['values-damaged', 'repairing-values']) === null)
+      this.#wire.reportProgress?.();
+  };
 
   get usage(): ConnectionUsage {
     const client = this.#session?.client ?? null;
@@ -216,6 +218,7 @@ export class NativeConnection implements Connection {
     }
     this.#wire.send(encodeServerHello(opened.hello));
     this.#session = opened.session;
+    opened.session.client.onStillDelayed = this.#reportProgress;
     this.#protocolVersion = opened.hello.version;
   }
 
@@ -225,6 +228,12 @@ export class NativeConnection implements Connection {
     const answer = () => {
       this.#wire.send(encodeServerHello(hello));
       this.drop(closeCodes.refused, hello.detail);
+      // A leaking client may never complete the closing handshake.
+      if (hello.code === 'ERR_OVERLOADED')
+        this.#handshakeTimer = this.#deps.clock.after(
+          limits.refusedConnectionMs,
+          this.#wire.destroy,
+        );
     };
     if (afterMs === 0) answer();
     else this.#handshakeTimer = this.#deps.clock.after(afterMs, answer);

@@ -2,7 +2,12 @@ import { must, truncateForMessage } from '../../../../base/index.ts';
 import type { NativeReply, NativeRequest, NodeHealth } from '../../../../protocol/native/index.ts';
 import { candidateName } from '../auth/node-admission.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
-import { type ClientPort, disconnect, listConnectionReports } from '../common/open-connections.ts';
+import {
+  type ClientPort,
+  disconnect,
+  disconnectAccount,
+  listConnectionReports,
+} from '../common/open-connections.ts';
 import { createNodeReport, homeReply, type NodeInfo } from './answers.ts';
 import { readLostValues } from './lost-values.ts';
 
@@ -17,7 +22,8 @@ export type LocalRequest = Extract<
       | 'home'
       | 'lostValues'
       | 'connections'
-      | 'disconnect';
+      | 'disconnect'
+      | 'disconnectAccount';
   }
 >;
 
@@ -76,6 +82,12 @@ export function handleLocalRequest(
       };
     case 'connections':
       return { kind, tag, connections: listConnectionReports(client, clientPorts) };
+    case 'disconnectAccount': {
+      const connections = disconnectAccount(clientPorts, request.name);
+      const what = `disconnect account ${truncateForMessage(request.name)}`;
+      client.audit(what, `${connections.length} closed`);
+      return { kind: 'connections', tag, connections };
+    }
     case 'disconnect': {
       const { address, port } = request;
       const connections = disconnect(client, clientPorts, address, port);

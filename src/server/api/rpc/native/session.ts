@@ -167,9 +167,9 @@ export class NativeSession implements Responder<NativeRequest> {
     } catch (error) {
       // A decoder found a payload malformed: that is the client's error.
       if (error instanceof ClusterError) return this.onError(request, error);
-      // Only these two requests can have taken effect at this point. A write that was already
+      // Only these requests can have taken effect at this point. A write that was already
       // proposed reports its own exceptions.
-      const hasEffect = request.kind === 'disconnect' || request.kind === 'logLevel';
+      const hasEffect = ['disconnect', 'disconnectAccount', 'logLevel'].includes(request.kind);
       this.onException(request, error, hasEffect ? 'unknown' : 'none');
     }
   }
@@ -284,6 +284,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'lostValues':
       case 'connections':
       case 'disconnect':
+      case 'disconnectAccount':
         if (this.#authorize(request, getRequiredPermission(request, this.client))) {
           const reply = handleLocalRequest(request, this.client, this.#deps);
           if (reply.kind === 'connections' || reply.kind === 'lostValues')

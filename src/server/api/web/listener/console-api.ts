@@ -45,6 +45,10 @@ export class ConsoleApi {
     });
   }
 
+  getClientName(socket: Socket): string {
+    return this.#api.connections.get(socket)?.usage.client?.author.name ?? '';
+  }
+
   stop(): void {
     this.#api.stop();
   }

@@ -33,6 +33,7 @@ import {
 } from '../../listeners/index.ts';
 import { type ClientPermissions, estimates, type Server } from '../../rpc/index.ts';
 import { LiveView, toSessionFacts } from '../index.ts';
+import { AccountSockets } from './account-sockets.ts';
 import { Assets, assetsPath } from './assets.ts';
 import { bulkRoutes } from './bulk-routes.ts';
 import { ConsoleApi, consoleApiPath } from './console-api.ts';
@@ -90,6 +91,7 @@ export class WebListener {
   readonly #port: ListenerPort;
   readonly #assets = new Assets();
   readonly #tickets: TicketStore;
+  readonly #accountSockets: AccountSockets;
   readonly #liveView: LiveView;
   readonly #sockets: WebViewSockets;
   readonly #consoleApi: ConsoleApi | null;
@@ -99,6 +101,7 @@ export class WebListener {
     const { server, clock, logger, limiter = new ConnectionLimiter(), tls = null } = deps;
     const { errors } = server;
     this.#tickets = new TicketStore(clock);
+    this.#accountSockets = new AccountSockets(server, clock);
     this.#liveView = new LiveView({
       memory: server.memory,
       scheduler: server.scheduler,
@@ -116,6 +119,7 @@ export class WebListener {
       clock,
       liveView: this.#liveView,
       tickets: this.#tickets,
+      accountSockets: this.#accountSockets,
       isHostAllowed: (request) => this.#getHostRefusal(request) === null,
       limiter,
       tls,
@@ -150,6 +154,9 @@ export class WebListener {
       limiter,
       tls,
       getConnectionUsage: null,
+      getAccountName: (socket) =>
+        this.#accountSockets.getAccountName(socket) ||
+        (this.#consoleApi?.getClientName(socket) ?? ''),
     });
   }
 
@@ -215,7 +222,12 @@ export class WebListener {
   #withAuthentication(handler: PageHandler): RequestHandler {
     return (request, response) => {
       const isSignedIn = this.#consoleApi !== null && 'doozer-console' in request.headers;
-      const then = (permissions: ClientPermissions) => handler(request, response, permissions);
+      const then = (permissions: ClientPermissions): void => {
+        const refusal = this.#accountSockets.admit(request.socket, permissions);
+        if (refusal === null) return handler(request, response, permissions);
+        response.shouldKeepAlive = false;
+        sendText(response, 429, `${refusal.message}\n`);
+      };
       authenticateRequest(this.#deps, request, response, then, isSignedIn ? 'Bearer' : 'Basic');
     };
   }

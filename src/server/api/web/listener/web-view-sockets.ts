@@ -15,6 +15,7 @@ import {
 } from '../../listeners/index.ts';
 import { type ClientPermissions, estimates, type Server } from '../../rpc/index.ts';
 import { compileLegacyGlob, LegacyEventStream, type LiveView, type WebSink } from '../index.ts';
+import type { AccountSockets } from './account-sockets.ts';
 import type { TicketStore } from './ticket-store.ts';
 
 export type WebViewSocketsDeps = {
@@ -22,6 +23,7 @@ export type WebViewSocketsDeps = {
   readonly clock: Clock;
   readonly liveView: LiveView;
   readonly tickets: TicketStore;
+  readonly accountSockets: AccountSockets;
   readonly isHostAllowed: (request: IncomingMessage) => boolean;
   readonly limiter: ConnectionLimiter;
   readonly tls: ListenerTls | null;
@@ -104,6 +106,8 @@ export class WebViewSockets {
       } else {
         this.#authenticate(request, socket, (permissions) => {
           if (!isValid()) return rejectSocket(socket, '400 Bad Request');
+          const refusal = this.#deps.accountSockets.admit(request.socket, permissions);
+          if (refusal !== null) return rejectSocket(socket, `429 ${refusal.message}`);
           this.#upgrade(request, socket, head, (webSocket) => {
             this.#closeOnPermissionChange(permissions, webSocket, request);
             onAuthenticated(

@@ -1,0 +1,96 @@
+// `doozer access evict`: ends the connections, leases and sessions of an account, which need not exist any more.
+import { ClusterError, formatCount } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import type { LeaseEntry } from '../../protocol/native/index.ts';
+import { findLeases } from '../leases/filter.ts';
+import { revokeAll, withoutSession } from '../leases/revoke.ts';
+import { runOnAllNodes } from '../operators/connections.ts';
+import { CliError } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { parseClientName } from './arguments.ts';
+import { closestName, listNamedClients } from './clients.ts';
+
+/** A removed account can still get a lease from a request that was in flight. */
+const roundsMax = 3;
+
+const findOwnedLeases = (client: Client, owner: string): Promise<LeaseEntry[]> =>
+  findLeases(client, { owner, address: null, kind: null, lengthMs: null, files: null });
+
+function countByKind(all: readonly LeaseEntry[]) {
+  const sessions = all.filter(({ kind }) => kind === 'session').length;
+  return { leases: all.length - sessions, sessions };
+}
+
+function formatLeases(all: readonly LeaseEntry[]): string {
+  const { leases, sessions } = countByKind(all);
+  return `${formatCount(leases, 'lease')} and ${formatCount(sessions, 'session')}`;
+}
+
+export async function evictAccount(context: CommandContext, text: string): Promise<void> {
+  const name = parseClientName(text);
+  const names = (await listNamedClients(await context.connect())).map((other) => other.name);
+  const exists = names.includes(name);
+  const { results: closed, isComplete } = await runOnAllNodes(context, ({ admin }) =>
+    admin.disconnectAccount(name),
+  );
+  const connections = formatCount(closed.length, 'connection');
+  const ended = await withoutSession(context, (client) =>
+    endLeases(context, client, name, exists),
+  ).catch((error: unknown) => {
+    context.printNotice(`doozer: closed ${connections} of ${name}, but leases may remain`);
+    throw error;
+  });
+  await context.print(`closed ${connections} of ${name}, and ended ${formatLeases(ended)}\n`, {
+    name,
+    connections: closed.length,
+    ...countByKind(ended),
+  });
+  if (exists) {
+    context.printNotice(
+      `${name} still has access, so its programs can reconnect; to prevent that, run "doozer access remove ${name}" first`,
+    );
+  } else if (closed.length + ended.length === 0) {
+    const near = closestName(name, names);
+    context.printNotice(
+      `there is no client ${name}${near === null ? '' : `; the nearest name is ${near}`}`,
+    );
+  }
+  if (!isComplete) {
+    throw new CliError(
+      `Error: ${name} may still have connections on the nodes that were skipped; repeat the command once they respond and run this release`,
+    );
+  }
+}
+
+/** Returns the leases that have ended. An account that exists may have taken new ones by then. */
+async function endLeases(
+  context: CommandContext,
+  client: Client,
+  name: string,
+  exists: boolean,
+): Promise<LeaseEntry[]> {
+  const attempted = new Map<number, LeaseEntry>();
+  let left = await findOwnedLeases(client, name);
+  for (let round = 0; left.length > 0; round++) {
+    if (round === roundsMax)
+      throw new CliError(`Error: ${name} still has ${formatLeases(left)}; repeat the command`);
+    for (const lease of left) attempted.set(lease.id, lease);
+    await revokeAll(context, client, left);
+    left = (await findOwnedLeases(client, name)).filter(({ id }) => !exists || attempted.has(id));
+  }
+  return [...attempted.values()];
+}
+
+/** Tells the operator about the leases of an account that was just removed. */
+export async function reportRemainingLeases(context: CommandContext, name: string): Promise<void> {
+  const advice = `they expire by themselves, or "doozer access evict ${name}" ends them now`;
+  try {
+    const left = await findOwnedLeases(await context.connect(), name);
+    if (left.length > 0) context.printNotice(`${name} still has ${formatLeases(left)}; ${advice}`);
+  } catch (error) {
+    // The removal itself has succeeded. A `CliError` means that the node is too old to list leases.
+    if (error instanceof ClusterError)
+      context.printNotice(`${name} may still have leases; ${advice}`);
+    else if (!(error instanceof CliError)) throw error;
+  }
+}

@@ -1,0 +1,207 @@
+import { type ClusterError, formatCount, limits } from '../../../../base/index.ts';
+import type { Clock, Timer } from '../../../../io/interfaces/index.ts';
+import type { AccountLimitCounts, Refuse } from './refusal.ts';
+
+/** The connection that a write came from. */
+export type Writer = {
+  /** Called every `limits.pausedReportMs` while it has delayed writes. */
+  readonly onStillDelayed: () => void;
+  /** Called when its last delayed write has left the queue. It must only schedule work. */
+  readonly onDelayEnded: () => void;
+};
+
+/** Exactly one of `send` and `fail` is called, once. Neither may throw. */
+export type PacedWrite = {
+  readonly cost: number;
+  readonly bytes: number;
+  /**
+   * A client counts the life of a lease from its request, so a grant must not wait behind other
+   * writes. A revocation must follow the earlier writes of its connection.
+   */
+  readonly kind: 'grant' | 'revoke' | 'other';
+  /** Returns the time at which the client gives up, if it is known. */
+  readonly getDeadlineMs: (() => number | null) | undefined;
+  readonly send: () => void;
+  readonly fail: (error: ClusterError) => void;
+};
+
+export type WritePacerDeps = {
+  readonly clock: Clock;
+  readonly counts: AccountLimitCounts;
+  readonly refuse: Refuse;
+  /** The memory that the delayed writes may hold. */
+  readonly bytesMax: number;
+};
+
+type DelayedWrite = PacedWrite & { readonly delayedAtMs: number };
+type Queue = { writes: DelayedWrite[]; bytes: number; hasDeadlines: boolean };
+
+/** A write is refused after this part of its client's timeout, so that the client learns the outcome. */
+const timeoutShare = 0.8;
+const sweepMs = 50;
+
+/** A token bucket that starts full. A large transaction may overdraw it. */
+class Bucket {
+  #usedTokens = 0;
+  #refilledAtMs = 0;
+
+  /** Returns the time until a token is available. */
+  getWaitMs(nowMs: number, perSecond: number, size: number): number {
+    const refill = ((nowMs - this.#refilledAtMs) * perSecond) / 1000;
+    this.#usedTokens = Math.max(0, this.#usedTokens - refill);
+    this.#refilledAtMs = nowMs;
+    return (Math.max(0, this.#usedTokens + 1 - size) * 1000) / perSecond;
+  }
+
+  take(count: number): void {
+    this.#usedTokens += count;
+  }
+}
+
+/**
+ * Delays the writes of one account to its rate. Each connection's writes stay in order, and the
+ * connections take turns. The node keeps reading from them, because keep-alives may follow the writes.
+ */
+export class WritePacer {
+  readonly #deps: WritePacerDeps;
+  /** In the order of their turns. No queue is empty. */
+  readonly #queues = new Map<Writer, Queue>();
+  readonly #writeBucket = new Bucket();
+  readonly #leaseBucket = new Bucket();
+  #delayedBytes = 0;
+  #timer: Timer | null = null;
+  #sweptAtMs = 0;
+  #reportedAtMs = 0;
+  /** `null` if there is no limit. Writes that are still delayed then leave soon. */
+  perSecond: number | null = null;
+
+  constructor(deps: WritePacerDeps) {
+    this.#deps = deps;
+  }
+
+  get isActive(): boolean {
+    return this.perSecond !== null || this.#queues.size > 0;
+  }
+
+  isDelaying(writer: Writer): boolean {
+    return this.#queues.size > 0 && this.#queues.has(writer);
+  }
+
+  add(writer: Writer, write: PacedWrite): void {
+    const nowMs = this.#deps.clock.now();
+    const bucket = this.#findBucketWithToken(writer, write, nowMs);
+    if (bucket !== null) {
+      bucket.take(write.cost);
+      return write.send();
+    }
+    const queue = this.#queues.get(writer) ?? { writes: [], bytes: 0, hasDeadlines: false };
+    if (!this.#hasRoom(queue, write)) return write.fail(this.#refuse('too many are waiting'));
+    this.#deps.counts.delayedWrites += 1;
+    queue.writes.push({ ...write, delayedAtMs: nowMs });
+    queue.bytes += write.bytes;
+    queue.hasDeadlines ||= write.getDeadlineMs !== undefined;
+    this.#delayedBytes += write.bytes;
+    this.#queues.set(writer, queue);
+    this.#schedule(nowMs);
+  }
+
+  /** Fails the delayed writes of one connection, or of all. */
+  failDelayed(createError: () => ClusterError, only?: Writer): void {
+    for (const writer of only ? [only] : [...this.#queues.keys()])
+      for (const write of this.#remove(writer, () => true)) write.fail(createError());
+    if (this.#queues.size > 0) return;
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #findBucketWithToken(writer: Writer, { kind }: PacedWrite, nowMs: number): Bucket | null {
+    const { perSecond } = this;
+    if (
+      perSecond !== null &&
+      (kind === 'grant' || (kind === 'revoke' && !this.isDelaying(writer)))
+    ) {
+      const size = Math.max(perSecond, limits.accountLeaseBurstMin);
+      if (this.#leaseBucket.getWaitMs(nowMs, perSecond, size) === 0) return this.#leaseBucket;
+    }
+    return this.#queues.size === 0 && this.#getWaitMs(nowMs) === 0 ? this.#writeBucket : null;
+  }
+
+  #getWaitMs(nowMs: number): number {
+    const { perSecond } = this;
+    return perSecond === null ? 0 : this.#writeBucket.getWaitMs(nowMs, perSecond, perSecond);
+  }
+
+  /** One connection gets half of the memory, and every connection has room for one small write. */
+  #hasRoom({ writes, bytes }: Queue, write: PacedWrite): boolean {
+    const { bytesMax } = this.#deps;
+    const fits = this.#delayedBytes + write.bytes <= bytesMax;
+    if (writes.length === 0)
+      return fits || this.#queues.size === 0 || write.bytes <= limits.guaranteedClientBytes;
+    return fits && writes.length < limits.delayedWritesMax && bytes + write.bytes <= bytesMax / 2;
+  }
+
+  #schedule(nowMs: number): void {
+    if (this.#queues.size === 0 || this.#timer !== null) return;
+    const waitMs = Math.min(Math.ceil(this.#getWaitMs(nowMs)), sweepMs);
+    this.#timer = this.#deps.clock.after(waitMs, this.#run);
+  }
+
+  readonly #run = (): void => {
+    this.#timer = null;
+    const nowMs = this.#deps.clock.now();
+    if (nowMs - this.#sweptAtMs >= sweepMs) this.#refuseOverdue(nowMs);
+    // The iteration also visits a queue that has moved to the end.
+    for (const [writer, queue] of this.#queues) {
+      if (this.#getWaitMs(nowMs) > 0) break;
+      const write = queue.writes.shift() as DelayedWrite;
+      this.#queues.delete(writer);
+      if (queue.writes.length > 0) this.#queues.set(writer, queue);
+      else writer.onDelayEnded();
+      queue.bytes -= write.bytes;
+      this.#delayedBytes -= write.bytes;
+      if (this.perSecond !== null) this.#writeBucket.take(write.cost);
+      write.send();
+    }
+    if (nowMs - this.#reportedAtMs >= limits.pausedReportMs) {
+      this.#reportedAtMs = nowMs;
+      for (const writer of this.#queues.keys()) writer.onStillDelayed();
+    }
+    this.#schedule(nowMs);
+  };
+
+  #refuseOverdue(nowMs: number): void {
+    this.#sweptAtMs = nowMs;
+    const isOverdue = ({ delayedAtMs, getDeadlineMs }: DelayedWrite): boolean => {
+      const timeoutMs = (getDeadlineMs?.() ?? Number.POSITIVE_INFINITY) - delayedAtMs;
+      return nowMs - delayedAtMs >= Math.min(timeoutShare * timeoutMs, limits.delayedWriteMsMax);
+    };
+    for (const [writer, { hasDeadlines, writes }] of [...this.#queues]) {
+      // Without deadlines, the oldest write is the first to be overdue.
+      if (!(hasDeadlines || writes.slice(0, 1).some(isOverdue))) continue;
+      for (const write of this.#remove(writer, isOverdue))
+        write.fail(this.#refuse('this one has waited too long'));
+    }
+  }
+
+  #remove(writer: Writer, matches: (write: DelayedWrite) => boolean): readonly DelayedWrite[] {
+    const queue = this.#queues.get(writer);
+    const removed = new Set(queue?.writes.filter(matches));
+    if (queue === undefined || removed.size === 0) return [];
+    queue.writes = queue.writes.filter((write) => !removed.has(write));
+    for (const { bytes } of removed) {
+      queue.bytes -= bytes;
+      this.#delayedBytes -= bytes;
+    }
+    if (queue.writes.length === 0) {
+      this.#queues.delete(writer);
+      writer.onDelayEnded();
+    }
+    return [...removed];
+  }
+
+  #refuse(reason: string): ClusterError {
+    const rate = formatCount(this.perSecond ?? 0, 'write');
+    const amount = `${rate} per second on this node, and ${reason}`;
+    return this.#deps.refuse('writesPerSecond', 'write', amount);
+  }
+}
