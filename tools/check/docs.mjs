@@ -165,7 +165,7 @@ function checkMessages() {
         fault(file, `the message "${message}" does not occur in src`);
     }
   }
-  const names = allMatches(sourceText, /(?:nodeAlarmNames|judgedNames) = \[(.*?)\]/gs).join();
+  const names = allMatches(sourceText, /(?:\wAlarmNames|judgedNames) = \[(.*?)\]/gs).join();
   for (const name of allMatches(names, /'([a-z-]+)'/g)) {
     if (!alarms.includes(`\`${name}\``)) fault(page, `the alarm ${name} is missing`);
   }

@@ -27,6 +27,20 @@ export const dataLimits = {
    */
   quotaExemptAccountsMax: 1000,
   quotaExemptAccountBytesMax: 16 * kib,
+  /** The alarm about rejected watches clears after this long without a rejection. It exceeds a client's back-off. */
+  watchesRefusedAlarmMs: 60_000,
+  /** Clients must have waited for memory for this long before an alarm is raised, because bursts are normal. */
+  clientMemoryAlarmMs: 10_000,
+  /** The search for the largest user of a quota names no path deeper than this many levels. */
+  largestUserDepthMax: 8,
+  /** The clients that such a search counts separately. Beyond that, it forgets the smaller half. */
+  tallyUsersMax: 2000,
+  /** The pause between two searches is this many times the duration of the last one. */
+  largestUserPauseFactor: 50,
+  /** The shortest pause between two searches. */
+  largestUserPauseMsMin: 5000,
+  /** The detail of an active alarm, such as its largest user, is logged again at most this often, if it has changed. */
+  alarmDetailLogMs: 600_000,
   /** The range of `--quota`. */
   quotaBytesMin: mib,
   quotaBytesMax: 1024 * 1024 * mib,

@@ -1,5 +1,7 @@
-import { compareText, formatByteSize } from '../../base/index.ts';
+import { compareText, formatByteSize, limits } from '../../base/index.ts';
+import { shouldRankByMemory } from '../../core/health/index.ts';
 import type { MemoryHealth, UsageEntry } from '../../protocol/native/index.ts';
+import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
@@ -21,6 +23,11 @@ export const du: Subcommand = {
       shownDefault: '1',
       validate: numberValidator('depth'),
     },
+    {
+      name: 'memory',
+      valuePlaceholder: null,
+      description: 'show and sort by the use of the memory quota',
+    },
   ],
   summary: 'show which files and directories use the quota',
   help: `Prints how much space <path> (default /) and each of its entries use, largest first. A directory includes everything
@@ -31,10 +38,14 @@ below it, and its name ends with a slash. Only files that you may read are count
   QUOTA   that size as a share of the disk quota, or of the memory quota if there is none
   VALUES  the size of the values alone
 
+Large values count mostly towards the disk quota. If the memory quota is the fuller one and at least half full, the
+entries are sorted by their use of memory. With --memory they always are, and MEMORY and its QUOTA replace SIZE and its QUOTA.
+
 The node does the counting, in pages that each read the latest state. Exit status 1 if <path> does not exist.
 
-With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, where "kind" is "file" or "directory".`,
-  examples: ['doozer du', 'doozer du /etcd/registry', 'doozer du --depth 3 | head'],
+With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memoryBytes"}, where "kind" is "file" or
+"directory".`,
+  examples: ['doozer du', 'doozer du --memory /etcd/registry', 'doozer du --depth 3 | head'],
   run: async (context, [given = '/']) => {
     const { connect, flags, isJson, printNotice, terminal } = context;
     const path = parsePathArgument(given);
@@ -48,28 +59,63 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files"}, wher
       printNotice(await describeMissingPath(context, path));
       return status.not;
     }
-    const entries = found.toSorted((a, b) => b.bytes - a.bytes || compareText(a.path, b.path));
-    if (isJson) await writeBuffered(terminal, entries.map(formatJson));
-    else {
-      const { disk, memory = null } = await client.admin.health();
-      await writeBuffered(terminal, formatLines(entries, total, disk ?? memory));
+    const { disk = null, memory = null } = await client.admin.health();
+    const isByMemory = isFlagOn(flags, 'memory') || shouldRankByMemory(memory, disk);
+    const rows = found.map(
+      (entry): Row => ({ ...entry, memoryBytes: getMemoryBytes(entry, disk !== null) }),
+    );
+    const rank = (row: Row): number => (isByMemory ? row.memoryBytes : row.bytes);
+    const sorted = rows.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
+    if (isJson) await writeBuffered(terminal, sorted.map(formatJson));
+    else if (isFlagOn(flags, 'memory')) {
+      const asMemory = ({ memoryBytes, ...entry }: Row) => ({ ...entry, bytes: memoryBytes });
+      const memoryTotal = { ...total, bytes: getMemoryBytes(total, disk !== null) };
+      await writeBuffered(
+        terminal,
+        formatLines('MEMORY', sorted.map(asMemory), memoryTotal, memory),
+      );
+    } else {
+      await writeBuffered(terminal, formatLines('SIZE', sorted, total, disk ?? memory));
+      if (isByMemory && memory !== null) await writeBuffered(terminal, [explainOrder(memory)]);
     }
     return status.done;
   },
 };
 
-const formatJson = ({ path, isDirectory, bytes, valueBytes, files }: UsageEntry): string =>
-  jsonLine({ path, kind: isDirectory ? 'directory' : 'file', bytes, valueBytes, files });
+type Row = UsageEntry & { readonly memoryBytes: number };
+
+/** A node of 0.6.0 reports no `diskOnlyBytes`. The estimate is exact if no values or all values are large. */
+function getMemoryBytes(
+  { bytes, diskOnlyBytes, files, valueBytes }: UsageEntry,
+  hasDiskQuota: boolean,
+): number {
+  if (!hasDiskQuota) return bytes;
+  return bytes - (diskOnlyBytes ?? Math.max(0, valueBytes - files * limits.diskValueBytesMin));
+}
+
+const explainOrder = ({ usedBytes, quotaBytes }: MemoryHealth): string =>
+  `The memory quota is fuller, with ${formatByteSize(usedBytes)} of ${formatByteSize(quotaBytes)}, so the order is by memory. Add --memory for those figures.\n`;
+
+const formatJson = ({ path, isDirectory, bytes, valueBytes, files, memoryBytes }: Row): string =>
+  jsonLine({
+    path,
+    kind: isDirectory ? 'directory' : 'file',
+    bytes,
+    valueBytes,
+    files,
+    memoryBytes,
+  });
 
 const formatRow = (numbers: readonly string[], path: string): string =>
   `${numbers.map((cell) => cell.padStart(8)).join('  ')}  ${path}\n`;
 
 function* formatLines(
+  sizeTitle: 'SIZE' | 'MEMORY',
   entries: readonly UsageEntry[],
   total: UsageEntry,
   memory: MemoryHealth | null,
 ): Generator<string> {
-  yield formatRow(['SIZE', 'QUOTA', 'VALUES', 'FILES'], 'PATH');
+  yield formatRow([sizeTitle, 'QUOTA', 'VALUES', 'FILES'], 'PATH');
   for (const { path, isDirectory, bytes, valueBytes, files } of entries) {
     const share = memory === null ? '-' : `${((100 * bytes) / memory.quotaBytes).toFixed(1)} %`;
     const numbers = [formatByteSize(bytes), share, formatByteSize(valueBytes), String(files)];

@@ -10,6 +10,7 @@ import {
   firstObstacle,
   formatObstacle,
   formatRestartAdvice,
+  isWarning,
   listVotersInAlarm,
 } from '../../core/health/index.ts';
 import { getClockAheadMs, selectReferenceClock } from './clocks.ts';
@@ -88,6 +89,8 @@ export type ClusterStatus = {
   readonly failureTolerance: number;
   /** Ordered by severity, each with its remedy. */
   readonly problems: readonly StatusProblem[];
+  /** The alarms that concern single applications. They do not affect the verdict. */
+  readonly warnings: readonly StatusProblem[];
   readonly leader: string | null;
   /** True if the leader's secret or TLS settings keep this command out. `writes` is then false, but unknown. */
   readonly isLeaderHidden: boolean;
@@ -182,7 +185,12 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     ...members.flatMap((one) => alarmProblems(one.address, listOwnAlarms(one, hasLeader))),
     ...unresponsiveReplicaProblems(replicas),
     ...missingReplicaProblems(missingReplicas),
-    ...replicas.flatMap((one) => alarmProblems(one.address, one.alarms)),
+    ...replicas.flatMap((one) =>
+      alarmProblems(
+        one.address,
+        one.alarms.filter((alarm) => !isWarning(alarm)),
+      ),
+    ),
     ...clockSkewProblems(members),
   ];
   const reason = [
@@ -202,6 +210,9 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
     // A full disk is the cause of a member's lag and of its empty slot.
     problems: problems.toSorted(
       (a, b) => Number(b.name === 'disk-full') - Number(a.name === 'disk-full'),
+    ),
+    warnings: [...members, ...replicas].flatMap((one) =>
+      alarmProblems(one.address, one.alarms.filter(isWarning)),
     ),
     leader: hasLeader ? freshestHealth.nodeId : null,
     isLeaderHidden,
@@ -301,7 +312,7 @@ function listOwnAlarms({ alarms }: MemberStatus, hasLeader: boolean): readonly A
   const explained: readonly string[] = hasLeader
     ? clusterAlarmNames.filter((name) => name !== 'no-leader')
     : clusterAlarmNames;
-  return alarms.filter(({ name }) => !explained.includes(name));
+  return alarms.filter((alarm) => !explained.includes(alarm.name) && !isWarning(alarm));
 }
 
 /**

@@ -18,12 +18,16 @@ export class UsageTotals {
   add(entry: UsageEntry): void {
     const parent = entry.path === this.#rootPath ? null : parentPath(entry.path as Path);
     if (parent !== null) this.add({ ...entry, path: parent, isDirectory: true });
-    const { files = 0, valueBytes = 0, bytes = 0 } = this.#totalsByPath.get(entry.path) ?? {};
+    const earlier = this.#totalsByPath.get(entry.path);
+    const { files = 0, valueBytes = 0, bytes = 0, diskOnlyBytes = 0 } = earlier ?? {};
     this.#totalsByPath.set(entry.path, {
       ...entry,
       files: files + entry.files,
       valueBytes: valueBytes + entry.valueBytes,
       bytes: bytes + entry.bytes,
+      ...(entry.diskOnlyBytes !== undefined && {
+        diskOnlyBytes: diskOnlyBytes + entry.diskOnlyBytes,
+      }),
     });
   }
 }

@@ -13,6 +13,16 @@ export type Alarm = {
   readonly next: string;
 };
 
+export type RaisedAlarm = Alarm & {
+  /** Replaces a `cause` that contains paths or account names, for clients other than operators. */
+  readonly redactedCause?: string;
+};
+
+const warningNames: readonly string[] = ['watches-refused', 'client-memory-full'];
+
+/** Returns true if the alarm concerns single applications, so that the cluster counts as healthy despite it. */
+export const isWarning = ({ name }: Pick<Alarm, 'name'>): boolean => warningNames.includes(name);
+
 /** Called when an alarm is raised, changes its cause, or is cleared. */
 export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared') => void;
 
@@ -25,18 +35,38 @@ export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared') => void;
  */
 export class Alarms {
   readonly #listener: AlarmListener;
-  readonly #active = new Map<string, Alarm>();
+  readonly #active = new Map<string, RaisedAlarm>();
+  readonly #detailByName = new Map<string, string>();
 
   constructor(listener: AlarmListener = () => undefined) {
     this.#listener = listener;
   }
 
+  /** The active alarms as any client may see them, without paths and account names. */
   get active(): readonly Alarm[] {
-    return [...this.#active.values()];
+    return [...this.#active.values()].map(({ name, cause, next, redactedCause = cause }) => ({
+      name,
+      cause: redactedCause,
+      next,
+    }));
+  }
+
+  /** The active alarms with their details, which only operators may see. */
+  get activeWithDetails(): readonly Alarm[] {
+    return [...this.#active.values()].map(({ name, cause, next }) => {
+      const detail = this.#detailByName.get(name);
+      return { name, cause: detail === undefined ? cause : `${cause}; ${detail}`, next };
+    });
+  }
+
+  /** Sets a string that follows the cause until the alarm clears. The listener is not called, so it may change often. */
+  setDetail(name: string, detail: string | null): void {
+    if (detail === null) this.#detailByName.delete(name);
+    else if (this.#active.has(name)) this.#detailByName.set(name, detail);
   }
 
   /** Does nothing if the alarm is already active with the same cause. */
-  raise(alarm: Alarm): void {
+  raise(alarm: RaisedAlarm): void {
     if (this.#active.get(alarm.name)?.cause === alarm.cause) return;
     if (this.#active.has(alarm.name) || this.#active.size < limits.alarmsMax) {
       this.#active.set(alarm.name, alarm);
@@ -48,11 +78,12 @@ export class Alarms {
     const alarm = this.#active.get(name);
     if (alarm === undefined) return;
     this.#active.delete(name);
+    this.#detailByName.delete(name);
     this.#listener(alarm, 'cleared');
   }
 
   /** Raises `alarms` and clears the other alarms named in `kinds`. */
-  reconcile(kinds: Iterable<string>, alarms: readonly Alarm[]): void {
+  reconcile(kinds: Iterable<string>, alarms: readonly RaisedAlarm[]): void {
     const names = new Set(alarms.map(({ name }) => name));
     for (const kind of kinds) if (!names.has(kind)) this.clear(kind);
     for (const alarm of alarms) this.raise(alarm);

@@ -2,8 +2,8 @@
 // whether a node can serve, and `evaluateCluster` derives write availability and failure tolerance
 // from a view of the members. All are pure, so the probes, `doozer status`, the metrics and the web
 // view always agree.
-export type { Alarm, AlarmListener } from './alarms.ts';
-export { Alarms } from './alarms.ts';
+export type { Alarm, AlarmListener, RaisedAlarm } from './alarms.ts';
+export { Alarms, isWarning } from './alarms.ts';
 export { type BackupCondition, evaluateBackup } from './backup.ts';
 export type {
   ClusterAlarm,
@@ -19,6 +19,7 @@ export {
 } from './cluster-evaluation.ts';
 export type { MirrorRecord, MirrorStatus } from './etcd-mirror.ts';
 export { checkMirror, evaluateMirror, parseMirrorRecord } from './etcd-mirror.ts';
+export { shouldRankByMemory } from './fullest-quota.ts';
 export type { NodeCapability, Obstacle } from './node-evaluation.ts';
 export {
   evaluateNode,

@@ -165,7 +165,7 @@ export {
   WrittenFile,
   wasLeased,
 } from './storage/stored.ts';
-export { scanUsage } from './subtree-usage.ts';
+export { measureFile, scanUsage, type UsagePage } from './subtree-usage.ts';
 export type {
   Author,
   Authorship,
@@ -212,6 +212,7 @@ export {
   commandGrowth,
   etcdGrowthBound,
   etcdKeyUsage,
+  leaseUsage,
   memoryUsage,
   overheadBytes,
   replyGrowth,

@@ -5,6 +5,7 @@ import { isEtcdFile } from './etcd/version.ts';
 import { listMatches, type Scan } from './scans.ts';
 import type { View } from './state.ts';
 import { directoryAt, listNewDirectories } from './storage/directories.ts';
+import { fileLargePartBytes } from './storage/large-values.ts';
 import { bodyLength } from './storage/stored.ts';
 import { newestVersion } from './types.ts';
 import { etcdKeyUsage, fileUsage, overheadBytes } from './usage.ts';
@@ -27,6 +28,8 @@ type UsageEntry = {
   files: number;
   valueBytes: number;
   bytes: number;
+  /** The part of `bytes` that a node with a disk quota does not hold in memory. */
+  diskOnlyBytes: number;
 };
 
 /** No byte is in two entries or pages, so a path's usage is the sum of all entries at and below it. */
@@ -57,6 +60,17 @@ export function* scanUsage(view: View, query: UsageQuery): Scan<UsagePage> {
   return { entries: tally.entries, next: null };
 }
 
+/** Returns the usage of one file, without that of its directories. */
+export function measureFile(
+  { behaviourVersion = newestVersion }: View,
+  { path, file }: FileMatch,
+): Pick<UsageEntry, 'bytes' | 'diskOnlyBytes'> {
+  let bytes = fileUsage(path, file);
+  if (file.lease !== noLease) bytes += overheadBytes.leasedFile;
+  if (isEtcdFile(file)) bytes += etcdKeyUsage(behaviourVersion, file.key);
+  return { bytes, diskOnlyBytes: fileLargePartBytes(path, bodyLength(file)) };
+}
+
 class UsageTally {
   readonly entries: UsageEntry[] = [];
   readonly #view: View;
@@ -83,10 +97,9 @@ class UsageTally {
     const entry = this.#getOrAddEntry(path, false);
     entry.files += 1;
     entry.valueBytes += bodyLength(file);
-    entry.bytes += fileUsage(path, file);
-    if (file.lease !== noLease) entry.bytes += overheadBytes.leasedFile;
-    const { behaviourVersion = newestVersion } = this.#view;
-    if (isEtcdFile(file)) entry.bytes += etcdKeyUsage(behaviourVersion, file.key);
+    const { bytes, diskOnlyBytes } = measureFile(this.#view, { path, file });
+    entry.bytes += bytes;
+    entry.diskOnlyBytes += diskOnlyBytes;
   }
 
   #addDirectory(path: Path): void {
@@ -97,7 +110,7 @@ class UsageTally {
     const shown = truncatePath(path, this.#query);
     const last = this.entries.at(-1);
     if (last?.path === shown) return last;
-    const counts = { files: 0, valueBytes: 0, bytes: 0 };
+    const counts = { files: 0, valueBytes: 0, bytes: 0, diskOnlyBytes: 0 };
     const entry = { path: shown, isDirectory: isDirectory || shown !== path, ...counts };
     this.entries.push(entry);
     this.#pathBytes += shown.length;

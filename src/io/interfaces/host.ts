@@ -37,6 +37,10 @@ export type Host = {
   readonly clientLoad?: () => {
     readonly connections: LimitUsage;
     readonly watches: LimitUsage;
+    /** The watches and waits that this node instance has rejected. */
+    readonly refusedWatchCount: number;
+    /** True if requests wait for memory. */
+    readonly isMemoryContended: boolean;
   } | null;
   /** Returns the mean duration of recent log syncs, or `null` if nothing has been saved. */
   readonly meanSyncMs: () => number | null;

@@ -41,6 +41,7 @@ import { memberAddress } from './values.ts';
  *   scope ids; implies support for behaviour version 7.
  * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
  *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections;
+ *   `usage` reports the bytes that are only on disk, and `health` includes warnings;
  *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; implies support for
  *   behaviour version 8.
  */

@@ -238,6 +238,11 @@ export type UsageEntry = {
   readonly valueBytes: number;
   /** The bytes that count towards the quotas: values, paths and overhead. */
   readonly bytes: number;
+  /**
+   * The part of `bytes` that counts only towards the disk quota, if the cluster has one. Absent if the
+   * node runs 0.6.0 or earlier.
+   */
+  readonly diskOnlyBytes?: number | undefined;
 };
 
 /** The quota of a directory, and what it holds. A maximum is `null` if it is not set. */

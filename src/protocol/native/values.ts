@@ -292,6 +292,7 @@ export const usageEntry: MsgpackCodec<UsageEntry> = record({
   files: whole,
   valueBytes: whole,
   bytes: whole,
+  diskOnlyBytes: optionalSince(15, whole),
 });
 
 export const quotaEntry: MsgpackCodec<QuotaEntry> = record({

@@ -121,6 +121,8 @@ export function createSystemEnvironment(
           max: limiter.clientsMax,
         },
         watches: server.watchUsage,
+        refusedWatchCount: server.waitCounter.refusedCount,
+        isMemoryContended: server.memory.contendedStages.length > 0,
       });
       peers.start(server);
       let isStopped = false;

@@ -2,7 +2,7 @@
 import type { Lineage } from '../../base/index.ts';
 import { isEtcdAuthEnabled } from '../../core/tree/index.ts';
 import type { PeerLinks } from '../../io/interfaces/index.ts';
-import { AlarmMonitor, type NodeInfo, Server } from '../api/rpc/index.ts';
+import { AlarmMonitor, LargestUserFinder, type NodeInfo, Server } from '../api/rpc/index.ts';
 import type { Node, NodeDeps } from '../node/index.ts';
 import { findAside, findInLog, readAsideState } from '../wal/index.ts';
 import type { InstanceShell } from './instance-shell.ts';
@@ -71,7 +71,17 @@ export function addCommonParts(
   );
   shell.onHalt(() => void leftoverPruner.stop());
   const listener = shell.addPart(env.createListener({ server, logger }));
-  const alarmMonitor = host ? shell.addTask(new AlarmMonitor({ node, clock, host })) : null;
+  if (!host) return { listener, leftoverPruner, alarmMonitor: null };
+  const largestUserFinder = new LargestUserFinder({
+    node,
+    clock,
+    logger,
+    alarms: host.alarms,
+    lane: server.scheduler.createLane(),
+    clientPorts: server.clientPorts,
+    errors: server.errors,
+  });
+  const alarmMonitor = shell.addTask(new AlarmMonitor({ node, clock, host, largestUserFinder }));
   return { listener, leftoverPruner, alarmMonitor };
 }
 

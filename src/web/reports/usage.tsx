@@ -37,6 +37,8 @@ export function renderUsage(context: PageContext, report: ReportOf<'usage'> | nu
   const title = renderItemTitle(['cluster', 'Cluster'], 'Quota usage');
   if (!isPath(directory)) return [title, <p class="blank">"{directory}" is not a valid path.</p>];
   const { memory, disk } = context.model.cluster ?? {};
+  const measure = ({ bytes, diskOnlyBytes }: UsageRow) =>
+    report?.isByMemory ? bytes - diskOnlyBytes : bytes;
   const trail = [...ancestorPaths(directory), directory].map((path) =>
     renderLink({ path, isDirectory: true }),
   );
@@ -72,9 +74,9 @@ export function renderUsage(context: PageContext, report: ReportOf<'usage'> | nu
       columns: [
         { title: 'name', cell: renderLink },
         {
-          title: 'share',
+          title: report?.isByMemory ? 'share of memory' : 'share',
           style: 'fill',
-          cell: ({ bytes }) => report && renderShare(bytes / report.total.bytes),
+          cell: (row) => report && renderShare(measure(row) / measure(report.total)),
         },
         { title: 'size', style: 'n', cell: ({ bytes }) => formatByteSize(bytes) },
         { title: 'values', style: 'n', cell: ({ valueBytes }) => formatByteSize(valueBytes) },

@@ -32,7 +32,7 @@ committed, how many more voters can fail, and what to do next. Tables of the mem
 The last lines show how much of each quota the data uses. During a secret rotation, the summary also lists the
 clients that still use the old secret. It also counts the programs that reject their stored configuration, says what
 clients without a secret may do, and names replicas that have disappeared without a clean stop. These do not affect the
-exit status, unless such a replica is seen running.
+exit status, unless such a replica is seen running. Nor do warnings, which are alarms that concern single applications.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
 there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
@@ -53,8 +53,8 @@ LEFTOVER copies of earlier data, and OTHER files. HELD is in addition to DATA: d
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "isLeaderHidden", "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
-"missingReplicas", "oldSecrets", "optionalSecurity", "openAccess", "memory", "disk", "shortEtcdHistoryMs", "etcdMirror" and
-"configRejections".`,
+"missingReplicas", "oldSecrets", "optionalSecurity", "openAccess", "memory", "disk", "shortEtcdHistoryMs", "etcdMirror",
+"configRejections" and "warnings".`,
   run: async (context) => {
     const surveyed = await addRecordedReplicas(context, await surveyCluster(context));
     const nodes = summariseCluster(surveyed);
@@ -117,6 +117,8 @@ function formatStatus(status: ClusterStatus): string {
       `the etcd history is at its limit and covers only ${formatElapsed(status.shortEtcdHistoryMs)}, but Kubernetes expects 5 minutes; raise the limit with \`doozer etcd history-limit\`, or the quotas (docs/operations/memory.md)`,
     ]);
   }
+  for (const { at, cause, next } of groupProblems(status.warnings))
+    rows.push(['warning', `${at.join(', ')}: ${cause}; ${next}`]);
   if (status.configRejections > 0) {
     const programs = formatCount(status.configRejections, 'program');
     rows.push(['config', `rejected by ${programs}; run "doozer config status"`]);

@@ -20,6 +20,7 @@ export type {
 } from './common/client-connection.ts';
 export { getDirectoryUsage } from './common/disk-usage.ts';
 export { readSlots } from './common/health.ts';
+export { LargestUserFinder } from './common/largest-user/finder.ts';
 export { findFullestQuota, getClusterMemory } from './common/obstacles.ts';
 export type { ClientPort, OpenConnection } from './common/open-connections.ts';
 export { submit } from './common/pending-requests.ts';

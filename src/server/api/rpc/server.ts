@@ -40,7 +40,7 @@ import {
   type WaitCounter,
 } from './common/client-connection.ts';
 import type { ReplicaByConnection } from './common/feed-readers.ts';
-import { evaluateClusterHealth, getNodeHealth } from './common/health.ts';
+import { evaluateClusterHealth, getNodeHealth, omitWarningsFor } from './common/health.ts';
 import { listObstacles } from './common/obstacles.ts';
 import { type ClientPort, disconnectAccount } from './common/open-connections.ts';
 import { listExpectedReplicas } from './common/replica-records.ts';
@@ -112,7 +112,7 @@ export class Server {
   /** The memory of the clients of all protocols. */
   readonly memory: MemoryAccount;
   readonly accountUsages: AccountUsages;
-  readonly waitCounter: WaitCounter = { waitCount: 0 };
+  readonly waitCounter: WaitCounter = { waitCount: 0, refusedCount: 0 };
   readonly #replicas: ReplicaByConnection = new Map();
   readonly #configFollowers: ConfigFollowers;
   readonly configSurveyor: ConfigSurveyor;
@@ -181,8 +181,8 @@ export class Server {
   }
 
   /** Returns the `health` response, for listeners that serve it themselves. */
-  health(): NodeHealth {
-    const health = getNodeHealth(this.#deps.node, this.host, this.#replicas);
+  health(isForOperator = false): NodeHealth {
+    const health = getNodeHealth(this.#deps.node, this.host, this.#replicas, isForOperator);
     return { ...health, configRejections: this.configRejectionCount };
   }
 
@@ -368,7 +368,7 @@ export class Server {
         client,
         protocolVersion: hello.version,
         health: () => ({
-          ...this.health(),
+          ...omitWarningsFor(hello.version, this.health(client.operatorNode !== null)),
           oldSecrets: client.operatorNode === null ? null : this.#listOldSecretUsage(),
           optionalSecurity: nodeInfo.describeOptionalSecurity?.() ?? null,
           anonymousAccess: this.#authenticator.anonymousAccess,

@@ -7,7 +7,7 @@ import {
   type NodeId,
   type Revision,
 } from '../../../base/index.ts';
-import type { Obstacle } from '../../../core/health/index.ts';
+import { type Obstacle, shouldRankByMemory } from '../../../core/health/index.ts';
 import { nodeFile } from '../../../core/paths/index.ts';
 import { fileAt, type View } from '../../../core/tree/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
@@ -37,7 +37,7 @@ export type LiveViewDeps = {
   readonly errors: InternalErrors;
   readonly memory: MemoryAccount;
   readonly scheduler: Scheduler;
-  readonly health: () => NodeHealth;
+  readonly health: (isForOperator?: boolean) => NodeHealth;
   readonly obstacles: () => readonly Obstacle[];
   readonly address: () => string;
   readonly version: string;
@@ -121,7 +121,7 @@ export class LiveView {
       this.#viewerGroupByNode.set(node, audience);
     }
     const { viewers, lists, reports } = audience;
-    const viewer = new Viewer(sink, lists);
+    const viewer = new Viewer(sink, lists, access.scope() === null);
     this.#viewers.add(viewer);
     viewers.add(viewer);
     if (this.#viewers.size === 1) this.#schedulePass(0);
@@ -150,6 +150,10 @@ export class LiveView {
       state: unfiltered.view(),
       scope: scope(),
       connections,
+      isMemoryFullest: () => {
+        const { memory, disk } = unfiltered.status();
+        return shouldRankByMemory(memory, disk);
+      },
     });
     return new OpenReports({
       node,
@@ -235,7 +239,7 @@ export class LiveView {
     if (!viewer.needsClusterViewSent || !viewer.hasCapacity || !node.isServing()) return;
     viewer.needsClusterViewSent = false;
     viewer.clusterViewSentAtMs = clock.now();
-    viewer.queueMessage(this.#clusterFacts(node.status(), health()));
+    viewer.queueMessage(this.#clusterFacts(node.status(), health(viewer.isOperator)));
     viewer.queueMessage(this.#encodeTimeline(clock.now()));
     viewer.queueMessage({ kind: 'samples', all: true, samples: this.#samples.all });
   }
@@ -344,15 +348,24 @@ export class LiveView {
       if (sample !== null)
         messages.push(encodeWebMessage({ kind: 'samples', all: false, samples: [sample] }));
     }
-    if (isDue) {
-      this.#clusterUpdatedAtMs = atMs;
-      const shown = [...this.#viewers].some(({ showsCluster }) => showsCluster);
-      if (shown) messages.push(encodeWebMessage(this.#clusterFacts(status, nodeHealth)));
-    }
+    if (isDue) this.#clusterUpdatedAtMs = atMs;
+    // Only operators see the details of alarms.
+    const factsByRole = new Map<boolean, string>();
+    const encodeFacts = (isOperator: boolean): string => {
+      const encoded =
+        factsByRole.get(isOperator) ??
+        encodeWebMessage(this.#clusterFacts(status, isOperator ? health(true) : nodeHealth));
+      factsByRole.set(isOperator, encoded);
+      return encoded;
+    };
     for (const viewer of this.#viewers) {
       if (!viewer.showsCluster || !viewer.hasCapacity) continue;
-      if (viewer.needsClusterViewSent) this.#sendCluster(viewer);
-      else for (const message of messages) viewer.queueMessage(message);
+      if (viewer.needsClusterViewSent) {
+        this.#sendCluster(viewer);
+        continue;
+      }
+      for (const message of messages) viewer.queueMessage(message);
+      if (isDue) viewer.queueMessage(encodeFacts(viewer.isOperator));
     }
   }
 }

@@ -32,6 +32,7 @@ type ListSubscription = {
 
 /** The subscriptions and pending output of one page. */
 export class Viewer {
+  readonly isOperator: boolean;
   readonly #sink: WebSink;
   readonly #sharedLists: OpenLists;
   readonly #subscriptionByListId = new Map<string, ListSubscription>();
@@ -55,7 +56,8 @@ export class Viewer {
   #rateWindowRequestCount = 0;
   #rateWindowStartMs = 0;
 
-  constructor(sink: WebSink, lists: OpenLists) {
+  constructor(sink: WebSink, lists: OpenLists, isOperator = false) {
+    this.isOperator = isOperator;
     this.#sink = sink;
     this.#sharedLists = lists;
   }

@@ -104,14 +104,14 @@ describe('usage', () => {
 
   test('groups a subtree by its children, and measures a single file', () => {
     const node = createTree();
-    expect(readPages(node, 'w', { path: '/a', depth: 1 }, 100).entries).toEqual([
+    expect(readPages(node, 'w', { path: '/a', depth: 1 }, 100).entries).toMatchObject([
       { path: '/a', isDirectory: true, files: 0, valueBytes: 0, bytes: 160 },
       { path: '/a/b', isDirectory: true, files: 2, valueBytes: 10, bytes: 2 * 560 + 6 + 8 + 10 },
       { path: '/a/f', isDirectory: false, files: 1, valueBytes: 5, bytes: 409 },
       { path: '/a/leased', isDirectory: false, files: 1, valueBytes: 1, bytes: 610 },
     ]);
     expect(readPages(node, 'w', { path: '/a/f', depth: 0 }).entries).toEqual([
-      { path: '/a/f', isDirectory: false, files: 1, valueBytes: 5, bytes: 409 },
+      { path: '/a/f', isDirectory: false, files: 1, valueBytes: 5, bytes: 409, diskOnlyBytes: 0 },
     ]);
     expect(readPages(node, 'w', { path: '/missing', depth: 1 }).entries).toEqual([]);
   });

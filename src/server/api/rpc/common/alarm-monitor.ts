@@ -1,16 +1,18 @@
 import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../../base/index.ts';
-import { type Alarm, checkMirror, clusterAlarmNames } from '../../../../core/health/index.ts';
+import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
+import { ClientPressureAlarms, clientPressureAlarmNames } from './client-pressure-alarms.ts';
 import { createDiskFullAlarm } from './disk-usage.ts';
 import { getMirrorStatus } from './etcd-mirror.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
+import type { LargestUserFinder } from './largest-user/finder.ts';
 import { checkQuotas, quotaAlarmNames } from './quota-alarms.ts';
 import { ServiceFileCounter } from './service-file-counter.ts';
 
 /** An alarm that is raised only after its condition has held for `waitMaxMs`. */
-type AlarmCondition = Alarm & { readonly raiseAfterMs: number };
+type AlarmCondition = RaisedAlarm & { readonly raiseAfterMs: number };
 
 /**
  * The alarms that `AlarmMonitor` manages: those of the node and, on a leader, those of the cluster.
@@ -20,6 +22,7 @@ export const nodeAlarmNames = [
   ...clusterAlarmNames,
   ...quotaAlarmNames,
   ...capacityAlarmNames,
+  ...clientPressureAlarmNames,
   'condemned',
   'disk-full',
   'disk-slow',
@@ -55,6 +58,7 @@ export type AlarmMonitorDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly host: Host;
+  readonly largestUserFinder?: LargestUserFinder;
 };
 
 /** Checks this node's health once a second and updates the host's alarms. */
@@ -62,6 +66,7 @@ export class AlarmMonitor {
   readonly #deps: AlarmMonitorDeps;
   readonly #conditionStartMsByName = new Map<string, number>();
   readonly #serviceFileCounter = new ServiceFileCounter();
+  readonly #clientPressureAlarms = new ClientPressureAlarms();
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -85,6 +90,7 @@ export class AlarmMonitor {
     const limitAlarms = [
       ...checkQuotas(status, getAdvice(host.program)),
       ...checkCapacities(state, host, this.#serviceFileCounter.continueCounting(state)),
+      ...this.#clientPressureAlarms.check(host, nowMs),
       ...(status.raft.role === 'leader' ? checkMirror(getMirrorStatus(state, host)) : []),
     ];
     const conditions = [
@@ -111,12 +117,14 @@ export class AlarmMonitor {
       return nowMs - since >= raiseAfterMs;
     });
     host.alarms.reconcile(nodeAlarmNames, due);
+    this.#deps.largestUserFinder?.update();
   }
 
   /** Stops checking and clears the alarms that this monitor raised. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
+    this.#deps.largestUserFinder?.stop();
     this.#deps.host.alarms.reconcile(nodeAlarmNames, []);
   }
 }
@@ -128,12 +136,16 @@ const createCondition = (
   raiseAfterMs = 0,
 ): readonly AlarmCondition[] => [{ name, cause, next, raiseAfterMs }];
 
+const redact = (conditions: readonly AlarmCondition[], redactedCause: string) =>
+  conditions.map((condition): AlarmCondition => ({ ...condition, redactedCause }));
+
 function checkValues({ valueDamage }: NodeStatus, advice: Advice): readonly AlarmCondition[] {
   const { blocksLog, lostCount, lostNames, pending } = valueDamage;
   if (lostCount === 0) return [];
   const examples = lostNames.map((name) => JSON.stringify(name)).join(', ');
+  const summary = `no copy was found of ${lostCount === 1 ? 'a value that is' : `${lostCount} values that are`} damaged on this node's disk`;
   const causes = [
-    `no copy was found of ${lostCount === 1 ? 'a value that is' : `${lostCount} values that are`} damaged on this node's disk: ${examples}${lostCount > lostNames.length ? ' and others' : ''}`,
+    `${summary}: ${examples}${lostCount > lostNames.length ? ' and others' : ''}`,
     ...pending,
     ...(blocksLog ? ['the node cannot apply its log without them'] : []),
   ];
@@ -145,7 +157,7 @@ function checkValues({ valueDamage }: NodeStatus, advice: Advice): readonly Alar
     'list the keys: `doozer lost-keys`',
     'to give them up: `doozer lost-keys --drop`',
   ];
-  return createCondition('values-damaged', causes.join('; '), steps.join('; '));
+  return redact(createCondition('values-damaged', causes.join('; '), steps.join('; ')), summary);
 }
 
 function checkDigests({ digestComparison }: NodeStatus): readonly AlarmCondition[] {
@@ -178,12 +190,14 @@ function checkDigests({ digestComparison }: NodeStatus): readonly AlarmCondition
 function checkKeyBackup({ keysAtRisk }: NodeStatus): readonly AlarmCondition[] {
   if (keysAtRisk === null) return [];
   const { isExhausted, space } = keysAtRisk;
-  return createCondition(
-    'keys-not-backed-up',
+  const formatCause = (subject: string): string =>
     isExhausted
-      ? `keys of "${space}" are refused until the backup catches up, because a restore would issue them again`
-      : `the backup is stalled and "${space}" has used half of its -skip; its keys are refused when the rest is used`,
-    'repair the backup: `doozer backup status`',
+      ? `keys of ${subject} are refused until the backup catches up, because a restore would issue them again`
+      : `the backup is stalled and ${subject} has used half of its -skip; its keys are refused when the rest is used`;
+  const next = 'repair the backup: `doozer backup status`';
+  return redact(
+    createCondition('keys-not-backed-up', formatCause(`"${space}"`), next),
+    formatCause('a key space'),
   );
 }
 

@@ -88,8 +88,8 @@ export type Responder<R> = {
   readonly onException: (request: R, error: unknown, effect: Effect) => void;
 };
 
-/** The total number of waits and watches across all clients of a server. */
-export type WaitCounter = { waitCount: number };
+/** The total number of waits and watches across all clients of a server, and of those rejected. */
+export type WaitCounter = { waitCount: number; refusedCount: number };
 
 export type ClientConnectionDeps = {
   readonly permissions: ClientPermissions;
@@ -383,9 +383,14 @@ export class ClientConnection {
    */
   registerWait(wait: AbandonableWait, bytes: number = estimates.wait, isCatchUp = false): boolean {
     if (!isCatchUp && this.account?.isAtWatchLimit) return false;
-    if (this.#bytesByOpenWait.size >= this.limits.watchersPerConnectionMax) return false;
-    if (this.#deps.waitCounter.waitCount >= this.limits.watchersMax) return false;
-    if (!this.memory.streams.tryReserve(bytes)) return false;
+    if (
+      this.#bytesByOpenWait.size >= this.limits.watchersPerConnectionMax ||
+      this.#deps.waitCounter.waitCount >= this.limits.watchersMax ||
+      !this.memory.streams.tryReserve(bytes)
+    ) {
+      this.#deps.waitCounter.refusedCount += 1;
+      return false;
+    }
     this.#bytesByOpenWait.set(wait, bytes);
     this.#deps.waitCounter.waitCount += 1;
     this.#countAccountWaits(1);

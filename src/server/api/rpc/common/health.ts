@@ -3,6 +3,7 @@ import {
   type Alarm,
   type ClusterEvaluation,
   evaluateCluster,
+  isWarning,
 } from '../../../../core/health/index.ts';
 import { slotPath, slotsDirectory } from '../../../../core/paths/index.ts';
 import {
@@ -31,6 +32,7 @@ export function getNodeHealth(
   node: NodeHandle,
   host: Host | null,
   replicas: ReplicaByConnection = new Map(),
+  isForOperator = false,
 ): NodeHealth {
   const status = node.status();
   const slots = readSlots(node.view());
@@ -46,7 +48,7 @@ export function getNodeHealth(
     serves: node.isServing(),
     members: getMembersHealth(status, slots.slotByMemberId),
     emptySlots: slots.emptySlots,
-    alarms: listAlarms(node, host, status).map(truncateAlarm),
+    alarms: listAlarms(node, host, status, isForOperator).map(truncateAlarm),
     diskFreeBytes: disk.freeBytes,
     dataBytes: disk.dataBytes,
     uncommittedMs: roundMs(status.commitLag?.waitingMs),
@@ -87,17 +89,30 @@ export function getNodeHealth(
  * Returns the host's alarms, and an alarm for each obstacle that they and `phase` do not report.
  * `doozer status` and clients of all releases then see what the probes see.
  */
-function listAlarms(node: NodeHandle, host: Host | null, { phase, raft }: NodeStatus): Alarm[] {
+function listAlarms(
+  node: NodeHandle,
+  host: Host | null,
+  { phase, raft }: NodeStatus,
+  isForOperator: boolean,
+): Alarm[] {
+  const active = isForOperator ? host?.alarms.activeWithDetails : host?.alarms.active;
   // The monitor clears this alarm up to a second after an election.
-  const raised = (host?.alarms.active ?? []).filter(
-    ({ name }) => name !== 'no-leader' || raft.leader === null,
-  );
+  const raised = (active ?? []).filter(({ name }) => name !== 'no-leader' || raft.leader === null);
   const obstacles = listObstacles(node, host).filter(
     ({ name, blocks }) =>
       name !== phase && blocks !== 'etcd-writes' && !raised.some((alarm) => alarm.name === name),
   );
   return [...raised, ...obstacles];
 }
+
+/** The first version of the protocol whose `doozer status` does not fail because of a warning. */
+const warningsVersion = 15;
+
+/** Removes the warnings from the response to a client that would take them for a problem of the cluster. */
+export const omitWarningsFor = (protocolVersion: number, health: NodeHealth): NodeHealth =>
+  protocolVersion >= warningsVersion
+    ? health
+    : { ...health, alarms: health.alarms.filter((alarm) => !isWarning(alarm)) };
 
 /** Evaluates the cluster's health. Returns `null` if this node is not the leader. */
 export function evaluateClusterHealth(

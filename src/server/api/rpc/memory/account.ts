@@ -80,6 +80,11 @@ export class MemoryAccount {
     return stages.reduce((sum, stage) => sum + this.pools[stage].usedBytes, 0);
   }
 
+  /** The stages in which requests wait for memory. */
+  get contendedStages(): readonly Stage[] {
+    return stages.filter((stage) => stage !== 'streams' && this.pools[stage].isContended);
+  }
+
   /** Opens the shares of one connection. The caller must close them. */
   open(owner: MemoryOwner | null): ClientMemory {
     const client = new ClientMemory(this.pools, () => this.#stallByClient.delete(client));
@@ -103,9 +108,7 @@ export class MemoryAccount {
   #disconnectStalledClients(): void {
     this.#stallCheckTimer = null;
     this.#stallCheckNumber += 1;
-    const contended = stages.filter(
-      (stage) => stage !== 'streams' && this.pools[stage].isContended,
-    );
+    const contended = this.contendedStages;
     if (contended.length === 0) return;
     this.#scheduleStallCheck();
     // Clients that hold little are spared, unless there are enough of them to keep a pool full.

@@ -108,7 +108,7 @@ export class WebListener {
       node: server.node,
       clock,
       errors,
-      health: () => server.health(),
+      health: (isForOperator) => server.health(isForOperator),
       obstacles: () => server.obstacles(),
       address: deps.nodeAddress,
       version: server.version,
@@ -262,11 +262,11 @@ export class WebListener {
     const isView = viewPattern.test(path);
     if (!isView && !path.endsWith('/')) return null;
     if (wantsPlain && !isView) {
-      return this.#withAuthentication((_, response, { node }) =>
+      return this.#withAuthentication((_, response, { node, scope }) =>
         respondWithScan(this.#deps.server, response, {
           headers: pageHeaders,
           workingBytes: namesMax * estimates.webRow,
-          scan: () => this.#scanPlainPage(node.view(), decodeOrKeep(path)),
+          scan: () => this.#scanPlainPage(node.view(), decodeOrKeep(path), scope() === null),
         }),
       );
     }
@@ -299,13 +299,18 @@ export class WebListener {
     );
   }
 
-  *#scanPlainPage(view: View, directory: string): Scan<ScanResult> {
+  *#scanPlainPage(view: View, directory: string, isOperator: boolean): Scan<ScanResult> {
     const names = yield* scanEntries(view, directory);
     const { revision } = view;
-    return { render: () => this.#renderPlainPage(directory, revision, names) };
+    return { render: () => this.#renderPlainPage(directory, revision, names, isOperator) };
   }
 
-  #renderPlainPage(path: string, revision: number, names: readonly PageEntry[]): string {
+  #renderPlainPage(
+    path: string,
+    revision: number,
+    names: readonly PageEntry[],
+    isOperator: boolean,
+  ): string {
     const { server, nodeAddress } = this.#deps;
     const status = server.node.status();
     return renderPlainPage({
@@ -320,7 +325,8 @@ export class WebListener {
       leader: status.raft.leader,
       revision,
       members: toPageMembers(status),
-      alarms: server.host?.alarms.active ?? [],
+      alarms:
+        (isOperator ? server.host?.alarms.activeWithDetails : server.host?.alarms.active) ?? [],
     });
   }
 }

@@ -26,6 +26,8 @@ export type ReportContext = {
   /** `null` for an operator. */
   readonly scope: ViewerScope | null;
   readonly connections: () => Iterable<ConnectionReport>;
+  /** See `shouldRankByMemory`. */
+  readonly isMemoryFullest: () => boolean;
   readonly previewValue: (path: string, file: File) => string;
 };
 

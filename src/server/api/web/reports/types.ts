@@ -149,6 +149,8 @@ export type UsageRow = {
   readonly valueBytes: number;
   /** Includes the paths and the overhead of each file. */
   readonly bytes: number;
+  /** The part of `bytes` that counts only towards the disk quota. */
+  readonly diskOnlyBytes: number;
 };
 
 export type Report =
@@ -157,6 +159,8 @@ export type Report =
       readonly total: UsageRow;
       /** `null` unless an operator views the root. */
       readonly leaseBytes: number | null;
+      /** True if the rows are sorted by their use of memory, and not by size. */
+      readonly isByMemory: boolean;
       readonly page: RowPage<UsageRow>;
     }
   | { readonly name: 'services'; readonly page: RowPage<ServiceRow> }

@@ -11,6 +11,7 @@ const addRows = (a: UsageRow, b: UsageRow): UsageRow => ({
   files: a.files + b.files,
   valueBytes: a.valueBytes + b.valueBytes,
   bytes: a.bytes + b.bytes,
+  diskOnlyBytes: a.diskOnlyBytes + b.diskOnlyBytes,
 });
 
 /** Visits the directory itself and each of its entries once, although an entry may span two pages. */
@@ -35,20 +36,29 @@ function* scanRows(view: View, path: Path, visit: (row: UsageRow) => void): Scan
 
 /** Lists the entries of a directory by their use of the quota, largest first. */
 export function* reportUsage(
-  { view, scope, state }: ReportContext,
+  { view, scope, state, isMemoryFullest }: ReportContext,
   query: ReportQuery,
 ): Scan<Report> {
   const path = parsePath(query.subject || rootPath);
   const pager = new Pager<UsageRow>(query);
   const filter = new PathFilter(query.search.trim());
-  let total: UsageRow = { path: path ?? '', isDirectory: true, files: 0, valueBytes: 0, bytes: 0 };
+  const isByMemory = isMemoryFullest();
+  let total: UsageRow = {
+    path: path ?? '',
+    isDirectory: true,
+    files: 0,
+    valueBytes: 0,
+    bytes: 0,
+    diskOnlyBytes: 0,
+  };
   if (path !== null) {
     yield* scanRows(view, path, (row) => {
       total = addRows(total, row);
       if ((row.isDirectory && row.path === path) || !filter.matches(row.path as Path)) return;
-      pager.add(toSortKey(Number.MAX_SAFE_INTEGER - row.bytes) + row.path, row);
+      const bytes = row.bytes - (isByMemory ? row.diskOnlyBytes : 0);
+      pager.add(toSortKey(Number.MAX_SAFE_INTEGER - bytes) + row.path, row);
     });
   }
   const leaseBytes = scope === null && path === rootPath ? state.leaseBytes : null;
-  return { name: 'usage', total, leaseBytes, page: pager.toPage((row) => row) };
+  return { name: 'usage', total, leaseBytes, isByMemory, page: pager.toPage((row) => row) };
 }
