@@ -20,7 +20,7 @@ export const modules = {
   'core/services':          { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/locks':             { kind: 'pure',   may: ['core/paths'], npm: [] },
   'core/catalog':           { kind: 'pure',   may: ['base', 'core/services'], npm: [] },
-  'core/health':            { kind: 'pure',   may: ['base'], npm: [] },
+  'core/health':            { kind: 'pure',   may: ['base', 'core/paths'], npm: [] },
   'core/secrets':           { kind: 'pure',   may: [], npm: [] },
   'core/documents':         { kind: 'ported', may: ['base', 'core/secrets'], npm: ['jsonc-parser', 'smol-toml', 'yaml'] },
   'core/raft':              { kind: 'pure',   may: ['base'], npm: [] },
@@ -67,7 +67,7 @@ export const modules = {
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml', 'pino', 'koffi'] },
-  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/secrets', 'server/api/web'], npm: ['preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
+  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/secrets', 'server/api/web'], npm: ['preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/async', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values', 'agent/run-state', 'agent/run-loop'], npm: [] },
 };
 

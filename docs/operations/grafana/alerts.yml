@@ -49,7 +49,7 @@ groups:
             summary: "{{ $labels.instance }} cannot serve clients ({{ $labels.alarm }}). Next: doozer status",
           }
       - alert: DoozerLimitNear
-        expr: doozer_alarm{job="doozer",alarm=~".+-low"} == 1
+        expr: doozer_alarm{job="doozer",alarm=~".+-low",alarm!="directory-quota-low"} == 1
         labels: { severity: warning }
         annotations:
           {
@@ -62,9 +62,14 @@ groups:
           {
             summary: "{{ $labels.instance }} has reached a limit ({{ $labels.alarm }}). Next: doozer status",
           }
+      - alert: DoozerDirectoryQuota
+        expr: max without (instance) (doozer_alarm{job="doozer",alarm=~"directory-quota-(low|full)"}) == 1
+        labels: { severity: warning }
+        annotations:
+          { summary: "A directory is close to or at its quota ({{ $labels.alarm }}). Next: doozer quota" }
       - alert: DoozerAlarm
         expr: |
-          doozer_alarm{job="doozer",alarm!~"no-leader|no-commit|certificate-expired|superseded|.+-low|(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1
+          doozer_alarm{job="doozer",alarm!~"no-leader|no-commit|certificate-expired|superseded|.+-low|directory-quota-full|(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1
         labels: { severity: warning }
         annotations:
           {

@@ -31,6 +31,8 @@ export const dataLimits = {
   watchesRefusedAlarmMs: 60_000,
   /** Clients must have waited for memory for this long before an alarm is raised, because bursts are normal. */
   clientMemoryAlarmMs: 10_000,
+  /** An alarm about a directory's quota lasts this long after the usage has fallen, unless the quota changes. */
+  directoryQuotaAlarmHoldMs: 30_000,
   /** The search for the largest user of a quota names no path deeper than this many levels. */
   largestUserDepthMax: 8,
   /** The clients that such a search counts separately. Beyond that, it forgets the smaller half. */

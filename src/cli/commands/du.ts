@@ -1,6 +1,14 @@
-import { compareText, formatByteSize, limits } from '../../base/index.ts';
-import { shouldRankByMemory } from '../../core/health/index.ts';
-import type { MemoryHealth, UsageEntry } from '../../protocol/native/index.ts';
+import { ClusterError, compareText, formatByteSize, limits } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import {
+  formatQuotaUse,
+  getQuotaLevel,
+  getQuotaShare,
+  listQuotasAround,
+  shouldRankByMemory,
+} from '../../core/health/index.ts';
+import type { Path } from '../../core/paths/index.ts';
+import type { MemoryHealth, QuotaEntry, UsageEntry } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
@@ -41,14 +49,16 @@ below it, and its name ends with a slash. Only files that you may read are count
 Large values count mostly towards the disk quota. If the memory quota is the fuller one and at least half full, the
 entries are sorted by their use of memory. With --memory they always are, and MEMORY and its QUOTA replace SIZE and its QUOTA.
 
+The last lines show the use of each quota at, above or below <path> (see "doozer quota"), with a warning from 80 %.
+
 The node does the counting, in pages that each read the latest state. Exit status 1 if <path> does not exist.
 
 With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memoryBytes"}, where "kind" is "file" or
-"directory".`,
+"directory". A directory with a quota also has "quota", as "doozer quota --json" prints it.`,
   examples: ['doozer du', 'doozer du --memory /etcd/registry', 'doozer du --depth 3 | head'],
   run: async (context, [given = '/']) => {
     const { connect, flags, isJson, printNotice, terminal } = context;
-    const path = parsePathArgument(given);
+    const path = parsePathArgument(given) as Path;
     const client = await connect();
     const depth = getNumberFlag(flags, 'depth') ?? 1;
     const found = await client.admin
@@ -66,8 +76,16 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
     );
     const rank = (row: Row): number => (isByMemory ? row.memoryBytes : row.bytes);
     const sorted = rows.toSorted((a, b) => rank(b) - rank(a) || compareText(a.path, b.path));
-    if (isJson) await writeBuffered(terminal, sorted.map(formatJson));
-    else if (isFlagOn(flags, 'memory')) {
+    const quotas = listQuotasAround(await fetchQuotas(client), path);
+    if (isJson) {
+      const quotaByPath = new Map(quotas.map((quota) => [quota.path, quota]));
+      await writeBuffered(
+        terminal,
+        sorted.map((row) => formatJson(row, quotaByPath.get(row.path))),
+      );
+      return status.done;
+    }
+    if (isFlagOn(flags, 'memory')) {
       const asMemory = ({ memoryBytes, ...entry }: Row) => ({ ...entry, bytes: memoryBytes });
       const memoryTotal = { ...total, bytes: getMemoryBytes(total, disk !== null) };
       await writeBuffered(
@@ -78,6 +96,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
       await writeBuffered(terminal, formatLines('SIZE', sorted, total, disk ?? memory));
       if (isByMemory && memory !== null) await writeBuffered(terminal, [explainOrder(memory)]);
     }
+    await writeBuffered(terminal, formatQuotas(quotas));
     return status.done;
   },
 };
@@ -93,10 +112,34 @@ function getMemoryBytes(
   return bytes - (diskOnlyBytes ?? Math.max(0, valueBytes - files * limits.diskValueBytesMin));
 }
 
+/** A node of an earlier release has no quotas. */
+const fetchQuotas = ({ admin }: Client): Promise<readonly QuotaEntry[]> =>
+  admin.quotas().catch((error: unknown) => {
+    if (error instanceof ClusterError && error.code === 'ERR_UNKNOWN_VERB') return [];
+    throw error;
+  });
+
+const warningByLevel = {
+  ok: '',
+  low: ' Warning: it is nearly full.',
+  full: ' Warning: it is full, so writes that add to it fail.',
+};
+
+function* formatQuotas(quotas: readonly QuotaEntry[]): Generator<string> {
+  if (quotas.length > 0) yield '\n';
+  for (const quota of quotas) {
+    const percent = Math.floor(100 * getQuotaShare(quota));
+    yield `${quota.path} uses ${percent} % of its quota: ${formatQuotaUse(quota)}.${warningByLevel[getQuotaLevel(quota)]}\n`;
+  }
+}
+
 const explainOrder = ({ usedBytes, quotaBytes }: MemoryHealth): string =>
   `The memory quota is fuller, with ${formatByteSize(usedBytes)} of ${formatByteSize(quotaBytes)}, so the order is by memory. Add --memory for those figures.\n`;
 
-const formatJson = ({ path, isDirectory, bytes, valueBytes, files, memoryBytes }: Row): string =>
+const formatJson = (
+  { path, isDirectory, bytes, valueBytes, files, memoryBytes }: Row,
+  quota: QuotaEntry | undefined,
+): string =>
   jsonLine({
     path,
     kind: isDirectory ? 'directory' : 'file',
@@ -104,6 +147,7 @@ const formatJson = ({ path, isDirectory, bytes, valueBytes, files, memoryBytes }
     valueBytes,
     files,
     memoryBytes,
+    ...(quota && { quota }),
   });
 
 const formatRow = (numbers: readonly string[], path: string): string =>

@@ -18,7 +18,12 @@ export type RaisedAlarm = Alarm & {
   readonly redactedCause?: string;
 };
 
-const warningNames: readonly string[] = ['watches-refused', 'client-memory-full'];
+const warningNames: readonly string[] = [
+  'watches-refused',
+  'client-memory-full',
+  'directory-quota-low',
+  'directory-quota-full',
+];
 
 /** Returns true if the alarm concerns single applications, so that the cluster counts as healthy despite it. */
 export const isWarning = ({ name }: Pick<Alarm, 'name'>): boolean => warningNames.includes(name);
@@ -59,10 +64,18 @@ export class Alarms {
     });
   }
 
-  /** Sets a string that follows the cause until the alarm clears. The listener is not called, so it may change often. */
-  setDetail(name: string, detail: string | null): void {
-    if (detail === null) this.#detailByName.delete(name);
-    else if (this.#active.has(name)) this.#detailByName.set(name, detail);
+  /**
+   * Sets a string that follows the cause until the alarm clears, without calling the listener.
+   * Returns false if the alarm is not active.
+   */
+  setDetail(name: string, detail: string): boolean {
+    if (!this.#active.has(name)) return false;
+    this.#detailByName.set(name, detail);
+    return true;
+  }
+
+  hasDetail(name: string): boolean {
+    return this.#detailByName.has(name);
   }
 
   /** Does nothing if the alarm is already active with the same cause. */

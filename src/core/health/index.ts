@@ -17,6 +17,15 @@ export {
   formatRestartAdvice,
   listVotersInAlarm,
 } from './cluster-evaluation.ts';
+export type { DirectoryQuotaUse, QuotaLevel } from './directory-quota.ts';
+export {
+  formatQuotaUse,
+  fullThresholdPercent,
+  getQuotaLevel,
+  getQuotaShare,
+  listQuotasAround,
+  sortFullestFirst,
+} from './directory-quota.ts';
 export type { MirrorRecord, MirrorStatus } from './etcd-mirror.ts';
 export { checkMirror, evaluateMirror, parseMirrorRecord } from './etcd-mirror.ts';
 export { shouldRankByMemory } from './fullest-quota.ts';

@@ -2,7 +2,13 @@
 import type { Lineage } from '../../base/index.ts';
 import { isEtcdAuthEnabled } from '../../core/tree/index.ts';
 import type { PeerLinks } from '../../io/interfaces/index.ts';
-import { AlarmMonitor, LargestUserFinder, type NodeInfo, Server } from '../api/rpc/index.ts';
+import {
+  AlarmDetails,
+  AlarmMonitor,
+  LargestUserFinder,
+  type NodeInfo,
+  Server,
+} from '../api/rpc/index.ts';
 import type { Node, NodeDeps } from '../node/index.ts';
 import { findAside, findInLog, readAsideState } from '../wal/index.ts';
 import type { InstanceShell } from './instance-shell.ts';
@@ -72,16 +78,20 @@ export function addCommonParts(
   shell.onHalt(() => void leftoverPruner.stop());
   const listener = shell.addPart(env.createListener({ server, logger }));
   if (!host) return { listener, leftoverPruner, alarmMonitor: null };
+  const { alarms } = host;
+  const details = new AlarmDetails({ alarms, clock, logger });
   const largestUserFinder = new LargestUserFinder({
     node,
     clock,
-    logger,
-    alarms: host.alarms,
+    alarms,
+    details,
     lane: server.scheduler.createLane(),
     clientPorts: server.clientPorts,
     errors: server.errors,
   });
-  const alarmMonitor = shell.addTask(new AlarmMonitor({ node, clock, host, largestUserFinder }));
+  const alarmMonitor = shell.addTask(
+    new AlarmMonitor({ node, clock, host, details, largestUserFinder }),
+  );
   return { listener, leftoverPruner, alarmMonitor };
 }
 

@@ -1,5 +1,11 @@
 // The page that shows which files and directories use the quota.
 import { formatByteSize } from '../../base/index.ts';
+import {
+  type DirectoryQuotaUse,
+  formatQuotaUse,
+  getQuotaLevel,
+  getQuotaShare,
+} from '../../core/health/index.ts';
 import type { UsageRow } from '../../server/api/web/page-types/index.ts';
 import { formatEtcdName } from '../etcd-keys.ts';
 import { formatNumber } from '../format.ts';
@@ -11,7 +17,9 @@ import {
   renderFacts,
   renderItemTitle,
   renderPage,
+  renderRows,
   renderSearch,
+  renderStatus,
 } from './report-parts.tsx';
 import { toReportUrl } from './reports.ts';
 
@@ -32,6 +40,37 @@ const renderShare = (share: number) => (
   </div>
 );
 
+function renderLevel(quota: DirectoryQuotaUse) {
+  const level = getQuotaLevel(quota);
+  if (level === 'ok') return renderStatus('ok', 'good');
+  return level === 'full' ? renderStatus('full', 'bad') : renderStatus('nearly full', 'warn');
+}
+
+const renderQuotas = ({ quotas, quotaCount }: ReportOf<'usage'>) => (
+  <section>
+    <h2>Quotas of directories</h2>
+    {renderRows(quotas, {
+      label: 'Quotas of directories',
+      identify: ({ path }) => path,
+      empty: '',
+      columns: [
+        {
+          title: 'directory',
+          cell: ({ path }) => <a href={toReportUrl({ name: 'usage', subject: path })}>{path}</a>,
+        },
+        { title: 'status', cell: renderLevel },
+        { title: 'used', style: 'fill', cell: (quota) => renderShare(getQuotaShare(quota)) },
+        { title: 'quota', style: 'n', cell: formatQuotaUse },
+      ],
+    })}
+    {quotaCount > quotas.length && (
+      <p class="dim">
+        These are the fullest of {formatNumber(quotaCount)}. <code>doozer quota</code> lists all.
+      </p>
+    )}
+  </section>
+);
+
 export function renderUsage(context: PageContext, report: ReportOf<'usage'> | null) {
   const directory = context.query.subject || '/';
   const title = renderItemTitle(['cluster', 'Cluster'], 'Quota usage');
@@ -48,6 +87,7 @@ export function renderUsage(context: PageContext, report: ReportOf<'usage'> | nu
       {memory && <section>{renderQuota('memory', memory)}</section>}
       {disk && <section>{renderQuota('disk', disk)}</section>}
     </div>,
+    report !== null && report.quotas.length > 0 && renderQuotas(report),
     report &&
       renderFacts([
         [

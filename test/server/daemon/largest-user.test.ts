@@ -27,9 +27,9 @@ test('when small files fill the memory, du and the alarm name their directory, t
     return terminal.output;
   };
   expect(await du()).toMatch(
-    / \/small\/\n +1.5 MiB +2.3 % .* \/large\/\n.*the order is by memory/s,
+    / \/small\/\n.* 1.5 MiB +2.3 % .* \/large\/\n.*the order is by memory/s,
   );
-  expect(await du('--memory')).toMatch(/^ +MEMORY .*\n +8\d\d\.\d KiB +8\d\.\d % .* \/small\/\n/s);
+  expect(await du('--memory')).toMatch(/^ +MEMORY .*\n +8\d\d KiB +8\d\.\d % .* \/small\/\n/s);
   const [, first, ...others] = (await du('--json'))
     .trim()
     .split('\n')

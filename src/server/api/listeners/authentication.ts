@@ -49,11 +49,11 @@ export function authenticateMetricsRequest(
   deps: AuthenticationDeps,
   request: HttpRequestHead,
   response: TextResponse,
-  onAuthenticated: () => void,
+  onAuthenticated: (permissions: ClientPermissions) => void,
 ): void {
   if (deps.server.credentialVerifier.hasClientSecrets)
     authenticateRequest(deps, request, response, onAuthenticated);
-  else onAuthenticated();
+  else onAuthenticated(deps.server.anonymousPermissions);
 }
 
 /**

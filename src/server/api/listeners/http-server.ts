@@ -15,6 +15,7 @@ import {
   RequestPipeline,
   type SocketMemoryDeps,
 } from '../http/index.ts';
+import type { ClientPermissions } from '../rpc/index.ts';
 import type { Metrics } from './metrics.ts';
 
 /** Takes over a connection that requested a protocol upgrade. */
@@ -35,7 +36,7 @@ export type HttpServerDeps = SocketMemoryDeps & {
   readonly authenticateMetricsRequest?: (
     request: IncomingMessage,
     response: ServerResponse,
-    then: () => void,
+    then: (permissions: ClientPermissions) => void,
   ) => void;
   /** Returns the handler for a path of the port's API. The handler also consumes the request's body. */
   readonly findApiHandler?: (path: string) => RequestHandler | undefined;
@@ -196,8 +197,11 @@ function routeRequest(
     sendText(response, reason === null ? 200 : 503, `${reason ?? 'ready'}\n`);
   } else if (path === '/metrics' && deps.metrics && deps.authenticateMetricsRequest) {
     const { metrics } = deps;
-    deps.authenticateMetricsRequest(request, response, () => {
-      sendMetrics(metrics, response).catch((error: unknown) => fail(deps, response, error));
+    deps.authenticateMetricsRequest(request, response, (permissions) => {
+      metrics
+        .scrape(permissions)
+        .then((body) => sendText(response, 200, body, metrics.contentType))
+        .catch((error: unknown) => fail(deps, response, error));
     });
   } else if (deps.pageHandler !== null) {
     deps.pageHandler(request, response);
@@ -218,10 +222,6 @@ function fail(
   errors.report(pageHandler === null ? 'http' : 'web', error, response.req.method ?? '');
   if (response.headersSent) response.destroy();
   else sendText(response, 500, `${internalError('none').message}\n`);
-}
-
-async function sendMetrics(metrics: Metrics, response: ServerResponse): Promise<void> {
-  sendText(response, 200, await metrics.scrape(), metrics.contentType);
 }
 
 /**

@@ -72,14 +72,19 @@ export class MetricSet<Scrape> {
   }
 }
 
-/** Lets the scrapes of one iteration of the event loop share a result. */
-export function shareRendering(render: () => Promise<string>): () => Promise<Uint8Array> {
-  let nextResult: Promise<Uint8Array> | null = null;
-  return () => {
-    nextResult ??= new Promise(setImmediate).then(async () => {
-      nextResult = null;
-      return Buffer.from(await render());
-    });
-    return nextResult;
+/** Lets the scrapes of one iteration of the event loop share a result, if they have the same permissions. */
+export function shareRendering<Permissions>(
+  render: (permissions: Permissions) => Promise<string>,
+): (permissions: Permissions) => Promise<Uint8Array> {
+  const nextResults = new Map<Permissions, Promise<Uint8Array>>();
+  return (permissions) => {
+    const result =
+      nextResults.get(permissions) ??
+      new Promise(setImmediate).then(async () => {
+        nextResults.delete(permissions);
+        return Buffer.from(await render(permissions));
+      });
+    nextResults.set(permissions, result);
+    return result;
   };
 }

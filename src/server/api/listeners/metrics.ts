@@ -1,9 +1,10 @@
 import { collectDefaultMetrics, Gauge, Registry } from 'prom-client';
 import { type HistogramView, isVoter, listMembers } from '../../../base/index.ts';
+import type { DirectoryQuotaUse } from '../../../core/health/index.ts';
 import { accountLimitNames, accountLimitOptions } from '../../../protocol/index.ts';
 import type { BackupHealth } from '../../../protocol/native/index.ts';
 import type { NodeCounts, NodeStatus } from '../../node/index.ts';
-import { getDirectoryUsage, readSlots, type Server } from '../rpc/index.ts';
+import { type ClientPermissions, getDirectoryUsage, readSlots, type Server } from '../rpc/index.ts';
 import type { LimitScope } from './connection-limiter.ts';
 import {
   type LabelledValues,
@@ -56,6 +57,8 @@ type Scrape = {
   readonly status: NodeStatus;
   readonly counts: NodeCounts;
   readonly deps: MetricsDeps;
+  /** The quotas of the directories that the scraper may read. */
+  readonly quotas: readonly DirectoryQuotaUse[];
 };
 
 type Metric = MetricDefinition<Scrape>;
@@ -67,7 +70,7 @@ type Metric = MetricDefinition<Scrape>;
 export class Metrics {
   readonly sources: MetricsDeps;
   readonly contentType: string = Registry.PROMETHEUS_CONTENT_TYPE;
-  readonly scrape = shareRendering(() => this.render());
+  readonly scrape = shareRendering((permissions: ClientPermissions) => this.render(permissions));
   readonly #nodeMetricSet = new MetricSet<Scrape>({ gauges, counters, histograms });
 
   constructor(deps: MetricsDeps) {
@@ -75,18 +78,27 @@ export class Metrics {
     if (deps.includesProcessMetrics) sharedProcessRegistry ??= createProcessRegistry();
   }
 
-  async render(): Promise<string> {
+  async render(
+    permissions: ClientPermissions = this.sources.server.anonymousPermissions,
+  ): Promise<string> {
     const deps = this.sources;
     const { node } = deps.server;
     const own = await this.#nodeMetricSet.render({
       status: node.status(),
       counts: node.counts(),
       deps,
+      quotas: permissions.node.view().quotas?.list() ?? [],
     });
     if (!deps.includesProcessMetrics || sharedProcessRegistry === null) return own;
     return `${own}\n${await sharedProcessRegistry.metrics()}`;
   }
 }
+
+const byDirectory = (
+  quotas: readonly DirectoryQuotaUse[],
+  field: Exclude<keyof DirectoryQuotaUse, 'path'>,
+): LabelledValues =>
+  quotas.flatMap(({ path, [field]: value }) => (value === null ? [] : [[{ path }, value]]));
 
 /** The process metrics, shared by all nodes in the process. */
 let sharedProcessRegistry: Registry | null = null;
@@ -168,6 +180,10 @@ const gauges: readonly Metric[] = [
   { name: 'doozer_disk_quota_bytes', help: 'Smallest disk quota among the members', read: ({ status }) => valueOrNone(status.disk?.quotaBytes) },
   { name: 'doozer_disk_free_bytes', help: 'Free space on the disk of the data directory', read: ({ deps }) => valueOrNone(deps.server.host?.diskUsage().freeBytes) },
   { name: 'doozer_disk_full', help: '1 if the disk is too full to accept set requests', read: ({ status }) => (status.isDiskFull ? 1 : 0) },
+  { name: 'doozer_directory_quota_used_files', help: 'Files in a directory with a quota', labels: ['path'], read: ({ quotas }) => byDirectory(quotas, 'files') },
+  { name: 'doozer_directory_quota_files', help: 'Files that the quota of a directory allows', labels: ['path'], read: ({ quotas }) => byDirectory(quotas, 'filesMax') },
+  { name: 'doozer_directory_quota_used_bytes', help: 'Size of a directory, as counted against its quota', labels: ['path'], read: ({ quotas }) => byDirectory(quotas, 'bytes') },
+  { name: 'doozer_directory_quota_bytes', help: 'Size that the quota of a directory allows', labels: ['path'], read: ({ quotas }) => byDirectory(quotas, 'bytesMax') },
   { name: 'doozer_client_memory_bytes', help: 'Estimated memory that clients hold, by the stage of their requests', labels: ['stage'], read: ({ deps }) => byStage(deps, 'usedBytes') },
   { name: 'doozer_client_memory_limit_bytes', help: 'Memory of a stage at which clients wait, or new streams are rejected', labels: ['stage'], read: ({ deps }) => byStage(deps, 'bytesMax') },
   { name: 'doozer_client_memory_waiting', help: 'Connections that are waiting for memory', labels: ['stage'], read: ({ deps }) => byStage(deps, 'waitingCount') },

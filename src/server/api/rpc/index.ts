@@ -12,6 +12,7 @@ export type { PossibleNode } from './auth/node-admission.ts';
 export type { MemberProof } from './auth/node-rules.ts';
 export type { ClientPermissions } from './auth/permissions.ts';
 export type { Secrets } from './auth/secrets.ts';
+export { AlarmDetails } from './common/alarm-details.ts';
 export { AlarmMonitor } from './common/alarm-monitor.ts';
 export type {
   AbandonableWait,

@@ -129,6 +129,16 @@ tests:
         exp_samples: [{ labels: '{alertname="DoozerLimitReached",severity="critical"}', value: 8 }]
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 7m, exp_samples: [] }
 
+  - name: a directory is full on two nodes
+    interval: 1m
+    input_series:
+      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="directory-quota-full"}', values: 1x5 }
+      - { series: 'doozer_alarm{job="doozer",instance="b",alarm="directory-quota-full"}', values: 1x5 }
+    promql_expr_test:
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 2m
+        exp_samples: [{ labels: '{alertname="DoozerDirectoryQuota",severity="warning"}', value: 1 }]
+
   - name: a node cannot serve
     interval: 15s
     input_series:

@@ -2,7 +2,11 @@ import { expect, test } from 'vitest';
 import { InternalErrors, limits } from '../../../../src/base/index.ts';
 import { Alarms, isWarning } from '../../../../src/core/health/index.ts';
 import { Tally } from '../../../../src/server/api/rpc/common/largest-user/tally.ts';
-import { AlarmMonitor, LargestUserFinder } from '../../../../src/server/api/rpc/index.ts';
+import {
+  AlarmDetails,
+  AlarmMonitor,
+  LargestUserFinder,
+} from '../../../../src/server/api/rpc/index.ts';
 import { Slice } from '../../../../src/server/node/index.ts';
 import { Driver } from '../../../core/tree/driver.ts';
 import { NativeConversation } from './support/native.ts';
@@ -16,7 +20,7 @@ function setUp({ disk = null, connections = [] } = {}) {
   const logger = { info: ({ detail }) => log.push(detail) };
   const alarms = new Alarms();
   const finder = new LargestUserFinder({
-    ...{ clock, logger, alarms },
+    ...{ clock, alarms, details: new AlarmDetails({ alarms, clock, logger }) },
     node: { view: () => driver.state, status: () => ({ disk }) },
     lane: { start: (task) => tasks.add(task), cancel: (task) => tasks.delete(task) },
     clientPorts: [{ listOpenConnections: () => connections }],

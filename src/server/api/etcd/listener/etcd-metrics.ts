@@ -13,7 +13,7 @@ import {
   shareRendering,
   valueOrNone,
 } from '../../listeners/index.ts';
-import { findFullestQuota } from '../../rpc/index.ts';
+import { type ClientPermissions, findFullestQuota } from '../../rpc/index.ts';
 import { type EtcdStats, MethodStats } from '../index.ts';
 import type { Probes } from './probes.ts';
 
@@ -33,9 +33,9 @@ export function withEtcdMetrics(own: Metrics, stats: EtcdStats, probes: Probes):
   const { contentType, sources } = own;
   const { node } = sources.server;
   const set = new MetricSet({ gauges, counters, histograms });
-  const render = async (): Promise<string> => {
+  const render = async (permissions: ClientPermissions): Promise<string> => {
     const scrape = { node, status: node.status(), counts: node.counts(), sources, stats, probes };
-    return `${await set.render(scrape)}\n${await own.render()}`;
+    return `${await set.render(scrape)}\n${await own.render(permissions)}`;
   };
   return { contentType, scrape: shareRendering(render) };
 }

@@ -24,7 +24,12 @@ import {
   type ListenerTls,
   type RequestHandler,
 } from '../../listeners/index.ts';
-import { type ClientMemory, drainAndClose, type Server } from '../../rpc/index.ts';
+import {
+  type ClientMemory,
+  type ClientPermissions,
+  drainAndClose,
+  type Server,
+} from '../../rpc/index.ts';
 import { GrpcTransport, type GrpcWire } from '../grpc/index.ts';
 import { type CallDispatcher, type EtcdServer, etcdEstimates } from '../index.ts';
 import type { EtcdMetrics } from './etcd-metrics.ts';
@@ -102,8 +107,8 @@ export class EtcdPort {
     const monitoringHandlers = new Map(probes.handlerByPath);
     if (metrics !== null)
       monitoringHandlers.set('/metrics', (request, response) =>
-        this.#authorizeMetricsRequest(request, response, () =>
-          this.#sendMetrics(metrics, response),
+        this.#authorizeMetricsRequest(request, response, (permissions) =>
+          this.#sendMetrics(metrics, response, permissions),
         ),
       );
     this.#routes = { gateway, monitoringHandlers };
@@ -170,9 +175,9 @@ export class EtcdPort {
     return handler && ((request, response) => handler(request.resume(), response));
   }
 
-  #sendMetrics(metrics: EtcdMetrics, response: TextResponse): void {
+  #sendMetrics(metrics: EtcdMetrics, response: TextResponse, permissions: ClientPermissions): void {
     const send = (): void => {
-      metrics.scrape().then(
+      metrics.scrape(permissions).then(
         (body) => sendText(response, 200, body, metrics.contentType),
         (error: unknown) => {
           this.#deps.server.errors.report('etcd', error, 'metrics');
@@ -187,13 +192,14 @@ export class EtcdPort {
   readonly #authorizeMetricsRequest = (
     request: HttpRequestHead,
     response: TextResponse,
-    then: () => void,
+    then: (permissions: ClientPermissions) => void,
   ): void => {
-    const { metricsNeedCertificate, servesApi, tls } = this.#deps;
-    if (tls?.clientsCertified === true && tls.certificates.admitsClient(request.socket)) then();
+    const { metricsNeedCertificate, server, servesApi, tls } = this.#deps;
+    if (tls?.clientsCertified === true && tls.certificates.admitsClient(request.socket))
+      then(server.anonymousPermissions);
     else if (metricsNeedCertificate) sendText(response, 403, `${certificateRequired}\n`);
     else if (servesApi) authenticateMetricsRequest(this.#deps, request, response, then);
-    else then();
+    else then(server.anonymousPermissions);
   };
 
   #createDispatcher(socket: Socket, memory: ClientMemory): CallDispatcher {

@@ -2,8 +2,10 @@ import { type Advice, anyIndex, getAdvice, isMismatch, limits } from '../../../.
 import { checkMirror, clusterAlarmNames, type RaisedAlarm } from '../../../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
+import type { AlarmDetails } from './alarm-details.ts';
 import { capacityAlarmNames, checkCapacities } from './capacity-alarms.ts';
 import { ClientPressureAlarms, clientPressureAlarmNames } from './client-pressure-alarms.ts';
+import { DirectoryQuotaAlarms, directoryQuotaAlarmNames } from './directory-quota-alarms.ts';
 import { createDiskFullAlarm } from './disk-usage.ts';
 import { getMirrorStatus } from './etcd-mirror.ts';
 import { evaluateClusterHealth, getPeerError } from './health.ts';
@@ -23,6 +25,7 @@ export const nodeAlarmNames = [
   ...quotaAlarmNames,
   ...capacityAlarmNames,
   ...clientPressureAlarmNames,
+  ...directoryQuotaAlarmNames,
   'condemned',
   'disk-full',
   'disk-slow',
@@ -58,6 +61,7 @@ export type AlarmMonitorDeps = {
   readonly node: NodeHandle;
   readonly clock: Clock;
   readonly host: Host;
+  readonly details?: AlarmDetails;
   readonly largestUserFinder?: LargestUserFinder;
 };
 
@@ -67,6 +71,7 @@ export class AlarmMonitor {
   readonly #conditionStartMsByName = new Map<string, number>();
   readonly #serviceFileCounter = new ServiceFileCounter();
   readonly #clientPressureAlarms = new ClientPressureAlarms();
+  readonly #directoryQuotaAlarms = new DirectoryQuotaAlarms();
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -87,7 +92,9 @@ export class AlarmMonitor {
     const nowMs = clock.now();
     const status = node.status();
     const state = node.view();
+    const directoryAlarms = this.#directoryQuotaAlarms.check(state.quotas.list(), nowMs);
     const limitAlarms = [
+      ...directoryAlarms,
       ...checkQuotas(status, getAdvice(host.program)),
       ...checkCapacities(state, host, this.#serviceFileCounter.continueCounting(state)),
       ...this.#clientPressureAlarms.check(host, nowMs),
@@ -117,6 +124,7 @@ export class AlarmMonitor {
       return nowMs - since >= raiseAfterMs;
     });
     host.alarms.reconcile(nodeAlarmNames, due);
+    for (const { name, detail } of directoryAlarms) this.#deps.details?.set(name, detail);
     this.#deps.largestUserFinder?.update();
   }
 

@@ -7,7 +7,7 @@ import {
   limits,
   listMembers,
 } from '../../../../base/index.ts';
-import type { Alarm } from '../../../../core/health/index.ts';
+import { type Alarm, fullThresholdPercent } from '../../../../core/health/index.ts';
 import { keysDirectory, slotsDirectory } from '../../../../core/paths/index.ts';
 import { routesDirectory, servicesDirectory } from '../../../../core/services/index.ts';
 import {
@@ -52,9 +52,6 @@ type Capacity = {
   readonly effectAtLimit: string;
   readonly advice: string;
 };
-
-/** The share from which a limit counts as reached. It is below 100, so that the alarm does not flap as usage varies. */
-export const fullThresholdPercent = 99;
 
 /** The `cause` omits the current usage, because every change of that text is logged. */
 function toAlarms({

@@ -1,9 +1,12 @@
 import { limits } from '../../../../base/index.ts';
-import { evaluateNode, type Obstacle } from '../../../../core/health/index.ts';
+import {
+  evaluateNode,
+  fullThresholdPercent,
+  type Obstacle,
+} from '../../../../core/health/index.ts';
 import { isEtcdLoading, isEtcdMirror } from '../../../../core/tree/index.ts';
 import type { Host } from '../../../../io/interfaces/index.ts';
 import type { NodeHandle, NodeStatus } from '../../../node/index.ts';
-import { fullThresholdPercent } from './capacity-alarms.ts';
 
 /** Returns true if the data has reached the quota, so that writes that add data are rejected. */
 export const isQuotaReached = ({

@@ -1,4 +1,5 @@
 // The queries of the Services, Locks and Cluster pages, and the reports that answer them.
+import type { DirectoryQuotaUse } from '../../../../core/health/index.ts';
 import type { LockKind as EntryKind } from '../../../../core/locks/index.ts';
 import type { ListedState } from '../../../../core/services/index.ts';
 
@@ -161,6 +162,9 @@ export type Report =
       readonly leaseBytes: number | null;
       /** True if the rows are sorted by their use of memory, and not by size. */
       readonly isByMemory: boolean;
+      /** The fullest quotas at, above and below the directory, and the number of them all. */
+      readonly quotas: readonly DirectoryQuotaUse[];
+      readonly quotaCount: number;
       readonly page: RowPage<UsageRow>;
     }
   | { readonly name: 'services'; readonly page: RowPage<ServiceRow> }

@@ -1,4 +1,5 @@
 import { limits } from '../../../../base/index.ts';
+import { listQuotasAround } from '../../../../core/health/index.ts';
 import { type Path, parsePath, rootPath } from '../../../../core/paths/index.ts';
 import { type Scan, scanUsage, type View } from '../../../../core/tree/index.ts';
 import { PathFilter } from '../path-filter.ts';
@@ -60,5 +61,14 @@ export function* reportUsage(
     });
   }
   const leaseBytes = scope === null && path === rootPath ? state.leaseBytes : null;
-  return { name: 'usage', total, leaseBytes, isByMemory, page: pager.toPage((row) => row) };
+  const quotas = path === null ? [] : listQuotasAround(view.quotas?.list() ?? [], path);
+  return {
+    name: 'usage',
+    total,
+    leaseBytes,
+    isByMemory,
+    quotas: quotas.slice(0, limits.webRows),
+    quotaCount: quotas.length,
+    page: pager.toPage((row) => row),
+  };
 }

@@ -1,9 +1,10 @@
 import { escapeControls, type InternalErrors, limits } from '../../../../../base/index.ts';
 import type { Alarms } from '../../../../../core/health/index.ts';
 import { type LeasePool, leaseReserveVersion, type Scan } from '../../../../../core/tree/index.ts';
-import type { Clock, Logger } from '../../../../../io/interfaces/index.ts';
+import type { Clock } from '../../../../../io/interfaces/index.ts';
 import { type Cancel, type Lane, type NodeHandle, runScan } from '../../../../node/index.ts';
 import { classifyLease } from '../../native/inventory.ts';
+import type { AlarmDetails } from '../alarm-details.ts';
 import type { ClientPort } from '../open-connections.ts';
 import { scanConnections, scanLeases } from './clients.ts';
 import { scanData } from './data.ts';
@@ -33,7 +34,6 @@ type Search = {
   nextScanAtMs: number;
   cancelScan: Cancel | null;
   largest: LargestUser | null;
-  logged: { readonly user: string; readonly atMs: number } | null;
 };
 
 export type LargestUserFinderDeps = {
@@ -42,7 +42,7 @@ export type LargestUserFinderDeps = {
   readonly alarms: Alarms;
   readonly lane: Lane;
   readonly clientPorts: Iterable<ClientPort>;
-  readonly logger: Logger;
+  readonly details: AlarmDetails;
   readonly errors: InternalErrors;
 };
 
@@ -81,7 +81,6 @@ export class LargestUserFinder {
       nextScanAtMs: 0,
       cancelScan: null,
       largest: null,
-      logged: null,
     };
     this.#searchByResource.set(resource, search);
     // NAME-full may just have replaced NAME-low.
@@ -140,17 +139,10 @@ export class LargestUserFinder {
     );
   }
 
-  #publish(resource: Resource, search: Search): void {
-    const { alarms, clock, logger } = this.#deps;
-    const { largest, logged } = search;
-    const names: readonly string[] = alarmNamesByResource[resource];
-    const detail = largest && formatLargestUser(largest);
-    for (const name of names) alarms.setDetail(name, detail);
-    if (largest === null || largest.user === logged?.user) return;
-    if (logged !== null && clock.now() - logged.atMs < limits.alarmDetailLogMs) return;
-    search.logged = { user: largest.user, atMs: clock.now() };
-    const alarm = alarms.active.find(({ name }) => names.includes(name))?.name ?? null;
-    logger.info({ alarm, detail }, 'alarm detail');
+  #publish(resource: Resource, { largest }: Search): void {
+    if (largest === null) return;
+    for (const name of alarmNamesByResource[resource])
+      this.#deps.details.set(name, formatLargestUser(largest), largest.user);
   }
 }
 
