@@ -4,7 +4,7 @@ import type { CatalogQuery, ServiceFilter } from '../../../core/catalog/index.ts
 import { serviceDirectory, servicesDirectory } from '../../../core/services/index.ts';
 import { CatalogServer } from '../../../io/catalog/index.ts';
 import type { Clock, Timer } from '../../../io/interfaces/index.ts';
-import type { Server } from '../rpc/index.ts';
+import { estimates, type Server } from '../rpc/index.ts';
 import type { Exchange } from './exchange.ts';
 import { Problem } from './problem.ts';
 import { ServiceMirror } from './service-mirror.ts';
@@ -54,6 +54,8 @@ export class NodeCatalog {
     }
     this.#pendingRequestCount += 1;
     this.#idleTimer?.cancel();
+    const blockingBytes = query.blockingIndex > 0 ? estimates.blockingQuery : 0;
+    connection.memory.shares.streams.charge(blockingBytes);
     try {
       if (!(await this.#mirror.catchUp())) throw notLoaded();
       const authorize = (): ServiceFilter | null => {
@@ -72,6 +74,7 @@ export class NodeCatalog {
       });
     } finally {
       connection.setWatchCanceller(null);
+      connection.memory.shares.streams.release(blockingBytes);
       if (--this.#pendingRequestCount === 0) this.#scheduleMirrorRelease();
     }
   }

@@ -4,7 +4,7 @@
  */
 export const etcdEstimates = {
   /** An HTTP/2 stream whose call is not admitted yet, or has ended with unsent output. */
-  unadmittedStream: 2176,
+  unadmittedStream: 2560,
   /** An admitted call, with a result of up to `includedResult`. */
   call: 3584,
   /** A call that may last indefinitely, with its stream. */

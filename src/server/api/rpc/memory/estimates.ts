@@ -23,6 +23,8 @@ export const estimates = {
   pipelinedRequest: 3072,
   /** An HTTP request that is running. */
   httpRequest: 8192,
+  /** The timer, the signal and the promises of a catalog query that waits for a change. */
+  blockingQuery: 4096,
   /** The session of an HTTP connection or a page, beyond the cost of any connection. */
   httpSession: 6144,
   httpHeader: 160,
