@@ -9,8 +9,11 @@ const readyTimeoutMs = 120_000;
  *
  * @param env Set BENCH_DIST here to use a build other than this checkout's.
  */
-export async function startHelper(name, args, env = {}) {
-  const file = fileURLToPath(new URL(`./programs/${name}.mjs`, import.meta.url));
+export const startHelper = (name, args, env = {}) =>
+  startProgram(fileURLToPath(new URL(`./programs/${name}.mjs`, import.meta.url)), args, env);
+
+/** Like `startHelper`, for any script. */
+export async function startProgram(file, args, env) {
   const helper = start(process.execPath, [file, ...args], { env });
   let stdout = '';
   let stderr = '';
@@ -24,7 +27,7 @@ export async function startHelper(name, args, env = {}) {
       if (stdout.includes('ready\n')) ready();
     });
     void helper.ended.then((code) => {
-      failed(new Error(`${name} exited with ${code} before it was ready: ${stderr}`));
+      failed(new Error(`${file} exited with ${code} before it was ready: ${stderr}`));
     });
   });
   clearTimeout(timer);

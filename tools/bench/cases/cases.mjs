@@ -14,6 +14,7 @@ import { largeCases } from './large.mjs';
 import { leasesCase } from './leases.mjs';
 import { lockCases } from './locks.mjs';
 import { microCase } from './micro.mjs';
+import { neighbourCases } from './neighbours.mjs';
 import { newMemberCase } from './new-member.mjs';
 import { putCostCases } from './put-costs.mjs';
 import { replicaCases } from './replicas.mjs';
@@ -49,6 +50,7 @@ export const cases = [
   ...smallKeyCases,
   ...kubernetesCases,
   ...stalledCases,
+  ...neighbourCases,
   stallsCase,
   ...backupCases,
   snapshotCase,
@@ -70,6 +72,7 @@ export const cases = [
 
 /** Names that `--cases` accepts for several cases. */
 export const groups = {
+  neighbours: neighbourCases.map(({ name }) => name),
   'etcd-at-scale': [
     ...['etcd-tls-put-64', 'etcd-tls-get-64', 'etcd-history', 'etcd-pod-256', 'etcd-pod-512'],
     ...['kube-fill', 'kube-node', 'kube-cluster', 'kube-first-start'],
