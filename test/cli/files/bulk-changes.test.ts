@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ClusterError, formatShellCommand, limits } from '../../../src/base/index.ts';
 import { readPastFiles } from '../../../src/cli/commands/history-at.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { launcher, startProgram } from '../program.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
@@ -225,7 +226,7 @@ describe('the undo command', () => {
   const [batch, step] = [limits.transactionOperationsMax, limits.deleteTreeStepFilesMax];
   const changed = Object.fromEntries(Object.keys(numbered(batch + 9)).map((name) => [name, 'new']));
 
-  it.each([
+  const commands = [
     ['rm -r /kill/a', step + 1, {}],
     ['del --recursive --yes /kill/a', step + 1, {}],
     ['del --prefix /kill/a', batch + 1, {}],
@@ -236,15 +237,22 @@ describe('the undo command', () => {
     ['cp -rT /kill/b /kill/a', batch + 1, {}],
     ['mv -T /kill/b /kill/a', batch + 1, {}],
     ['mv /kill/a /kill/c', batch + 1, {}],
-  ])('restores everything after "%s" is killed halfway (%#)', async (line, count, input) => {
-    await run('rm -rf /kill');
-    await run('import /kill', JSON.stringify({ a: numbered(count), b: changed }));
-    const before = await read('/kill');
-    const errors = await killHalfway(line, JSON.stringify(input));
-    expect(await read('/kill')).not.toEqual(before);
-    await undo(errors);
-    expect(await read('/kill')).toEqual(before);
-  });
+  ];
+  // The quick tier runs every second command.
+  const chosen = commands.filter((_, row) => pickColumns([true, false], row).includes(true));
+
+  it.each(chosen)(
+    'restores everything after "%s" is killed halfway (%#)',
+    async (line, count, input) => {
+      await run('rm -rf /kill');
+      await run('import /kill', JSON.stringify({ a: numbered(count), b: changed }));
+      const before = await read('/kill');
+      const errors = await killHalfway(line, JSON.stringify(input));
+      expect(await read('/kill')).not.toEqual(before);
+      await undo(errors);
+      expect(await read('/kill')).toEqual(before);
+    },
+  );
 
   it.each([
     ['one value', '{"x": {"a": "new"}}'],
