@@ -67,13 +67,17 @@ export class Ring<T> {
 
   /** Replaces an item with `null` before it reaches the front of the queue. */
   clearAt(number: number): void {
+    this.setAt(number, null);
+  }
+
+  setAt(number: number, item: T | null): void {
     assert(
       number >= this.#firstIndex && number < this.#endIndex,
-      'cannot clear an item outside the ring',
+      'cannot replace an item outside the ring',
     );
     const position = this.#headOffset + number - this.#firstIndex;
     const chunk = this.#chunks[Math.floor(position / chunkLength)];
-    if (chunk !== undefined) chunk[position % chunkLength] = null;
+    if (chunk !== undefined) chunk[position % chunkLength] = item;
   }
 
   /** Removes and returns the oldest item. */

@@ -1,8 +1,12 @@
 // Queries the change history that the connected node retains.
 import { ClusterError } from '../base/index.ts';
 import { type Client, type Event, oldestRevision } from '../client/index.ts';
-import type { HistoryQuery, PastChange } from '../protocol/native/index.ts';
+import type { HistoryPage, HistoryQuery, PastChange } from '../protocol/native/index.ts';
 import type { PastPoint } from './backup/restore-point.ts';
+
+type BusyPart = NonNullable<HistoryPage['busy']>;
+export type BusyGap = BusyPart['gaps'][number];
+export type MissingWrite = BusyPart['writes'][number];
 
 export type RetainedHistory = {
   /** The revision that the changes follow. */
@@ -13,12 +17,15 @@ export type RetainedHistory = {
    * no gaps. A busy node can raise it during the read, so call this after consuming `changes`.
    */
   readonly getCompleteAfter: () => number;
+  /** The gaps in busy files by path, and the writes in them that have a change id. Both grow as `changes` is read. */
+  readonly busyGaps: ReadonlyMap<string, BusyGap>;
+  readonly missingWrites: readonly MissingWrite[];
 };
 
 /**
  * Reads the changes from `start` up to the present. If `start` is `null`, begins with the oldest change, and skips
  * those that a busy node drops meanwhile. With `allowsGaps`, it also reads the older part of the history, which omits
- * counters and files with a lease.
+ * counters, files with a lease and versions of busy files.
  *
  * @throws the errors of `Admin.history`.
  */
@@ -30,8 +37,16 @@ export async function readHistory(
   { allowsGaps = false }: { readonly allowsGaps?: boolean } = {},
 ): Promise<RetainedHistory> {
   let completeAfter = 0;
+  const busyGaps = new Map<string, BusyGap>();
+  const missingWrites: MissingWrite[] = [];
   const read = async (unit: HistoryQuery['unit'], after = 0) => {
-    const page = await client.admin.history({ glob, unit, after, includesBodies, allowsGaps });
+    const gapOptions = { allowsGaps, allowsBusyGaps: allowsGaps };
+    const page = await client.admin.history({ glob, unit, after, includesBodies, ...gapOptions });
+    for (const gap of page.busy?.gaps ?? []) {
+      const first = Math.min(gap.first, busyGaps.get(gap.path)?.first ?? gap.first);
+      busyGaps.set(gap.path, { ...gap, first });
+    }
+    missingWrites.push(...(page.busy?.writes ?? []));
     const boundary = page.completeAfter ?? 0;
     if (boundary > page.after) completeAfter = Math.max(completeAfter, boundary);
     if (unit === 'oldest') completeAfter = Math.max(completeAfter, page.after);
@@ -55,6 +70,8 @@ export async function readHistory(
   return {
     after: first.after,
     changes: readAll(),
+    busyGaps,
+    missingWrites,
     getCompleteAfter: () => Math.max(first.after, completeAfter),
   };
 }

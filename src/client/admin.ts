@@ -201,8 +201,10 @@ export class Admin {
    * ERR_ACCESS_DENIED; ERR_UNKNOWN_VERB if the node is too old.
    */
   async history(query: HistoryQuery, options: CallOptions = {}): Promise<HistoryPage> {
-    const request = { ...query, kind: 'history' } as const;
-    const { after, changes, completeAfter, reader, through } = await this.#send(
+    // The protocol cannot omit `allowsGaps` if a later field follows.
+    const allowsBusyGaps = query.allowsGaps ? query.allowsBusyGaps : undefined;
+    const request = { ...query, allowsBusyGaps, kind: 'history' } as const;
+    const { after, busy, changes, completeAfter, reader, through } = await this.#send(
       'Cannot read the history',
       request,
       options,
@@ -213,6 +215,7 @@ export class Admin {
       changes,
       ...(completeAfter !== undefined && { completeAfter }),
       ...(reader && { reader }),
+      ...(busy && { busy }),
     };
   }
 

@@ -16,7 +16,7 @@ export const dataLimits = {
    */
   watchersMax: 1_000_000,
   /** The watches that the library sends before it waits for the node. Further ones are queued. */
-  watchStartsMax: 256,
+  watchStartsMax: 1024,
   /** The library warns once the node has refused its watches for this long. */
   watchRefusalWarningMs: 1000,
   /** The share of the memory quota, or of another limit that can fill up, at which an alarm is raised. */
@@ -140,6 +140,14 @@ export const dataLimits = {
   historyEventSeconds: 15,
   historyEventSecondsDefault: 86_400,
   historyEventBytesMax: 64 * mib,
+  /**
+   * A file is busy once its events of about the last `historyBusySeconds` take this fraction of their
+   * size limit. The history drops its versions before those of other files.
+   */
+  historyBusyDivisor: 128,
+  historyBusySeconds: 3600,
+  /** The busy files whose gaps the history records. With more, it starts after the oldest gap. */
+  historyBusyFilesMax: 1024,
   /** The average rate at which a node saves its events. A save that would exceed it is postponed. */
   historySaveBytesPerSecond: mib,
   /** The scan steps for one page of the history. The page then ends early, and may be empty. */

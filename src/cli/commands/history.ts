@@ -104,7 +104,7 @@ ${byHelp}`,
     }
     if (olderCount > 0)
       printNotice(
-        `doozer: ${olderCount} earlier ${olderCount === 1 ? 'change is' : 'changes are'} retained only for an undo, without those of counters and files with a lease; see: ${formatDoozerCommand(context, 'undo', path)}`,
+        `doozer: ${olderCount} earlier ${olderCount === 1 ? 'change is' : 'changes are'} retained only for an undo, without those of counters and files with a lease, or most of busy files; see: ${formatDoozerCommand(context, 'undo', path)}`,
       );
     return status.done;
   },

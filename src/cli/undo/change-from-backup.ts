@@ -41,7 +41,7 @@ export async function planChangeFromBackup(
       }
       const rest = { kind: 'revision', revision: end } as const;
       const history = await readHistory(source, enclosingGlob, rest, true, { allowsGaps: true });
-      await collectChanges(history, selection, collector, plan);
+      await collectChanges(history, { change: { kind: 'id', id }, selection }, collector, plan);
     });
     await collector.finish(context, selection, query.revision);
   });

@@ -2,8 +2,15 @@
 import { ChangedFile, toSenderKey, type WriteRecord } from '../../core/undo/index.ts';
 import { walkResuming } from '../files/listing.ts';
 import type { ProgressReporter } from '../output/progress.ts';
+import type { BusyGap } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { type CommandPlan, checkFileCount, fingerprintBody, type PastFile } from './plan.ts';
+import {
+  type CommandPlan,
+  checkFileCount,
+  fingerprintBody,
+  type PastFile,
+  type PlannedChange,
+} from './plan.ts';
 import type { Selection } from './selection.ts';
 
 const concurrentReadsMax = 32;
@@ -21,6 +28,7 @@ export class FileCollector {
   readonly #matches: ((record: WriteRecord) => boolean) | null;
   readonly #show: ProgressReporter;
   readonly #fileByPath = new Map<string, CollectedFile>();
+  #busyGapByPath = new Map<string, BusyGap>();
 
   constructor(
     plan: CommandPlan,
@@ -50,6 +58,11 @@ export class FileCollector {
     this.#show(() => `${size} changed files found`);
   }
 
+  /** Takes the gaps that may hide a write to undo. */
+  setBusyGaps(gaps: readonly BusyGap[]): void {
+    this.#busyGapByPath = new Map(gaps.map((gap) => [gap.path, gap]));
+  }
+
   /** Compares the collected files with the cluster, and adds them to the plan. They follow the revision `after`. */
   async finish({ connect }: CommandContext, selection: Selection, after: number): Promise<void> {
     const [client, plan] = [await connect(), this.#plan];
@@ -66,7 +79,8 @@ export class FileCollector {
         const current = await plan.storeCurrent(found[i] ?? null);
         const isWrittenByHand = file.isWrittenByHand(current?.revision ?? 0);
         const planned = { path: file.path, past, current, isWrittenByHand };
-        if (this.#matches !== null) plan.add(planned, file.isChangedLater(current));
+        if (this.#lacksPast(file, after)) this.#skipBusy(planned);
+        else if (this.#matches !== null) plan.add(planned, file.isChangedLater(current));
         else if (hasGaps && past?.isLeased === false && file.pastRevision > after) {
           if (current === null || !plan.options.isOnlyDeleted) plan.skip(planned, 'historyGap');
         } else {
@@ -76,9 +90,17 @@ export class FileCollector {
       }
       this.#show(() => `${at} of ${files.length} files compared`);
     }
+    for (const path of this.#busyGapByPath.keys()) {
+      if (this.#fileByPath.has(path)) continue;
+      this.#skipBusy({
+        path,
+        past: null,
+        current: await plan.storeCurrent(await client.get(path)),
+      });
+    }
     if (!hasGaps || this.#matches !== null || plan.options.isOnlyDeleted) return;
     // All writes to these counters are in the gaps.
-    const seen = new Set<string>();
+    const seen = new Set(this.#busyGapByPath.keys());
     for (const { glob, matches } of selection.selectors) {
       for await (const file of walkResuming((path) => client.walk(glob.text, { after: path }))) {
         const { lease, path, revision } = file;
@@ -88,5 +110,18 @@ export class FileCollector {
         plan.skip({ path, past: null, current: await plan.storeCurrent(file) }, 'historyGap');
       }
     }
+  }
+
+  /** Returns true if the first write to undo may be in the gap of a busy file. */
+  #lacksPast({ firstRevision, pastRevision, path }: ChangedFile, after: number): boolean {
+    const gap = this.#busyGapByPath.get(path);
+    if (gap === undefined) return false;
+    if (this.#matches !== null) return true;
+    return gap.first < firstRevision && (pastRevision === 0 || pastRevision > after);
+  }
+
+  #skipBusy(file: PlannedChange): void {
+    if (file.current === null || !this.#plan.options.isOnlyDeleted)
+      this.#plan.skip(file, 'busyFile');
   }
 }

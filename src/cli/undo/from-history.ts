@@ -6,10 +6,10 @@ import type { PastPoint } from '../backup/restore-point.ts';
 import { withProgress } from '../output/progress.ts';
 import { type RetainedHistory, readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { checkNoMissingWrite, listAffectedFiles, RangeCoverage } from './busy-files.ts';
 import { FileCollector } from './collector.ts';
 import type { CommandPlan } from './plan.ts';
 import type { UndoRequest } from './request.ts';
-import type { Selection } from './selection.ts';
 
 /**
  * Fills `plan` from the history of `source`, and returns the revision of the target.
@@ -29,25 +29,30 @@ export function planFromHistory(
     const history = await readHistory(source, selection.enclosingGlob, target, true, {
       allowsGaps,
     });
-    await collectChanges(history, selection, collector, plan);
+    await collectChanges(history, request, collector, plan);
     await collector.finish(context, selection, history.after);
     return history.after;
   });
 }
 
-/** The changes must include their bodies. */
+/** The changes must include their bodies. @throws ERR_COMPACTED if writes of a change with an id are missing. */
 export async function collectChanges(
-  { after, changes, getCompleteAfter }: RetainedHistory,
-  { matches }: Selection,
+  history: RetainedHistory,
+  request: Pick<UndoRequest, 'change' | 'selection'>,
   collector: FileCollector,
   plan: CommandPlan,
 ): Promise<void> {
+  const { after, changes, getCompleteAfter } = history;
+  const range = request.change?.kind === 'range' ? new RangeCoverage(request.change) : null;
   for await (const change of changes) {
-    if (matches(change.path))
+    range?.add(change);
+    if (request.selection.matches(change.path))
       await collector.add(change, async () =>
         must(change.previous?.body ?? undefined, 'bodies must have been requested'),
       );
   }
+  checkNoMissingWrite(history, request);
+  collector.setBusyGaps(listAffectedFiles(history, request, range));
   plan.gapsEndRevision = getCompleteAfter() > after ? getCompleteAfter() : 0;
 }
 

@@ -8,6 +8,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { formatAuthor } from '../output/records.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
+import { describeMissingWrite } from './busy-files.ts';
 import { describeChange, formatChangeTable } from './change-table.ts';
 import { withLongestHistory } from './members.ts';
 import { listNamedChanges, type NamedChange } from './named-changes.ts';
@@ -45,8 +46,10 @@ export async function findLastCommand(
   // A browser often has another address than the shell.
   const isUsers = (change: NamedChange): boolean =>
     isOwn(change) || (change.client === 'web' && change.by.name === reader?.name);
-  const changes = await withLongestHistory(context, selection.enclosingGlob, (source) =>
-    listNamedChanges(source, selection),
+  const { changes, missingWrites } = await withLongestHistory(
+    context,
+    selection.enclosingGlob,
+    (source) => listNamedChanges(source, selection),
   );
   // Omitting the undos of the user's changes makes a repeated --last step back instead of redoing.
   const remaining = changes.filter(({ undoes }) => undoes === null || !isUsers(undoes));
@@ -78,7 +81,13 @@ export async function findLastCommand(
     );
   const undone = new Set(changes.map(({ logged, undoes }) => logged && undoes));
   const later = remaining.slice(0, remaining.indexOf(last)).filter((change) => !undone.has(change));
-  const doubt = describeDoubt(later, reader, isOwn);
+  const missing = missingWrites.findLast(
+    ({ by, revision }) => revision > last.firstRevision && by && reader && isSameAuthor(by, reader),
+  );
+  const doubt =
+    missing === undefined
+      ? describeDoubt(later, reader, isOwn)
+      : `your later change ${missing.changeId} cannot be undone from the history: ${describeMissingWrite(missing)}`;
   if (doubt !== null && isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run'))
     throw new CliError(
       `Error: ${doubt}; nothing was changed; omit --yes to see the plan first, or run: ${formatUndo('--change', last.id)}`,

@@ -5,6 +5,7 @@ import {
   countFiles,
   describeGaps,
   formatChangeName,
+  formatPaths,
   formatRange,
   formatUndoneName,
   isGuess,
@@ -18,6 +19,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { jsonLine } from '../output/output.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { describeBusyGaps } from './busy-files.ts';
 import { formatChangeTable, formatPlace, toDirectory } from './change-table.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { Selection } from './selection.ts';
@@ -33,7 +35,7 @@ export async function listChanges(
   selection: Selection,
 ): Promise<void> {
   const { flags, isJson, printNotice, terminal } = context;
-  const { after, changes, getCompleteAfter } = await readHistory(
+  const { after, busyGaps, changes, getCompleteAfter, missingWrites } = await readHistory(
     source,
     selection.enclosingGlob,
     null,
@@ -67,6 +69,14 @@ export async function listChanges(
       `doozer: warning: change ${formatChangeName(incomplete)} may have begun before the history`,
     );
   if (getCompleteAfter() > after) printNotice(`doozer: ${describeGaps(getCompleteAfter())}`);
+  const gaps = [...busyGaps.values()].filter(({ path }) => selection.isListed(path));
+  if (gaps.length > 0) printNotice(`doozer: ${describeBusyGaps(gaps)}`);
+  const partialIds = new Set<string | null>(missingWrites.map(({ changeId }) => changeId));
+  const partial = shown.filter(({ id }) => partialIds.has(id)).map(formatChangeName);
+  if (partial.length > 0)
+    printNotice(
+      `doozer: warning: the history has only a part of these changes: ${formatPaths(partial)}`,
+    );
   if (after > 0)
     printNotice(
       `doozer: the history starts after revision ${after}; --to can read earlier states from the backup`,

@@ -8,7 +8,7 @@ const memberTimeoutMs = 3000;
 /**
  * Calls `use` with the node whose history of `glob` starts first. A node that joined or fell behind
  * recently has less history than the others. That history is complete after the revision `start`, and
- * has all but the changes of counters and leased files after `startWithGaps`.
+ * has all but the changes of counters, leased files and busy files after `startWithGaps`.
  */
 export async function withLongestHistory<T>(
   context: CommandContext,

@@ -9,7 +9,7 @@ import {
   readIntent,
   type WriteRecord,
 } from '../../core/undo/index.ts';
-import { readHistory } from '../retained-history.ts';
+import { type MissingWrite, readHistory } from '../retained-history.ts';
 import type { Selection } from './selection.ts';
 
 export type NamedChange = Intent & {
@@ -24,16 +24,22 @@ export type NamedChange = Intent & {
   undoes: NamedChange | null;
 };
 
-/** Returns the latest change first. */
+/** Returns the latest change first, and the writes that the history has dropped. */
 export async function listNamedChanges(
   source: Client,
   selection: Selection,
-): Promise<NamedChange[]> {
+): Promise<{ changes: NamedChange[]; missingWrites: MissingWrite[] }> {
   const changeById = new Map<string | null, NamedChange>();
   const log = new ChangeLog();
-  const { changes } = await readHistory(source, selection.enclosingGlob, null, false, {
-    allowsGaps: true,
-  });
+  const { changes, missingWrites } = await readHistory(
+    source,
+    selection.enclosingGlob,
+    null,
+    false,
+    {
+      allowsGaps: true,
+    },
+  );
   for await (const record of changes) {
     const { by, path, revision, source: sender } = record;
     const id = sender?.tag;
@@ -58,5 +64,8 @@ export async function listNamedChanges(
       change.undoes = changeById.get(logged?.undoneChange?.id ?? null) ?? null;
     changeByHash.set(hashChangeTag(change.id), change);
   }
-  return [...changeById.values()].reverse();
+  return {
+    changes: [...changeById.values()].reverse(),
+    missingWrites: missingWrites.filter(({ path }) => selection.matches(path)),
+  };
 }

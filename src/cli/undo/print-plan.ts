@@ -17,6 +17,7 @@ const shortenedSkips = [
   ['supervisor', 'of "doozer run"'],
   ['createdLater', 'that did not exist yet'],
   ['historyGap', 'counters'],
+  ['busyFile', 'busy files'],
 ] as const;
 
 export const formatSkipped = (path: string, reason: SkipReason, isJson: boolean): string =>

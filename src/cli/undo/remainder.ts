@@ -46,6 +46,8 @@ function listAdvice(
       'an undo never restores or deletes a file with a lease, because it may be a lock',
     plan.listSkipped('historyGap').length > 0 &&
       'only a backup has the earlier values of counters; name one with --backup',
+    plan.listSkipped('busyFile').length > 0 &&
+      'only a backup has the dropped versions of busy files; name one with --backup, and use --to',
     records.length > 0 &&
       `to change the records of "doozer run" anyway, run: ${commands.formatForPaths(records)}`,
     conflicts.length > 0 && 'if another file is in the way of a path, move or delete it first',
@@ -66,6 +68,8 @@ export function checkEmptyPlan(commands: UndoCommands, plan: CommandPlan): void 
     throw new CliError(`Error: nothing was undone, because ${reason}; ${advice}`, status.not);
   };
   if (plan.listSkipped('historyGap').length > 0) fail('the history no longer has these counters');
+  if (plan.listSkipped('busyFile').length > 0)
+    fail('the history has dropped versions of these files');
   if (plan.unchangedCount > 0) return;
   if (plan.listSkipped('changedLater').length > 0) fail('the files were changed again later');
   if (plan.options.isOneChange && plan.skipped.length > 0) fail('all of its files were skipped');

@@ -7,6 +7,7 @@ import { lastGiven } from '../arguments/flags.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { describeMissingWrite, findMissingWrite } from './busy-files.ts';
 import { planChangeFromBackup } from './change-from-backup.ts';
 import { planFromBackup, readTargetState } from './from-backup.ts';
 import { planFromHistory } from './from-history.ts';
@@ -30,7 +31,7 @@ export async function fillPlan(
     throw new CliError(
       `Error: change ${change.id} is later than this cluster's revision; check the id, and that --address names the right cluster`,
     );
-  // The gaps of a history can hide a counter's earlier value, but no write of a named change.
+  // The gaps of a history can hide a file's earlier value, but a change's missing writes are noticed.
   const history = await fillFromHistory(context, request, plan, change !== null);
   if (typeof history === 'number') return { source: 'history', revision: history };
   try {
@@ -133,14 +134,17 @@ async function describeShortHistory(
 ): Promise<string> {
   let [first, last] = [0, 0];
   if (change?.kind === 'id') {
-    const { changes } = await readHistory(source, selection.enclosingGlob, null, false, {
+    const history = await readHistory(source, selection.enclosingGlob, null, false, {
       allowsGaps: true,
     });
-    for await (const record of changes) {
+    for await (const record of history.changes) {
       if (record.source?.tag !== change.id || !isUndoable(record)) continue;
       if (selection.isListed(record.path))
         [first, last] = [first || record.revision, record.revision];
     }
+    const missing = findMissingWrite(history, change.id, selection.matches);
+    const advice = first === 0 ? '' : `; to undo the rest, use --change ${first}-${last}`;
+    if (missing !== undefined) return describeMissingWrite(missing) + advice;
   }
   return first === 0
     ? `it starts later; its oldest state is --to doozer:${start}`

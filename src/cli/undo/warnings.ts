@@ -12,6 +12,7 @@ import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
+import { findMissingWrite } from './busy-files.ts';
 import { withLongestHistory } from './members.ts';
 import { type CommandPlan, fingerprintBody } from './plan.ts';
 import type { UndoRequest } from './request.ts';
@@ -55,8 +56,8 @@ async function checkUnselectedWrites(
   const check = async (client: Client): Promise<string | null> => {
     let warning: string | null = null;
     let precedingValue: Fingerprint | undefined;
-    const { changes } = await readHistory(client, '/**', target, false, { allowsGaps: true });
-    for await (const record of changes) {
+    const history = await readHistory(client, '/**', target, false, { allowsGaps: true });
+    for await (const record of history.changes) {
       const { kind, path, source } = record;
       // A move writes its target and then deletes its source.
       const discarded = precedingValue;
@@ -69,7 +70,9 @@ async function checkUnselectedWrites(
         );
       warning ??= `this undoes only a part of the change, which also includes ${path}; ${advice}`;
     }
-    return warning;
+    const missing = findMissingWrite(history, change.id, (path) => !selection.matches(path));
+    if (missing === undefined) return warning;
+    return `this undoes only a part of the change, which also includes the busy file ${missing.path}; if it moved that file here, this discards the only copy`;
   };
   try {
     return await withLongestHistory(context, '/**', check);
@@ -87,7 +90,13 @@ async function hasReplaced(
   value: Fingerprint | undefined,
 ): Promise<boolean> {
   if (value === undefined) return false;
-  const query = { glob: path, unit: 'revision', includesBodies: true, allowsGaps: true } as const;
+  const query = {
+    glob: path,
+    unit: 'revision',
+    includesBodies: true,
+    allowsGaps: true,
+    allowsBusyGaps: true,
+  } as const;
   const { changes } = await client.admin.history({ ...query, after: revision - 1 });
   const body = changes[0]?.previous?.body;
   return body instanceof Uint8Array && fingerprintBody(body) === value;

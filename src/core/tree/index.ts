@@ -187,6 +187,7 @@ export type {
 } from './types.ts';
 export {
   authorsVersion,
+  busyHistoryVersion,
   changePurposesVersion,
   changeTagsVersion,
   compactKeysVersion,

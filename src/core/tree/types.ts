@@ -247,6 +247,8 @@ export const emptyMirrorVersion = 7;
 export const changePurposesVersion = 8;
 /** The behaviour version that added the quotas of directories. */
 export const directoryQuotasVersion = 8;
+/** The behaviour version from which a saved history may omit versions of busy files. */
+export const busyHistoryVersion = 8;
 /** The highest behaviour version that this release supports. */
 export const newestVersion = 8;
 

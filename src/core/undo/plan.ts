@@ -28,6 +28,7 @@ export const skipReasons = {
   createdLater: 'was deleted, but did not exist yet at that time',
   supervisor: 'belongs to "doozer run"',
   historyGap: 'is a counter whose earlier values the history no longer has',
+  busyFile: 'was rewritten so often that the history has dropped versions that this undo may need',
   conflict: 'was changed during the undo, or another file is in its way',
   lastCopy: 'has the value of a file that could not be restored',
 } as const;

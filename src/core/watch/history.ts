@@ -3,6 +3,7 @@ import {
   type ChangeLabel,
   type ChangeTag,
   isSamePurpose,
+  limits,
   must,
   type Revision,
   Ring,
@@ -19,12 +20,14 @@ import {
   type TreeState,
   type View,
 } from '../tree/index.ts';
+import type { BusyGap, SourcedEvent } from './busy-gaps.ts';
+import { BusyVersions } from './busy-versions.ts';
 import { EtcdTimeline, type SavedEtcdTimeline } from './etcd-timeline.ts';
 import { PastEvents } from './past-events.ts';
 import { PastViews } from './past-views.ts';
 import { type PinStep, Pins } from './pins.ts';
 import { isCounterEntry, isTransient } from './routine.ts';
-import { type SourcedEvent, SparseEvents } from './sparse-events.ts';
+import { SparseEvents } from './sparse-events.ts';
 
 export type HistoryOptions = {
   /** `sweep` evicts the views that are at least this many revisions behind the latest. */
@@ -43,13 +46,14 @@ export type HistoryOptions = {
   readonly eventRetentionSweeps: number;
   /** The size limit for events whose views have been evicted. */
   readonly eventBytesMax: number;
-  /** If true, routine events make way for older ones at that limit. See `History.sparse`. */
+  /** If true, routine events and versions of busy files make way for older ones at that limit. See `History.sparse`. */
   readonly dropsRoutineFirst?: boolean;
 };
 
 type SavedSparseEvents = {
   /** Latest first. */
   readonly events: readonly SourcedEvent[];
+  readonly busyGaps: readonly BusyGap[];
   readonly startRevision: number;
   readonly startSeconds: number;
 };
@@ -72,7 +76,7 @@ const viewBytes = 512;
 /** The same estimate for an event whose view has been evicted. */
 const eventBytes = 256;
 /** The members' heartbeats stay below this share of a busy node's events. */
-const routineShareMin = 1 / 256;
+const droppableShareMin = 1 / 256;
 /** In the last sixteenth of the space, each new byte moves up to 16, which covers all that may become sparse. */
 const earlyMoveRatio = 16;
 
@@ -93,6 +97,8 @@ export class History {
   #startRevision = 0;
   #startSeconds = 0;
   #events = new PastEvents(0);
+  /** `null` without `dropsRoutineFirst`. */
+  #busyVersions: BusyVersions | null = null;
   #sparse = new SparseEvents(0, 0);
   #views: PastViews | null = null;
   #pins = new Pins(0);
@@ -100,9 +106,9 @@ export class History {
   /** The size of the revisions that have views, and of the older events. */
   #readableRevisionsBytes = 0;
   #viewlessEventBytes = 0;
-  /** The part of `#viewlessEventBytes` that is routine. */
-  #routineBytes = 0;
-  /** The size of the contiguous events that are not routine, with or without a view. */
+  /** The part of `#viewlessEventBytes` that is routine or a droppable version of a busy file. */
+  #droppableBytes = 0;
+  /** The size of the contiguous events that would become sparse, and of the markers for the others. */
   #notableBytes = 0;
   /** The latest revision and the oldest readable revision, as of earlier sweeps. */
   #viewExpiryDelayLine: DelayedValue | null = null;
@@ -141,13 +147,19 @@ export class History {
     this.#startRevision = revision - events.length;
     this.#startSeconds = startSeconds;
     this.#events = new PastEvents(revision - earlier.length);
+    const { dropsRoutineFirst, eventBytesMax } = this.#options;
+    const busyBytesMin = eventBytesMax / limits.historyBusyDivisor;
+    this.#busyVersions = dropsRoutineFirst
+      ? new BusyVersions(this.#events, busyBytesMin, this.#onDroppable)
+      : null;
+    this.#oldestRevision = this.#events.oldestRevision;
     const laterEventCounts = countLaterEvents(sources);
-    this.#viewlessEventBytes = this.#routineBytes = this.#notableBytes = 0;
+    this.#viewlessEventBytes = this.#droppableBytes = this.#notableBytes = 0;
     for (const event of earlier) {
       const age = revision - event.revision;
       const laterCount = laterEventCounts[age] ?? age;
       this.#pushEvent(event.revision, event, sources[age], laterCount, routineFlags[age] === true);
-      this.#countAsViewless(event.revision);
+      this.#countAsViewless(this.#oldestRevision++);
     }
     this.#pushEvent(
       revision,
@@ -157,14 +169,19 @@ export class History {
       routineFlags[0] === true,
     );
     this.#sparse = restoreSparseEvents(
-      saved?.sparse ?? { events: [], startRevision: this.#startRevision, startSeconds },
+      saved?.sparse ?? {
+        events: [],
+        busyGaps: [],
+        startRevision: this.#startRevision,
+        startSeconds,
+      },
+      startSeconds,
     );
     this.#views = new PastViews(state, {
       get: (key) => this.current.leases.get(key),
       scan: (from, isAfter) => this.current.leases.scan(from, isAfter),
     });
     this.#pins = new Pins(this.#options.bytesMax / 2);
-    this.#oldestRevision = revision;
     this.#readableRevisionsBytes = viewBytes + this.#events.sizeAt(revision);
     this.#resetRetentionDelays();
     this.#current = state;
@@ -182,8 +199,22 @@ export class History {
       this.#options.dropsRoutineFirst === true &&
       event !== null &&
       (isCounter || isTransient(event));
+    const previous = this.#busyVersions?.findPrevious(event) ?? 0;
     this.#events.push(event, source, laterEventCount, isRoutine);
-    if (!isRoutine) this.#notableBytes += eventBytes + this.#events.sizeAt(revision);
+    const bytes = eventBytes + this.#events.sizeAt(revision);
+    if (!isRoutine) this.#notableBytes += bytes;
+    this.#busyVersions?.push(event, bytes, previous);
+  }
+
+  readonly #onDroppable = (revision: number): void => {
+    const bytes = eventBytes + this.#events.sizeAt(revision);
+    this.#notableBytes += this.#estimateMarker(revision) - bytes;
+    if (revision < this.#oldestRevision) this.#droppableBytes += bytes;
+  };
+
+  #estimateMarker(revision: number): number {
+    if (typeof this.#events.sourceAt(revision)?.tag !== 'string') return 0;
+    return eventBytes + (this.#events.at(revision)?.path.length ?? 0);
   }
 
   /**
@@ -247,14 +278,15 @@ export class History {
     return this.#readableRevisionsBytes + (this.#views?.bytes ?? 0) + olderBytes;
   }
 
-  /** The estimated size of all retained events that are not routine. */
+  /** The estimated size of all retained events that are sparse or would become so. */
   get notableBytes(): number {
     return this.#notableBytes + this.#sparse.bytes;
   }
 
   /**
-   * The events up to `startRevision` that are not routine. They share `eventBytesMax`, but displace only
-   * as many bytes as the contiguous events spend on routine ones, so at most half. Watches never read them.
+   * The events up to `startRevision` that are neither routine nor surplus versions of busy files. They share
+   * `eventBytesMax`, but displace only as many bytes as the contiguous events spend on those, so at most half.
+   * Watches never read them.
    */
   get sparse(): SparseEvents {
     return this.#sparse;
@@ -336,7 +368,8 @@ export class History {
   findEvent(revision: number): Event | null {
     const sparse = this.#sparse;
     const event = this.#events.at(revision) ?? sparse.eventAt(sparse.findFirstAfter(revision - 1));
-    return event?.revision === revision ? event : null;
+    const isMarker = revision <= this.#startRevision && event?.kind === 'nop';
+    return event?.revision === revision && !isMarker ? event : null;
   }
 
   /** Returns the latest event up to `revision` that is not routine, whether it is contiguous or sparse. */
@@ -365,9 +398,18 @@ export class History {
     }
   }
 
-  /** Returns true if a contiguous event will be dropped instead of becoming sparse. */
+  /** Returns true if a contiguous event will be dropped without a trace instead of becoming sparse. */
   isRoutineAt(revision: number): boolean {
     return this.#events.isRoutineAt(revision);
+  }
+
+  /** Returns true if a contiguous event will leave a `BusyGap` instead of becoming sparse. */
+  isBusyAt(revision: number): boolean {
+    return this.#busyVersions?.isDroppableAt(revision) === true;
+  }
+
+  #isDroppableAt(revision: number): boolean {
+    return this.isRoutineAt(revision) || this.isBusyAt(revision);
   }
 
   /** Returns the last revision of the log entry that a retained event belongs to. */
@@ -477,30 +519,40 @@ export class History {
     this.#readableRevisionsBytes -= viewBytes + size;
     const { eventBytesMax } = this.#options;
     while (this.#viewlessEventBytes + this.#sparse.bytes > eventBytesMax) {
-      if (this.#sparse.bytes > this.#routineBytes) this.#sparse.dropOldest();
-      else this.#evictOldestEvent(this.#hasRoutineLoad);
+      if (this.#sparse.bytes > this.#droppableBytes) this.#sparse.dropOldest();
+      else if (this.#hasDroppableLoad) this.#moveOldest();
+      else this.#evictOldestEvent(false);
     }
-    if (this.#hasRoutineLoad) this.#moveEarly(earlyMoveRatio * (eventBytes + size));
+    if (this.#hasDroppableLoad) this.#moveEarly(earlyMoveRatio * (eventBytes + size));
   }
 
-  /** False if routine events take too little space to be worth the cost of moving the others. */
-  get #hasRoutineLoad(): boolean {
-    return this.#routineBytes > this.#options.eventBytesMax * routineShareMin;
+  /** Makes the oldest event sparse, or drops it. Versions of busy files leave with their whole entry. */
+  #moveOldest(): void {
+    const events = this.#events;
+    const first = events.oldestRevision;
+    const last = this.isBusyAt(first) ? events.entryEndAt(first) : first;
+    do this.#evictOldestEvent(true);
+    while (events.oldestRevision <= last && events.oldestRevision < this.#oldestRevision);
+  }
+
+  /** False if droppable events take too little space to be worth the cost of moving the others. */
+  get #hasDroppableLoad(): boolean {
+    return this.#droppableBytes > this.#options.eventBytesMax * droppableShareMin;
   }
 
   /**
    * Makes the oldest events sparse shortly before the size limit. Moving them frees nothing, so at the
-   * limit a single write would have to move all that precede the next routine one.
+   * limit a single write would have to move all that precede the next droppable one.
    */
   #moveEarly(bytesMax: number): void {
     const { eventBytesMax } = this.#options;
     const freeBytes = eventBytesMax - this.#viewlessEventBytes - this.#sparse.bytes;
     if (freeBytes > eventBytesMax / earlyMoveRatio) return;
-    const sparseBytesMax = Math.min(this.#routineBytes, this.#sparse.bytes + bytesMax);
+    const sparseBytesMax = Math.min(this.#droppableBytes, this.#sparse.bytes + bytesMax);
     for (;;) {
       const revision = this.#events.oldestRevision;
       const bytes = eventBytes + this.#events.sizeAt(revision);
-      if (this.#events.isRoutineAt(revision) || this.#sparse.bytes + bytes > sparseBytesMax) return;
+      if (this.#isDroppableAt(revision) || this.#sparse.bytes + bytes > sparseBytesMax) return;
       if (this.#viewlessEventBytes - bytes < eventBytesMax / 2) return;
       this.#evictOldestEvent(true);
     }
@@ -509,7 +561,7 @@ export class History {
   #countAsViewless(revision: number): void {
     const bytes = eventBytes + this.#events.sizeAt(revision);
     this.#viewlessEventBytes += bytes;
-    if (this.#events.isRoutineAt(revision)) this.#routineBytes += bytes;
+    if (this.#isDroppableAt(revision)) this.#droppableBytes += bytes;
   }
 
   /** Evicts the oldest contiguous event. Unless `keepsSparse`, no earlier event remains either. */
@@ -519,23 +571,32 @@ export class History {
     assert(revision < this.oldestRevision, 'the event of a readable revision must be retained');
     const bytes = eventBytes + events.sizeAt(revision);
     const isRoutine = events.isRoutineAt(revision);
+    const isBusy = this.isBusyAt(revision);
     this.#viewlessEventBytes -= bytes;
-    if (isRoutine) this.#routineBytes -= bytes;
-    else this.#notableBytes -= bytes;
+    if (isRoutine || isBusy) this.#droppableBytes -= bytes;
+    if (!isRoutine) this.#notableBytes -= isBusy ? this.#estimateMarker(revision) : bytes;
     // The last event of a snapshot is at `startRevision`, because it lacks the file that it replaced.
     const isKept = keepsSparse && !isRoutine && revision > this.#startRevision;
     const event = isKept ? events.at(revision) : null;
-    if (event instanceof StoredEvent) this.#sparse.push(event, events.sourceAt(revision), bytes);
+    if (event instanceof StoredEvent) {
+      const source = events.sourceAt(revision);
+      const marker = isBusy ? this.#sparse.omit({ event, source }) : null;
+      if (!isBusy) this.#sparse.push(event, source, bytes);
+      if (marker)
+        this.#sparse.push(marker.event, marker.source, estimateRetainedEvent(marker.event));
+    }
+    this.#busyVersions?.shift();
     this.#startRevision = revision;
     this.#startSeconds = events.shift() || this.#startSeconds;
     if (!keepsSparse) this.#sparse.restartAfter(revision, this.#startSeconds);
   }
 }
 
-function restoreSparseEvents(saved: SavedSparseEvents): SparseEvents {
+function restoreSparseEvents(saved: SavedSparseEvents, endSeconds: number): SparseEvents {
   const sparse = new SparseEvents(saved.startRevision, saved.startSeconds);
   for (const { event, source } of saved.events.toReversed())
     sparse.push(event, source, estimateRetainedEvent(event));
+  sparse.restoreBusyGaps(saved.busyGaps, endSeconds);
   return sparse;
 }
 

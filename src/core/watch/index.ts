@@ -3,7 +3,7 @@
 // watcher receives every matching event from its start revision onwards, once and in order, or is
 // told that history was compacted (invariants W1, W2). `scanPastChanges` reads the history for an
 // undo, and `listHistoryBlocks` encodes it for the next start. An undo may also read older, sparse
-// events, which omit the routine ones and say so (W3).
+// events, which omit the routine ones and versions of busy files, and say so (W3).
 export type { HistoryOptions, SavedHistory } from './history.ts';
 export { History } from './history.ts';
 export {

@@ -18,6 +18,7 @@ import {
   StoredEvent,
   wasLeased,
 } from '../tree/index.ts';
+import type { BusyGap } from './busy-gaps.ts';
 import type { History } from './history.ts';
 
 export type PastChangesQuery = {
@@ -29,6 +30,8 @@ export type PastChangesQuery = {
   readonly through?: number;
   /** If true, the scan may start where the history omits routine events. */
   readonly allowsGaps?: boolean | undefined;
+  /** With `allowsGaps`, the scan may also start before a gap in a matching busy file. */
+  readonly allowsBusyGaps?: boolean | undefined;
   readonly mayRead?: (path: Path) => boolean;
 };
 
@@ -57,6 +60,10 @@ export type PastChangesPage = {
   /** No change after this revision is omitted. It exceeds `after` only with `allowsGaps`. */
   readonly completeAfter: number;
   readonly events: readonly PastEvent[];
+  /** With `allowsBusyGaps`, the gaps in matching files after `after`, including those beyond this page. */
+  readonly busyGaps?: readonly BusyGap[];
+  /** With `allowsBusyGaps`, the markers of the changes with an id that have writes in those gaps. */
+  readonly markers?: readonly PastEvent[];
 };
 
 /** The scan steps per unit of `Glob.matchCost`. */
@@ -68,30 +75,82 @@ export function* scanPastChanges(
   history: History,
   query: PastChangesQuery,
 ): Scan<PastChangesPage | 'compacted' | 'future'> {
-  const { glob, mayRead } = query;
-  const isEtcdOnly = glob.literalPrefix.startsWith(`${etcdDirectory}/`);
+  const isEtcdOnly = query.glob.literalPrefix.startsWith(`${etcdDirectory}/`);
   const after = yield* scanStart(history, query, isEtcdOnly);
   if (typeof after === 'string') return after;
   if (after > history.current.revision) return 'future';
   if (after < findOldestStart(history, isEtcdOnly, query.allowsGaps)) return 'compacted';
+  if (after >= findOldestStart(history, isEtcdOnly))
+    return yield* scanPage(history, query, after, isEtcdOnly);
+
+  // Gaps can both appear and expire during the scan.
+  const { sparse } = history;
+  const earlierGaps = sparse.listBusyGaps();
+  const page = yield* scanPage(history, query, after, isEtcdOnly);
+  const gaps = yield* scanMatchingGaps(new Set([...earlierGaps, ...sparse.listBusyGaps()]), query);
+  const { completeAfter } = page;
+  const busyGaps = gaps
+    .filter(({ first, last }) => last > after && first <= completeAfter)
+    .map(({ first, last, path }) => ({ path, first, last: Math.min(last, completeAfter) }));
+  if (busyGaps.length === 0) return page;
+  if (query.allowsBusyGaps) return { ...page, busyGaps };
+  if (query.unit !== 'oldest') return 'compacted';
+  const start = findGapsEnd(busyGaps);
+  const events = page.events.filter(({ revision }) => revision > start);
+  return { after: start, through: Math.max(start, page.through), completeAfter, events };
+}
+
+const findGapsEnd = (gaps: readonly BusyGap[]): number =>
+  gaps.reduce((end, { last }) => Math.max(end, last), 0);
+
+function* scanMatchingGaps(
+  gaps: Iterable<BusyGap>,
+  { glob, mayRead }: PastChangesQuery,
+): Scan<BusyGap[]> {
+  const matching: BusyGap[] = [];
+  for (const gap of gaps) {
+    if (glob.matches(gap.path) && mayRead?.(gap.path) !== false) matching.push(gap);
+    yield 1 + glob.matchCost(gap.path) * stepsPerMatchCost;
+  }
+  return matching;
+}
+
+function* scanPage(
+  history: History,
+  query: PastChangesQuery,
+  after: number,
+  isEtcdOnly: boolean,
+): Scan<PastChangesPage> {
+  const { glob, mayRead } = query;
   const boundary = { completeAfter: findOldestStart(history, isEtcdOnly) };
   const changes = readChanges(history, after, isEtcdOnly, boundary);
   const last = Math.max(after, query.through ?? Number.POSITIVE_INFINITY);
   const events: PastEvent[] = [];
-  const toPage = (through: number): PastChangesPage => ({ after, through, ...boundary, events });
+  const markers: PastEvent[] = [];
+  const toPage = (through: number): PastChangesPage => ({
+    after,
+    through,
+    ...boundary,
+    events,
+    ...(markers.length > 0 && { markers }),
+  });
   let [steps, bytes] = [0, 0];
   for (;;) {
     const { done, value: event } = changes.next();
     if (done === true) return toPage(Math.min(event, last));
     const { kind, path, previous, revision } = event;
     if (revision > last) return toPage(last);
-    if ((kind === 'set' || previous !== null) && glob.matches(path) && mayRead?.(path) !== false) {
-      events.push(event);
+    const isVoid = kind === 'delete' && previous === null;
+    // Of the sparse events, only markers are void.
+    const isMarker = isVoid && query.allowsBusyGaps && revision <= boundary.completeAfter;
+    if ((!isVoid || isMarker) && glob.matches(path) && mayRead?.(path) !== false) {
+      (isMarker ? markers : events).push(event);
       bytes += path.length + bodyLength(previous?.file) + estimatePurpose(event.source?.purpose);
     }
     const cost = 1 + glob.matchCost(path) * stepsPerMatchCost;
     steps += cost;
-    const isFull = events.length >= limits.pageEntriesMax || bytes >= limits.batchBytesMax;
+    const isFull =
+      events.length + markers.length >= limits.pageEntriesMax || bytes >= limits.batchBytesMax;
     if (isFull || steps >= limits.historyPageSteps) return toPage(revision);
     yield cost;
   }
@@ -100,13 +159,19 @@ export function* scanPastChanges(
 /** Converts the query's starting point to a revision of the tree. */
 function* scanStart(
   history: History,
-  { after, allowsGaps, unit }: PastChangesQuery,
+  query: PastChangesQuery,
   isEtcdOnly: boolean,
 ): Scan<number | 'compacted' | 'future'> {
+  const { after, allowsBusyGaps, allowsGaps, unit } = query;
   const { current, etcdTimeline } = history;
   const etcdRevision = current.etcd?.revision ?? 0;
   if (unit === 'revision') return after;
-  if (unit === 'oldest') return findOldestStart(history, isEtcdOnly, allowsGaps);
+  if (unit === 'oldest') {
+    const avoided = allowsGaps && !allowsBusyGaps ? history.sparse.listBusyGaps() : [];
+    const gapsEnd = findGapsEnd(yield* scanMatchingGaps(avoided, query));
+    const start = Math.max(gapsEnd, findOldestStart(history, isEtcdOnly, allowsGaps));
+    return Math.min(start, findOldestStart(history, isEtcdOnly));
+  }
   if (unit === 'etcdRevision')
     return after > etcdRevision ? 'future' : (etcdTimeline.at(after)?.treeRevision ?? 'compacted');
 
@@ -178,7 +243,7 @@ function* scanBackTo(
   }
 }
 
-/** Returns the oldest revision after which all changes are known, or with `allowsGaps` all but routine ones. */
+/** Returns the oldest revision after which all changes are known, or with `allowsGaps` all but those in gaps. */
 function findOldestStart(history: History, isEtcdOnly: boolean, allowsGaps = false): number {
   const { current, etcdTimeline } = history;
   const { startRevision } = allowsGaps ? history.sparse : history;

@@ -119,9 +119,14 @@ export class PastEvents {
     return revision + (this.#laterEventCounts.at(revision) ?? 0);
   }
 
+  /** Returns the revision of the last retained delete of `path` outside a bulk delete, or 0. */
+  lastSingleDeleteRevision(path: Path): number {
+    return this.#deleteRevisionByPath.get(path) ?? 0;
+  }
+
   /** See `History.lastDeleteRevision`. */
   lastDeleteRevision(path: Path): number {
-    const single = this.#deleteRevisionByPath.get(path) ?? 0;
+    const single = this.lastSingleDeleteRevision(path);
     for (let nth = this.#bulkDeletes.endIndex - 1; ; nth--) {
       const bulk = this.#bulkDeletes.at(nth);
       if (bulk === null || bulk.revision < single) return single;

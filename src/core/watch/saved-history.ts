@@ -8,6 +8,7 @@ import {
   AuthorWriter,
   ByteReader,
   ByteWriter,
+  busyHistoryVersion,
   changeTagsVersion,
   eventFiles,
   type File,
@@ -18,12 +19,18 @@ import {
   sparseHistoryVersion,
   type TreeState,
 } from '../tree/index.ts';
+import { type BusyGap, BusyGaps, type SourcedEvent } from './busy-gaps.ts';
 import type { EtcdCommit } from './etcd-timeline.ts';
 import { estimateRetainedEvent, type History, type SavedHistory } from './history.ts';
 import { TagReader, TagWriter } from './saved-tags.ts';
-import type { SourcedEvent } from './sparse-events.ts';
 
-const blockKinds = { events: 1, start: 2, etcdCommits: 3, sparseEvents: 4 } as const;
+const blockKinds = {
+  events: 1,
+  start: 2,
+  etcdCommits: 3,
+  sparseEvents: 4,
+  sparseEventsWithGaps: 5,
+} as const;
 /** Added to the kind of a block whose records end with a tag. Releases up to 0.4.0 cannot read those. */
 const tagsFlag = 0x10;
 const eventKinds = ['set', 'delete', 'nop'] as const;
@@ -96,9 +103,12 @@ function* listEventBlocks(
   createBlock: BlockFactory,
 ): Generator<HistoryBlock, void> {
   const hasSparse = history.current.behaviourVersion >= sparseHistoryVersion;
+  const mayOmit = history.current.behaviourVersion >= busyHistoryVersion;
   const { notableBytes } = history;
-  let [revision, bytes, routineBytes] = [latest, 0, 0];
+  let [revision, bytes, droppableBytes] = [latest, 0, 0];
   let isFull = false;
+  // The gaps must not take only a part of an entry, so the one that starts here is known to fit.
+  let fittingFrom = latest + 1;
   while (revision > history.startRevision && !isFull) {
     const records: EventRecord[] = [];
     const [first, endBytes] = [revision, bytes + blockBytes];
@@ -107,11 +117,18 @@ function* listEventBlocks(
       if (!(event instanceof StoredEvent)) return;
       const size = estimateRetainedEvent(event);
       const isRoutine = hasSparse && history.isRoutineAt(revision);
-      if (isRoutine) routineBytes += size;
+      const isBusy = mayOmit && history.isBusyAt(revision);
+      if (isRoutine || isBusy) droppableBytes += size;
       // Unlike in memory, the events of readable revisions count. They must not displace the sparse ones.
-      const olderNotableBytes = Math.max(0, notableBytes - (bytes + size - routineBytes));
-      isFull = bytes + size + Math.min(routineBytes, olderNotableBytes) > bytesMax;
-      if (isFull) break;
+      const olderNotableBytes = Math.max(0, notableBytes - (bytes + size - droppableBytes));
+      if (revision < fittingFrom) {
+        const rest = isBusy ? measureEntryBefore(history, revision) : { count: 0, bytes: 0 };
+        isFull =
+          bytes + size + rest.bytes + Math.min(droppableBytes + rest.bytes, olderNotableBytes) >
+          bytesMax;
+        if (isFull) break;
+        fittingFrom = revision - rest.count;
+      }
       bytes += size;
       records.push({ event, source: history.sourceAt(revision), isRoutine });
     }
@@ -127,6 +144,16 @@ function* listEventBlocks(
   if (hasSparse) yield* listSparseBlocks(history, revision, bytesMax - bytes, createBlock);
 }
 
+/** Measures the events that precede `revision` in its log entry. */
+function measureEntryBefore(history: History, revision: number): { count: number; bytes: number } {
+  let [count, bytes] = [0, 0];
+  for (; history.entryEndAt(revision - count - 1) >= revision; count++) {
+    const event = history.eventAt(revision - count - 1);
+    if (typeof event !== 'string') bytes += estimateRetainedEvent(event);
+  }
+  return { count, bytes };
+}
+
 /** Returns the time of the last write by a client up to `revision`, or a later one. */
 function findSecondsThrough(history: History, revision: number): number {
   for (let at = revision; at > history.startRevision; at--) {
@@ -136,30 +163,31 @@ function findSecondsThrough(history: History, revision: number): number {
   return history.startSeconds;
 }
 
-/** Each block has all events but the routine ones in a range of revisions. */
+/** Each block has all events in a range of revisions, except the routine ones and those in its gaps. */
 function* listSparseBlocks(
   history: History,
   latest: number,
   bytesMax: number,
   createBlock: BlockFactory,
 ): Generator<HistoryBlock, void> {
-  let bytes = 0;
-  for (let through = latest; through > history.sparse.startRevision && bytes <= bytesMax; ) {
-    const records: SourcedEvent[] = [];
-    let next = history.findNotableEvent(through);
-    for (const endBytes = bytes + blockBytes; next !== null && bytes < endBytes; ) {
-      bytes += estimateRetainedEvent(next.event);
-      if (bytes > bytesMax) break;
-      records.push(next);
-      next = history.findNotableEvent(next.event.revision - 1);
-    }
+  for (let [through, bytesLeft] = [latest, bytesMax]; bytesLeft >= 0; ) {
     const first = through;
-    const start = next?.event.revision ?? history.sparse.startRevision;
-    const startSeconds = next?.event.wallSeconds ?? history.sparse.startSeconds;
-    if (start === first) return;
-    yield createBlock('sparseEvents', first, listFiles(records), (writer, authors, tags) => {
+    const { bytes, gaps, records, start, startSeconds } = readSparseRange(
+      history,
+      first,
+      bytesLeft,
+    );
+    if (start >= first) return;
+    const kind = gaps.length > 0 ? 'sparseEventsWithGaps' : 'sparseEvents';
+    yield createBlock(kind, first, listFiles(records), (writer, authors, tags) => {
       writer.varint(first - start);
       writer.varint(startSeconds);
+      if (gaps.length > 0) writer.varint(gaps.length);
+      for (const gap of gaps) {
+        writer.text(gap.path);
+        writer.varint(gap.first);
+        writer.varint(gap.last);
+      }
       for (const { event, source } of records) {
         writer.varint(first - event.revision);
         writeEvent(writer, authors, event, false);
@@ -167,7 +195,38 @@ function* listSparseBlocks(
       }
     });
     through = start;
+    bytesLeft -= bytes;
   }
+}
+
+/** Reads one block's events, from revision `through` back to the one after `start`. */
+function readSparseRange(history: History, through: number, bytesMax: number) {
+  const { current, sparse } = history;
+  const mayOmit = current.behaviourVersion >= busyHistoryVersion;
+  const knownGaps = sparse.listBusyGaps();
+  // An earlier release would not notice a gap, so its history must start after them.
+  const floor = Math.max(
+    sparse.startRevision,
+    ...(mayOmit ? [] : knownGaps.map(({ last }) => last)),
+  );
+  const [records, gaps] = [[] as SourcedEvent[], new BusyGaps()];
+  let next = history.findNotableEvent(through);
+  let bytes = 0;
+  for (let count = 0; count < blockRecordsMax && bytes < blockBytes; count++) {
+    if (next === null || next.event.revision <= floor) break;
+    const { revision } = next.event;
+    const record = mayOmit && history.isBusyAt(revision) ? gaps.addEvent(next) : next;
+    bytes += record === null ? 0 : estimateRetainedEvent(record.event);
+    if (bytes > bytesMax) break;
+    if (record !== null) records.push(record);
+    next = history.findNotableEvent(revision - 1);
+  }
+  const start = Math.max(floor, next?.event.revision ?? 0);
+  const floorSeconds = floor === sparse.startRevision ? sparse.startSeconds : history.startSeconds;
+  const startSeconds = next?.event.revision === start ? next.event.wallSeconds : floorSeconds;
+  for (const { first, last, path } of knownGaps)
+    if (last > start && first <= through) gaps.add({ path, first, last: Math.min(last, through) });
+  return { records, gaps: gaps.list(), bytes, start, startSeconds };
 }
 
 const listFiles = (records: readonly SourcedEvent[]): File[] =>
@@ -200,7 +259,12 @@ export class SavedHistoryDecoder implements SavedHistory {
   readonly sources: (WriteSource | undefined)[] = [];
   readonly routineFlags: boolean[] = [];
   startSeconds = 0;
-  sparse: { events: SourcedEvent[]; startRevision: number; startSeconds: number } | null = null;
+  sparse: {
+    events: SourcedEvent[];
+    busyGaps: BusyGap[];
+    startRevision: number;
+    startSeconds: number;
+  } | null = null;
   readonly etcdTimeline = { commits: [] as EtcdCommit[], lastMixedRevision: 0 };
   readonly #end: HistoryEnd;
   readonly #expiredSeconds: number;
@@ -228,7 +292,9 @@ export class SavedHistoryDecoder implements SavedHistory {
     const kind = flaggedKind & ~tagsFlag;
     this.#tags = kind === flaggedKind ? null : new TagReader();
     if (kind === blockKinds.events) return this.#readEvents(block, latest);
-    if (kind === blockKinds.sparseEvents) return this.#readSparseEvents(block, latest);
+    const hasGaps = kind === blockKinds.sparseEventsWithGaps;
+    if (hasGaps || kind === blockKinds.sparseEvents)
+      return this.#readSparseEvents(block, latest, hasGaps);
     if (kind === blockKinds.etcdCommits) this.#readCommits(latest);
     else if (kind !== blockKinds.start) reader.fail(`unknown kind ${kind}`);
     else if (this.events.length > 0) this.startSeconds = reader.varint();
@@ -271,14 +337,20 @@ export class SavedHistoryDecoder implements SavedHistory {
     return true;
   }
 
-  #readSparseEvents(block: Uint8Array, latest: number): boolean {
+  #readSparseEvents(block: Uint8Array, latest: number, hasGaps: boolean): boolean {
     const reader = this.#reader;
     const [start, startSeconds] = [latest - reader.varint(), reader.varint()];
     if (start < 0) reader.fail('invalid range of revisions');
     const startRevision = this.#end.revision - this.events.length;
-    this.sparse ??= { events: [], startRevision, startSeconds: this.startSeconds };
+    this.sparse ??= { events: [], busyGaps: [], startRevision, startSeconds: this.startSeconds };
     const { sparse } = this;
     if (latest < sparse.startRevision) return false;
+    for (let count = hasGaps ? reader.varint() : 0; count > 0; count--) {
+      const [path, first, last] = [reader.text() as Path, reader.varint(), reader.varint()];
+      if (first > last) reader.fail('invalid gap');
+      if (first <= startRevision)
+        sparse.busyGaps.push({ path, first, last: Math.min(last, startRevision) });
+    }
     while (reader.remainingBytes > 0) {
       const revision = latest - reader.varint();
       if (revision <= start) reader.fail('an event is outside its range');

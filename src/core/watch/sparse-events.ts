@@ -1,19 +1,16 @@
-import { assert, must, Ring, type WriteSource } from '../../base/index.ts';
+import { assert, limits, must, Ring, type WriteSource } from '../../base/index.ts';
 import type { StoredEvent } from '../tree/index.ts';
-
-export type SourcedEvent = {
-  readonly event: StoredEvent;
-  readonly source: WriteSource | undefined;
-};
+import { type BusyGap, BusyGaps, type SourcedEvent } from './busy-gaps.ts';
 
 /**
- * The events that precede the contiguous history, without the routine ones. Each has an index, which
- * stays the same until it is dropped.
+ * The events that precede the contiguous history, without the routine ones and those in `listBusyGaps`.
+ * Each has an index, which stays the same until it is dropped. A `nop` is a marker; see `BusyGaps.addEvent`.
  */
 export class SparseEvents {
   readonly #events = new Ring<StoredEvent>(0);
   readonly #sources = new Ring<WriteSource>(0);
   readonly #sizes = new Ring<number>(0);
+  readonly #busyGaps = new BusyGaps();
   #bytes = 0;
   #startRevision: number;
   /** No retained or dropped event up to `startRevision` was written after this Unix time. 0 if unknown. */
@@ -24,7 +21,7 @@ export class SparseEvents {
     this.startSeconds = startSeconds;
   }
 
-  /** Only routine events are missing after this revision. */
+  /** Only routine events and those in `listBusyGaps` are missing after this revision. */
   get startRevision(): number {
     return this.#startRevision;
   }
@@ -68,6 +65,33 @@ export class SparseEvents {
     this.#sources.push(source ?? null);
     this.#sizes.push(bytes);
     this.#bytes += bytes;
+  }
+
+  listBusyGaps(): BusyGap[] {
+    return this.#busyGaps.list().filter(({ last }) => last > this.#startRevision);
+  }
+
+  /** Records that a version of a busy file is dropped. Returns the marker to push instead, if any. */
+  omit(dropped: SourcedEvent): SourcedEvent | null {
+    const marker = this.#busyGaps.addEvent(dropped);
+    this.#limitBusyGaps(dropped.event.wallSeconds);
+    return marker;
+  }
+
+  /** Adds saved gaps, none of whose writes is later than the Unix time `seconds`. */
+  restoreBusyGaps(gaps: readonly BusyGap[], seconds: number): void {
+    for (const gap of gaps.toSorted((a, b) => a.last - b.last)) this.#busyGaps.add(gap);
+    this.#limitBusyGaps(seconds);
+  }
+
+  #limitBusyGaps(seconds: number): void {
+    while (this.#busyGaps.size > limits.historyBusyFilesMax) {
+      const last = this.#busyGaps.shift();
+      if (last <= this.#startRevision) continue;
+      this.dropBefore(last + 1);
+      this.#startRevision = last;
+      this.startSeconds = seconds;
+    }
   }
 
   dropOldest(): void {

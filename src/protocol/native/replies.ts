@@ -41,6 +41,7 @@ import {
   report,
   result,
   usageEntry,
+  writtenBy,
 } from './values.ts';
 
 /**
@@ -283,6 +284,15 @@ const kinds = {
     changes: list(pastChange),
     completeAfter: optionalSince(14, whole),
     reader: optionalSince(14, record({ name: text, address: text })),
+    busy: optionalSince(
+      15,
+      record({
+        gaps: list(record({ path: text, first: whole, last: whole })),
+        writes: list(
+          record({ path: text, revision: whole, changeId: text, by: orNull(writtenBy) }),
+        ),
+      }),
+    ),
   }),
   /** Reply to `lostValues`. See `LostValuesPage`. */
   lostValues: kind(32, {

@@ -269,6 +269,7 @@ const requests = {
     after: whole,
     includesBodies: flag,
     allowsGaps: optionalSince(14, flag),
+    allowsBusyGaps: optionalSince(15, flag),
   }),
   /** Returns a page of this node's lost values. See `LostValuesQuery`. */
   lostValues: kind(43, { tag, recheck: enumOf(['none', 'lost', 'all']), from: whole }),

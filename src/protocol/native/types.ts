@@ -271,6 +271,11 @@ export type HistoryQuery = {
    * lease and `/ctl`. See `HistoryPage.completeAfter`.
    */
   readonly allowsGaps?: boolean | undefined;
+  /**
+   * With `allowsGaps`, the page may also start where versions of a selected busy file are missing. Otherwise
+   * the history of that file counts as compacted up to there. See `HistoryPage.busy`.
+   */
+  readonly allowsBusyGaps?: boolean | undefined;
 };
 
 /** The selected changes with a revision above `after` and up to `through`, in order. */
@@ -285,6 +290,24 @@ export type HistoryPage = {
   readonly completeAfter?: number | undefined;
   /** The author that the node would record for this client. Absent if the node is too old. */
   readonly reader?: Omit<WrittenBy, 'time'> | undefined;
+  /** Present only with `allowsBusyGaps`, if versions of selected files are missing after `after`. */
+  readonly busy?:
+    | {
+        /** Each file lacks writes from revision `first` to `last`, which may be beyond this page. */
+        readonly gaps: readonly {
+          readonly path: string;
+          readonly first: number;
+          readonly last: number;
+        }[];
+        /** One missing write for each change with an id and each file, on the page that has its revision. */
+        readonly writes: readonly {
+          readonly path: string;
+          readonly revision: number;
+          readonly changeId: string;
+          readonly by: WrittenBy | null;
+        }[];
+      }
+    | undefined;
 };
 
 /** A write or deletion in the history. */

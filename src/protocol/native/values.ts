@@ -173,7 +173,7 @@ const time: MsgpackCodec<number> = {
 /** Consecutive files usually have the same author. */
 const lastAuthor = { name: '', address: '' };
 /** Hand-written for speed, because it accompanies every file that is read. */
-const writtenBy: MsgpackCodec<WrittenBy> = {
+export const writtenBy: MsgpackCodec<WrittenBy> = {
   write(to, value) {
     to.beginList(3);
     to.text(value.name);

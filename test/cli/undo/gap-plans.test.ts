@@ -14,6 +14,8 @@ afterEach(async () => {
 it('restores what the gaps do not affect, and names the counters that they do', async () => {
   vi.spyOn(limits, 'historyEventBytesMax', 'get').mockReturnValue(40_000);
   vi.spyOn(limits, 'historyBytesMax', 'get').mockReturnValue(10_000);
+  // In a history this small, every file would be busy.
+  vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(0);
   const web = { web: '127.0.0.1:0', isWebAddressExplicit: true };
   const options = { minVoters: 1, dataDirectory: null, eventSeconds: 3600, ...web };
   const daemon = await nodes.start('a', options);

@@ -1,7 +1,12 @@
-import { expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { collectWarnings } from '../warnings.ts';
 import { opened, outcomeOf } from '../world.ts';
+
+beforeEach(() => {
+  const spy = vi.spyOn(limits, 'watchStartsMax', 'get').mockReturnValue(256);
+  return () => spy.mockRestore();
+});
 
 /** Opens `count` watches on nodes that accept `room.max` of them. */
 async function overload(count, max, nodeCount = 1) {

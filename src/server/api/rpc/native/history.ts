@@ -13,9 +13,15 @@ export function* scanHistoryPage(
   scanPastChanges: ClientNode['scanPastChanges'],
   reader: Author,
 ): ReadScan<NativeReply | ClusterError> {
-  const { tag, unit, includesBodies, allowsGaps } = request;
+  const { tag, unit, includesBodies, allowsBusyGaps, allowsGaps } = request;
   const glob = must(compileGlob(request.glob), 'the glob must have been validated');
-  const page = yield* scanPastChanges({ glob, unit, after: request.after, allowsGaps });
+  const page = yield* scanPastChanges({
+    glob,
+    unit,
+    after: request.after,
+    allowsGaps,
+    allowsBusyGaps,
+  });
   if (page === 'compacted')
     return new ClusterError(
       'ERR_COMPACTED',
@@ -26,10 +32,20 @@ export function* scanHistoryPage(
       'ERR_BAD_ARGUMENT',
       `The cluster has not reached ${describeStart(request)}`,
     );
-  const { after, completeAfter, events, through } = page;
+  const { after, busyGaps, completeAfter, events, markers = [], through } = page;
+  const busy = busyGaps && { gaps: busyGaps, writes: markers.map(toMissingWrite) };
   const build = (): NativeReply => {
     const changes = events.map((event) => toPastChange(event, includesBodies));
-    return { kind: 'history', tag, after, through, changes, completeAfter, reader };
+    return {
+      kind: 'history',
+      tag,
+      after,
+      through,
+      changes,
+      completeAfter,
+      reader,
+      ...(busy && { busy }),
+    };
   };
   const files = includesBodies ? events.flatMap(({ previous }) => previous?.file ?? []) : [];
   if (files.length === 0) return build();
@@ -42,6 +58,13 @@ export function* scanHistoryPage(
 
 const describeStart = ({ after, unit }: HistoryRequest): string =>
   unit === 'time' ? 'that time' : `${unit === 'etcdRevision' ? 'etcd ' : ''}revision ${after}`;
+
+const toMissingWrite = (marker: PastEvent) => ({
+  path: marker.path,
+  revision: marker.revision,
+  changeId: String(marker.source?.tag),
+  by: writtenBy(marker),
+});
 
 function toPastChange(event: PastEvent, includesBody: boolean): PastChange {
   const { isLeased, kind, path, previous: old, revision, source } = event;

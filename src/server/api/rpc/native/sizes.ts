@@ -82,7 +82,9 @@ export function estimateReply(reply: NativeReply): number {
   let itemCount = 1;
   if (reply.kind === 'events') itemCount += reply.events.length;
   else if (reply.kind === 'files') itemCount += reply.files.length;
-  else if (reply.kind === 'history') itemCount += reply.changes.length;
+  else if (reply.kind === 'history')
+    itemCount +=
+      reply.changes.length + (reply.busy?.gaps.length ?? 0) + (reply.busy?.writes.length ?? 0);
   else if (reply.kind === 'decided') itemCount += reply.results.length;
   else if (reply.kind === 'connections') itemCount += reply.connections.length;
   else if (reply.kind === 'lostValues') itemCount += reply.values.length;

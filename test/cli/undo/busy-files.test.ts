@@ -1,0 +1,64 @@
+// An undo beside a file that is rewritten until the history drops its versions, on a real node.
+import { afterEach, expect, it, vi } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { doozer } from '../../../src/cli/doozer.ts';
+import { sampleValue, tinyValueCache } from '../../server/daemon/support/disk-values.ts';
+import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { FakeTerminal } from '../fake-terminal.ts';
+
+const nodes = new TestNodes();
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await nodes.end();
+});
+
+it('undoes the changes of other files, and never passes over a dropped version', async () => {
+  vi.spyOn(limits, 'historyEventBytesMax', 'get').mockReturnValue(200_000);
+  vi.spyOn(limits, 'historyBytesMax', 'get').mockReturnValue(50_000);
+  const daemon = await nodes.start('a', { minVoters: 1, eventSeconds: 3600, ...tinyValueCache });
+  const [client, named] = [await nodes.client(daemon), await nodes.client(daemon)];
+  async function run(line: string) {
+    const terminal = new FakeTerminal('', { DOOZER_URI: daemon.address });
+    await doozer(line.split(' '), terminal);
+    return terminal.output + terminal.errors;
+  }
+  const rewrite = async (count) => {
+    for (let i = 0; i < count; i++) await client.set('/busy', sampleValue(i, 10_000));
+  };
+  await client.set('/quiet/a', 'old');
+  await rewrite(3);
+  const removal = /--change (\S+)/.exec(await run('rm -r /quiet'))?.[1];
+  await run('put /busy mine');
+  await rewrite(2);
+  await named.admin.beginChange();
+  await named.set('/busy', 'half');
+  await named.set('/other', 'half');
+  const partial = named.admin.getChangeId();
+  const middle = await client.revision();
+  await rewrite(30);
+
+  const list = await run('undo /');
+  expect(list).toContain('omits versions of these busy files: /busy');
+  expect(list).toContain(`only a part of these changes: ${partial}`);
+  expect(await run(`undo --yes --change ${partial}`)).toMatch(
+    /nothing was changed.*write to \/busy at revision \d+ was dropped/s,
+  );
+  expect(await run(`undo --dry-run /other --change ${partial}`)).toContain('the busy file /busy');
+  expect(await run(`undo --dry-run / --change ${middle}-${middle}`)).toContain('0 skipped');
+  expect(await run(`undo --dry-run / --change ${middle}-${middle + 2}`)).toContain('skip /busy');
+  expect(await run(`undo --yes /busy --to ${middle}`)).toContain('nothing was undone');
+  expect(await run(`undo --dry-run --json / --to ${middle}`)).toContain('"reason":"busyFile"');
+  expect(await run('undo --yes --last')).toMatch(/Error: your later change .* was dropped/);
+  expect(await run(`history --at ${middle} /busy`)).toContain('compacted');
+  await expect(client.watch('/busy', { from: middle }).next()).rejects.toMatchObject({
+    code: 'ERR_COMPACTED',
+  });
+  const query = { glob: '/**', unit: 'revision', after: middle, includesBodies: false } as const;
+  for (const options of [{ allowsGaps: true }, { allowsBusyGaps: true }])
+    await expect(client.admin.history({ ...query, ...options })).rejects.toMatchObject({
+      code: 'ERR_COMPACTED',
+    });
+
+  expect(await run(`undo --yes --change ${removal}`)).toContain('undone: 1 file changed');
+  expect((await client.get('/quiet/a'))?.text()).toBe('old');
+});

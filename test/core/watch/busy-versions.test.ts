@@ -1,0 +1,147 @@
+// The history drops the versions of busy files before the only versions of others, and says so.
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { createPrng, limits } from '../../../src/base/index.ts';
+import { Glob } from '../../../src/core/paths/glob.ts';
+import { newestVersion } from '../../../src/core/tree/index.ts';
+import { scale } from '../../support/scale.ts';
+import { put, txn } from '../tree/etcd/support.ts';
+import { del, eventBytesMax, Site, set, sumSizes, together } from './site.ts';
+
+afterEach(() => vi.restoreAllMocks());
+
+const changeId = (n) => `1:${n.toString(16).padStart(8, '0')}`;
+const oldest = { unit: 'oldest', allowsBusyGaps: true };
+
+/** Verifies that a page reports every write that it lacks, and lacks no part of an entry. */
+function verifyGaps({ isMoving = false, model }, { after, busyGaps = [], events, markers = [] }) {
+  const found = new Set(events.map(({ revision }) => revision));
+  const expected = model.filter((it) => it.event.revision > after && !it.isRoutine);
+  const missing = expected.filter(({ event }) => !found.has(event.revision));
+  // A reader never undoes a change that began before its start.
+  const began = new Set(model.filter((it) => it.event.revision <= after).map(({ tag }) => tag));
+  // A marker can take the place of a write that the reader already has.
+  const witnesses = isMoving ? [...markers, ...events] : markers;
+  const isReported = ({ event: { path, revision }, tag }) =>
+    busyGaps.some((gap) => gap.path === path && gap.first <= revision && revision <= gap.last) &&
+    (typeof tag !== 'string' ||
+      began.has(tag) ||
+      witnesses.some((it) => it.path === path && it.source.tag === tag));
+  expect(missing.filter((write) => !isReported(write))).toEqual([]);
+  // An entry may be dropped while it is read.
+  const lostEntries = new Set(isMoving ? [] : missing.map(({ entry }) => entry));
+  expect(
+    expected.filter((it) => found.has(it.event.revision) && lostEntries.has(it.entry)),
+  ).toEqual([]);
+  expect(missing.filter(({ event }) => event.path.startsWith('/quiet'))).toEqual([]);
+  return missing.length;
+}
+
+test('a page has each write or reports its gap, within the space, also across restarts', () => {
+  vi.spyOn(limits, 'pageEntriesMax', 'get').mockReturnValue(7);
+  vi.spyOn(limits, 'historyBusyDivisor', 'get').mockReturnValue(12);
+  vi.spyOn(limits, 'historyBusyFilesMax', 'get').mockReturnValue(3);
+  let missingCount = 0;
+  for (let seed = 0; seed < scale(40, 4); seed++) {
+    const prng = createPrng(seed + 1000 * Number(process.env['RANDOM_SEED'] ?? 1));
+    const site = new Site(seed % 4 === 3 ? 7 : newestVersion);
+    const busy = (n = prng.below(3 + (seed % 2))) => `/busy/${n}`;
+    const quiet = () => `/quiet/${site.model.length}`;
+    let tag = 7;
+    const apply = (command) => site.apply(command, /^$/, tag);
+    const steps = [
+      () => apply(set(busy(), prng.below(400))),
+      () => apply(set(busy())),
+      () => apply(del(busy())),
+      () => apply(together(set(busy(0)), set(busy(1)))),
+      () => site.count(1),
+      () => apply(set(quiet())),
+      () => apply(together(set(busy()), set(quiet()))),
+    ];
+    for (let round = 0; round < 20; round++) {
+      for (let i = prng.below(30); i >= 0; i--) {
+        if (prng.below(8) === 0) tag = prng.below(2) ? 7 : changeId(site.model.length);
+        steps[prng.below(prng.below(4) === 0 ? 7 : 5)]();
+      }
+      if (prng.below(5) === 0) site.restart();
+
+      const { history } = site;
+      const all = site.read(oldest);
+      missingCount += verifyGaps(site, all);
+      const viewless = [...history.listEventsThrough(history.oldestRevision - 1)];
+      expect(sumSizes(viewless)).toBeLessThanOrEqual(eventBytesMax);
+      // A reader that does not know these gaps gets none.
+      site.verify(site.read({ unit: 'oldest' }));
+      const after = all.after + prng.below(20);
+      const strict = site.read({ unit: 'revision', after });
+      if (typeof strict !== 'string') site.verify(strict);
+      expect(site.read({ unit: 'oldest', glob: new Glob('/quiet/*') }).after).toBe(all.after);
+
+      const query = { ...oldest, unit: 'revision', after };
+      const moving = site.read(query, () => prng.below(6) === 0 && steps[1]());
+      if (typeof moving === 'string') continue;
+      const model = site.model.filter(({ event }) => event.revision <= moving.through);
+      verifyGaps({ isMoving: true, model }, moving);
+    }
+  }
+  expect(missingCount).toBeGreaterThan(100);
+});
+
+describe('a deletion outlasts', () => {
+  const etcd = (action) => ({ kind: 'etcd', action });
+  const loads = {
+    'a large file': [40, () => set('/busy', 30_000)],
+    'a small file': [1200, () => set('/busy')],
+    'forty files': [600, (i) => set(`/busy/${i % 40}`, 3000)],
+    'a file that is created and deleted': [1800, (i) => (i % 3 ? del('/busy') : set('/busy'))],
+    'a transaction': [200, () => together(set('/busy/a', 1000), set('/busy/b', 1000))],
+    'an etcd key': [200, () => etcd(txn(put('/busy', 'x'.repeat(3000))))],
+    'refused writes': [1200, () => set('/busy', 1, { guard: 1 })],
+  };
+
+  function run(site, [count, toCommand]) {
+    site.apply(etcd({ kind: 'enable', historyBytesMax: 2 ** 20 }));
+    site.apply(set('/busy-not', 1));
+    const revision = site.apply(del('/busy-not'));
+    for (let i = 0; i < count; i++) site.apply(toCommand(i));
+    const query = { unit: 'revision', after: revision - 1, glob: new Glob('/busy-not') };
+    return () => site.read(query).events?.length === 1;
+  }
+  const createSite = (version) =>
+    new Site(version, { eventBytesMax: 256_000, bytesMax: 1_000_000 });
+
+  test.each(Object.keys(loads))('%s, also after the load and a restart', (name) => {
+    const site = createSite();
+    site.options.revisionsMax = 100;
+    const isRetained = run(site, loads[name]);
+    site.history.sweep();
+    const results = [isRetained()];
+    site.history.evictPastViews();
+    results.push(isRetained());
+    site.restart();
+    expect([...results, isRetained()]).toEqual([true, true, true]);
+    const { history } = site;
+    expect(history.startRevision).toBeGreaterThan(5);
+    expect(history.eventAt(history.current.revision - 1)).toHaveProperty('path');
+  });
+
+  test('a restart only once earlier releases cannot open the directory', () => {
+    const site = createSite(7);
+    const isRetained = run(site, loads['a large file']);
+    expect(isRetained()).toBe(true);
+    expect(site.save().map((block) => block[0] % 16)).not.toContain(5);
+    site.restart();
+    expect(isRetained()).toBe(false);
+  });
+});
+
+test('a file that is rewritten slowly never becomes busy', () => {
+  const site = new Site(newestVersion, { eventBytesMax: 256_000 });
+  const countBusy = (path, pauseSeconds) => {
+    const revisions = Array.from({ length: 30 }, () => {
+      site.seconds += pauseSeconds;
+      return site.apply(set(path));
+    });
+    return revisions.filter((revision) => site.history.isBusyAt(revision)).length;
+  };
+  expect([countBusy('/slow', 1000), countBusy('/fast', 0)]).toEqual([0, 22]);
+});
