@@ -70,24 +70,24 @@ function parseChanges({ flags }: CommandContext): [AccountLimitName, number | nu
   });
 }
 
-/** @throws CliError if a node runs a release that ignores the limits. */
+/** @throws CliError if a node runs a release that ignores the limits, or may do so. */
 async function verifyEnforcement(
   context: CommandContext,
   name: string,
   limits: AccountLimits,
 ): Promise<void> {
+  // Purposes need behaviour version 8, which no release that ignores limits supports.
+  if ((await context.connect()).admin.recordsPurposes()) return;
   const { surveyMembers } = await import('../operators/survey.ts');
-  const older: string[] = [];
-  for (const [address, response] of (await surveyMembers(context)).responsesByAddress) {
+  const { responsesByAddress } = await surveyMembers(context);
+  const doubts = [...responsesByAddress].flatMap(([address, response]) => {
     if (response.kind === 'none')
-      context.printNotice(
-        `doozer: cannot verify that ${address} runs a release that enforces limits: ${response.reason}`,
-      );
-    else if (response.health.protocol < accountLimitsProtocol)
-      older.push(`${address} (${response.health.version})`);
-  }
-  if (older.length === 0) return;
+      return [`the release of ${address} is unknown (${response.reason})`];
+    const { protocol, version } = response.health;
+    return protocol < accountLimitsProtocol ? [`${address} runs ${version}`] : [];
+  });
+  if (doubts.length === 0) return;
   throw new CliError(
-    `Error: ${formatLimits(name, limits)}, but nodes of an older release ignore them: ${older.join(', ')}; the limits apply there once you upgrade those nodes`,
+    `Error: ${formatLimits(name, limits)}, but nodes of older releases ignore them: ${doubts.join(', ')}; upgrade those nodes to enforce the limits there`,
   );
 }

@@ -289,7 +289,7 @@ export class EtcdCall<Response> implements CallInput {
         this.#onProposalFailed(error, proposedAtMs, () => this.propose(action, applied)),
       onException: (error) => this.onException(error),
       isOverdue: this.isPastDeadline,
-      getDeadlineMs: this.client.account && this.getDeadlineMs.bind(this),
+      getDeadlineMs: this.client.account?.limitsWrites ? this.getDeadlineMs.bind(this) : undefined,
     });
   }
 

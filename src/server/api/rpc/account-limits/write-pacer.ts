@@ -34,10 +34,12 @@ export type WritePacerDeps = {
 };
 
 type DelayedWrite = PacedWrite & { readonly delayedAtMs: number };
-type Queue = { writes: DelayedWrite[]; bytes: number; hasDeadlines: boolean };
+type Queue = { writes: DelayedWrite[]; hasDeadlines: boolean };
 
 /** A write is refused after this part of its client's timeout, so that the client learns the outcome. */
 const timeoutShare = 0.8;
+/** The rest fits all that the library has in flight, on a node with the default memory. */
+const reserveShare = 1 / 8;
 const sweepMs = 50;
 
 /** A token bucket that starts full. A large transaction may overdraw it. */
@@ -94,11 +96,10 @@ export class WritePacer {
       bucket.take(write.cost);
       return write.send();
     }
-    const queue = this.#queues.get(writer) ?? { writes: [], bytes: 0, hasDeadlines: false };
+    const queue = this.#queues.get(writer) ?? { writes: [], hasDeadlines: false };
     if (!this.#hasRoom(queue, write)) return write.fail(this.#refuse('too many are waiting'));
     this.#deps.counts.delayedWrites += 1;
     queue.writes.push({ ...write, delayedAtMs: nowMs });
-    queue.bytes += write.bytes;
     queue.hasDeadlines ||= write.getDeadlineMs !== undefined;
     this.#delayedBytes += write.bytes;
     this.#queues.set(writer, queue);
@@ -131,13 +132,15 @@ export class WritePacer {
     return perSecond === null ? 0 : this.#writeBucket.getWaitMs(nowMs, perSecond, perSecond);
   }
 
-  /** One connection gets half of the memory, and every connection has room for one small write. */
-  #hasRoom({ writes, bytes }: Queue, write: PacedWrite): boolean {
+  /** A reserve for each connection's first write lets the others take turns beside one that has filled the queue. */
+  #hasRoom({ writes }: Queue, write: PacedWrite): boolean {
     const { bytesMax } = this.#deps;
-    const fits = this.#delayedBytes + write.bytes <= bytesMax;
-    if (writes.length === 0)
-      return fits || this.#queues.size === 0 || write.bytes <= limits.guaranteedClientBytes;
-    return fits && writes.length < limits.delayedWritesMax && bytes + write.bytes <= bytesMax / 2;
+    const bytes = this.#delayedBytes + write.bytes;
+    if (writes.length > 0)
+      return writes.length < limits.delayedWritesMax && bytes <= (1 - reserveShare) * bytesMax;
+    return (
+      bytes <= bytesMax || this.#queues.size === 0 || write.bytes <= limits.guaranteedClientBytes
+    );
   }
 
   #schedule(nowMs: number): void {
@@ -157,7 +160,6 @@ export class WritePacer {
       this.#queues.delete(writer);
       if (queue.writes.length > 0) this.#queues.set(writer, queue);
       else writer.onDelayEnded();
-      queue.bytes -= write.bytes;
       this.#delayedBytes -= write.bytes;
       if (this.perSecond !== null) this.#writeBucket.take(write.cost);
       write.send();
@@ -188,10 +190,7 @@ export class WritePacer {
     const removed = new Set(queue?.writes.filter(matches));
     if (queue === undefined || removed.size === 0) return [];
     queue.writes = queue.writes.filter((write) => !removed.has(write));
-    for (const { bytes } of removed) {
-      queue.bytes -= bytes;
-      this.#delayedBytes -= bytes;
-    }
+    for (const { bytes } of removed) this.#delayedBytes -= bytes;
     if (queue.writes.length === 0) {
       this.#queues.delete(writer);
       writer.onDelayEnded();

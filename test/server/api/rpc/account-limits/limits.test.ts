@@ -217,7 +217,11 @@ describe('writes per second', () => {
   it('bounds the memory of delayed writes, and leaves room for other connections', () => {
     const { connect, server } = start({ writesPerSecond: 1 });
     const large = set(1, '/a', 'x'.repeat(1_000_000));
-    for (const a of [connect(), connect(), connect()]) for (let n = 0; n < 50; n++) a.ask(large);
+    const a = connect();
+    for (let n = 0; n < 18; n++) expect(a.ask(large)).not.toContain('ERR');
+    for (let n = 0; n < 50; n++) a.ask(large);
+    expect(connect().ask(large)).toBe('');
+    for (let n = 0; n < 50; n++) connect().ask(large);
     const { usedBytes, bytesMax } = server.memory.pools.requests;
     expect(usedBytes).toBeGreaterThan(bytesMax / 5);
     expect(usedBytes).toBeLessThanOrEqual(bytesMax / 4);
