@@ -79,6 +79,8 @@ const eventBytes = 256;
 const droppableShareMin = 1 / 256;
 /** In the last sixteenth of the space, each new byte moves up to 16, which covers all that may become sparse. */
 const earlyMoveRatio = 16;
+/** A large event moves fewer, and starts sooner, so that the same work is spread over this many like it. */
+const earlyMoveStepsMin = 32;
 
 export const estimateRetainedEvent = (event: Event): number =>
   eventBytes + event.path.length + eventBodyBytes(event);
@@ -523,7 +525,7 @@ export class History {
       else if (this.#hasDroppableLoad) this.#moveOldest();
       else this.#evictOldestEvent(false);
     }
-    if (this.#hasDroppableLoad) this.#moveEarly(earlyMoveRatio * (eventBytes + size));
+    if (this.#hasDroppableLoad) this.#moveEarly(eventBytes + size);
   }
 
   /** Makes the oldest event sparse, or drops it. Versions of busy files leave with their whole entry. */
@@ -544,10 +546,12 @@ export class History {
    * Makes the oldest events sparse shortly before the size limit. Moving them frees nothing, so at the
    * limit a single write would have to move all that precede the next droppable one.
    */
-  #moveEarly(bytesMax: number): void {
+  #moveEarly(newBytes: number): void {
     const { eventBytesMax } = this.#options;
     const freeBytes = eventBytesMax - this.#viewlessEventBytes - this.#sparse.bytes;
-    if (freeBytes > eventBytesMax / earlyMoveRatio) return;
+    if (freeBytes > Math.max(eventBytesMax / earlyMoveRatio, earlyMoveStepsMin * newBytes)) return;
+    const stepBytes = Math.max(newBytes, eventBytesMax / 2 / earlyMoveStepsMin);
+    const bytesMax = Math.min(earlyMoveRatio * newBytes, stepBytes);
     const sparseBytesMax = Math.min(this.#droppableBytes, this.#sparse.bytes + bytesMax);
     for (;;) {
       const revision = this.#events.oldestRevision;

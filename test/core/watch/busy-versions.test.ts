@@ -145,3 +145,15 @@ test('a file that is rewritten slowly never becomes busy', () => {
   };
   expect([countBusy('/slow', 1000), countBusy('/fast', 0)]).toEqual([0, 22]);
 });
+
+test('no single large write moves a long series of small events', () => {
+  const site = new Site(newestVersion, { eventBytesMax: 256_000 });
+  for (let i = 0; i < 400; i++) site.apply(set(`/quiet/${i}`));
+  const { sparse } = site.history;
+  for (let i = 0; i < 40; i++) {
+    const before = sparse.endIndex;
+    site.apply(set('/busy', 4000));
+    expect(sparse.endIndex - before).toBeLessThan(100);
+  }
+  expect([sparse.firstIndex, sparse.endIndex >= 400]).toEqual([0, true]);
+});
