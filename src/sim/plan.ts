@@ -43,6 +43,7 @@ export type StepKind =
   | 'move'
   | 'throttle'
   | 'quota'
+  | 'directoryQuota'
   | 'rotValues'
   | 'crashInCleaning'
   | 'overrule'
@@ -155,6 +156,7 @@ export function drawPlan(
     ...drawThrottles(seed, shape),
     ...drawQuotas(seed, shape),
     ...drawValueFaults(seed, shape),
+    ...drawDirectoryQuotas(seed, shape),
   ];
   const workloads = [
     ...drawWorkloads(prng, shape),
@@ -290,6 +292,17 @@ function drawQuotas(seed: number, { lengthMs }: RunShape): PlanStep[] {
   const prng = createPrng(seed ^ 0x9007a);
   const { below } = prng;
   return below(5) > 0 ? [] : [stepAt(prng, below(lengthMs), 'quota', 200 + below(2500))];
+}
+
+/** Changes the quotas of directories in some runs. Uses a separate PRNG. */
+function drawDirectoryQuotas(seed: number, { lengthMs }: RunShape): PlanStep[] {
+  const prng = createPrng(seed ^ 0xd190a);
+  const { below } = prng;
+  if (seed % 7 > 1) return [];
+  // Half of the steps come early, so that their quotas meet many writes.
+  return Array.from({ length: 4 + below(9) }, (_, i) =>
+    stepAt(prng, below(i % 2 === 0 ? 300 : lengthMs), 'directoryQuota', 0),
+  );
 }
 
 /** Adds faults for the value files to the runs that have some. Uses a separate PRNG. */

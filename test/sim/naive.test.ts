@@ -23,15 +23,19 @@ import {
   describeReply,
   emptyTree,
   fileAt,
+  formatQuotaLimits,
   isDirectory,
   newestVersion,
   type Operation,
+  type QuotaLimits,
   type TreeState,
+  toQuotaFile,
   type Write,
   walk,
 } from '../../src/core/tree/index.ts';
 import { matchesPartially } from '../../src/sim/checkers/matches-partially.ts';
 import { ReferenceModel } from '../../src/sim/checkers/naive/model.ts';
+import { listQuotas } from '../../src/sim/checkers/naive/quotas.ts';
 import type { NaiveTree } from '../../src/sim/checkers/naive/tree.ts';
 import { scale } from '../support/scale.ts';
 import { id } from './checkers-support.ts';
@@ -115,7 +119,18 @@ class CommandGenerator {
     return { kind: 'takeKeys', space: form, form, count: 1 + this.below(9), random: 7, ...begins };
   }
 
+  quota(): Command {
+    const at = toQuotaFile(path(this.among('/', '/a', '/a/b', '/n', '/q')));
+    if (this.below(3) > 0) return { kind: 'delete', path: at, guard: -1 };
+    const limits = this.among<QuotaLimits>(
+      { filesMax: this.below(4), bytesMax: null },
+      { filesMax: null, bytesMax: 403 + this.below(900) },
+    );
+    return { kind: 'set', path: at, body: formatQuotaLimits(limits), guard: -1 };
+  }
+
   command(state: TreeState): Command {
+    if (this.below(20) === 0) return this.quota();
     if (this.below(20) === 0) return this.keys();
     if (this.below(10) === 0) {
       const prefix = this.among('/', '/a/', '/a/b/', '/a/n', '/q/');
@@ -149,6 +164,7 @@ class CommandGenerator {
 
 function compare(tree: NaiveTree, state: TreeState): void {
   const { revision } = state;
+  expect(new Set(listQuotas(tree, revision))).toEqual(new Set(state.quotas.list()));
   for (const at of ['/', ...paths].map((text) => path(text))) {
     expect(matchesPartially(tree.fileAt(at, revision), fileAt(state, at))).toBe(true);
     expect(tree.isDirectory(at, revision)).toBe(isDirectory(state, at));
@@ -199,7 +215,8 @@ test('the reference model matches the tree for random commands', () => {
       expect(matchesPartially(expected.reply, reply), label).toBe(true);
       expect(matchesPartially(model.tree.lastCommandEvents, events), label).toBe(true);
       expect(model.leases.size, label).toBe(state.leases.size);
-      const key = `${expected.requestStatus} ${reply.kind}`;
+      const isOverQuota = reply.kind === 'refused' && reply.code === 'ERR_QUOTA_EXCEEDED';
+      const key = `${expected.requestStatus} ${isOverQuota ? 'quota' : reply.kind}`;
       seen.set(key, (seen.get(key) ?? 0) + 1);
       if (n % 100 === 99) states.push(state);
     }
@@ -213,6 +230,7 @@ test('the reference model matches the tree for random commands', () => {
     'number refused',
     'new decided',
     'new keys',
+    'new quota',
   ]) {
     expect(seen.get(key), key).toBeGreaterThan(scale(20, 1));
   }

@@ -122,7 +122,7 @@ const fetchQuotas = ({ admin }: Client): Promise<readonly QuotaEntry[]> =>
 const warningByLevel = {
   ok: '',
   low: ' Warning: it is nearly full.',
-  full: ' Warning: it is full, so writes that add to it fail.',
+  full: ' Warning: it is full, or has no room for another file of average size.',
 };
 
 function* formatQuotas(quotas: readonly QuotaEntry[]): Generator<string> {

@@ -151,6 +151,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     this.stalenessChecker.onStarted(instanceId.node);
     node.isAlive = true;
     if (isRestart) this.counts.restarts++;
+    this.counts.quotasLoaded += view.quotas.size;
     if (status.raft.firstIndex > view.appliedIndex + 1) this.counts.replaysFromDisk++;
     if (status.raft.suspect !== null) this.counts.suspects++;
     node.checkAndAdoptRecoveredState(
@@ -312,6 +313,7 @@ export class Checkers implements Omit<NodeObserver, 'onPeerStartsReceived'> {
     this.#deps.writtenValues.inspectStates([...finalStatesByNode.values()], () =>
       commands.replay(this.clusterModel.committedEntries),
     );
+    this.#stateChecker.quotaChecker.check(tree, counts);
     this.feedChecker.check(this.clusterModel.committedEntries);
     const { getEntryEndRevision } = commands;
     this.#leaseChecker.check();

@@ -173,6 +173,8 @@ export class CommandChecker {
     if (requestStatus === 'answered') counts.answeredAgain++;
     else if (requestStatus === 'lost') counts.sessionsLost++;
     else if (requestStatus === 'number') counts.numbersRefused++;
+    else if (reply.kind === 'refused' && reply.code === 'ERR_QUOTA_EXCEEDED')
+      counts.quotaRefusals++;
     if (requestStatus !== 'new' || reply.kind === 'refused') return;
     if (command.kind === 'grant' || command.kind === 'enqueue') counts.leasesGranted++;
     else if (command.kind === 'revoke') counts.leasesRevoked++;

@@ -52,6 +52,9 @@ export const countNames = [
   'subtreeFiles',
   'ifTrue',
   'ifFalse',
+  'quotaRefusals',
+  'quotaUsages',
+  'quotasLoaded',
 ] as const;
 
 export type CountName = (typeof countNames)[number];

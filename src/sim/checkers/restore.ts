@@ -3,7 +3,9 @@ import type { Event, TreeState } from '../../core/tree/index.ts';
 import type { NodeStatus } from '../../server/node/index.ts';
 import { type InstanceId, type NodeObserver, Violation } from '../witness.ts';
 import type { ReplayedLog } from './checkers.ts';
+import { parseQuotaPath } from './naive/quotas.ts';
 import { NodeModel } from './node-log.ts';
+import { recountQuotas } from './quotas.ts';
 import { sentinelEntry } from './seen-entries.ts';
 import { StateChecker } from './states.ts';
 
@@ -26,8 +28,9 @@ export type LostCluster = {
   readonly findRevisionWithFiles: (files: FileRevisions) => number | null;
 };
 
-/** Excludes `/ctl`, which members write themselves. The former members no longer exist. */
-const isClientPath = (path: string): boolean => !path.startsWith('/ctl/');
+/** Excludes `/ctl` except the quotas, because members write there themselves. The former members no longer exist. */
+const isClientPath = (path: string): boolean =>
+  !path.startsWith('/ctl/') || parseQuotaPath(path) !== null;
 
 const getClientFiles = (
   files: Iterable<readonly [string, { readonly changed: number }]>,
@@ -63,7 +66,7 @@ export const toLostCluster = (
 /**
  * Checks the rule `return`: a lost cluster is restored from backup exactly once, with the same
  * cluster id and a state that it really had, and its counters resume far beyond any value that a
- * client saw. The rules of `StateChecker` also apply to the restored nodes.
+ * client saw. The rules of `StateChecker` and `quota` also apply to the restored nodes.
  */
 export class RestoreChecker implements NodeObserver {
   readonly #stateChecker = new StateChecker();
@@ -81,12 +84,15 @@ export class RestoreChecker implements NodeObserver {
     const log = new NodeModel(node, 0, sentinelEntry);
     this.#nodes.set(node, log);
     this.#stateChecker.onStarted(log, view);
+    recountQuotas(node, view);
     this.#recordView(view);
   };
 
   readonly onApplied = ({ node }: InstanceId, view: TreeState): void => {
     const log = this.#nodes.get(node);
     if (log !== undefined) this.#stateChecker.onApplied(log, view);
+    if (view.quotas.size > 0 && !this.#revisionByIndex.has(view.appliedIndex))
+      recountQuotas(node, view);
     this.#recordView(view);
   };
 

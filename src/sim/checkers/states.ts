@@ -3,6 +3,7 @@ import { formatStateDigest, type TreeState } from '../../core/tree/index.ts';
 import type { NodeHandle } from '../../server/node/index.ts';
 import { Violation } from '../witness.ts';
 import type { NodeModel } from './node-log.ts';
+import { QuotaChecker } from './quotas.ts';
 
 type RecordedState = { readonly view: TreeState; readonly node: string };
 
@@ -14,6 +15,7 @@ type RecordedState = { readonly view: TreeState; readonly node: string };
  * - `stateMachine`: the applied index and the revision never decrease within one instance.
  */
 export class StateChecker {
+  readonly quotaChecker = new QuotaChecker();
   readonly #byIndex = new Map<number, RecordedState>();
   #lineage: Lineage | null = null;
 
@@ -42,9 +44,9 @@ export class StateChecker {
     const recorded = this.#byIndex.get(view.appliedIndex);
     if (recorded === undefined) {
       this.#byIndex.set(view.appliedIndex, { view, node: node.id });
-      return;
     }
-    if (sameState(recorded.view, view)) return;
+    if (recorded === undefined || sameState(recorded.view, view))
+      return this.quotaChecker.onState(node.id, view);
     throw new Violation(
       'digest',
       `at index ${view.appliedIndex} ${node.id} has revision ${view.revision}, ${view.files.size} files, digest ${formatStateDigest(view)}; ${recorded.node} revision ${recorded.view.revision}, ${recorded.view.files.size} files, digest ${formatStateDigest(recorded.view)}`,

@@ -3,7 +3,7 @@ import { Violation } from '../witness.ts';
 import type { EtcdCounts } from './counts.ts';
 import { formatKey, formatRecord } from './format.ts';
 import { predict } from './model.ts';
-import type { RequestRecord } from './records.ts';
+import { quotaRejection, type RequestRecord } from './records.ts';
 import type { EtcdTimeline } from './timeline.ts';
 
 /**
@@ -79,6 +79,7 @@ function findPosition(timeline: EtcdTimeline, record: RequestRecord, claimed: Se
 
 function countRequest({ request, answer }: RequestRecord, counts: EtcdCounts): void {
   if (answer === etcdErrors.compacted.message) counts.compactedRequests++;
+  if (answer === quotaRejection) counts.quotaRefusals++;
   if (answer.startsWith('etcdserver')) return;
   if (request.kind === 'range') counts[request.revision === 0 ? 'reads' : 'pastReads']++;
   else if (request.kind === 'txn') counts[/^txn@\d+ true/.test(answer) ? 'ifTrue' : 'ifFalse']++;

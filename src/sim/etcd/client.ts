@@ -18,7 +18,13 @@ import type { SimProcess } from '../process.ts';
 import { Violation } from '../witness.ts';
 import { formatDone, formatResponse } from './format.ts';
 import { GrpcClientConnection } from './grpc-connection.ts';
-import type { EtcdRequest, KvRequest, RequestRecord, Txn } from './records.ts';
+import {
+  type EtcdRequest,
+  type KvRequest,
+  quotaRejection,
+  type RequestRecord,
+  type Txn,
+} from './records.ts';
 import { attemptsMax, backoffMs, isAlwaysRepeated, isRepeated } from './retries.ts';
 
 /** Longer than a node's request timeout, even on a slow clock. */
@@ -110,7 +116,7 @@ export class EtcdClient {
     if (result === null) return;
     if ('code' in result) {
       record.outcome = classifyError(result);
-      record.answer = result.message;
+      record.answer = result.message.startsWith(quotaRejection) ? quotaRejection : result.message;
       if (record.outcome === 'unknown' && world.nowMs >= deadlineMs)
         checkers.etcdChecker.counts.unknownAtDeadline++;
       return;
@@ -205,6 +211,7 @@ export class EtcdClient {
 export function classifyError(error: EtcdError): RequestRecord['outcome'] {
   const { code, message } = error;
   if (isAlwaysRepeated(error)) return 'failed';
+  if (message.startsWith(quotaRejection)) return 'answered';
   if (message === etcdErrors.timedOut.message) return 'unknown';
   if (code === grpcCodes.unavailable || code === grpcCodes.resourceExhausted) return 'failed';
   if (code === grpcCodes.outOfRange || code === grpcCodes.notFound) return 'answered';

@@ -20,6 +20,7 @@ export const etcdCoverageMinimums = {
   ifTrue: 1500,
   ifFalse: 2000,
   compactedRequests: 600,
+  quotaRefusals: 500,
   /** Requests with an unknown outcome that took effect. */
   unknownApplied: 2000,
   /** Requests that were reported as having no effect. */

@@ -1,6 +1,8 @@
 // A reference model of etcd's requests. It predicts the response to a request at a given moment.
 import { compareText } from '../../base/index.ts';
+import { etcdKeyToPath } from '../../core/paths/index.ts';
 import { etcdErrors } from '../../protocol/etcd/index.ts';
+import { type FileSize, isGrowthRefused, measureQuota } from '../checkers/naive/quotas.ts';
 import {
   formatDelete,
   formatDone,
@@ -16,6 +18,7 @@ import {
   isInRange,
   type KeyRange,
   type KvRequest,
+  quotaRejection,
   type Txn,
 } from './records.ts';
 import { type EtcdStoreState, type EtcdTimeline, type ModelChange, writeKey } from './timeline.ts';
@@ -36,6 +39,9 @@ const sortedKeys = (keys: EtcdStoreState['keys']): ModelKey[] =>
 
 const select = (keys: EtcdStoreState['keys'], range: KeyRange): ModelKey[] =>
   sortedKeys(keys).filter(({ key }) => isInRange(key, range));
+
+const toFileSizes = (keys: EtcdStoreState['keys']): FileSize[] =>
+  [...keys.values()].map(({ key, value }) => [etcdKeyToPath(key), value.length]);
 
 const formatChanges = (changes: readonly ModelChange[]): string =>
   changes.map(({ kv }) => formatKey(kv)).join();
@@ -97,10 +103,21 @@ class KvExecution {
       if (it.revision < compactRevision) return rejected(etcdErrors.compacted);
     }
     const expectedResponse = this.#execute(request, false);
+    if (this.#exceedsQuota()) return rejected({ message: quotaRejection });
     const changes = formatChanges(this.#changes);
     const isEffect = (next: EtcdStoreState): boolean =>
       next.leases.size === leases.size && formatChanges(next.changes) === changes;
     return { expectedResponse, matchesNextState: changes === '' ? null : isEffect };
+  }
+
+  #exceedsQuota(): boolean {
+    const { keys, quotas } = this.#stateBefore;
+    return quotas.some((quota) =>
+      isGrowthRefused(
+        measureQuota(quota, toFileSizes(keys)),
+        measureQuota(quota, toFileSizes(this.#keys)),
+      ),
+    );
   }
 
   get #revision(): number {

@@ -1,5 +1,7 @@
 // The steps that a run with etcd clients adds before and after its faults.
+import { path } from '../../core/paths/index.ts';
 import type { SimCluster } from '../cluster.ts';
+import { removeDirectoryQuota } from '../faults/directory-quotas.ts';
 import { SimProcess } from '../process.ts';
 import { sleep, until } from '../until.ts';
 import { EtcdClient } from './client.ts';
@@ -7,6 +9,7 @@ import type { EtcdPlan } from './plan.ts';
 import { createRequestSource } from './workloads.ts';
 
 const withinMs = 30_000;
+const etcdDirectory = path('/etcd');
 
 /** Waits until the nodes have enabled the API, and sets the history limit of the plan. */
 export async function prepareEtcd(cluster: SimCluster, plan: EtcdPlan): Promise<void> {
@@ -28,6 +31,7 @@ export async function prepareEtcd(cluster: SimCluster, plan: EtcdPlan): Promise<
 /**
  * Waits until a write succeeds, and until every watch has passed it, by events or by progress
  * responses. It keeps writing, because a watch that starts in the future delays those responses.
+ * It removes a quota that could refuse every write.
  */
 export async function drainEtcdWatches(cluster: SimCluster): Promise<void> {
   const { checkers, onViolation, world } = cluster;
@@ -40,6 +44,8 @@ export async function drainEtcdWatches(cluster: SimCluster): Promise<void> {
     while (!isDrained()) {
       const response = await client.request({ ...source.drawPut(), lease: 0n });
       if (response !== null) target = Math.min(target, client.highestSeenRevision);
+      else if (cluster.findLeader()?.node?.view().quotas.get(etcdDirectory))
+        removeDirectoryQuota(cluster, etcdDirectory);
       await sleep(world, 200);
     }
   };

@@ -72,6 +72,9 @@ export type WatchRecord = KeyRange & {
   readonly responses: { readonly atMs: number; readonly response: WatchResponse }[];
 };
 
+/** The start of the message with which the quota of a directory rejects a request. */
+export const quotaRejection = 'etcdserver: directory quota exceeded';
+
 export class EtcdRecords {
   readonly requests: RequestRecord[] = [];
   readonly leases: LeaseRecord[] = [];

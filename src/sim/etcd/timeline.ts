@@ -4,6 +4,7 @@ import { decodeUtf8, must } from '../../base/index.ts';
 import { etcdPathToKey } from '../../core/paths/index.ts';
 import type { Event } from '../../core/tree/index.ts';
 import type { ReplayedEntry } from '../checkers/commands.ts';
+import { parseQuotaFile, parseQuotaPath, type QuotaMaximums } from '../checkers/naive/quotas.ts';
 import type { ModelKey } from './format.ts';
 
 /** `kv` has version 0 for a delete. */
@@ -20,6 +21,8 @@ export type EtcdStoreState = {
   readonly keys: ReadonlyMap<string, ModelKey>;
   readonly leases: ReadonlySet<bigint>;
   readonly changes: readonly ModelChange[];
+  /** The quotas of /etcd and the directories below it. */
+  readonly quotas: readonly QuotaMaximums[];
 };
 
 /** Writes or, if `value` is `null`, deletes a key. Returns `null` for a delete of a missing key. */
@@ -40,6 +43,13 @@ export function writeKey(
   return { kv, previous };
 }
 
+function applyQuotaEvent(quotas: readonly QuotaMaximums[], event: Event): readonly QuotaMaximums[] {
+  const directory = parseQuotaPath(event.path);
+  if (!`${directory}/`.startsWith('/etcd/')) return quotas;
+  const others = quotas.filter(({ path }) => path !== directory);
+  return event.kind === 'set' ? [...others, ...parseQuotaFile(event.path, event)] : others;
+}
+
 export class EtcdTimeline {
   readonly states: EtcdStoreState[] = [
     {
@@ -49,7 +59,7 @@ export class EtcdTimeline {
         revision: 1,
         compactRevision: 0,
       },
-      ...{ keys: new Map(), leases: new Set(), changes: [] },
+      ...{ keys: new Map(), leases: new Set(), changes: [], quotas: [] },
     },
   ];
   /** The etcd ids of the current leases, by their ids in the tree. */
@@ -65,17 +75,32 @@ export class EtcdTimeline {
     const keys = new Map(before.keys);
     const changes = entry.events.flatMap((event) => this.#applyEvent(keys, event) ?? []);
     this.#applyLeaseChanges(entry);
-    const isSame = compactRevision === before.compactRevision && changes.length === 0;
+    const quotas = entry.events.reduce(applyQuotaEvent, before.quotas);
+    const isSame =
+      compactRevision === before.compactRevision &&
+      changes.length === 0 &&
+      quotas === before.quotas;
     if (isSame && this.#etcdIdsByLease.size === before.leases.size) return;
     const command = entry.envelope?.command;
-    const isOperator = command?.kind === 'etcd' && command.action.kind === 'setHistoryLimit';
+    const isOperator =
+      quotas !== before.quotas ||
+      (command?.kind === 'etcd' && command.action.kind === 'setHistoryLimit');
     // A rejected request can trigger an overdue automatic compaction, but has no effect of its own.
     const isRejected = entry.reply?.kind === 'etcd' && entry.reply.outcome.kind === 'rejected';
     const isAutomatic = isOperator || (isRejected && changes.length === 0);
     const cause = command?.kind === 'expire' ? 'expiry' : isAutomatic ? 'cluster' : 'client';
     const revision = before.revision + (changes.length > 0 ? 1 : 0);
     const leases = new Set(this.#etcdIdsByLease.values());
-    this.states.push({ appliedAtMs, cause, revision, compactRevision, keys, leases, changes });
+    this.states.push({
+      appliedAtMs,
+      cause,
+      revision,
+      compactRevision,
+      keys,
+      leases,
+      changes,
+      quotas,
+    });
   }
 
   /** Returns the position of the last moment before `ms`. */

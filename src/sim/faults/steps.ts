@@ -17,6 +17,7 @@ import { drawPartition } from '../net/shapes.ts';
 import type { PlanStep, StepKind } from '../plan.ts';
 import { corrupt, corruptDisk, corruptTail } from './corrupt.ts';
 import { floodWithEvents, isolateLeader } from './cut-off.ts';
+import { changeDirectoryQuota } from './directory-quotas.ts';
 import { restartLastHolder } from './last-holder.ts';
 import { overrule } from './overrule.ts';
 import { throttle } from './slow-links.ts';
@@ -180,6 +181,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
       machine.memoryBudget.quotaBytes = 2 ** 40;
     });
   },
+  directoryQuota: (cluster, _, step) => changeDirectoryQuota(cluster, step),
   cutOff: isolateLeader,
   lastHolder: restartLastHolder,
   overrule,

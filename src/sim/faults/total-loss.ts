@@ -517,6 +517,7 @@ export class TotalLoss {
       return;
     }
     const restored = this.#restoreChecker.firstRestoredState;
+    this.#cluster.coverageCounts.quotasRestored += restored?.quotas.size ?? 0;
     const revision = this.#cluster.world.writtenValues.inspectStates(
       restored === null ? [] : [restored],
       () => this.#restoreChecker.check(past),

@@ -1,5 +1,6 @@
 // Legacy clients: one connection to one node, tagged requests, and no retries.
 import { decodeUtf8, type ErrorCode, limits, noBytes, utf8 } from '../../base/index.ts';
+import { isDirectoryQuotaRefusal } from '../../core/tree/index.ts';
 import type { Socket } from '../../io/interfaces/index.ts';
 import {
   DoozerFramer,
@@ -234,6 +235,8 @@ export function legacyToClientResponse(
 ): ClientResponse {
   const { errCode, rev, value, len } = response;
   if (errCode !== null && errCode !== 0) {
+    if (isDirectoryQuotaRefusal(response.errDetail ?? ''))
+      return { kind: 'refused', code: 'ERR_QUOTA_EXCEEDED' };
     const hadNoEffect = noEffectPattern.test(response.errDetail ?? '');
     const code = codes[errCode] ?? (hadNoEffect ? 'ERR_UNREACHABLE' : undefined);
     return code === undefined ? toUnansweredResponse(asked) : { kind: 'refused', code };

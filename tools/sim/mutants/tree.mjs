@@ -13,6 +13,19 @@ export const tree = [
     ],
   },
   {
+    id: 'quota-refuses-early',
+    bug: "a directory's quota refuses the last file that fits",
+    file: 'src/core/tree/quotas/apply.js',
+    test: 'test/sim/naive.test.ts',
+    edits: [['files > filesMax &&', 'files >= filesMax &&']],
+  },
+  {
+    id: 'quota-ignores-paths',
+    bug: "a directory's quota does not count the paths of its files",
+    file: 'src/core/tree/quotas/directory-quotas.js',
+    edits: [['+ path.length + valueBytes', '+ valueBytes']],
+  },
+  {
     id: 'slot-unchecked',
     bug: 'writes to a slot are not validated',
     file: 'src/core/tree/slots.js',

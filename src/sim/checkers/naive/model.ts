@@ -20,6 +20,7 @@ import {
 } from '../../../core/tree/index.ts';
 import { recordRejection, transact, write } from './commands.ts';
 import { deleteTree } from './delete-tree.ts';
+import { exceedsQuota } from './quotas.ts';
 import { NaiveTree } from './tree.ts';
 
 export type NaiveLease = {
@@ -91,7 +92,7 @@ export class ReferenceModel {
       return this.#rejectInSession('number', 'ERR_REQUEST_NUMBER');
     }
     const forOneFile = [...this.leases.values()].filter(isForOneFile);
-    const reply = this.#run(at, envelope.command, actual);
+    const reply = this.#runWithinQuotas(at, envelope.command, actual);
     for (const { id } of forOneFile) if (this.tree.hasLostLastFile(id)) this.leases.delete(id);
     if (session !== null && this.leases.has(session.id)) {
       session.ackedBelow = Math.max(session.ackedBelow, ackedBelow);
@@ -133,6 +134,24 @@ export class ReferenceModel {
 
   #createAppliedReply(): Reply {
     return { kind: 'applied', revision: this.#revision };
+  }
+
+  /** A command that a quota refuses leaves nothing behind: no revision, and no lease of its own. */
+  #runWithinQuotas(at: EntryPosition, command: Command, actual: Reply): Reply {
+    const reply = this.#run(at, command, actual);
+    if (!exceedsQuota(this.tree)) return reply;
+    this.tree.rollBack();
+    this.leases.delete(at.index);
+    return this.#createRefusedReply('ERR_QUOTA_EXCEEDED');
+  }
+
+  /** Like a rejected grant, a rejected length takes no revision. */
+  #isLengthRejected(actual: Reply): boolean {
+    return (
+      actual.kind === 'refused' &&
+      actual.code !== 'ERR_QUOTA_EXCEEDED' &&
+      actual.revision === this.#revision
+    );
   }
 
   #run(at: EntryPosition, command: Command, actual: Reply): Reply {
@@ -231,9 +250,7 @@ export class ReferenceModel {
     { prefix, body, lengthMs }: Extract<Command, { kind: 'enqueue' }>,
     actual: Reply,
   ): Reply {
-    // Like a rejected grant, a rejected length takes no revision.
-    if (actual.kind === 'refused' && actual.revision === this.#revision)
-      return this.#createRefusedReply('ERR_BAD_ARGUMENT');
+    if (this.#isLengthRejected(actual)) return this.#createRefusedReply('ERR_BAD_ARGUMENT');
     const lease = leaseId(at.index);
     const { code } = write(this.tree, () => true, { kind: 'create', prefix, body, lease });
     if (code !== null) return this.#rollBackAndReject(code);
@@ -251,8 +268,7 @@ export class ReferenceModel {
     { path, delta, guard, lengthMs }: Extract<Command, { kind: 'count' }> & { lengthMs: number },
     actual: Reply,
   ): Reply {
-    if (actual.kind === 'refused' && actual.revision === this.#revision)
-      return this.#createRefusedReply('ERR_BAD_ARGUMENT');
+    if (this.#isLengthRejected(actual)) return this.#createRefusedReply('ERR_BAD_ARGUMENT');
     const set = {
       kind: 'set',
       path,

@@ -119,6 +119,15 @@ export class NaiveTree {
       paths = all.filter((path) => pattern.matches(path)).sort(comparePaths);
       this.#pathsByGlob.set(glob, paths);
     }
+    return this.#listFiles(paths, revision);
+  }
+
+  /** The files at any depth below a directory, in no particular order. */
+  filesBelow(directory: string, revision: number): (readonly [Path, NaiveFile])[] {
+    return this.#listFiles(this.#everWrittenPathsByAncestor.get(directory) ?? [], revision);
+  }
+
+  #listFiles(paths: readonly Path[], revision: number): (readonly [Path, NaiveFile])[] {
     return paths.flatMap((path) => {
       const file = this.fileAt(path, revision);
       return file === null ? [] : [[path, file] as const];
