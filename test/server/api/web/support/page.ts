@@ -1,4 +1,5 @@
 import { decodeUtf8, unlimitedBudget } from '../../../../../src/base/index.ts';
+import type { Host } from '../../../../../src/io/interfaces/index.ts';
 import { getNodeHealth } from '../../../../../src/server/api/rpc/common/health.ts';
 import { listObstacles } from '../../../../../src/server/api/rpc/common/obstacles.ts';
 import { MemoryAccount } from '../../../../../src/server/api/rpc/memory/account.ts';
@@ -78,14 +79,14 @@ export class LiveViewFixture {
   });
   readonly live: LiveView;
 
-  constructor() {
+  constructor(host: Host | null = null) {
     this.live = new LiveView({
       errors: strictErrors,
       scheduler: new Scheduler(this.clock),
       memory: this.memory,
       node: this.node,
       clock: this.clock,
-      health: () => getNodeHealth(this.node, null),
+      health: (isForOperator) => getNodeHealth(this.node, host, new Map(), isForOperator),
       obstacles: () => listObstacles(this.node, null),
       address: () => '127.0.0.1:8046',
       version: 'test',
