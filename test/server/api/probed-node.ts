@@ -94,7 +94,7 @@ export class ProbedNode {
       version: 'test',
       saveSeconds: null,
     });
-    const page = new FakePage(live, { node, scope: null, connections: () => [] });
+    const page = new FakePage(live, { node, scope: () => null, connections: () => [] });
     page.hello();
     live.start();
     live.stop();
