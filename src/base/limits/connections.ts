@@ -119,6 +119,8 @@ export const connectionsLimits = {
    * once. Further ones wait like other writes.
    */
   accountLeaseBurstMin: 100,
+  /** For `--writes-per-second`, a larger write counts once for each part of this size. */
+  accountWriteUnitBytes: 4 * kib,
   /** The writes of one connection that wait for `--writes-per-second`. Further ones are rejected. */
   delayedWritesMax: 2048,
   /** The longest that a write waits for `--writes-per-second`. It is then rejected. */

@@ -6,7 +6,7 @@ import type { NodeHandle, ProposalWaiter } from '../../../node/index.ts';
 import type { ClientMemory } from '../memory/account.ts';
 import { LeaseLimit } from './lease-limit.ts';
 import { AccountLimitCounts, createRefuse, type Refuse } from './refusal.ts';
-import { countWrites, estimateWrite } from './write-cost.ts';
+import { estimateWrite, weighWrite } from './write-cost.ts';
 import { type PacedWrite, WritePacer, type Writer } from './write-pacer.ts';
 
 export type WriteWaiter = Required<ErrorBoundary> &
@@ -119,7 +119,7 @@ export class AccountUsage {
     };
     if (!this.pacer.isActive) return guard(() => send(admitted));
     this.pacer.add(writer, {
-      cost: Math.max(1, countWrites(command)),
+      cost: weighWrite(command),
       bytes: estimateWrite(command),
       kind: classify(command),
       getDeadlineMs: waiter.getDeadlineMs,

@@ -1,3 +1,4 @@
+import { limits } from '../../../../base/index.ts';
 import type { Command, EtcdAction, EtcdOperation, Operation } from '../../../../core/tree/index.ts';
 import { estimates } from '../memory/estimates.ts';
 
@@ -13,7 +14,7 @@ const sum = (parts: readonly Part[], measure: (part: Part) => number): number =>
   parts.reduce((total, part) => total + measure(part), 0);
 
 /** Returns the writes of a command. A transaction has those of its longer branch, since each takes history. */
-export function countWrites(part: Part): number {
+function countWrites(part: Part): number {
   const branches = listBranches(part);
   if (branches === null) return part.kind === 'get' || part.kind === 'range' ? 0 : 1;
   return Math.max(...branches.map((branch) => sum(branch, countWrites)));
@@ -27,6 +28,10 @@ function countBytes(part: object): number {
   }
   return bytes;
 }
+
+/** Returns how many writes a command counts as. Without its size, the rate would not bound disk and network traffic. */
+export const weighWrite = (command: Command): number =>
+  Math.max(1, countWrites(command), Math.ceil(countBytes(command) / limits.accountWriteUnitBytes));
 
 /** Returns the memory that the request of a command holds. */
 export const estimateWrite = (command: Command): number =>

@@ -199,6 +199,17 @@ describe('writes per second', () => {
     expect(written()).toBe('transaction /a');
   });
 
+  it('counts a large value as several writes', () => {
+    const { connect, clock, written } = start({ writesPerSecond: 2 });
+    const a = connect();
+    a.ask(set(1, '/large', 'x'.repeat(4 * limits.accountWriteUnitBytes)));
+    a.ask(set(2, '/a', ''));
+    clock.pass(1900);
+    expect(written()).toBe('/large');
+    clock.pass(200);
+    expect(written()).toBe('/large /a');
+  });
+
   it('refuses writes without effect if too many wait, or for too long', () => {
     const { connect, clock, node } = start({ writesPerSecond: 1 });
     const a = connect();
