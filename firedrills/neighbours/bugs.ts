@@ -14,13 +14,14 @@ export const faultyDirectory = '/faulty';
 /** The arguments of the `doozer` commands that contain the bugs. */
 export const protections: readonly (readonly string[])[] = [
   `quota ${faultyDirectory} --files 2000 --bytes 4MiB`.split(' '),
-  `access limit ${faultyName} --connections 20 --watches 1000 --leases 500 --writes-per-second 500`.split(
+  `access limit ${faultyName} --connections 20 --watches 1000 --leases 500 --writes-per-second 200`.split(
     ' ',
   ),
 ];
 
 const concurrentWriters = 8;
-const rewriteCount = 300;
+/** The benchmark needs no full history, and its rate limit would make this take minutes. */
+const { REWRITE_COUNT: rewriteCount = '300' } = process.env;
 const [watchingClients, watchesPerClient] = [3, 12_000];
 
 const open = (account: Account): Promise<Client> => connect({ ...account });
@@ -42,16 +43,16 @@ const repeat =
   };
 
 export const bugs: Readonly<Record<string, Bug>> = {
-  files: repeat('ERR_QUOTA_EXCEEDED', (client, n) => client.set(`${faultyDirectory}/${n}`, 'x')),
-  leases: repeat('ERR_QUOTA_EXCEEDED', (client) => client.grant(3_600_000, { keep: false })),
   rewrites: async (account, onReached) => {
     const client = await open(account);
     for (let n = 1; ; n++) {
       await client.set(`${faultyDirectory}/state`, Buffer.alloc(1_000_000, n)).catch(() => null);
-      if (n === rewriteCount) onReached(`rewrote 1 MB ${rewriteCount} times`);
+      if (n === Number(rewriteCount)) onReached(`rewrote 1 MB ${rewriteCount} times`);
       await pause(70);
     }
   },
+  files: repeat('ERR_QUOTA_EXCEEDED', (client, n) => client.set(`${faultyDirectory}/${n}`, 'x')),
+  leases: repeat('ERR_QUOTA_EXCEEDED', (client) => client.grant(3_600_000, { keep: false })),
   watches: async (account, onReached) => {
     process.on('warning', ({ message }) => onReached(message));
     const watchAll = async (): Promise<unknown> => {

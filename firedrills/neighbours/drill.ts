@@ -30,8 +30,12 @@ export async function drill(
   try {
     const faulty = await site.addAccount(faultyName, `${faultyDirectory}/**`);
     const shop = await site.addAccount('shop', '/shop/**', '/service/shop/**');
-    if (!argv.includes('--unprotected')) for (const args of protections) await site.run(args);
-    for (const name of names) await runBug(site, reporter, name, { faulty, shop });
+    for (const name of names) {
+      // The history must protect the shop without any setting, so this bug comes first.
+      const isProtected = name !== 'rewrites' && !argv.includes('--unprotected');
+      for (const args of isProtected ? protections : []) await site.run(args);
+      await runBug(site, reporter, name, { faulty, shop });
+    }
   } finally {
     await site.client.close();
   }

@@ -52,7 +52,10 @@ async function open(stage, bug) {
     await cluster.end();
   };
   try {
-    const faultyEnv = { SECRET: addAccount(faultyName, `${faultyDirectory}/**`) };
+    const faultyEnv = {
+      SECRET: addAccount(faultyName, `${faultyDirectory}/**`),
+      REWRITE_COUNT: '3',
+    };
     for (const args of protections) run(...args);
     shop = await connect({ addresses, secret: addAccount('shop', '/shop/**') });
     await measureP99(shop, 15);
