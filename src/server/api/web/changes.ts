@@ -20,7 +20,7 @@ import {
 } from '../../../core/undo/index.ts';
 import type { ClientNode, PastChangesPage, PastEvent } from '../../node/index.ts';
 
-/** Thrown if the history has moved past the start of a scan. */
+/** Thrown if the history has moved past the start of a scan, or has dropped a write that it needs. */
 export class HistoryGoneError extends Error {}
 
 /** With `mayStartLater`, a scan skips the writes that the history has lost. */
@@ -48,6 +48,7 @@ export function* scanPages<Step>(
       unit,
       after: next ?? 0,
       allowsGaps: true,
+      allowsBusyGaps: true,
     });
     if (page === 'compacted' && mayStartLater) next = start = null;
     else if (typeof page === 'string') throw new HistoryGoneError();
@@ -110,12 +111,30 @@ function* scanKindsElsewhere(
 ): Scan<Set<WriteRecord['kind']>> {
   const kinds = new Set<WriteRecord['kind']>();
   if (id === null || directory === rootPath) return kinds;
-  yield* scanWrites(node, rootPath, fromOldest, (record) => {
-    const isElsewhere = record.source?.tag === id && !record.path.startsWith(`${directory}/`);
-    if (isElsewhere && isUndoable(record)) kinds.add(record.kind);
+  const isElsewhere = ({ path, source }: PastEvent): boolean =>
+    source?.tag === id && !path.startsWith(`${directory}/`);
+  yield* scanPages(node, rootPath, fromOldest, function* ({ events, markers = [] }) {
+    // A dropped write may have been a deletion.
+    if (markers.some(isElsewhere)) kinds.add('delete');
+    for (const event of events) {
+      if (isElsewhere(event) && isUndoable(toWriteRecord(event))) kinds.add(event.kind);
+      yield 1;
+    }
     return !kinds.has('delete');
   });
   return kinds;
+}
+
+/** @throws HistoryGoneError if a write of `change` may be among the dropped versions of a busy file. */
+export function checkNoMissingWrite(
+  { busyGaps = [], markers = [] }: PastChangesPage,
+  { id, last }: Change,
+): void {
+  const mayLack =
+    id === null
+      ? busyGaps.some(({ first }) => first <= last.revision)
+      : markers.some(({ source }) => source?.tag === id);
+  if (mayLack) throw new HistoryGoneError();
 }
 
 export type UndoScope = {

@@ -39,17 +39,18 @@ export function* scanFileChange(node: ClientNode, revision: number): Scan<FileCh
     const after = past.event.kind === 'set' ? files.shift() : null;
     return { before: files[0] ?? null, after: after ?? null };
   }
-  let change: FileChange | null = null;
-  yield* scanRetainedEvents(
-    node,
-    everything,
-    { min: revision, max: revision },
-    ({ file, previous }) => {
-      change = { before: previous?.file ?? null, after: file };
-      return false;
-    },
-  );
-  return change;
+  const page = yield* node.scanPastChanges({
+    glob: everything,
+    unit: 'revision',
+    after: revision - 1,
+    through: revision,
+    allowsGaps: true,
+    allowsBusyGaps: true,
+  });
+  const event = typeof page === 'string' ? undefined : page.events[0];
+  return event?.revision === revision
+    ? { before: event.previous?.file ?? null, after: event.file }
+    : null;
 }
 
 /**

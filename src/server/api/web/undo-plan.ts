@@ -19,7 +19,7 @@ import {
 } from '../../../core/undo/index.ts';
 import type { ClientNode } from '../../node/index.ts';
 import type { ResponseScan } from '../rpc/index.ts';
-import { scanPages, type UndoScope } from './changes.ts';
+import { checkNoMissingWrite, scanPages, type UndoScope } from './changes.ts';
 import { previewBody } from './excerpts.ts';
 import type { Excerpt, UndoPlanSummary, UndoRow, UndoStep } from './route-types.ts';
 
@@ -89,6 +89,7 @@ function* fillPlan(
   const collectedMax = 2 * limits.webUndoFilesMax;
   let gapsEnd = 0;
   yield* scanPages(node, directory, { after }, function* (page) {
+    checkNoMissingWrite(page, change);
     if (page.completeAfter > page.after) gapsEnd = page.completeAfter;
     const touched = new Set<string>();
     const relevant = page.events.flatMap((event) => {
