@@ -4,6 +4,7 @@ import { createPrng } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
 import { ActiveRegistration, validateInstance } from '../../src/client/services/registration.ts';
 import type { Path } from '../../src/core/paths/index.ts';
+import { collectWarnings } from './warnings.ts';
 import { codeOf, outcomeOf, World } from './world.ts';
 
 const file = '/service/web/i-7';
@@ -84,6 +85,22 @@ describe('a registration', () => {
       await world.clock.advance(10_000);
       expect(cluster.textAt(file)).toContain(code);
     }
+  });
+
+  it('warns once while a full quota keeps it from being written', async () => {
+    const warnings = collectWarnings();
+    const world = new World();
+    const setRefusal = (code) => {
+      for (const node of world.nodes) node.refuse = ({ kind }) => (kind === 'set' ? code : null);
+    };
+    setRefusal('ERR_QUOTA_EXCEEDED');
+    const registering = world.client().register('web', web);
+    await world.clock.advance(30_000);
+    expect(warnings).toEqual([expect.stringMatching(/web i-7 cannot be written.*QUOTA/)]);
+    setRefusal(null);
+    await world.clock.advance(10_000);
+    await registering;
+    expect(world.cluster.paths('/service/web/')).toEqual([file]);
   });
 
   it('is removed at once when it closes, although the cluster is full', async () => {

@@ -305,11 +305,19 @@ export class ActiveRegistration implements Registration {
   /** Retries `step` after temporary errors. Returns `null` if the registration has ended. */
   async #withRetries<T>(step: () => Promise<T>): Promise<T | null> {
     const { clock, prng } = this.#deps;
+    let hasWarned = false;
     for (let failures = 0; !this.#isEnded; failures++) {
       try {
         return await step();
       } catch (error) {
         if (!this.#isEnded && !isTemporary(error)) throw error;
+        // Unlike an outage, this lasts until an operator acts.
+        if (isFull(error) && !hasWarned && !this.#isEnded) {
+          hasWarned = true;
+          warnEachTime(
+            `The registration of ${this.service} ${this.#id} cannot be written, and is retried until there is room: ${errorMessage(error)}`,
+          );
+        }
         await pause(clock, retryDelayMs(failures, prng), this.ended);
       }
     }
