@@ -273,7 +273,7 @@ export type HistoryQuery = {
   readonly allowsGaps?: boolean | undefined;
   /**
    * With `allowsGaps`, the page may also start where versions of a selected busy file are missing. Otherwise
-   * the history of that file counts as compacted up to there. See `HistoryPage.busy`.
+   * the history of all files counts as compacted up to the last such gap. See `HistoryPage.busy`.
    */
   readonly allowsBusyGaps?: boolean | undefined;
 };

@@ -1,5 +1,6 @@
 import { formatByteSize, parseByteSize, truncateForMessage } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
+import { getQuotaShare } from '../../../core/health/index.ts';
 import type { Path } from '../../../core/paths/index.ts';
 import {
   checkQuotaDirectory,
@@ -172,18 +173,11 @@ async function print(context: CommandContext, quotas: readonly QuotaEntry[]): Pr
     String(entry.filesMax ?? '-'),
     formatByteSize(entry.bytes),
     formatByteSize(entry.bytesMax),
-    `${Math.floor(100 * toShare(entry))} %`,
+    `${Math.floor(100 * getQuotaShare(entry))} %`,
     entry.path,
   ]);
   const heading = ['FILES', 'MAX-FILES', 'SIZE', 'MAX-SIZE', 'USED', 'PATH'];
   await writeBuffered(context.terminal, [formatTable([heading, ...rows])]);
-  for (const { path } of quotas.filter((entry) => toShare(entry) >= 1))
+  for (const { path } of quotas.filter((entry) => getQuotaShare(entry) >= 1))
     context.printNotice(`doozer: warning: ${path} is full, so writes that add to it fail`);
-}
-
-/** A maximum of 0 counts as used up. */
-function toShare({ files, filesMax, bytes, bytesMax }: QuotaEntry): number {
-  const share = (used: number, max: number | null): number =>
-    max === null ? 0 : max === 0 ? 1 : used / max;
-  return Math.max(share(files, filesMax), share(bytes, bytesMax));
 }
