@@ -1,4 +1,4 @@
-// Implements the `ttl` of `Namespace.set`: the file gets a lease of its own, which is not kept alive.
+// Implements the `ttl` of `Namespace.set`: the file gets a lease of its own, which is not kept alive after the write.
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
 import type { CallOptions, FileStat } from '../types.ts';
@@ -35,17 +35,45 @@ export async function writeExpiring(
   });
   const previous = file?.kind === 'file' ? file.lease : 0;
   const lengthMs = previous === 0 ? ttlMs : toRefreshedLengthMs(ttlMs);
+  const writeWith = (id: number): Promise<number> => {
+    const stopRenewing = startRenewing(leases, clock, id, lengthMs);
+    return write(id).finally(stopRenewing);
+  };
   if (previous !== 0 && (await tryRenew(leases, clock, { id: previous, lengthMs, path }, options)))
-    return write(previous);
+    return writeWith(previous);
   const { id } = await leases.grant(lengthMs, { ...options, keep: false });
   try {
-    return await write(id);
+    return await writeWith(id);
   } catch (error) {
     // If revoking fails too, the unused lease simply expires.
     if (error instanceof ClusterError && error.effect === 'none')
       await leases.revoke(id, options).catch(() => null);
     throw error;
   }
+}
+
+/** Renews the lease until the returned function is called. A write may wait for longer than its `ttl`, as for an account's rate. */
+function startRenewing(
+  leases: ClientLeases,
+  clock: Clock,
+  id: number,
+  lengthMs: number,
+): () => void {
+  let controller: AbortController | null = null;
+  const renew = (): void => {
+    controller ??= new AbortController();
+    const { signal } = controller;
+    const scheduleNext = (): void => {
+      if (!signal.aborted) timer = clock.after(lengthMs / 3, renew);
+    };
+    // If the lease is lost, the write reports it.
+    leases.renewOrQueryRemainingMs('', id, true, { signal }).then(scheduleNext, scheduleNext);
+  };
+  let timer = clock.after(lengthMs / 3, renew);
+  return () => {
+    timer.cancel();
+    controller?.abort();
+  };
 }
 
 /** Renews the lease if it has this length and only this file. Returns true if it then has its full length. */

@@ -1,4 +1,4 @@
-import { type ChangePurpose, limits } from '../../../base/index.ts';
+import { type ChangePurpose, type LeaseId, limits } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import {
   type NativeReply,
@@ -195,6 +195,24 @@ export class HttpSession {
     } finally {
       end.cancel();
     }
+  }
+
+  /** Keeps a lease alive until `write` ends, which may wait for its account's rate for longer than the lease lasts. */
+  renewDuring<T>(write: Promise<T>, lease: LeaseId, lengthMs: number): Promise<T> {
+    const renew = (): void => {
+      // The write of a closed session never ends.
+      if (this.client.isClosed) return;
+      timer = this.#clock.after(lengthMs / 3, renew);
+      // The reply has no handler. If the lease is lost, the write reports it.
+      this.#nativeSession.handle({
+        kind: 'keepAlive',
+        tag: this.nextTag(),
+        leases: [lease],
+        renew: true,
+      });
+    };
+    let timer = this.#clock.after(lengthMs / 3, renew);
+    return write.finally(() => timer.cancel());
   }
 
   /** Starts a watch and passes every reply to `onReply`. */

@@ -113,7 +113,11 @@ async function storeWithLease(
   if (isOwn && found.hasSameBody) return { revision: found.revision, isNew: false };
   const lease = isOwn ? found.lease : await grantLease(session, lengthMs);
   try {
-    return await store(session, path, body, conditions, lease);
+    return await session.renewDuring(
+      store(session, path, body, conditions, lease),
+      lease,
+      lengthMs,
+    );
   } catch (error) {
     if (!(error instanceof Problem) || error.effect === 'unknown') throw error;
     // The lease has just expired, which deleted the file.
