@@ -5,7 +5,7 @@ import type { AccountLimits } from '../../../../protocol/index.ts';
 import type { NodeHandle, ProposalWaiter } from '../../../node/index.ts';
 import type { ClientMemory } from '../memory/account.ts';
 import { LeaseLimit } from './lease-limit.ts';
-import { AccountLimitCounts, createRefuse, type Refuse } from './refusal.ts';
+import { AccountLimitCounts, createRefuse, type Refuse, UnacceptedWriteError } from './refusal.ts';
 import { estimateWrite, weighWrite } from './write-cost.ts';
 import { type PacedWrite, WritePacer, type Writer } from './write-pacer.ts';
 
@@ -48,7 +48,7 @@ export class AccountUsage {
   update(limits: AccountLimits | null): void {
     this.#isRemoved = limits === null;
     this.#limits = limits ?? {};
-    this.pacer.perSecond = limits?.writesPerSecond ?? null;
+    this.pacer.setRate(limits?.writesPerSecond ?? null);
   }
 
   get isObsolete(): boolean {
@@ -174,7 +174,7 @@ export class AccountUsages {
 
   /** Fails the delayed writes of a node that is stopping, so that their clients learn that they had no effect. */
   failDelayedWrites(): void {
-    const createError = () => new ClusterError('ERR_STOPPED', 'This node is shutting down');
+    const createError = () => new UnacceptedWriteError('ERR_STOPPED', 'This node is shutting down');
     for (const { pacer } of this.#usageByName.values()) pacer.failDelayed(createError);
   }
 }

@@ -4,6 +4,9 @@ import { type AccountLimitName, accountLimitOptions } from '../../../../protocol
 /** A refusal by a limit of an account. The etcd API passes on its message, unlike those of other errors. */
 export class AccountLimitError extends ClusterError {}
 
+/** Ends a write that was still waiting for its account's rate when the node began to stop. */
+export class UnacceptedWriteError extends ClusterError {}
+
 /** What the limits of all accounts have done on this node. */
 export class AccountLimitCounts {
   readonly refusalsByLimit: Record<AccountLimitName, number> = {

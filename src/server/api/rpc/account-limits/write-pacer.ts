@@ -58,6 +58,11 @@ class Bucket {
   take(count: number): void {
     this.#usedTokens += count;
   }
+
+  /** Keeps the time in which the used tokens return, which a lower rate would multiply. */
+  rescale(factor: number): void {
+    this.#usedTokens *= factor;
+  }
 }
 
 /**
@@ -74,15 +79,22 @@ export class WritePacer {
   #timer: Timer | null = null;
   #sweptAtMs = 0;
   #reportedAtMs = 0;
-  /** `null` if there is no limit. Writes that are still delayed then leave soon. */
-  perSecond: number | null = null;
+  #perSecond: number | null = null;
 
   constructor(deps: WritePacerDeps) {
     this.#deps = deps;
   }
 
+  /** Takes `null` if there is no limit. Writes that are still delayed then leave soon. */
+  setRate(perSecond: number | null): void {
+    const factor = Math.min(1, (perSecond ?? 0) / (this.#perSecond ?? 1));
+    this.#writeBucket.rescale(factor);
+    this.#leaseBucket.rescale(factor);
+    this.#perSecond = perSecond;
+  }
+
   get isActive(): boolean {
-    return this.perSecond !== null || this.#queues.size > 0;
+    return this.#perSecond !== null || this.#queues.size > 0;
   }
 
   isDelaying(writer: Writer): boolean {
@@ -116,7 +128,7 @@ export class WritePacer {
   }
 
   #findBucketWithToken(writer: Writer, { kind }: PacedWrite, nowMs: number): Bucket | null {
-    const { perSecond } = this;
+    const perSecond = this.#perSecond;
     if (
       perSecond !== null &&
       (kind === 'grant' || (kind === 'revoke' && !this.isDelaying(writer)))
@@ -128,7 +140,7 @@ export class WritePacer {
   }
 
   #getWaitMs(nowMs: number): number {
-    const { perSecond } = this;
+    const perSecond = this.#perSecond;
     return perSecond === null ? 0 : this.#writeBucket.getWaitMs(nowMs, perSecond, perSecond);
   }
 
@@ -161,7 +173,7 @@ export class WritePacer {
       if (queue.writes.length > 0) this.#queues.set(writer, queue);
       else writer.onDelayEnded();
       this.#delayedBytes -= write.bytes;
-      if (this.perSecond !== null) this.#writeBucket.take(write.cost);
+      if (this.#perSecond !== null) this.#writeBucket.take(write.cost);
       write.send();
     }
     if (nowMs - this.#reportedAtMs >= limits.pausedReportMs) {
@@ -199,7 +211,7 @@ export class WritePacer {
   }
 
   #refuse(reason: string): ClusterError {
-    const rate = formatCount(this.perSecond ?? 0, 'write');
+    const rate = formatCount(this.#perSecond ?? 0, 'write');
     const amount = `${rate} per second on this node, and ${reason}`;
     return this.#deps.refuse('writesPerSecond', 'write', amount);
   }

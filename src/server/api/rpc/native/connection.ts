@@ -202,6 +202,7 @@ export class NativeConnection implements Connection {
       {
         sendReply: (reply) => this.#flow.responses.enqueue(reply, estimateReply(reply)),
         hasCapacity: () => this.#flow.responses.hasCapacity,
+        announcesShutdown: true,
       },
       () => this.#flow.requests.wake(),
       this.#wire.address,

@@ -4,6 +4,7 @@ import type { CursorCache, Event, Reply, View } from '../../../../core/tree/inde
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
+import { UnacceptedWriteError } from '../account-limits/refusal.ts';
 import { candidateName, joinRequirementText, type NodeAdmission } from '../auth/node-admission.ts';
 import { permissionDenied } from '../auth/scope.ts';
 import type { AbandonableWait, ClientConnection, Responder } from '../common/client-connection.ts';
@@ -58,6 +59,8 @@ export type NativeSink = {
   readonly sendReply: (reply: NativeReply) => void;
   /** Returns false while the send buffer is full. Reads and watches then pause until `onDrained`. */
   readonly hasCapacity: () => boolean;
+  /** True if a stopping node tells the client that the requests without a response were not accepted. */
+  readonly announcesShutdown?: boolean;
 };
 
 export type NativeSessionDeps = RelayDeps &
@@ -570,6 +573,8 @@ export class NativeSession implements Responder<NativeRequest> {
 
   onError(request: NativeRequest, error: ClusterError): void {
     this.#unregisterWait(request);
+    // After the notice, the library repeats its writes in order. After an error, each has a random delay.
+    if (error instanceof UnacceptedWriteError && this.#deps.sink.announcesShutdown) return;
     this.#respond(this.#withKnownCode(errorReply(this.client.node, request.tag, error)));
   }
 

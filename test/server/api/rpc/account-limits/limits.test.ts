@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { limits, noBytes } from '../../../../../src/base/index.ts';
+import { createPrng, limits, noBytes } from '../../../../../src/base/index.ts';
+import { Client } from '../../../../../src/client/index.ts';
 import { newestVersion } from '../../../../../src/core/tree/index.ts';
 import { accessFile } from '../support/accounts.ts';
 import { LegacyConversation } from '../support/doozer.ts';
@@ -10,6 +11,7 @@ import {
   request,
   set,
 } from '../support/native.ts';
+import { MemoryConnection } from '../support/reader.ts';
 
 const accountFile = (limits: object, name = 'app') =>
   JSON.stringify({
@@ -185,6 +187,44 @@ describe('writes per second', () => {
     const a = connect();
     for (let i = 0; i < 2 * limits.accountLeaseBurstMin; i++) a.ask(grant());
     expect(node.proposed).toHaveLength(limits.accountLeaseBurstMin + 1);
+  });
+
+  it('serves writes and grants at the new rate as soon as it is lowered', () => {
+    const { connect, clock, node, setLimits } = start({ writesPerSecond: 200 });
+    const a = connect();
+    for (let n = 0; n < 200; n++) for (const one of [set(n, '/a', ''), grant()]) a.ask(one);
+    setLimits({ writesPerSecond: 2 });
+    for (const n of [1, 2, 3]) a.ask(set(n, '/b', ''));
+    expect(a.ask(grant())).toMatch(/^1 lease/);
+    clock.pass(1100);
+    expect(node.proposed.filter(({ path }) => path === '/b')).toHaveLength(2);
+  });
+
+  it('lets the library repeat the delayed writes of a stopping node in order', async () => {
+    const { clock, server, written } = start({ writesPerSecond: 5 });
+    const lines = [];
+    const connect = async () =>
+      lines[lines.push(new MemoryConnection({ clock }, server)) - 1].socket;
+    const client = new Client(
+      { clock, dial: { connect }, prng: createPrng(1) },
+      { addresses: ['a:1'], onlyThese: true, secret: 'app.one', sessionLengthMs: null },
+    );
+    const pass = async (ms: number) => {
+      for (let passed = 0; passed < ms; passed += 10) {
+        clock.pass(10);
+        await clock.quiet();
+      }
+    };
+    const paths = Array.from({ length: 15 }, (_, n) => `/${n}`);
+    const writes = Promise.all(paths.map((path) => client.set(path, '')));
+    await pass(100);
+    expect(written()).toBe(paths.slice(0, 5).join(' '));
+    server.accountUsages.failDelayedWrites();
+    await pass(10);
+    lines[0].end();
+    await pass(4000);
+    await writes;
+    expect(written()).toBe(paths.join(' '));
   });
 
   it('counts each write of a transaction', () => {

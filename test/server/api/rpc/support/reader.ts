@@ -48,7 +48,7 @@ export class MemoryConnection {
       },
       pause: () => {},
       resume: () => {},
-      close: (_, reason) => over(reason),
+      close: (_, reason) => clock.soon(() => over(reason)),
       destroy: () => over('cut'),
     };
     this.#connection = new NativeConnection({ server, clock, logger: silentLogger }, wire);
@@ -63,6 +63,12 @@ export class MemoryConnection {
       },
       close: () => over('the client closes'),
     };
+  }
+
+  /** Closes the connection as a stopping node does. */
+  end(): void {
+    this.#connection.stopReadingRequests();
+    this.#connection.end();
   }
 
   /** Delivers the buffered output. */
