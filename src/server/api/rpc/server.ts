@@ -133,7 +133,7 @@ export class Server {
       ...deps,
       // The writes of other clients need the same memory.
       delayedBytesMax: budget.requests / 4,
-      disconnect: (name) => disconnectAccount(this.clientPorts, name),
+      disconnect: (name, isOnlyRevoked) => disconnectAccount(this.clientPorts, name, isOnlyRevoked),
     });
     this.#authenticator = new Authenticator({
       ...deps,

@@ -17,8 +17,8 @@ export type AccountUsageDeps = {
   readonly clock: Clock;
   /** The memory that the delayed writes of one account may hold. */
   readonly delayedBytesMax: number;
-  /** Closes the connections of an account. */
-  readonly disconnect: (account: string) => void;
+  /** Closes the connections of an account, or only those whose secret is no longer valid. */
+  readonly disconnect: (account: string, isOnlyRevoked: boolean) => void;
 };
 
 /** What one account uses on this node, with all of its secrets and protocols, and its limits. */
@@ -55,8 +55,9 @@ export class AccountUsage {
     return this.#isRemoved && this.#holdCountByConnection.size === 0;
   }
 
-  disconnectIfRemoved(): void {
-    if (this.#isRemoved) this.#deps.disconnect(this.name);
+  /** Closes the connections of a removed account, but not those of a later one with its name. */
+  disconnectRemoved(): void {
+    this.#deps.disconnect(this.name, !this.#isRemoved);
   }
 
   /** Returns the refusal if the account may not use `connection` too, otherwise `null`. */

@@ -183,6 +183,8 @@ class AccountPermissions implements ClientPermissions {
   readonly secretHash: SecretHash | null;
   readonly #credential: Credential;
   readonly #accounts: ClientAccounts;
+  /** The revision that created the account. It tells the account from a later one with its name. */
+  readonly #created: number | undefined;
   #lastParsedAccountFile: File | undefined;
   #scope: Scope = emptyScope;
   #lastSeenAddress = '';
@@ -203,6 +205,7 @@ class AccountPermissions implements ClientPermissions {
     this.#accounts = names;
     this.node = new AuthorizedNode(deps.node, this);
     this.account = deps.accountUsages.get(name);
+    this.#created = deps.node.view().files.get(getAccountPath(name))?.created;
   }
 
   get isRevoked(): boolean {
@@ -223,6 +226,11 @@ class AccountPermissions implements ClientPermissions {
   readonly getAccessError = (): ClusterError | null => {
     if (this.isRevoked) return permissionDenied('a valid secret');
     return this.#accounts.isLeaderContactStale ? staleAccountsError() : null;
+  };
+
+  readonly disconnectIfRemoved = (): void => {
+    if (this.isRevoked && this.#lastParsedAccountFile?.created !== this.#created)
+      this.account.disconnectRemoved();
   };
 
   readonly recordSeen = (address = this.#lastSeenAddress): void => {

@@ -79,8 +79,7 @@ export class PermissionWatcher {
     for (const [permissions, group] of [...this.#polledGroups]) {
       if (this.#notifyIfChanged(permissions, group)) continue;
       // The previous check ended the waits, so their clients have had time to read the reason.
-      if (group.wasRefusedAtLastCheck)
-        this.#runGuarded(() => permissions.account?.disconnectIfRemoved());
+      if (group.wasRefusedAtLastCheck) this.#runGuarded(() => permissions.disconnectIfRemoved?.());
       else permissions.recordSeen?.();
     }
   };

@@ -36,6 +36,8 @@ export type ClientPermissions = {
   readonly secretHash?: SecretHash | null;
   /** Present for an account. `scope` brings its limits up to date. */
   readonly account?: AccountUsage | undefined;
+  /** Closes the account's connections if it has been removed. */
+  readonly disconnectIfRemoved?: () => void;
   /** True if the permissions depend on a named client, whose changes the node does not report. */
   readonly needsPolling?: boolean;
   /** True for operators if the node has a read-write secret, which is needed to remove accounts later. */

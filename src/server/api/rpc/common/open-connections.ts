@@ -50,11 +50,19 @@ export function disconnect(
 }
 
 /** Closes the connections of an account, and returns their reports. */
-export function disconnectAccount(ports: Iterable<ClientPort>, name: string): ConnectionReport[] {
+export function disconnectAccount(
+  ports: Iterable<ClientPort>,
+  name: string,
+  isOnlyRevoked = false,
+): ConnectionReport[] {
   // Operators, anonymous clients and nodes have names that no account can have.
   if (!isAccessName(name)) return [];
   const matching = [...ports].flatMap((port) =>
-    [...port.listOpenConnections()].filter(({ report }) => report.name === name),
+    [...port.listOpenConnections()].filter(
+      ({ client, report }) =>
+        report.name === name &&
+        (!isOnlyRevoked || client?.getRefusal('inspect')?.code === 'ERR_ACCESS_DENIED'),
+    ),
   );
   for (const { destroy } of matching) destroy();
   return matching.map(({ report }) => report);

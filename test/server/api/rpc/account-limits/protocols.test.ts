@@ -127,3 +127,12 @@ it('closes the connections of a removed account, and keeps its leases until it i
   expect((await access('evict gone')).output).toContain('ended 1 lease');
   expect((await access('evict gone')).errors).toContain('there is no client gone');
 });
+
+it('closes the connections of a removed account although its name is taken again at once', async () => {
+  const old = await node.grpc().logIn('again', await add('again'));
+  const closed = once(old.session, 'close');
+  await access('remove again');
+  const current = await node.grpc().logIn('again', await add('again'));
+  await closed;
+  expect(await current.get('/none')).toBeNull();
+});
