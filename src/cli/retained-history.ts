@@ -162,7 +162,7 @@ export async function findRevisionAtTime(
   );
 }
 
-/** Returns true if the history has the changes after `revision`, except perhaps those of counters and leased files. */
+/** Returns true if the history has the changes after `revision`, except perhaps those of counters, leased files and busy files. */
 export async function reachesBackTo(client: Client, revision: number): Promise<boolean> {
   if ((await findOldestRevision(client)) <= revision + 1) return true;
   const query = {
@@ -171,6 +171,7 @@ export async function reachesBackTo(client: Client, revision: number): Promise<b
     after: 0,
     includesBodies: false,
     allowsGaps: true,
+    allowsBusyGaps: true,
   } as const;
   try {
     return (await client.admin.history(query)).after <= revision;

@@ -66,7 +66,9 @@ groups:
         expr: max without (instance) (doozer_alarm{job="doozer",alarm=~"directory-quota-(low|full)"}) == 1
         labels: { severity: warning }
         annotations:
-          { summary: "A directory is close to or at its quota ({{ $labels.alarm }}). Next: doozer quota" }
+          {
+            summary: "A directory is close to or at its quota ({{ $labels.alarm }}). Next: doozer quota",
+          }
       - alert: DoozerAlarm
         expr: |
           doozer_alarm{job="doozer",alarm!~"no-leader|no-commit|certificate-expired|superseded|.+-low|directory-quota-full|(leases|sessions|key-spaces|members|slots|instances|watches|connections)-full"} == 1

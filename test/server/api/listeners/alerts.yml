@@ -132,8 +132,14 @@ tests:
   - name: a directory is full on two nodes
     interval: 1m
     input_series:
-      - { series: 'doozer_alarm{job="doozer",instance="a",alarm="directory-quota-full"}', values: 1x5 }
-      - { series: 'doozer_alarm{job="doozer",instance="b",alarm="directory-quota-full"}', values: 1x5 }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="a",alarm="directory-quota-full"}',
+          values: 1x5,
+        }
+      - {
+          series: 'doozer_alarm{job="doozer",instance="b",alarm="directory-quota-full"}',
+          values: 1x5,
+        }
     promql_expr_test:
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
         eval_time: 2m
