@@ -2,13 +2,15 @@
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath } from 'node:url';
 import { loadModule } from '../dist.mjs';
 import { startProgram } from '../helpers.mjs';
 import { pause } from '../nodes.mjs';
 import { quantile } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
 
+const drill = new URL('../../../dist/firedrills/neighbours/', import.meta.url);
+const faultyProgram = fileURLToPath(new URL('faulty.js', drill));
 const bugNames = ['files', 'leases', 'rewrites', 'watches', 'connections'];
 const putsPerSecond = 200;
 const settleMs = 1000;
@@ -27,11 +29,8 @@ export const neighbourCases = bugNames.map((bug) => ({
 
 async function open(stage, bug) {
   const { contender, options } = stage;
-  const { dist, doozerd } = contender.stand;
-  const drill = join(dist, 'firedrills/neighbours');
-  const { faultyDirectory, faultyName, protections } = await import(
-    pathToFileURL(join(drill, 'bugs.js'))
-  );
+  const { doozerd } = contender.stand;
+  const { faultyDirectory, faultyName, protections } = await import(new URL('bugs.js', drill));
   const secret = randomBytes(16).toString('hex');
   // The clients that start the cluster have no secret.
   const plan = { args: ['--secret-optional'], env: { DOOZERD_SECRET: secret } };
@@ -60,7 +59,7 @@ async function open(stage, bug) {
     shop = await connect({ addresses, secret: addAccount('shop', '/shop/**') });
     await measureP99(shop, 15);
     const besideBug = async () => {
-      const faulty = await startProgram(join(drill, 'faulty.js'), [bug, ...addresses], faultyEnv);
+      const faulty = await startProgram(faultyProgram, [bug, ...addresses], faultyEnv);
       try {
         return await measureP99(shop, options.secs);
       } finally {
