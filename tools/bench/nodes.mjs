@@ -65,15 +65,22 @@ export function startNode(plan) {
 
 const connect = async (options) => (await loadModule('client/connect')).connect(options);
 
-export const connectTo = (...addresses) => connect({ addresses, openTimeoutMs: startMs });
+export const connectTo = (...addresses) => connectWithSecret(undefined, addresses);
+
+export const connectWithSecret = (secret, addresses) =>
+  connect({ addresses, openTimeoutMs: startMs, ...(secret && { secret }) });
 
 /** Resolves once the node serves a get. */
-export async function waitUntilServing(node, address) {
+export async function waitUntilServing(node, address, secret) {
   const endMs = performance.now() + startMs;
   for (;;) {
     if (!node.isRunning()) throw new Error(`doozerd exited:\n${node.log().slice(-2000)}`);
     try {
-      const client = await connect({ addresses: [address], openTimeoutMs: 500 });
+      const client = await connect({
+        addresses: [address],
+        openTimeoutMs: 500,
+        ...(secret && { secret }),
+      });
       try {
         await client.get('/ctl/name');
         return;

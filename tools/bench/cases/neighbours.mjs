@@ -32,9 +32,7 @@ async function open(stage, bug) {
   const { doozerd } = contender.stand;
   const { faultyDirectory, faultyName, protections } = await import(new URL('bugs.js', drill));
   const secret = randomBytes(16).toString('hex');
-  // The clients that start the cluster have no secret.
-  const plan = { args: ['--secret-optional'], env: { DOOZERD_SECRET: secret } };
-  const cluster = await startCluster(stage, plan);
+  const cluster = await startCluster(stage, { secret });
   const { addresses } = cluster;
   const env = { ...process.env, DOOZER_URI: `doozer:?ca=${addresses[0]}&sk=${secret}` };
   const run = (...args) =>

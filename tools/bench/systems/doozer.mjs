@@ -1,16 +1,17 @@
 // Starts a doozer cluster on loopback, with three voters by default.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { connectTo, freeAddress, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { connectWithSecret, freeAddress, startNode, until, waitUntilServing } from '../nodes.mjs';
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
 /**
- * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first?, etcd? }. `doozerd` is
+ * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first?, etcd?, secret? }. `doozerd` is
  * the build's launcher, and `args` are flags for every node. `first` is { address, data } if the first
  * node starts on existing data. With `etcd`, the nodes serve the etcd API on `etcdAddresses`.
  */
 export async function startDoozer(plan) {
-  const { folder, doozerd, nodeArgs = [], env = {}, args = [], voters = memberCount } = plan;
+  const { folder, doozerd, nodeArgs = [], args = [], voters = memberCount, secret } = plan;
+  const env = { ...plan.env, ...(secret && { DOOZERD_SECRET: secret }) };
   mkdirSync(folder, { recursive: true });
   const addresses = [plan.first?.address ?? (await freeAddress())];
   while (addresses.length < voters) addresses.push(await freeAddress());
@@ -26,7 +27,7 @@ export async function startDoozer(plan) {
   };
   const healthy = async () => {
     for (const [index, member] of members.entries())
-      await waitUntilServing(member, addresses[index]);
+      await waitUntilServing(member, addresses[index], secret);
   };
   const addMember = async () => {
     addresses.push(await freeAddress());
@@ -35,11 +36,11 @@ export async function startDoozer(plan) {
   };
   return await killOnFailure(members, async () => {
     members.push(startMember(0));
-    await waitUntilServing(members[0], addresses[0]);
+    await waitUntilServing(members[0], addresses[0], secret);
     for (let index = 1; index < voters; index++) members.push(startMember(index));
     await healthy();
-    await addVoters(addresses[0], voters);
-    const leader = () => findLeader(addresses);
+    await addVoters(addresses[0], voters, secret);
+    const leader = () => findLeader(addresses, secret);
     for (const address of etcdAddresses) await waitForEtcdApi(address);
     const parts = { addresses, etcdAddresses, members, leader, healthy, startMember };
     return createCluster({ system: 'doozer', addMember, ...parts });
@@ -53,8 +54,8 @@ export const waitForEtcdApi = (address) =>
   });
 
 /** Creates a slot for each additional voter and waits until a node holds it. */
-async function addVoters(address, voters) {
-  const client = await connectTo(address);
+async function addVoters(address, voters, secret) {
+  const client = await connectWithSecret(secret, [address]);
   try {
     for (let slot = 1; slot < voters; slot++) {
       await client.set(`/ctl/cal/${slot}`, '', -1);
@@ -69,8 +70,8 @@ async function addVoters(address, voters) {
 }
 
 /** Returns the index of the leader's address. */
-export async function findLeader(addresses) {
-  const client = await connectTo(...addresses);
+export async function findLeader(addresses, secret) {
+  const client = await connectWithSecret(secret, addresses);
   try {
     let index = -1;
     await until('no leader was elected', async () => {
