@@ -482,3 +482,21 @@ describe('a client that reaches the wrong cluster', () => {
     expect(await client.rev()).toBe(0);
   });
 });
+
+it('dials nodes that are all full rarely, unless it has been connected', async () => {
+  const world = new World();
+  const [node] = world.nodes;
+  const countHellos = async (client) => {
+    for (const each of world.nodes) each.isFull = true;
+    const before = node.hellos;
+    const outcome = await world.outcomeAfter(6000, client.get('/a'));
+    expect(outcome).toMatchObject({ effect: 'none' });
+    for (const each of world.nodes) each.isFull = false;
+    return node.hellos - before;
+  };
+  const client = world.client();
+  expect(await countHellos(client)).toBeLessThanOrEqual(3);
+  expect(await world.outcomeAfter(6000, client.get('/a'))).toBe(null);
+  for (const each of world.nodes) each.cut();
+  expect(await countHellos(client)).toBeGreaterThan(5);
+});

@@ -99,6 +99,7 @@ export class FakeNode {
   behaviourVersion: number | null = null;
   /** The number of hellos received. */
   hellos = 0;
+  isFull = false;
   readonly requests: NativeRequest[] = [];
   readonly sessions = new Set<FakeSession>();
   readonly #slow: (() => void)[] = [];
@@ -253,6 +254,7 @@ export class FakeSession {
     if (clusterName !== null && clusterName !== cluster.name) {
       return refuse('ERR_WRONG_CLUSTER', `this is cluster "${cluster.name}"`);
     }
+    if (this.#node.isFull) return refuse('ERR_OVERLOADED', 'too many connections');
     if (secret !== cluster.secret) return refuse('ERR_ACCESS_DENIED', 'permission denied');
     this.#connection.send(
       encodeServerHello({

@@ -29,6 +29,8 @@ import { SwitchBackoff } from './switch-backoff.ts';
 const refreshMs = 10_000;
 /** How long to wait for one address before also dialling the next. */
 const headStartMs = 250;
+/** A client that has never connected waits one to two times this long if all nodes are at a limit. */
+const surplusRedialMs = 2500;
 /**
  * The connect timeout doubles after each round in which every address was too slow, at most this
  * many times. Otherwise many clients that connect at once might all time out. One unresponsive
@@ -508,7 +510,15 @@ export class ConnectionManager {
       return this.#rejectAll(failure);
     }
     if (!this.#needsConnection) return this.#ensureConnecting();
-    this.#redialAfter(retryDelayMs(this.#failedDialRounds++, this.#deps.prng), false);
+    // A program that leaks clients would flood the nodes with handshakes. A new client has no lease to lose.
+    const isSurplus =
+      this.#reportedFirstFailure !== 'connected' &&
+      errors.every(({ code }) => code === 'ERR_OVERLOADED');
+    const { prng } = this.#deps;
+    const delayMs = isSurplus
+      ? surplusRedialMs + prng.below(surplusRedialMs)
+      : retryDelayMs(this.#failedDialRounds++, prng);
+    this.#redialAfter(delayMs, false);
     if (this.#options.failsFast) this.outage.report(failure);
   }
 
