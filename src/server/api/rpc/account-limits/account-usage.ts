@@ -109,8 +109,10 @@ export class AccountUsage {
       leasesMax === undefined
         ? null
         : this.#leaseLimit.reserve(leasesMax, this.#deps.node.view(), command, inSession);
-    if (release instanceof ClusterError) return waiter.onFailed(release);
-    const admitted = release === null ? waiter : releaseOnEnd(waiter, release);
+    const admitted = typeof release === 'function' ? releaseOnEnd(waiter, release) : waiter;
+    // A refusal waits for its turn too, or a client that retries at once would spin.
+    const proceed = (): void =>
+      release instanceof ClusterError ? waiter.onFailed(release) : send(admitted);
     const guard = (task: () => void): void => {
       try {
         task();
@@ -118,13 +120,13 @@ export class AccountUsage {
         admitted.onException(error);
       }
     };
-    if (!this.pacer.isActive) return guard(() => send(admitted));
+    if (!this.pacer.isActive) return guard(proceed);
     this.pacer.add(writer, {
       cost: weighWrite(command),
       bytes: estimateWrite(command),
       kind: classify(command),
       getDeadlineMs: waiter.getDeadlineMs,
-      send: () => guard(() => send(admitted)),
+      send: () => guard(proceed),
       fail: (error) => guard(() => admitted.onFailed(error)),
     });
   }

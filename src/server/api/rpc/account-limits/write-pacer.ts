@@ -40,7 +40,8 @@ type Queue = { writes: DelayedWrite[]; hasDeadlines: boolean };
 const timeoutShare = 0.8;
 /** The rest fits all that the library has in flight, on a node with the default memory. */
 const reserveShare = 1 / 8;
-const sweepMs = 50;
+/** Delayed writes leave at this interval, so that they share a sync instead of delaying others with one each. */
+const intervalMs = 50;
 
 /** A token bucket that starts full. A large transaction may overdraw it. */
 class Bucket {
@@ -77,7 +78,6 @@ export class WritePacer {
   readonly #leaseBucket = new Bucket();
   #delayedBytes = 0;
   #timer: Timer | null = null;
-  #sweptAtMs = 0;
   #reportedAtMs = 0;
   #perSecond: number | null = null;
 
@@ -115,7 +115,7 @@ export class WritePacer {
     queue.hasDeadlines ||= write.getDeadlineMs !== undefined;
     this.#delayedBytes += write.bytes;
     this.#queues.set(writer, queue);
-    this.#schedule(nowMs);
+    this.#schedule();
   }
 
   /** Fails the delayed writes of one connection, or of all. */
@@ -155,16 +155,14 @@ export class WritePacer {
     );
   }
 
-  #schedule(nowMs: number): void {
-    if (this.#queues.size === 0 || this.#timer !== null) return;
-    const waitMs = Math.min(Math.ceil(this.#getWaitMs(nowMs)), sweepMs);
-    this.#timer = this.#deps.clock.after(waitMs, this.#run);
+  #schedule(): void {
+    if (this.#queues.size > 0) this.#timer ??= this.#deps.clock.after(intervalMs, this.#run);
   }
 
   readonly #run = (): void => {
     this.#timer = null;
     const nowMs = this.#deps.clock.now();
-    if (nowMs - this.#sweptAtMs >= sweepMs) this.#refuseOverdue(nowMs);
+    this.#refuseOverdue(nowMs);
     // The iteration also visits a queue that has moved to the end.
     for (const [writer, queue] of this.#queues) {
       if (this.#getWaitMs(nowMs) > 0) break;
@@ -180,11 +178,10 @@ export class WritePacer {
       this.#reportedAtMs = nowMs;
       for (const writer of this.#queues.keys()) writer.onStillDelayed();
     }
-    this.#schedule(nowMs);
+    this.#schedule();
   };
 
   #refuseOverdue(nowMs: number): void {
-    this.#sweptAtMs = nowMs;
     const isOverdue = ({ delayedAtMs, getDeadlineMs }: DelayedWrite): boolean => {
       const timeoutMs = (getDeadlineMs?.() ?? Number.POSITIVE_INFINITY) - delayedAtMs;
       return nowMs - delayedAtMs >= Math.min(timeoutShare * timeoutMs, limits.delayedWriteMsMax);

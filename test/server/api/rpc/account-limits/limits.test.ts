@@ -189,6 +189,16 @@ describe('writes per second', () => {
     expect(node.proposed).toHaveLength(limits.accountLeaseBurstMin + 1);
   });
 
+  it('delays a flood of refused grants too', () => {
+    const { connect, clock } = start({ writesPerSecond: 1, leases: 1 });
+    const a = connect();
+    for (let n = 0; n < 200; n++) a.ask(grant());
+    const count = a.replies.length;
+    expect(count).toBeLessThan(110);
+    clock.pass(2100);
+    expect(a.replies.slice(count)).toMatchObject(Array(2).fill({ code: 'ERR_QUOTA_EXCEEDED' }));
+  });
+
   it('serves writes and grants at the new rate as soon as it is lowered', () => {
     const { connect, clock, node, setLimits } = start({ writesPerSecond: 200 });
     const a = connect();
