@@ -14,7 +14,7 @@ export const faultyDirectory = '/faulty';
 /** The arguments of the `doozer` commands that contain the bugs. */
 export const protections: readonly (readonly string[])[] = [
   `quota ${faultyDirectory} --files 2000 --bytes 4MiB`.split(' '),
-  `access limit ${faultyName} --connections 20 --watches 1000 --leases 500 --writes-per-second 200`.split(
+  `access limit ${faultyName} --connections 20 --watches 1000 --leases 500 --writes-per-second 100`.split(
     ' ',
   ),
 ];
@@ -67,7 +67,7 @@ export const bugs: Readonly<Record<string, Bug>> = {
   connections: async (account, onReached) => {
     for (;;) {
       open(account).catch((error: Error) => onReached(error.message));
-      await pause(20);
+      await pause(100);
     }
   },
 };

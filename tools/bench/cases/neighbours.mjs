@@ -1,6 +1,7 @@
 // Measures one application's latency beside each bug of firedrills/neighbours, and without it.
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { loadModule } from '../dist.mjs';
@@ -58,6 +59,8 @@ async function open(stage, bug) {
     await measureP99(shop, 15);
     const besideBug = async () => {
       const faulty = await startProgram(faultyProgram, [bug, ...addresses], faultyEnv);
+      // In production, it would not compete with the nodes for their cores.
+      setPriority(faulty.child.pid, constants.priority.PRIORITY_LOW);
       try {
         return await measureP99(shop, options.secs);
       } finally {
