@@ -81,7 +81,7 @@ async function endLeases(
   return [...attempted.values()];
 }
 
-/** Tells the operator about the leases of an account that was just removed. */
+/** Reports the leases of an account that was just removed. */
 export async function reportRemainingLeases(context: CommandContext, name: string): Promise<void> {
   const advice = `they expire by themselves, or "doozer access evict ${name}" ends them now`;
   try {

@@ -100,6 +100,6 @@ const refusalPrefix = 'directory quota exceeded: ';
 const describeExcess = (path: Path, used: number, max: number, unit: string): string =>
   `${refusalPrefix}"${path}" would hold ${used} ${unit}, and its quota is ${max}; delete files there, or raise it with "doozer quota"`;
 
-/** Tells the refusals of `checkQuotas` from those of the cluster's own quotas, which have the same code. */
+/** Distinguishes the refusals of `checkQuotas` from those of the cluster's own quotas, which have the same code. */
 export const isDirectoryQuotaRefusal = (message: string): boolean =>
   message.startsWith(refusalPrefix);

@@ -183,7 +183,7 @@ class AccountPermissions implements ClientPermissions {
   readonly secretHash: SecretHash | null;
   readonly #credential: Credential;
   readonly #accounts: ClientAccounts;
-  /** The revision that created the account. It tells the account from a later one with its name. */
+  /** The revision that created the account. It distinguishes the account from a later one with its name. */
   readonly #created: number | undefined;
   #lastParsedAccountFile: File | undefined;
   #scope: Scope = emptyScope;
