@@ -25,6 +25,7 @@ parentPort?.on('message', (message: MessageToWorker) => {
   if (message === 'discard') members = [];
   else void startNodes(message);
 });
+parentPort?.postMessage('loaded');
 
 /** Small segments and no reserve, because the disk is memory. */
 const wal = { segmentBytes: 4 * 1024 * 1024, firstSegmentBytes: 64 * 1024, reserveBytes: 0 };

@@ -7,6 +7,7 @@ const program = new URL('./node-worker.js', import.meta.url);
 /** A worker thread that runs nodes. It keeps the program alive. */
 export class NodeThread {
   readonly #worker: Worker;
+  readonly #loaded: Promise<unknown>;
   /** Resolves with an error that gives the reason when the thread exits. */
   readonly exited: Promise<Error>;
 
@@ -18,6 +19,7 @@ export class NodeThread {
     }
     // The program's Node options, such as loaders for its own source, do not apply to the worker.
     this.#worker = new Worker(program, { name: 'doozer', execArgv: [] });
+    this.#loaded = new Promise((resolve) => this.#worker.once('message', resolve));
     this.exited = new Promise((resolve) => {
       this.#worker.once('error', resolve);
       this.#worker.once('exit', () => resolve(new Error("The node's worker thread exited")));
@@ -42,6 +44,8 @@ export class NodeThread {
 
   /** Terminates the thread. For its nodes this is like a crash. */
   async terminate(): Promise<void> {
+    // bufferutil aborts the whole process if its thread is terminated while it is being loaded.
+    await Promise.race([this.#loaded, this.exited]);
     await this.#worker.terminate();
   }
 }
