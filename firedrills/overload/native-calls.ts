@@ -76,7 +76,7 @@ export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: 
   relay: [{ command: relayed }],
   connections: [{}],
   lostValues: [{ recheck: 'all', from: 0 }],
-  disconnectAccount: [{ name: 'nobody' }],
+  disconnectAccount: [{ name: 'unknown' }],
   disconnect: [{ address: '127.0.0.1', port: 1 }],
   barrier: [{}],
   deleteTree: [{ path: '/many', from: null, upTo: null, limit: 1000, isCheck: true, ...write }, { allowedErrors: /^ERR_OVERLOADED/ }],

@@ -170,7 +170,7 @@ export const requestRows: Record<string, LibraryRow> = {
   ),
   'Admin.finishUpgrade': querying((client) => client.admin.finishUpgrade()),
   'Admin.connections': querying((client) => client.admin.connections()),
-  'Admin.disconnectAccount': querying((client) => client.admin.disconnectAccount('nobody')),
+  'Admin.disconnectAccount': querying((client) => client.admin.disconnectAccount('unknown')),
   'Admin.disconnect': querying((client) => client.admin.disconnect('nowhere')),
   'Admin.history': querying((client) =>
     client.admin.history({ glob: stored.file, unit: 'oldest', after: 0, includesBodies: false }),
