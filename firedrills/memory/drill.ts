@@ -55,6 +55,13 @@ const etcdScenarios: readonly EtcdScenario[] = ([256, 512] as const).flatMap((li
   })),
 );
 
+const sliceScenario: EtcdScenario = {
+  name: 'slice-256m',
+  limitMib: 256,
+  valueBytes: 64,
+  isLimitHidden: true,
+};
+
 const pausedReaders = { name: 'paused-readers', run: runPausedReaders };
 
 const voters = [0, 1, 2];
@@ -87,7 +94,7 @@ export async function drill(
 function selectScenarios(
   argv: readonly string[],
 ): readonly (Scenario | EtcdScenario | typeof pausedReaders)[] {
-  const all = [...scenarios(), ...etcdScenarios, pausedReaders];
+  const all = [...scenarios(), ...etcdScenarios, sliceScenario, pausedReaders];
   if (argv.length === 0) return all;
   const selected = all.filter(({ name }) => name === argv[1]);
   if (argv.length === 2 && argv[0] === '--scenario' && selected.length > 0) return selected;

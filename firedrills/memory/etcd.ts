@@ -15,6 +15,8 @@ export type EtcdScenario = {
   readonly name: string;
   readonly limitMib: 256 | 512;
   readonly valueBytes: number;
+  /** Leaves the heap at its size for the whole machine, as under the limit of a systemd slice. */
+  readonly isLimitHidden?: boolean;
 };
 
 /** The heap that V8 chooses in any container of up to 512 MiB. It does not see `ulimit -d`. */
@@ -43,9 +45,10 @@ function toKey(n: number): string {
 export async function runEtcdScenario(
   scratch: Scratch,
   reporter: Reporter,
-  { name, limitMib, valueBytes }: EtcdScenario,
+  { name, limitMib, valueBytes, isLimitHidden = false }: EtcdScenario,
 ): Promise<void> {
-  const pods = await Pods.start(scratch, reporter, limitMib);
+  const via = isLimitHidden ? limitMemory(limitMib) : limitToPod(limitMib);
+  const pods = await Pods.start(scratch, reporter, via);
   const step = async (title: string, action: () => Promise<void>): Promise<void> => {
     await Promise.race([action(), pods.crashed]);
     reporter.result(`${name}: peak resident memory ${title}: ${pods.takePeaks()}`);
@@ -169,12 +172,12 @@ class Pods {
     this.#endpoints = endpoints;
   }
 
-  static async start(scratch: Scratch, reporter: Reporter, limitMib: number): Promise<Pods> {
+  static async start(scratch: Scratch, reporter: Reporter, via: string[]): Promise<Pods> {
     const cluster = await DrillCluster.plan(scratch, 3, '--member-timeout', '0', '--log-kept', '0');
     const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     for (const [index, endpoint] of endpoints.entries()) {
       cluster.argsAt.set(index, ['--etcd', endpoint]);
-      cluster.viaAt.set(index, limitToPod(limitMib));
+      cluster.viaAt.set(index, via);
     }
     const pods = new Pods(cluster, endpoints);
     for (const [index, node] of (await cluster.startThreeVoters(reporter)).entries())

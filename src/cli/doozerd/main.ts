@@ -49,12 +49,7 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
   // The clock's timers are unreferenced, and during a restore nothing else may be keeping the
   // process alive.
   const alive = setInterval(() => {}, 60_000);
-  // A restore passes as many values through the process as a busy node does.
-  if (argv[0] === 'restore') {
-    const { tuneGarbageCollection } = await import('../../server/daemon/index.ts');
-    onStarted();
-    tuneGarbageCollection();
-  }
+  await prepareHeap(argv[argv[0] === etcdCommand ? 1 : 0] ?? '', onStarted);
   const status = await doozerd(
     argv,
     terminal,
@@ -71,6 +66,17 @@ export async function runDoozerd(argv: readonly string[], onStarted = () => {}):
   process.exitCode = status;
   // A failure may have left sockets and timers open, which must not keep the process alive.
   if (status !== 0) process.exit();
+}
+
+/** Sets V8's flags for the commands that handle as much data as a node. */
+async function prepareHeap(command: string, beforeChange: () => void): Promise<void> {
+  if (command !== 'restore' && command !== 'copier' && !dataDirectoryCommands.has(command)) return;
+  const daemon = await import('../../server/daemon/index.ts');
+  daemon.fitHeapToHiddenLimit(beforeChange);
+  // A restore passes as many values through the process as a busy node does.
+  if (command !== 'restore') return;
+  beforeChange();
+  daemon.tuneGarbageCollection();
 }
 
 /** Parses the command line and calls `run` if it is valid. Resolves with the exit status. */
@@ -147,7 +153,11 @@ async function runDaemon(
   afterStart?: (daemon: Daemon) => Promise<void>,
 ): Promise<void> {
   // Imported lazily, so that help and usage errors print immediately.
-  const { startDaemon, tuneGarbageCollection } = await import('../../server/daemon/index.ts');
+  const { fitHeapToHiddenLimit, startDaemon, tuneGarbageCollection } = await import(
+    '../../server/daemon/index.ts'
+  );
+  // Opening the data may already take all of the memory.
+  fitHeapToHiddenLimit(onStarted);
   const signals = new DaemonSignals((options.etcdTls ?? options.tls) !== null, printStopError);
   const logFormat = process.stderr.isTTY ? 'pretty' : 'json';
   const daemon = await startDaemon({ logFormat, ...options });

@@ -2,7 +2,6 @@
 // new buffers against the heap's allowance, which may be only 8 MB. ADR 30 has the reasoning.
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import type { MemoryLimits } from '../../base/index.ts';
 import { BufferBallast } from './buffer-ballast.ts';
 import { memoryLimits } from './memory.ts';
 
@@ -15,9 +14,9 @@ const heapGrowthBytesMax = 32 * mib;
 /** V8 would let a large heap grow to four times its live size. */
 const largeHeapGrowthPercent = 50;
 /** A smaller process has no memory to spare for more garbage. */
-const processBytesMin = 1024 * mib;
+export const tunedProcessBytesMin = 1024 * mib;
 
-const flagsBeforeNode24 = [
+const flags = [
   // Otherwise V8 allocates log entries in the old generation, where dead ones retain their buffers.
   '--no-allocation-site-pretenuring',
   // The task tries to mark any heap within half a second, and requests wait until it has.
@@ -26,29 +25,20 @@ const flagsBeforeNode24 = [
   '--no-concurrent-array-buffer-sweeping',
 ];
 
-/**
- * Selects the tuning for a version of Node. V8 prints an error for a flag that it does not know, so
- * later versions than 26 get none.
- */
-export function selectTuning(
-  nodeMajor: number,
-  { heapBytes, processBytes }: MemoryLimits,
-): 'global-limit' | 'allowance' | null {
-  if (nodeMajor > 26 || processBytes < processBytesMin) return null;
-  // Under the global limit, dead buffers can amount to half of the heap limit.
-  return nodeMajor >= 24 && processBytes >= 3 * heapBytes ? 'global-limit' : 'allowance';
-}
+/** V8 prints an error for a flag that it does not know, so later versions of Node get none. */
+export const knowsFlags = (nodeVersion = process.versions.node): boolean =>
+  Number.parseInt(nodeVersion, 10) <= 26;
+
+/** An operator's own choice takes precedence. */
+export const isHeapGrowthChosen = (): boolean =>
+  process.execArgv.some((flag) => /heap.growing.percent|external.memory/.test(flag));
 
 /** Changes V8's flags for the whole process, so a program that embeds a node must not call it. */
 export function tuneGarbageCollection(): void {
-  const nodeMajor = Number.parseInt(process.versions.node, 10);
-  const tuning = selectTuning(nodeMajor, memoryLimits());
-  // An operator's own choice takes precedence.
-  if (process.execArgv.some((flag) => /heap.growing.percent|external.memory/.test(flag))) return;
-  if (tuning === 'global-limit') setFlagsFromString('--external-memory-accounted-in-global-limit');
-  else if (tuning === 'allowance') observeCollections();
-  if (tuning !== null && nodeMajor < 24)
-    for (const flag of flagsBeforeNode24) setFlagsFromString(flag);
+  const isSmall = memoryLimits().processBytes < tunedProcessBytesMin;
+  if (!knowsFlags() || isSmall || isHeapGrowthChosen()) return;
+  observeCollections();
+  for (const flag of flags) setFlagsFromString(flag);
 }
 
 function observeCollections(): void {

@@ -14,17 +14,20 @@ const mib = 1024 * 1024;
 export function memoryLimits(root = ''): MemoryLimits {
   const read = (path: string): string => readIfPossible(root + path);
   const options = [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv].join(' ');
-  // Without a container limit this is 0, undefined or 2^64, depending on the version of Node.
-  const container = process.constrainedMemory() || Number.POSITIVE_INFINITY;
   return {
     heapBytes: oldSpaceBytes(options, getHeapStatistics().heap_size_limit),
     processBytes: Math.min(
-      totalmem(),
-      container,
+      memoryKnownToV8Bytes(),
       readCgroupMemoryBytes(read),
       ulimitBytes(read('/proc/self/limits'), read('/proc/self/status')),
     ),
   };
+}
+
+/** Returns the memory for which Node sizes the heap: that of the machine or of the process's own cgroup. */
+export function memoryKnownToV8Bytes(): number {
+  // Without a container limit this is 0, undefined or 2^64, depending on the version of Node.
+  return Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY);
 }
 
 /**

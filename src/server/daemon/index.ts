@@ -5,7 +5,7 @@
 // `doozerd`, and `runCopier` is the entry point of the copier process.
 //
 // Addresses are checked before anything is written, and a failed start leaves nothing running.
-export { tuneGarbageCollection } from '../../io/system/index.ts';
+export { fitHeapToHiddenLimit, tuneGarbageCollection } from '../../io/system/index.ts';
 export type { EpochPlan, InitialEtcdData } from '../lifecycle/index.ts';
 export { doozerEtcdProfile } from '../lifecycle/index.ts';
 export type { DataDirReport } from '../wal/index.ts';

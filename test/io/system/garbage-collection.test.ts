@@ -1,26 +1,15 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { HeapAllowance, selectTuning } from '../../../src/io/system/garbage-collection.ts';
+import { HeapAllowance, knowsFlags } from '../../../src/io/system/garbage-collection.ts';
 import { memoryLimits } from '../../../src/io/system/memory.ts';
 
 const mib = 1024 * 1024;
 const gib = 1024 * mib;
 
-test.each([
-  [20, 4 * gib, 16 * gib, 'allowance'],
-  [22, 4 * gib, 16 * gib, 'allowance'],
-  [24, 4 * gib, 16 * gib, 'global-limit'],
-  [26, 4 * gib, 16 * gib, 'global-limit'],
-  [26, 4 * gib, 8 * gib, 'allowance'],
-  [26, 64 * mib, 600 * mib, null],
-  [27, 4 * gib, 16 * gib, null],
-])(
-  'Node %i with a heap of %i and a process of %i bytes gets %s',
-  (major, heapBytes, processBytes, tuning) => {
-    expect(selectTuning(major, { heapBytes, processBytes })).toBe(tuning);
-  },
-);
+test('sets no flags on a version of Node that may not know them', () => {
+  expect(['20.20.2', '26.10.0', '27.0.0'].map(knowsFlags)).toEqual([true, true, false]);
+});
 
 test('raises the allowance only while the heap hardly grows between full collections', () => {
   const percents: number[] = [];
@@ -59,7 +48,7 @@ test('this version of Node accepts the flags, and the process still exits', () =
   expect(result).toMatchObject({ status: 0, stdout: 'done\n', stderr: '' });
 });
 
-const isTuned = selectTuning(Number.parseInt(process.versions.node, 10), memoryLimits()) !== null;
+const isTuned = knowsFlags() && memoryLimits().processBytes >= gib;
 
 test.runIf(isTuned)('a restore tunes the collector', () => {
   // The tag is derived from V8's flags.

@@ -1,0 +1,42 @@
+import { execFileSync } from 'node:child_process';
+import { expect, test } from 'vitest';
+import { limitMemory } from '../../../firedrills/support/health.ts';
+import { knowsFlags } from '../../../src/io/system/garbage-collection.ts';
+
+const mib = 1024 * 1024;
+const module = new URL('../../../dist/src/io/system/hidden-limit.js', import.meta.url);
+
+/** Runs a program whose objects survive long enough to make V8 grow its young generation. */
+function run(via: string[], isFitted: boolean) {
+  const program = `
+    import { getHeapSpaceStatistics } from 'node:v8';
+    import { fitHeapToHiddenLimit } from ${JSON.stringify(module)};
+    let isChanged = false;
+    if (${isFitted}) fitHeapToHiddenLimit(() => (isChanged = true));
+    const kept = [];
+    let youngBytes = 0;
+    for (let i = 0; i < 1e6; i++) {
+      kept[i % 1e5] = { i, list: [i] };
+      if (i % 5000 > 0) continue;
+      await new Promise(setImmediate);
+      const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
+      youngBytes = Math.max(youngBytes, young.space_size);
+    }
+    console.log(JSON.stringify({ isChanged, youngBytes }));`;
+  const words = [...via, process.execPath, '--min-semi-space-size=1', '--input-type=module'];
+  const env = { ...process.env, NODE_OPTIONS: '' };
+  return JSON.parse(execFileSync('env', [...words, '-e', program], { encoding: 'utf8', env }));
+}
+
+const isSupported = process.platform === 'linux' && knowsFlags();
+
+test.runIf(isSupported)('keeps the young generation within a limit that V8 does not see', () => {
+  expect(run(limitMemory(300), false).youngBytes).toBeGreaterThan(10 * mib);
+  const fitted = run(limitMemory(300), true);
+  expect(fitted.isChanged).toBe(true);
+  expect(fitted.youngBytes).toBeLessThan(10 * mib);
+});
+
+test.runIf(isSupported)('changes nothing under a limit that is large enough', () => {
+  expect(run(limitMemory(64 * 1024), true).isChanged).toBe(false);
+});
