@@ -23,6 +23,11 @@ export type Scan<T> = Generator<number, T, undefined>;
  */
 type ScanStep<T> = { readonly lastExaminedPath: Path; readonly item: T | null } | null;
 
+/** A yield passes through every enclosing generator, which costs about as much as a step. */
+const stepsPerYield = 8;
+/** For steps that only hand out prefetched files, without a lookup or a glob match. */
+const prefetchedItemsPerYield = 64;
+
 /** The items of a listing, in walk order. */
 export type ListingSource<T> = {
   readonly view: View;
@@ -32,18 +37,22 @@ export type ListingSource<T> = {
   readonly stepsAfter: (after: Path | null) => Iterable<ScanStep<T>>;
   /** Returns the position just after an item. */
   readonly positionAfter: (item: T) => Path;
+  /** Replaces `stepsPerYield` while the steps find items. */
+  readonly itemsPerYield: number;
 };
 
 /** The files that `glob` matches. Only paths that start with its literal prefix are examined. */
-export const listMatches = (view: View, glob: Glob): ListingSource<FileMatch> => ({
-  view,
-  cacheKey: `g${glob.text}`,
-  stepsAfter: (after) =>
-    view.files.scanEntries !== undefined && isUnselective(glob)
-      ? prefetchedMatchSteps(view, glob, after)
-      : matchSteps(view, glob, after),
-  positionAfter: ({ path }) => path,
-});
+export function listMatches(view: View, glob: Glob): ListingSource<FileMatch> {
+  const isPrefetched = view.files.scanEntries !== undefined && isUnselective(glob);
+  return {
+    view,
+    cacheKey: `g${glob.text}`,
+    stepsAfter: (after) => (isPrefetched ? prefetchedMatchSteps : matchSteps)(view, glob, after),
+    positionAfter: ({ path }) => path,
+    itemsPerYield:
+      isPrefetched && glob.text.endsWith('**') ? prefetchedItemsPerYield : stepsPerYield,
+  };
+}
 
 function* matchSteps(
   { files }: View,
@@ -104,6 +113,7 @@ export const listNames = (view: View, directory: Path): ListingSource<string> =>
   cacheKey: `d${directory}`,
   stepsAfter: (after) => nameSteps(view, directory, after),
   positionAfter: (name) => endOfSubtree(joinPath(directory, name)),
+  itemsPerYield: stepsPerYield,
 });
 
 function* nameSteps(
@@ -133,9 +143,6 @@ function* nameSteps(
     }
   }
 }
-
-/** A yield passes through every enclosing generator, which costs about as much as a step. */
-const stepsPerYield = 8;
 
 export type PageReader<T> = {
   /** The number of items to skip. Ignored if `after` is given. */
@@ -172,7 +179,9 @@ export function* scanPage<T>(
       }
       position = step?.lastExaminedPath ?? position;
       if (reader.isComplete?.() === true) return true;
-      if (++steps % stepsPerYield === 0) yield stepsPerYield;
+      if (++steps < (step?.item ? source.itemsPerYield : stepsPerYield)) continue;
+      yield steps;
+      steps = 0;
     }
     cursor.itemCount = passed;
     return false;
@@ -203,7 +212,9 @@ function* scanPageAfter<T>(
       }
       position = step?.lastExaminedPath ?? position;
       if (reader.isComplete?.() === true) return true;
-      if (++steps % stepsPerYield === 0) yield stepsPerYield;
+      if (++steps < (step?.item ? source.itemsPerYield : stepsPerYield)) continue;
+      yield steps;
+      steps = 0;
     }
     return false;
   } finally {

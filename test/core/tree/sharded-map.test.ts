@@ -32,6 +32,9 @@ describe('a sharded map', () => {
       }
       expect([map.get(each), map.has(each)]).toEqual([model.get(each), model.has(each)]);
       expect(map.size).toBe(model.size);
+      const values = [undefined, -1];
+      map.fillMissing([each, each], values);
+      expect(values).toEqual([model.get(each), -1]);
     }
     expect(model.size).toBeGreaterThan(unshardedMax);
     const all = [...map];

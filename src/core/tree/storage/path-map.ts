@@ -448,15 +448,17 @@ export class PathMap<V> {
       const path = minPath(latestPaths.path, lost?.path ?? null);
       if (path === null) break;
       // A value that is still packed was never overwritten, so it is valid in every version.
-      values?.push(
-        (latestPaths.path === path ? latestPaths.packedValue : undefined) ??
-          (differences?.oldValues.has(path)
-            ? differences.oldValues.get(path)
-            : this.#latest.get(path)),
-      );
+      values?.push(latestPaths.path === path ? latestPaths.packedValue : undefined);
       batch.push(path);
       if (latestPaths.path === path) latestPaths.next();
       if (lost?.path === path) lost.next();
+    }
+    if (values === null) return batch;
+    this.#latest.unpackedValues.fillMissing(batch, values);
+    for (let i = 0; i < batch.length; i++) {
+      const path = batch[i] as Path;
+      if (differences?.oldValues.has(path)) values[i] = differences.oldValues.get(path);
+      else values[i] ??= this.#latest.get(path);
     }
     return batch;
   }

@@ -29,6 +29,15 @@ export class ShardedMap<V, K extends string = Path> {
     return this.#mapFor(path).get(path);
   }
 
+  /**
+   * Looks up each path whose element of `values` is `undefined`. The lookups mostly wait for memory,
+   * and in a loop of their own the processor overlaps those waits.
+   */
+  fillMissing(paths: readonly K[], values: (V | undefined)[]): void {
+    const maps = paths.map((path, i) => (values[i] === undefined ? this.#mapFor(path) : null));
+    for (let i = 0; i < paths.length; i++) values[i] ??= maps[i]?.get(paths[i] as K);
+  }
+
   has(path: K): boolean {
     return this.#mapFor(path).has(path);
   }
