@@ -160,6 +160,7 @@ export {
   eventFiles,
   expandEvent,
   isLoaded,
+  readBodies,
   StoredEvent,
   StoredFile,
   WrittenFile,

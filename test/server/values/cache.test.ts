@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
-import { StoredFile } from '../../../src/core/tree/index.ts';
+import { readBodies, StoredFile } from '../../../src/core/tree/index.ts';
 import { ValueCache } from '../../../src/server/values/cache.ts';
 import { scale } from '../../support/scale.ts';
 
@@ -49,4 +49,18 @@ test('evicts and overwrites nothing during withoutEviction', () => {
     expect(file.body).toEqual(new Uint8Array(200).fill(1));
   });
   expect(file.isLoaded).toBe(false);
+});
+
+test('readBodies copies the cached bodies into one buffer, which outlives their block', () => {
+  const random = createPrng(1);
+  const cache = new ValueCache(bytesMax);
+  const files = Array.from({ length: 24 }, (_, i) => createFile(i % 5 && random.below(200), i));
+  const expected = files.map(({ body }) => body);
+  const isCached = (_, i) => i % 3 > 0 && files[i].length > 0;
+  for (const [i, file] of files.entries()) if (i % 3 > 0) cache.add(file);
+  const bodies = readBodies(files);
+  for (let i = 0; i < 500; i++) cache.add(createFile(200, 255));
+  expect(bodies).toEqual(expected);
+  expect(new Set(bodies.filter(isCached).map(({ buffer }) => buffer)).size).toBe(1);
+  expect(bodies[3].buffer).toBe(expected[3].buffer);
 });

@@ -68,6 +68,18 @@ export class StoredFile implements File {
     return new Uint8Array(new Uint8Array(this.#buffer, ~this.#bodyOffset, this.length));
   }
 
+  /** The number of bytes that an access to `body` copies in memory. */
+  get copiedBytes(): number {
+    return this.#buffer !== null && this.#bodyOffset < 0 ? this.length : 0;
+  }
+
+  /** Like `body`, but copies into `buffer` at `offset`. `copiedBytes` must be positive. */
+  copyBodyTo(buffer: ArrayBuffer, offset: number): Uint8Array {
+    const copy = new Uint8Array(buffer, offset, this.length);
+    copy.set(new Uint8Array(this.#buffer as ArrayBufferLike, ~this.#bodyOffset, this.length));
+    return copy;
+  }
+
   get isLoaded(): boolean {
     return this.#buffer !== null;
   }
@@ -213,6 +225,22 @@ export const bodyLength = (file: File | null | undefined): number => {
   if (file === null || file === undefined) return 0;
   return file.length ?? file.body.length;
 };
+
+/**
+ * Returns the bodies of `files` for short-lived use. The copies of cached bodies share one buffer,
+ * because a buffer for each would add a third to the cost of a walk.
+ */
+export function readBodies(files: readonly File[]): Uint8Array[] {
+  let copiedBytes = 0;
+  for (const file of files) if (file instanceof StoredFile) copiedBytes += file.copiedBytes;
+  const buffer = new ArrayBuffer(copiedBytes);
+  let offset = 0;
+  return files.map((file) => {
+    if (!(file instanceof StoredFile) || file.copiedBytes === 0) return file.body;
+    offset += file.length;
+    return file.copyBodyTo(buffer, offset - file.length);
+  });
+}
 
 /** Returns the combined length of an event's new and previous bodies. */
 export const eventBodyBytes = (event: Event): number =>

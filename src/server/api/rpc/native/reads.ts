@@ -27,6 +27,7 @@ import {
   leaseKey,
   listMatches,
   listNames,
+  readBodies,
   type Scan,
   type Stat,
   scanIsDirectory,
@@ -230,21 +231,19 @@ function* scanWalk(request: OfKind<'walk'>, read: NativeReadContext): ReadScan<O
   const sizeOf = ({ path, file }: FileMatch): number => path.length + bodyLength(file);
   const { items, more } = yield* readPage(listMatches(view, glob), request, after, read, sizeOf);
   const { tag } = request;
+  const stored = items.map(({ file }) => file);
   const build = (): NativeReply => {
-    const files = items.map(toNativeFile);
+    const bodies = readBodies(stored);
+    const files = items.map((item, i) => toNativeFile(item, bodies[i] as Uint8Array));
     const page = { tag, at: view.revision, files, more, ageMs: read.getViewAgeMs() };
     return { kind: 'files', ...page, ...(scope && { scopeId: scope.id }) };
   };
   const pathBytes = items.reduce((sum, { path }) => sum + path.length, 0);
-  return new UnloadedOutcome(
-    items.map(({ file }) => file),
-    build,
-    pathBytes,
-  );
+  return new UnloadedOutcome(stored, build, pathBytes);
 }
 
-function toNativeFile({ path, file }: FileMatch): NativeFile {
-  const { body, changed, created, lease } = file;
+function toNativeFile({ path, file }: FileMatch, body: Uint8Array): NativeFile {
+  const { changed, created, lease } = file;
   const fields = { path, body, revision: changed, created, lease, by: writtenBy(file) };
   // etcd's locks are ordered by this revision, which `created` does not reflect after an import.
   const mayBeEtcdLock = lease !== noLease && isEtcdFile(file);
