@@ -5,6 +5,12 @@
 const bufferBytes = 64 * 1024;
 /** Space for the fields that follow a large value, so that they do not cause another copy. */
 const trailerBytes = 512;
+/** The largest buffer that is retained for reuse. A page of a walk fits into it. */
+const spareBytesMax = 512 * 1024;
+
+/** Returns true if the message has a buffer of its own that is small enough to retain. */
+export const isRecyclable = (message: Uint8Array): boolean =>
+  message.length > bufferBytes && message.buffer.byteLength <= spareBytesMax;
 
 /**
  * An output buffer for consecutive messages of unknown size. Messages share memory, so use it for
@@ -24,6 +30,7 @@ export class OutputBuffer {
     readonly bytes: Uint8Array<ArrayBuffer>;
     readonly messageStart: number;
   } | null = null;
+  #spareBuffer: ArrayBuffer | null = null;
 
   /** Starts a message, discarding any unfinished one. */
   beginMessage(): this {
@@ -54,6 +61,14 @@ export class OutputBuffer {
     return message;
   }
 
+  /**
+   * Takes back a recyclable message that is no longer read. A later message may reuse its buffer,
+   * which saves the page faults and the zeroing of a new one.
+   */
+  recycle(message: Uint8Array): void {
+    this.#spareBuffer = message.buffer as ArrayBuffer;
+  }
+
   writeBytes(bytes: Uint8Array): void {
     const at = this.reserveAndAdvance(bytes.length);
     this.bytes.set(bytes, at);
@@ -79,10 +94,19 @@ export class OutputBuffer {
     if (size > bufferBytes && this.bytes.length === bufferBytes) {
       this.#parkedSharedBuffer = { bytes: this.bytes, messageStart: this.messageStart };
     }
-    this.#switchBuffer(new Uint8Array(size));
+    this.#switchBuffer(this.#allocate(size));
     this.bytes.set(partial);
     this.messageStart = 0;
     this.writeOffset = partial.length;
+  }
+
+  #allocate(size: number): Uint8Array<ArrayBuffer> {
+    const spare = this.#spareBuffer;
+    // An unsent message retains its whole buffer, although only its length counts against limits.
+    const fits = spare !== null && size <= spare.byteLength && spare.byteLength <= 1.25 * size;
+    if (!fits || size === bufferBytes) return new Uint8Array(size);
+    this.#spareBuffer = null;
+    return new Uint8Array(spare);
   }
 
   #switchBuffer(bytes: Uint8Array<ArrayBuffer>): void {

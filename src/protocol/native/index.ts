@@ -26,6 +26,7 @@ export {
 export { type ConnectionPurpose, parsePurpose, purposeHeader } from './purpose.ts';
 export type { NativeReply } from './replies.ts';
 export { decodeReplies } from './replies.ts';
+export { getRecycler } from './reply-writer.ts';
 export type { InSession, NativeRequest } from './requests.ts';
 export { decodeRequests, decodeRequestsLazily, encodeRequests } from './requests.ts';
 export { sizeHint, transactionBytes } from './sizes.ts';

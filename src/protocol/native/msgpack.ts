@@ -43,6 +43,21 @@ export class Unpacker {
     return this.#valuesLeftInList;
   }
 
+  get bytes(): Uint8Array {
+    return this.#bytes;
+  }
+
+  /** The offset of the next value in `bytes`. */
+  get offset(): number {
+    return this.#readOffset;
+  }
+
+  /** Consumes the next value, which the caller has decoded itself, and which ends at `end`. */
+  consumeValue(end: number): void {
+    this.#valuesLeftInList--;
+    this.#readOffset = end;
+  }
+
   /** Returns true and consumes the next value if it is nil. */
   consumeNull(): boolean {
     if (this.#valuesLeftInList === 0 || this.#bytes[this.#readOffset] !== 0xc0) return false;

@@ -20,6 +20,7 @@ import {
   whole,
 } from './codecs.ts';
 import { configFiles, configPrograms, uncheckedNodes } from './config.ts';
+import { fileList } from './file-list.ts';
 import { entryEndsVersion, scopeIdsVersion } from './hello.ts';
 import {
   by,
@@ -28,7 +29,6 @@ import {
   digest,
   entries,
   event,
-  file,
   health,
   leaseEntry,
   level,
@@ -138,7 +138,7 @@ const kinds = {
   /** Reply to `walk`. */
   files: kind(6, {
     ...read,
-    files: list(file),
+    files: fileList,
     more: flag,
     ageMs,
     /** Identifies the read permissions that filtered this page. Absent means 0, which is unrestricted. */

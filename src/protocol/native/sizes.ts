@@ -15,7 +15,7 @@ export function sizeHint(reply: NativeReply): number {
     case 'events':
       return reply.events.reduce((sum, event) => sum + eventSize(event), overheadBytes);
     case 'files':
-      return reply.files.reduce((sum, file) => sum + fileSize(file), overheadBytes);
+      return overheadBytes + sizeOfFiles(reply.files);
     case 'names':
       return reply.names.reduce((sum, name) => sum + name.length + 2, overheadBytes);
     case 'leaseFiles':
@@ -87,8 +87,14 @@ export const transactionBytes = (parts: readonly (NativeCompare | NativeOperatio
     return sum + path.length + ('body' in part ? part.body.length : 0);
   }, 0);
 
-const fileSize = ({ body, by, path }: NativeFile): number =>
-  overheadBytes + body.length + path.length + (by ? by.name.length + by.address.length : 0);
+function sizeOfFiles(files: readonly NativeFile[]): number {
+  let bytes = 0;
+  for (const { body, by, path } of files) {
+    const authorBytes = by ? by.name.length + by.address.length : 0;
+    bytes += overheadBytes + body.length + path.length + authorBytes;
+  }
+  return bytes;
+}
 
 const eventSize = ({ body, path, previous }: NativeEvent): number =>
   body.length + path.length + (previous?.length ?? 0);

@@ -123,7 +123,8 @@ const overWebSocket = (webSocket: WebSocket, socket: Socket, possibleNode: Possi
     possibleNode,
     address: socket.remoteAddress,
     isPaused: () => webSocket.isPaused,
-    send: (bytes: Uint8Array) => webSocket.send(bytes),
+    send: (bytes: Uint8Array, onWritten?: () => void) =>
+      webSocket.send(bytes, onWritten && ((error) => (error ? undefined : onWritten()))),
     pause: () => webSocket.pause(),
     reportProgress: () => reportProgress(webSocket),
     resume: () => webSocket.resume(),

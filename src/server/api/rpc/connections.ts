@@ -19,7 +19,8 @@ export type Wire = {
   readonly readProgress?: number | null;
   readonly isClosed: boolean;
   readonly isPaused: () => boolean;
-  readonly send: (bytes: Uint8Array) => void;
+  /** A transport may call `onWritten` once it no longer reads `bytes`. */
+  readonly send: (bytes: Uint8Array, onWritten?: () => void) => void;
   readonly pause: () => void;
   /** Tells the client that the node is alive, although it does not answer pings while it is paused. */
   readonly reportProgress?: () => void;

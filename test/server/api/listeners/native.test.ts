@@ -89,6 +89,28 @@ test('exchanges hellos, then requests and replies', async () => {
   expect(Math.min(...messageCounts)).toBe(1);
 });
 
+test('an unsent page stays intact while other pages are encoded', async () => {
+  const served = await ServedNode.open();
+  const [slow, fast] = [await Client.greet(served), await Client.greet(served)];
+  const bodies = ['a', 'b'].map((letter) => letter.repeat(400_000));
+  fast.ask(set(1, '/a/x', bodies[0]), set(2, '/b/x', bodies[1]));
+  await fast.got(2);
+  // More than the kernel's socket buffers take.
+  const pageCount = 40;
+  slow.socket.pause();
+  for (let tag = 1; tag <= pageCount; tag++) {
+    slow.ask(request('walk', { tag, glob: '/a/**' }));
+    fast.ask(request('walk', { tag, glob: '/b/**' }));
+    await until(() => fast.replies.length === 2 + tag);
+  }
+  slow.socket.resume();
+  await until(() => slow.replies.length === pageCount);
+  const countIntact = (replies, body) =>
+    replies.filter(({ files }) => Buffer.from(body).equals(files[0].body)).length;
+  expect(countIntact(slow.replies, bodies[0])).toBe(pageCount);
+  expect(countIntact(fast.replies.slice(2), bodies[1])).toBe(pageCount);
+});
+
 test("sends only the fields of the client's protocol version", async () => {
   const host = {
     alarms: new Alarms(),

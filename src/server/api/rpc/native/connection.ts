@@ -11,6 +11,7 @@ import {
   decodeRequestsLazily,
   encodeReplies,
   encodeServerHello,
+  getRecycler,
   type NativeReply,
   type NativeRequest,
   nativeProtocol,
@@ -284,6 +285,7 @@ function writeMessage(
     bytes += sizeHint(replies[end] as NativeReply);
   }
   const whole = first === 0 && end === replies.length;
-  wire.send(encode(whole ? replies : replies.slice(first, end)));
+  const message = encode(whole ? replies : replies.slice(first, end));
+  wire.send(message, getRecycler(message));
   return end - first;
 }
