@@ -9,14 +9,23 @@ type Method = (...args: unknown[]) => unknown;
  */
 export function bindMethods(handle: object, names?: readonly string[]): void {
   const prototype = Object.getPrototypeOf(handle) as Record<PropertyKey, Method>;
-  for (const name of names ?? methodNames(prototype)) {
+  for (const name of names ?? getMethodNames(prototype)) {
     const value: Method = (...args) =>
       prototype[name]?.apply(handle, isArrayCallback(args) ? [args[0]] : args);
     Object.defineProperty(handle, name, { value, writable: true, configurable: true });
   }
 }
 
-const methodNames = (prototype: object): PropertyKey[] =>
+/** Listing them takes longer than binding them, and every lock has two handles. */
+const methodNamesByPrototype = new WeakMap<object, readonly PropertyKey[]>();
+
+function getMethodNames(prototype: object): readonly PropertyKey[] {
+  const names = methodNamesByPrototype.get(prototype) ?? listMethodNames(prototype);
+  methodNamesByPrototype.set(prototype, names);
+  return names;
+}
+
+const listMethodNames = (prototype: object): PropertyKey[] =>
   Reflect.ownKeys(prototype).filter(
     (name) =>
       name !== 'constructor' &&

@@ -140,6 +140,7 @@ export class Namespace {
       enqueue: (start, options) =>
         enqueuer.enqueue(`Cannot create ${start}`, prefix.prepend(start), options),
       grant: (...args) => this.grant(...args),
+      releaseAndCheckFile: (lease, path) => leases.releaseAndCheckFile(lease, prefix.prepend(path)),
       create: (...args) => this.create(...args),
       transact: (...args) => this.transact(...args),
       read: (...args) => this.read(...args),

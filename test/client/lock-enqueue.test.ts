@@ -1,5 +1,5 @@
 // Locks on a cluster that has the `enqueue` command: what they cost, and what they leave behind.
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Client, ClientOptions, Lock } from '../../src/client/index.ts';
 import { outcomeOf, World } from './world.ts';
 
@@ -40,6 +40,18 @@ describe('a lock', () => {
     );
     expect(kinds).toEqual(['enqueue', 'revoke', 'get']);
     await expectNothingLeft();
+  });
+
+  it('creates no abort signal and no error unless its holder asks for them', async () => {
+    const client = await connect();
+    const abort = vi.spyOn(AbortController.prototype, 'abort');
+    const listen = vi.spyOn(AbortSignal.prototype, 'addEventListener');
+    onTestFinished(() => vi.restoreAllMocks());
+    const lock = await client.lock('/l');
+    await lock.release();
+    expect([abort.mock.calls, listen.mock.calls]).toEqual([[], []]);
+    expect(lock.lease.lost.reason).toMatchObject({ code: 'ERR_NO_LEASE' });
+    expect(lock.lost.aborted).toBe(false);
   });
 
   it('waits without a read, and verifies with one that it is first', async () => {

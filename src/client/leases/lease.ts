@@ -6,12 +6,14 @@ import {
   noLease,
   rethrowAsPartial,
 } from '../../base/index.ts';
+import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { Added } from '../added.ts';
 import { callRules, captureOptions } from '../arguments/options.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { CallOptions } from '../types.ts';
 import type { RenewableLease } from './keep-alives.ts';
+import { LazySignal } from './lazy-signal.ts';
 
 type LeaseDeps = {
   readonly clock: Clock;
@@ -69,7 +71,7 @@ export class HeldLease implements Lease, RenewableLease {
   readonly id: LeaseId;
   readonly lengthMs: number;
   readonly #deps: LeaseDeps;
-  readonly #lostController = new AbortController();
+  readonly #lostSignal = new LazySignal();
   #goodUntilMs: number;
   #expiryTimer: Timer | null = null;
   #isObserved = false;
@@ -83,6 +85,20 @@ export class HeldLease implements Lease, RenewableLease {
     bindMethods(this);
   }
 
+  /** Like `onAbort(lease.lost, listener)`, but usually without creating that signal. */
+  static addLossListener(lease: Lease, listener: () => void): void {
+    if (!(lease instanceof Object && #lostSignal in lease)) return onAbort(lease.lost, listener);
+    lease.#isObserved = true;
+    lease.#checkExpiry();
+    lease.#lostSignal.addListener(listener);
+  }
+
+  static removeLossListener(lease: Lease, listener: () => void): void {
+    if (!(lease instanceof Object && #lostSignal in lease)) return offAbort(lease.lost, listener);
+    lease.#checkExpiry();
+    lease.#lostSignal.removeListener(listener);
+  }
+
   get goodUntilMs(): number {
     return this.#goodUntilMs;
   }
@@ -90,12 +106,12 @@ export class HeldLease implements Lease, RenewableLease {
   get lost(): AbortSignal {
     this.#isObserved = true;
     this.#checkExpiry();
-    return this.#lostController.signal;
+    return this.#lostSignal.signal;
   }
 
   get isLost(): boolean {
     this.#checkExpiry();
-    return this.#lostController.signal.aborted;
+    return this.#lostSignal.isAborted;
   }
 
   get hasRolledBack(): boolean {
@@ -137,20 +153,21 @@ export class HeldLease implements Lease, RenewableLease {
 
   /** Checks the clock directly, because the timer may be late. */
   #checkExpiry(): void {
-    if (this.#lostController.signal.aborted) return;
+    if (this.#lostSignal.isAborted) return;
     if (this.hasRolledBack) return this.markLost('the cluster went back to an earlier state', true);
     if (this.#deps.clock.now() < this.#goodUntilMs) return;
     this.markLost(`no keep-alive was acknowledged for ${this.lengthMs} ms`, true);
   }
 
   markLost(reason: string, hasExpired = false): void {
-    if (this.#lostController.signal.aborted) return;
+    if (this.#lostSignal.isAborted) return;
     this.#expiryTimer?.cancel();
     // The signal interrupts work that has already begun, so the effect of that work is unknown.
-    this.#lostController.abort(
-      new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`, {
-        effect: 'unknown',
-      }),
+    this.#lostSignal.abort(
+      () =>
+        new ClusterError('ERR_NO_LEASE', `Lease ${this.id} is lost: ${reason}`, {
+          effect: 'unknown',
+        }),
     );
     this.#deps.onEnded?.(this.id);
     if (hasExpired && !this.#isObserved) this.#deps.onUnobservedExpiry?.();

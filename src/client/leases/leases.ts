@@ -1,8 +1,9 @@
-import { ClusterError, type LeaseId } from '../../base/index.ts';
+import { ClusterError, type LeaseId, rethrowAsPartial } from '../../base/index.ts';
 import { checkLeaseLength } from '../arguments/arguments.ts';
 import { pageLimit } from '../data/listing.ts';
 import type { Cleanups } from '../transport/cleanups.ts';
 import type { Requests } from '../transport/requests.ts';
+import type { ReplyTo } from '../transport/retry.ts';
 import type { CallOptions, GrantOptions, LeaseReport } from '../types.ts';
 import { warn } from '../warnings.ts';
 import type { ClientKeepAlives } from './keep-alives.ts';
@@ -57,31 +58,58 @@ export class ClientLeases {
   }
 
   async revoke(lease: Lease | number, options: CallOptions): Promise<number> {
+    return (await this.#revoke(lease, options)).revision;
+  }
+
+  async #revoke(
+    lease: Lease | number,
+    options: CallOptions,
+    path?: string,
+  ): Promise<ReplyTo<'revoke'>> {
     const id = toLeaseId(lease);
     if (typeof lease === 'object' && mayBeReissued(lease))
       throw new ClusterError(
         'ERR_NO_LEASE',
         `Cannot revoke lease ${id}: the cluster went back to an earlier state`,
       );
-    const request = { kind: 'revoke', lease: id } as const;
-    const { revision } = await this.#requests.send(`Cannot revoke lease ${id}`, request, options);
+    const request = { kind: 'revoke', lease: id, path } as const;
+    const reply = await this.#requests.send(`Cannot revoke lease ${id}`, request, options);
     this.#keepAlives.onRevoked(id);
     if (lease instanceof HeldLease) lease.markLost('revoked');
-    return revision;
+    return reply;
   }
 
   /** Revokes a lease that its holder has given up. `options` bound the first attempt, but not the retries. */
-  readonly release = (id: LeaseId, options: CallOptions): Promise<void> => {
-    const revoke = (bounds: CallOptions) =>
-      this.revoke(id, bounds).catch((error: unknown) => {
+  readonly release = async (id: LeaseId, options: CallOptions): Promise<void> => {
+    await this.#release(id, options);
+  };
+
+  /**
+   * Like `lease.release()`. Returns true if the node has verified that no file remains at the absolute
+   * `path`, and false if one may.
+   */
+  async releaseAndCheckFile(lease: Lease, path: string): Promise<boolean> {
+    if (lease instanceof HeldLease) lease.markLost('released');
+    if (mayBeReissued(lease)) return false;
+    return this.#release(toLeaseId(lease), {}, path).catch(rethrowAsPartial);
+  }
+
+  async #release(id: LeaseId, options: CallOptions, path?: string): Promise<boolean> {
+    let isGone = false;
+    const revoke = async (bounds: CallOptions): Promise<void> => {
+      try {
+        isGone = (await this.#revoke(id, bounds, path)).isGone === true;
+      } catch (error) {
         if (!(error instanceof ClusterError) || error.code !== 'ERR_NO_LEASE') throw error;
-      });
-    return this.#cleanups.runWithBackgroundRetries(
+      }
+    };
+    await this.#cleanups.runWithBackgroundRetries(
       `lease ${id}`,
       () => revoke(options),
       () => revoke({}),
     );
-  };
+    return isGone;
+  }
 
   /** Returns the minimum remaining time of a lease, or `null` if it does not exist. */
   async renewOrQueryRemainingMs(

@@ -5,7 +5,8 @@ import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import { bindMethods } from '../bind-methods.ts';
 import type { Event } from '../data/bodies.ts';
 import { type Compare, del, when } from '../data/transaction.ts';
-import { type Lease, mayBeReissued } from '../leases/lease.ts';
+import { LazySignal } from '../leases/lazy-signal.ts';
+import { HeldLease, type Lease, mayBeReissued } from '../leases/lease.ts';
 import { isRetryable } from '../transport/reply-errors.ts';
 import type { CallOptions, Created, Reading, ReadOptions, WatchOptions } from '../types.ts';
 import type { Enqueued, EnqueueOptions, JoinLimiter } from './enqueuer.ts';
@@ -21,6 +22,8 @@ export type QueueClient = QueueEntryClient & {
   readonly waitForOutageEnd: (signal: AbortSignal | undefined) => Promise<void>;
   enqueue(prefix: string, options: EnqueueOptions): Promise<Enqueued | null>;
   grant(lengthMs: number, options?: CallOptions): Promise<Lease>;
+  /** See `ClientLeases.releaseAndCheckFile`. */
+  releaseAndCheckFile(lease: Lease, path: string): Promise<boolean>;
   read(path: string, options?: ReadOptions): Promise<Reading>;
   watch(glob: string, options?: WatchOptions): AsyncIterable<Event>;
 };
@@ -124,7 +127,7 @@ export class QueueEntry implements Lock {
   readonly #client: QueueClient;
   readonly #directory: string;
   readonly #ownsLease: boolean;
-  readonly #lostController = new AbortController();
+  readonly #lostSignal = new LazySignal();
   /** Aborted on loss, or when the file is deleted by its path, to stop watching the file. */
   readonly #ownFileWatchController = new AbortController();
   /** The predecessor that joining reported, until it is used. `null` means that this entry is first. */
@@ -159,7 +162,7 @@ export class QueueEntry implements Lock {
       this.#watchStartTimer = null;
       void this.#watchOwnFile();
     });
-    onAbort(lease.lost, this.#onLeaseLost);
+    HeldLease.addLossListener(lease, this.#onLeaseLost);
   }
 
   /**
@@ -238,12 +241,12 @@ export class QueueEntry implements Lock {
   }
 
   get lost(): AbortSignal {
-    return this.#lostController.signal;
+    return this.#lostSignal.signal;
   }
 
   get isLost(): boolean {
     if (!this.#isReleased && this.lease.isLost) this.#onLeaseLost();
-    return this.#isReleased || this.lost.aborted;
+    return this.#isReleased || this.#lostSignal.isAborted;
   }
 
   get guard(): Compare {
@@ -255,8 +258,11 @@ export class QueueEntry implements Lock {
    *
    * @throws ERR_LOCK_LOST, ERR_CANCELLED, or a permanent read error.
    */
-  waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
-    return this.waitWhileBlocked((options) => this.#findPredecessor(options), signal);
+  async waitUntilFirst(signal: AbortSignal | undefined): Promise<void> {
+    if (this.#initialBlocker !== null)
+      return this.waitWhileBlocked((options) => this.#findPredecessor(options), signal);
+    this.#initialBlocker = undefined;
+    this.#throwIfLostOrCancelled(signal);
   }
 
   /** Resolves when `find` finds no blocker. @throws The same errors as `waitUntilFirst`. */
@@ -303,14 +309,15 @@ export class QueueEntry implements Lock {
 
   async #release(): Promise<void> {
     this.#isReleased = true;
-    offAbort(this.lease.lost, this.#onLeaseLost);
+    HeldLease.removeLossListener(this.lease, this.#onLeaseLost);
     forgetEntry(this.lease, this.path);
     if (mayBeReissued(this.lease)) return this.#ownFileWatchController.abort();
     // A watch continues until the file is gone, in case a concurrent write moves it off the lease.
     if (this.#endsWithLease) {
       const wasWatched = this.#watchStartTimer === null;
-      await this.lease.release();
-      if (!wasWatched) await this.#deleteFileIfOutlivedLease();
+      const isGone = await this.#client.releaseAndCheckFile(this.lease, this.path);
+      this.#watchStartTimer?.cancel();
+      if (!wasWatched && !isGone) await this.#deleteFileIfOutlivedLease();
       return this.#detachedFileDeletion;
     }
     const deleted = this.#deleteFile();
@@ -321,7 +328,6 @@ export class QueueEntry implements Lock {
 
   /** Deletes the file if it has outlived its lease. */
   async #deleteFileIfOutlivedLease(): Promise<void> {
-    this.#watchStartTimer?.cancel();
     // A local read is never older than the revocation.
     const mayExist = await this.#client.read(this.path, { local: true }).then(
       ({ file }) => file !== null,
@@ -435,11 +441,11 @@ export class QueueEntry implements Lock {
   readonly #onLeaseLost = (): void => this.#markLost('its lease is lost');
 
   #markLost(reason: string, cause?: unknown): void {
-    if (this.#isReleased || this.#lostController.signal.aborted) return;
+    if (this.#isReleased || this.#lostSignal.isAborted) return;
     const text = `The lock or leadership "${this.path}" is lost: ${reason}`;
     // The signal interrupts work that has already begun, so the effect of that work is unknown.
-    this.#lostController.abort(
-      new ClusterError('ERR_LOCK_LOST', text, { cause, effect: 'unknown' }),
+    this.#lostSignal.abort(
+      () => new ClusterError('ERR_LOCK_LOST', text, { cause, effect: 'unknown' }),
     );
     this.#watchStartTimer?.cancel();
     this.#ownFileWatchController.abort();

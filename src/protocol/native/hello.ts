@@ -42,8 +42,8 @@ import { memberAddress } from './values.ts';
  * - 15: `health` reports missing links between members, and `home` the nodes behind a seed name;
  *   `park` in a replacement; programs report on their configurations, and `health` counts the rejections;
  *   `usage` reports the bytes that are only on disk, and `health` includes warnings;
- *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; implies support for
- *   behaviour version 8.
+ *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; `revoke` can check
+ *   that a file is gone; implies support for behaviour version 8.
  */
 export const nativeProtocol = { newest: 15, oldest: 4 } as const;
 

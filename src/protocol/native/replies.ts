@@ -51,6 +51,7 @@ import {
  */
 const read = { tag: whole, at: revision };
 const ageMs = orNull(whole);
+const isGone = optionalSince(15, flag);
 
 const tag = whole;
 
@@ -111,12 +112,14 @@ const kinds = {
   value: { ...value, write: writeValue },
   /**
    * Reply to `set`, `delete`, `nop` and `revoke` (the revision afterwards), and to `rev` (the
-   * current revision).
+   * current revision). `isGone` is true if the node has verified that no file remains at the `path`
+   * of a `revoke`.
    */
-  revision: kind(2, { tag, revision }, (from) => ({
+  revision: kind(2, { tag, revision, isGone }, (from) => ({
     kind: 'revision',
     tag: from.unsignedInteger(),
     revision: revision.read(from),
+    isGone: isGone.read(from),
   })),
   self: kind(3, { tag, nodeId }),
   /**

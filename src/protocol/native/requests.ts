@@ -173,8 +173,11 @@ const requests = {
   }),
   /** Grants a lease. A nonzero `window` makes it a session that caches that many replies. */
   grant: kind(22, { tag, lengthMs: whole, window: whole, ...inSession }),
-  /** Ends a lease and deletes its files. */
-  revoke: kind(23, { tag, lease: leaseId, ...inSession }),
+  /**
+   * Ends a lease and deletes its files. `path` does not affect the write: it asks whether that file
+   * is gone afterwards.
+   */
+  revoke: kind(23, { tag, lease: leaseId, ...inSession, path: optionalSince(15, text) }),
   /**
    * Renews up to `limits.keepAliveLeasesMax` leases. With `renew` false, it only queries their
    * remaining time.

@@ -1,6 +1,6 @@
 // Tests the library against real nodes, for behaviour that the fakes in test/client cannot verify.
 
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { decodeUtf8, utf8 } from '../../../src/base/index.ts';
 import {
   type Client,
@@ -31,6 +31,19 @@ const readText = async (path: string): Promise<string | null> => {
 };
 
 describe('a client of real nodes', () => {
+  it('releases a lock with one request, unless its file was moved off the lease', async () => {
+    const app = client.namespace('/app');
+    const lock = await app.lock('/lock');
+    const read = vi.spyOn(Object.getPrototypeOf(app), 'read');
+    onTestFinished(() => read.mockRestore());
+    await lock.release();
+    expect(read).not.toHaveBeenCalled();
+    const moved = await app.lock('/lock');
+    await app.set(moved.path, '');
+    await moved.release();
+    expect(await app.get(moved.path)).toBeNull();
+  });
+
   it('applies one branch of a transaction atomically', async () => {
     const first = await client.transact({
       compares: [when.absent('/t/a')],

@@ -77,6 +77,22 @@ test('lets an account write where its globs match, but never below /ctl', () => 
   expect(conversation.ask(request('state', { credits: 1 }))).toBe('1 ERR_ACCESS_DENIED');
 });
 
+test.each([
+  ['/mine/leased', true],
+  ['/mine/other', undefined],
+  ['/private/none', undefined],
+  ['no path', undefined],
+])('answers a revocation that asks whether "%s" is gone with %s', (path, isGone) => {
+  const rights = { read: ['/mine/**'], write: ['/mine/**'] };
+  const { replies, session } = connectAsApp(rights, { '/mine/other': '' });
+  session.handle(request('grant', { lengthMs: 10_000, window: 0 }));
+  const { lease } = replies.pop();
+  session.handle({ ...set(1, '/mine/leased', ''), lease });
+  session.handle(request('revoke', { lease, path }));
+  const reply = replies.pop();
+  expect([reply.kind, reply.isGone]).toEqual(['revision', isGone]);
+});
+
 test('does not reveal the conflicting path of a failed write unless it is readable', () => {
   const conversation = connectAsApp(
     { write: ['/a', '/b/c/*', '/d/**'] },

@@ -1,6 +1,12 @@
 import { assert, ClusterError, type Effect, internalError } from '../../../../base/index.ts';
 import { compileGlob, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
-import type { CursorCache, Event, Reply, View } from '../../../../core/tree/index.ts';
+import {
+  type CursorCache,
+  type Event,
+  fileAt,
+  type Reply,
+  type View,
+} from '../../../../core/tree/index.ts';
 import type { Clock, Random } from '../../../../io/interfaces/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { Cancel, NodeHandle } from '../../../node/index.ts';
@@ -27,7 +33,7 @@ import {
 } from '../common/pending-requests.ts';
 import { proposeRelayedWrite, type RelayDeps, serveReadBarrier } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
-import { checkGlob } from '../common/validation.ts';
+import { checkGlob, checkPath } from '../common/validation.ts';
 import { ResponseGate } from '../flow/response-gate.ts';
 import {
   compactedReply,
@@ -553,7 +559,20 @@ export class NativeSession implements Responder<NativeRequest> {
     assert('session' in request, 'only write requests may be proposed');
     const response = toWriteReply(request, reply);
     if (response.kind === 'decided') this.#respondWhenMemoryAllows(response);
+    else if (response.kind === 'revision' && this.#isFileGone(request, response.revision))
+      this.#respond({ kind: 'revision', tag: request.tag, revision: reply.revision, isGone: true });
     else this.#respond(this.#withKnownCode(response));
+  }
+
+  /** Returns true if a local read after a `revoke` would find no file at the request's path. */
+  #isFileGone(request: NativeRequest, revision: number): boolean {
+    if (request.kind !== 'revoke' || request.path === undefined) return false;
+    const { client } = this;
+    const path = checkPath(request.path, client.limits);
+    if (path instanceof ClusterError || client.getRefusal('read') !== null) return false;
+    if (client.scope?.checkVisible('path', path) || client.node.checkLocalRead(path)) return false;
+    const view = client.node.view();
+    return view.revision >= revision && fileAt(view, path) === null;
   }
 
   onRead(request: NativeRequest, view: View): void {

@@ -43,6 +43,8 @@ function estimatePayload(request: NativeRequest, node: ClientNode): number {
     case 'wait':
     case 'watch':
       return request.glob.length;
+    case 'revoke':
+      return request.path?.length ?? 0;
     case 'keepAlive':
       return 16 * Math.min(request.leases.length, limits.keepAliveLeasesMax);
     case 'surveyConfig':
