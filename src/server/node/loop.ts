@@ -6,10 +6,11 @@ import {
   limits,
   type NodeId,
 } from '../../base/index.ts';
-import type { Entry, Input, Output } from '../../core/raft/index.ts';
+import type { Entry, Input, Output, PersistRequest } from '../../core/raft/index.ts';
 import { encodedEntryLength, type PeerFrame } from '../../protocol/index.ts';
 import type { Components } from './components.ts';
 import type { Notifications } from './notifications.ts';
+import { CommitNotices } from './peers/commit-notices.ts';
 import { DeferredAppends } from './peers/deferred-appends.ts';
 import { isLargeBatch } from './refusals.ts';
 
@@ -40,6 +41,7 @@ export class Loop {
   readonly #components: Components;
   readonly #notifications: Notifications;
   readonly #deferredAppends: DeferredAppends;
+  readonly #commitNotices: CommitNotices;
   #inbox: Input[] = [];
   #dueTickCount = 0;
   #isScheduled = false;
@@ -61,6 +63,7 @@ export class Loop {
     this.#components = components;
     this.#notifications = notifications;
     this.#deferredAppends = new DeferredAppends(components.applier, components.raft);
+    this.#commitNotices = new CommitNotices(components.clock, components.outbox, () => this.wake());
     this.#reportedAppliedIndex = components.applier.applied.index;
     this.#recordedCommitIndex = components.raft.commitIndex;
   }
@@ -94,6 +97,7 @@ export class Loop {
       if (message.kind === 'appendRequest' && this.#deferredAppends.defer(input, message)) continue;
       if (message.kind === 'appendReply' || message.kind === 'appendRefusal')
         this.#components.logSender.onResponse(from, message);
+      if (message.kind === 'readRequest') this.#commitNotices.endSeries();
       if (message.kind !== 'snapshot') this.queueRaftInput(input);
       else void snapshotReceiver.onSnapshotMessage(from, boot, message);
     }
@@ -148,6 +152,7 @@ export class Loop {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#inbox = [];
+    this.#commitNotices.endSeries();
     if (this.#isIterating) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
   }
 
@@ -208,6 +213,7 @@ export class Loop {
         // in between, the report would confirm entries that the truncation replaced (the ABA
         // problem of etcd's asynchronous appends).
         raft.step({ kind: 'persisted', through: out.persist.lastPosition });
+        this.#noteSavedCommit(out.persist);
       }
       this.#afterPersist(out);
     }
@@ -221,6 +227,14 @@ export class Loop {
       this.#pendingSaveStartAwakeMs = null;
     }
     return !isDone || this.#isWakePending;
+  }
+
+  /** A save of entries also records the commit index, as far as that covers earlier saves. */
+  #noteSavedCommit({ commitIndex, entries, snapshot, truncateFrom }: PersistRequest): void {
+    const [first] = entries;
+    if (first === undefined || snapshot !== null || truncateFrom !== null) return;
+    if (commitIndex !== undefined && commitIndex < first.index)
+      this.#recordedCommitIndex = commitIndex;
   }
 
   /**
@@ -270,7 +284,7 @@ export class Loop {
     const isWrittenFirst = entries > 0 && entries <= writeFirstEntriesMax;
     for (const { to, message } of out.sendNow) {
       if (message.kind === 'snapshot') logSender.sendLogOrSnapshot(to, message);
-      else outbox.addRaftMessage(to, message);
+      else this.#commitNotices.sendOrHold(to, message);
     }
     if (!this.#repliesToClientsBeforePeers && !isWrittenFirst) outbox.flush();
     // Entries committed after a snapshot must wait until the snapshot is installed.
@@ -351,6 +365,7 @@ export class Loop {
     const { snapshotReceiver, snapshotSender } = this.#components;
     switch (message.kind) {
       case 'forward':
+        this.#commitNotices.endSeries();
         writes.onForward(from, boot, message);
         return this.wake();
       case 'forwardRefused':

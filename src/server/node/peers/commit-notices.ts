@@ -1,0 +1,90 @@
+import type { NodeId } from '../../../base/index.ts';
+import type { Message } from '../../../core/raft/index.ts';
+import type { Clock, Timer } from '../../../io/interfaces/index.ts';
+import type { Outbox } from './outbox.ts';
+
+/** How long a notice waits for entries. Watches on followers see the last write of a series this late. */
+const holdMs = 3;
+/** A notice that entries follow within `holdMs` scores a point. Notices are held from this score on. */
+const scoreMin = 16;
+const scoreMax = 32;
+/** The cost of any other notice. A series survives two of them, as garbage collections may cause. */
+const missPenalty = 8;
+
+/**
+ * Holds back the leader's commit notices (appends without entries) while a client writes back to
+ * back. The next entries then carry the commit index, which halves the messages and the wake-ups of
+ * the followers. To the core, this is a network that delays or loses a message.
+ */
+export class CommitNotices {
+  readonly #clock: Clock;
+  readonly #outbox: Pick<Outbox, 'addRaftMessage'>;
+  readonly #wakeLoop: () => void;
+  readonly #heldByPeer = new Map<NodeId, Message>();
+  #timer: Timer | null = null;
+  /** When the core produced the last notice, or `null` once that has been rated. */
+  #noticeAtMs: number | null = null;
+  #score = 0;
+
+  constructor(clock: Clock, outbox: Pick<Outbox, 'addRaftMessage'>, wakeLoop: () => void) {
+    this.#clock = clock;
+    this.#outbox = outbox;
+    this.#wakeLoop = wakeLoop;
+  }
+
+  /** Adds a message of the core to the outbox, unless it is a notice that can wait. */
+  sendOrHold(to: NodeId, message: Message): void {
+    if (message.kind !== 'appendRequest') {
+      const held = this.#takeHeld(to);
+      if (held !== undefined) this.#outbox.addRaftMessage(to, held);
+    } else if (message.entries.length > 0) {
+      this.#takeHeld(to);
+      if (this.#noticeAtMs !== null) this.#rate(this.#clock.now() - this.#noticeAtMs <= holdMs);
+    } else {
+      this.#noticeAtMs = this.#clock.now();
+      if (this.#score >= scoreMin) return this.#hold(to, message);
+    }
+    this.#outbox.addRaftMessage(to, message);
+  }
+
+  /** Sends the held notices, and the next ones at once. Call when a follower will wait for a commit. */
+  endSeries(): void {
+    this.#score = 0;
+    this.#sendHeld();
+  }
+
+  #sendHeld(): void {
+    if (this.#timer === null) return;
+    for (const [to, message] of this.#heldByPeer) {
+      this.#takeHeld(to);
+      this.#outbox.addRaftMessage(to, message);
+    }
+    this.#wakeLoop();
+  }
+
+  #rate(wasFollowed: boolean): void {
+    this.#score = wasFollowed
+      ? Math.min(scoreMax, this.#score + 1)
+      : Math.max(0, this.#score - missPenalty);
+    this.#noticeAtMs = null;
+  }
+
+  #hold(to: NodeId, message: Message): void {
+    this.#heldByPeer.set(to, message);
+    this.#timer ??= this.#clock.after(holdMs, () => {
+      this.#rate(false);
+      this.#sendHeld();
+    });
+  }
+
+  #takeHeld(to: NodeId): Message | undefined {
+    if (this.#timer === null) return undefined;
+    const message = this.#heldByPeer.get(to);
+    this.#heldByPeer.delete(to);
+    if (this.#heldByPeer.size === 0) {
+      this.#timer.cancel();
+      this.#timer = null;
+    }
+    return message;
+  }
+}
