@@ -141,6 +141,11 @@ export class Raft {
     return this.#state.transfer !== null;
   }
 
+  /** Meaningful only on the leader. */
+  get ticksUntilHeartbeat(): number {
+    return this.#state.options.heartbeatTicks - this.#state.ticksSinceHeartbeat;
+  }
+
   /** Empty unless this node is the leader. */
   get followerProgress(): readonly ProgressView[] {
     return progressViews(this.#state);

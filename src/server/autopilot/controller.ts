@@ -44,6 +44,10 @@ export type MembershipControllerDeps = {
 };
 
 const checkEveryMs = 100;
+/** Half of the shortest member timeout, so that a member's silence is noticed before it matters. */
+const idleCheckEveryMs = limits.silenceMinMs / 2;
+/** The controller is idle after this long with no new entry and nothing to wait for. */
+const idleAfterMs = 2000;
 /**
  * The backoff between leadership transfers. A node that is re-elected after a transfer may be the
  * only possible leader.
@@ -58,8 +62,8 @@ const downMark = 'down: ';
 
 /**
  * Reconciles the membership with the voter slots in /ctl/cal, the roster and the members' health. Runs
- * every 100 ms, on the leader only, and takes one step at a time. It holds no state that a new
- * leader would need.
+ * every 100 ms, or less often in an idle cluster, on the leader only, and takes one step at a time. It
+ * holds no state that a new leader would need.
  */
 export class MembershipController {
   readonly #deps: MembershipControllerDeps;
@@ -73,6 +77,8 @@ export class MembershipController {
    */
   readonly #downVotersWithBlockedStateFile = new Set<NodeId>();
   #lastChange = { index: 0, seenAtMs: 0 };
+  #lastAppliedIndex = 0;
+  #idleAtMs = Number.POSITIVE_INFINITY;
   #timer: Timer | null = null;
   #isStepInFlight = false;
   #lastTransferAtMs = Number.NEGATIVE_INFINITY;
@@ -89,7 +95,9 @@ export class MembershipController {
 
   start(): void {
     if (this.#isStopped) return;
-    this.#timer = this.#deps.clock.after(checkEveryMs, () => {
+    const { clock } = this.#deps;
+    const isIdle = clock.now() >= this.#idleAtMs;
+    this.#timer = clock.after(isIdle ? idleCheckEveryMs : checkEveryMs, () => {
       this.#reconcile();
       this.start();
     });
@@ -102,22 +110,31 @@ export class MembershipController {
 
   #reconcile(): void {
     const { node, clock } = this.#deps;
+    const view = node.view();
+    if (view.appliedIndex !== this.#lastAppliedIndex) this.#markBusy();
+    this.#lastAppliedIndex = view.appliedIndex;
     if (!node.isLeader()) {
       this.#caughtUpSince.clear();
       this.#downVotersWithBlockedStateFile.clear();
       return;
     }
     const status = node.status();
-    const view = node.view();
     this.#trackCaughtUp(status, clock.now());
+    if (this.#caughtUpSince.size < status.peers.length || status.missingVoterCount > 0)
+      this.#markBusy();
     const { index } = status.raft.membershipAt;
     if (index !== this.#lastChange.index) this.#lastChange = { index, seenAtMs: clock.now() };
     if (this.#isStepInFlight || status.phase !== 'ready' || view.lineage === null) return;
     if (!isSettled(status, view)) return;
     const decision = this.#decide(status, view);
     if (decision === null) return;
+    this.#markBusy();
     if (decision.kind === 'transfer' && !this.#hasTransferBackoffElapsed()) return;
     void this.#act(decision, status);
+  }
+
+  #markBusy(): void {
+    this.#idleAtMs = this.#deps.clock.now() + idleAfterMs;
   }
 
   #decide(status: NodeStatus, state: TreeState): MembershipDecision | null {

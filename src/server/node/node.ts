@@ -120,7 +120,10 @@ export class Node {
     this.#notifications = new Notifications(this.#components, deps.events, recoveredThrough);
     this.#loop = new Loop(this.#components, this.#notifications);
     this.#localReadGate = new LocalReadGate(this.#components, () => this.stateAgeMs() !== null);
-    this.#ticker = new Ticker(deps.clock, this.#components.timing, (count) => this.#onTicks(count));
+    this.#ticker = new Ticker(deps.clock, this.#components.timing, {
+      onTicks: (count, sleepMs) => this.#onTicks(count, sleepMs),
+      countTicksToDeadline: (dueCount) => this.#countTicksToDeadline(dueCount),
+    });
   }
 
   /** Opens the peer links and starts the loop. */
@@ -527,7 +530,7 @@ export class Node {
     this.#events.onOutdatedDataDirectory();
   }
 
-  #onTicks(count: number): void {
+  #onTicks(count: number, sleepMs: number): void {
     const {
       liveness,
       applier,
@@ -542,7 +545,7 @@ export class Node {
     if (!this.#isIdle(nowMs)) this.#ticker.markBusy();
     this.#appliedIndexAtLastTick = applier.applied.index;
     // Deferred, so that messages queued in the sockets are read first.
-    this.#components.clock.soon(() => liveness.onTick(nowMs));
+    this.#components.clock.soon(() => liveness.onTick(nowMs, sleepMs));
     this.#localReadGate.onTick(nowMs);
     if (nowMs >= this.#nextTimeoutCheckAtMs) {
       this.#nextTimeoutCheckAtMs = nowMs + expireEveryMs;
@@ -566,7 +569,29 @@ export class Node {
     if (!rollbackDetector.mayParticipate) return diskSpace.stopNodeIfDiskFailed();
     if (digestExchange.runRoundIfDue(nowMs, applier.state)) quarantine.onDigestRound();
     diskSpace.checkSpaceIfDue(nowMs);
-    this.#loop.queueTicks(count);
+    this.#loop.queueTicks(count === 1 ? 1 : this.#limitTicksToSilence(count, nowMs));
+  }
+
+  /** A follower counts a batch of ticks as silence, although its leader's message may be more recent. */
+  #limitTicksToSilence(count: number, nowMs: number): number {
+    const { liveness, raft, timing } = this.#components;
+    const silentMs =
+      raft.role === 'follower' && raft.leader && liveness.silentMs(raft.leader, nowMs);
+    if (typeof silentMs !== 'number') return count;
+    return Math.min(count, Math.ceil(count / 2) + Math.floor(silentMs / timing.tickMs));
+  }
+
+  /** An idle leader wakes for its next heartbeat, and for every check while a lease is about to expire. */
+  #countTicksToDeadline(dueCount: number): number {
+    const { leases, raft, timing } = this.#components;
+    if (raft.role !== 'leader') return Number.POSITIVE_INFINITY;
+    const leftCount = raft.ticksUntilHeartbeat - dueCount;
+    return Math.min(
+      leftCount > 0 ? leftCount : timing.heartbeatTicks,
+      leases.isCheckDueWithin(2 * expireEveryMs)
+        ? expireEveryMs / timing.tickMs
+        : Number.POSITIVE_INFINITY,
+    );
   }
 
   /** Returns true if nothing was applied since the last tick, and no election is near. */

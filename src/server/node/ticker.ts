@@ -1,8 +1,17 @@
 import type { Clock, Timer } from '../../io/interfaces/index.ts';
 import type { Timing } from './options.ts';
 
-/** Longer sleeps would delay the expiry of leases and requests. */
-const idleSleepMsMax = 50;
+/** Longer sleeps would delay the timeouts of requests, and hide stalls. */
+const idleSleepMsMax = 100;
+/** Longer batches would make the election timeout too coarse. */
+const electionTimeoutFractionMax = 1 / 5;
+
+type TickerOwner = {
+  /** `sleepMs` is the time until the next call, unless the node becomes busy. */
+  readonly onTicks: (count: number, sleepMs: number) => void;
+  /** Returns the number of ticks to the next deadline, once `dueCount` ticks have been taken. */
+  readonly countTicksToDeadline: (dueCount: number) => number;
+};
 
 /**
  * Produces a node's ticks. An idle node takes several at once, because waking up is most of its CPU
@@ -11,18 +20,21 @@ const idleSleepMsMax = 50;
 export class Ticker {
   readonly #clock: Clock;
   readonly #timing: Timing;
-  readonly #onTicks: (count: number) => void;
-  readonly #idleBatchTicks: number;
+  readonly #owner: TickerOwner;
+  readonly #idleBatchTicksMax: number;
   #timer: Timer | null = null;
   #scheduledTicks = 1;
   #ticksUntilIdle: number;
 
-  constructor(clock: Clock, timing: Timing, onTicks: (count: number) => void) {
+  constructor(clock: Clock, timing: Timing, owner: TickerOwner) {
     this.#clock = clock;
     this.#timing = timing;
-    this.#onTicks = onTicks;
-    const batch = Math.min(timing.heartbeatTicks / 2, idleSleepMsMax / timing.tickMs);
-    this.#idleBatchTicks = Math.max(1, Math.floor(batch));
+    this.#owner = owner;
+    this.#idleBatchTicksMax = Math.min(
+      timing.heartbeatTicks,
+      timing.electionTimeoutTicks * electionTimeoutFractionMax,
+      idleSleepMsMax / timing.tickMs,
+    );
     this.#ticksUntilIdle = timing.electionTimeoutTicks;
   }
 
@@ -47,8 +59,14 @@ export class Ticker {
     this.#scheduledTicks = count;
     this.#timer = this.#clock.after(count * this.#timing.tickMs, () => {
       this.#ticksUntilIdle -= count;
-      this.#schedule(this.#ticksUntilIdle > 0 ? 1 : this.#idleBatchTicks);
-      this.#onTicks(count);
+      const next = this.#ticksUntilIdle > 0 ? 1 : this.#countIdleBatch(count);
+      this.#schedule(next);
+      this.#owner.onTicks(count, next * this.#timing.tickMs);
     });
+  }
+
+  #countIdleBatch(dueCount: number): number {
+    const count = Math.min(this.#idleBatchTicksMax, this.#owner.countTicksToDeadline(dueCount));
+    return Math.max(1, Math.floor(count));
   }
 }

@@ -8,11 +8,11 @@ test('an idle node takes its ticks in batches, and single ones again as soon as 
   const ticker = new Ticker(
     clock,
     { tickMs: 10, heartbeatTicks: 10, electionTimeoutTicks: 50 },
-    (count) => counts.push(count),
+    { onTicks: (count) => counts.push(count), countTicksToDeadline: () => Infinity },
   );
   ticker.start();
-  await clock.advance(620);
-  expect(counts.splice(0)).toEqual([...Array(50).fill(1), 5, 5]);
+  await clock.advance(720);
+  expect(counts.splice(0)).toEqual([...Array(50).fill(1), 10, 10]);
   ticker.markBusy();
   await clock.advance(20);
   expect(counts).toEqual([1, 1]);

@@ -57,6 +57,8 @@ export class PeerRecord {
   #contents: Contents;
   #savedText = emptyText;
   #rereadAtMs = 0;
+  /** The applied index of the state that `#contents` describes. */
+  #recordedIndex: number | null = null;
   #server: Server | null = null;
   #hasCaughtUp = false;
   #saving: Promise<void> = Promise.resolve();
@@ -89,6 +91,7 @@ export class PeerRecord {
   follow(server: Server): void {
     this.#server = server;
     this.#hasCaughtUp = false;
+    this.#recordedIndex = null;
   }
 
   /** The secret that the members share while etcd's authentication is enabled, or `null`. */
@@ -111,7 +114,11 @@ export class PeerRecord {
   update(): Promise<void> {
     const server = this.#server;
     if (server === null || !this.#isCurrent()) return this.#saving;
-    const declared = listDeclaredPeerUrls(server.node.view());
+    const state = server.node.view();
+    const isUnchanged = state.appliedIndex === this.#recordedIndex && !this.#hasSaveFailed;
+    if (isUnchanged && performance.now() < this.#rereadAtMs) return this.#saving;
+    this.#recordedIndex = state.appliedIndex;
+    const declared = listDeclaredPeerUrls(state);
     const urls = server.nodeAdmission.nodeAddresses.flatMap((address) => {
       const own = declared.filter((url) => isAt(url, address));
       // A seed has not published its URL yet, and an updated member is still at its old address.

@@ -4,6 +4,8 @@ import { configuredAddresses, type InstanceDeps } from '../types.ts';
 import { ListedAddress } from './listed-address.ts';
 
 const checkIntervalMs = 500;
+/** A correct address becomes wrong only if the node learns of a later entry that changed it. */
+const settledCheckIntervalMs = 2000;
 
 /** Keeps this node's address in the membership correct, until `isOver` returns true. */
 export async function keepAddressCurrent(
@@ -14,15 +16,17 @@ export async function keepAddressCurrent(
   const listed = deps.options.followsMemberList ? new ListedAddress(deps, node) : null;
   while (!isOver()) {
     const before = node.status().raft.membership.addresses.get(node.id);
+    const isSettled = listed === null && before === deps.address;
     try {
-      if (before !== undefined && mayUpdateAddress(node)) {
+      if (before !== undefined && !isSettled && mayUpdateAddress(node)) {
         const address = listed ? await listed.choose(before) : deps.address;
         if (address !== before && !isOver()) await setAddress(node, deps, address, before);
       }
     } catch (error) {
       deps.logger.debug({ error: String(error) }, 'failed to update the address, will retry');
     }
-    await new Promise<void>((resolve) => deps.env.clock.after(checkIntervalMs, resolve));
+    const delayMs = isSettled ? settledCheckIntervalMs : checkIntervalMs;
+    await new Promise<void>((resolve) => deps.env.clock.after(delayMs, resolve));
   }
 }
 

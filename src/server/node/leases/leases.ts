@@ -188,6 +188,14 @@ export class LeaderLeases {
     });
   }
 
+  /** Returns true if `proposeExpiriesAndDeadlines` has a lease to check within `ms`. */
+  isCheckDueWithin(ms: number): boolean {
+    const leadership = this.#currentLeadership();
+    if (leadership === null) return false;
+    const { leasesDueForCheck, queue } = leadership;
+    return leasesDueForCheck.length > 0 || queue.hasDue(this.#deps.awakeMs() + ms);
+  }
+
   /**
    * Proposes the expiry of overdue leases, and deadlines for long leases that lack one. Call
    * periodically.
@@ -501,6 +509,15 @@ export class LeaseQueue {
     }
     this.#nextBucket = Math.max(this.#nextBucket, upto + 1);
     return due;
+  }
+
+  /** Returns true if `takeDue(atMs)` would return a lease. */
+  hasDue(atMs: number): boolean {
+    const upto = Math.floor(atMs / bucketMs);
+    if (upto - this.#nextBucket > this.#buckets.size)
+      return [...this.#buckets.keys()].some((at) => at <= upto);
+    for (let at = this.#nextBucket; at <= upto; at++) if (this.#buckets.has(at)) return true;
+    return false;
   }
 
   #drainBucket(at: number, due: LeaseId[]): void {

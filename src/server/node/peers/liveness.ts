@@ -11,16 +11,16 @@ const stallMsMin = 100;
  */
 export class PeerLiveness {
   readonly #lastHeard = new Map<NodeId, Timestamp>();
-  readonly #tickMs: number;
+  #tickIntervalMs: number;
   #linkProgressAtMs = Number.NEGATIVE_INFINITY;
   #ownStallTotalMs = 0;
   #lastTickAtMs: number;
   #leadingSince: Timestamp | null = null;
   #votersChangedAt: Timestamp;
 
-  /** @param tickMs  the expected interval between calls of `onTick`. */
+  /** @param tickMs  the expected time until the first call of `onTick`. */
   constructor(nowMs: number, tickMs: number) {
-    this.#tickMs = tickMs;
+    this.#tickIntervalMs = tickMs;
     this.#lastTickAtMs = nowMs;
     this.#votersChangedAt = this.#createTimestamp(nowMs);
   }
@@ -33,8 +33,10 @@ export class PeerLiveness {
     return this.#lastTickAtMs;
   }
 
-  onTick(nowMs: number): void {
+  /** @param intervalMs  the expected time until the next call. */
+  onTick(nowMs: number, intervalMs = this.#tickIntervalMs): void {
     this.#ownStallTotalMs = this.#totalStalledMs(nowMs);
+    this.#tickIntervalMs = intervalMs;
     this.#lastTickAtMs = nowMs;
   }
 
@@ -114,7 +116,7 @@ export class PeerLiveness {
    * stall other callers may run before the ticker fires.
    */
   #totalStalledMs(nowMs: number): number {
-    const lateMs = nowMs - this.#lastTickAtMs - this.#tickMs;
+    const lateMs = nowMs - this.#lastTickAtMs - this.#tickIntervalMs;
     return this.#ownStallTotalMs + (lateMs >= stallMsMin ? lateMs : 0);
   }
 

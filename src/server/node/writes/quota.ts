@@ -40,7 +40,8 @@ const repliesWhenFull = 4;
 export class Quota {
   readonly #deps: QuotaDeps;
   #quotas: readonly ClusterQuota[] = [];
-  #behaviourVersionAtRefresh = 0;
+  #stateAtRefresh: TreeState | null = null;
+  #ownBytesAtRefresh: number | undefined;
   /**
    * The lowest usage by leases and sessions since the quota was reached; infinite below the quota.
    */
@@ -62,11 +63,14 @@ export class Quota {
     return { usedBytes: quotaUsage(this.#deps.applier.state, quota), quotaBytes, limitedBy };
   }
 
-  /** Reads the members' quotas again. */
+  /** Reads the members' quotas again, unless nothing has changed. */
   refresh(): void {
     const { id, memory, applier } = this.#deps;
+    const ownBytes = memory?.quotaBytes;
+    if (applier.state === this.#stateAtRefresh && ownBytes === this.#ownBytesAtRefresh) return;
     this.#quotas = findClusterQuotas(applier.state, id, memory);
-    this.#behaviourVersionAtRefresh = applier.state.behaviourVersion;
+    this.#stateAtRefresh = applier.state;
+    this.#ownBytesAtRefresh = ownBytes;
     this.#updateLeaseBytesWhenFull(this.#findTightest());
   }
 
@@ -78,7 +82,7 @@ export class Quota {
    */
   admit(command: Command, inSession: InSession, reserved: number): Admission {
     const { state } = this.#deps.applier;
-    if (state.behaviourVersion !== this.#behaviourVersionAtRefresh) this.refresh();
+    if (state.behaviourVersion !== this.#stateAtRefresh?.behaviourVersion) this.refresh();
     const quota = this.#findTightest();
     if (quota === null) return 0;
     const used = quotaUsage(state, quota);
@@ -106,7 +110,7 @@ export class Quota {
   admitIfAmple(command: Command, inSession: InSession, reserved: number): number | null {
     const { state } = this.#deps.applier;
     if (command.kind !== 'etcd' || inSession.session !== noSession) return null;
-    if (state.behaviourVersion !== this.#behaviourVersionAtRefresh) return null;
+    if (state.behaviourVersion !== this.#stateAtRefresh?.behaviourVersion) return null;
     const quota = this.#findTightest();
     if (quota === null || freeBytes(state, quota) < 2 * marginBytes(quota)) return null;
     this.#updateLeaseBytesWhenFull(quota);
