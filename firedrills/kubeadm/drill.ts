@@ -64,7 +64,7 @@ async function runNewCluster(machines: readonly Machine[], reporter: Reporter): 
   reporter.result('kubeadm upgrade replaces Kubernetes and the image on both nodes');
 }
 
-/** Follows docs/reference/kubeadm.md. */
+/** Follows docs/etcd/kubeadm.md. */
 async function runMigration(machine: Machine, reporter: Reporter): Promise<void> {
   const node = new ControlPlaneNode(machine);
   const stopPod = async (name: string): Promise<void> => {

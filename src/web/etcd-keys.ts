@@ -1,4 +1,4 @@
-// Names the paths under /etcd by the etcd keys that they store. See docs/reference/etcd.md.
+// Names the paths under /etcd by the etcd keys that they store. See docs/etcd/api.md.
 import { displayEtcdKey, displayEtcdNames, etcdDirectory } from '../core/paths/index.ts';
 import { formatNumber } from './format.ts';
 import { baseName } from './paths.ts';

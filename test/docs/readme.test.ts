@@ -52,7 +52,7 @@ it('replaces a node, runs the program and undoes a deletion as the README says',
   await eventually('cat first.log').toContain(`hello from process ${holder}`);
   const waiter = Number(await startGreeter('second.log', 'own'));
   await eventually('cat second.log').toContain('waiting');
-  await run(change);
+  expect(await run(change)).toContain('not written: 2 of 2 programs reject it');
   await eventually('cat first.log').toContain('bonjour');
   expect(await run('cat second.log')).toBe('waiting for the lock\n');
   process.kill(holder, 'SIGTERM');

@@ -15,6 +15,20 @@ const pages = filesUnder('.', '.md');
 const source = new Map(filesUnder('src', '.ts', '.tsx').map((file) => [file, read(file)]));
 const sourceText = [...source.values()].join('\n');
 
+/** The pages and headings that releases since 0.3.0 print or store. They must never disappear. */
+const releasedReferences = {
+  'docs/keys.md': [],
+  'docs/operations/first-cluster.md': ['Connections'],
+  'docs/operations/memory.md': [],
+  'docs/operations/tls-and-secrets.md': [],
+  'docs/operations/troubleshooting.md': [
+    'An outdated data directory',
+    'Loss of the quorum',
+    'Nodes that differ',
+  ],
+  'docs/reference/doozer-etcd.md': ['Loss of the quorum'],
+};
+
 checkLinks();
 checkReferences();
 checkNames();
@@ -72,15 +86,17 @@ function packagedPattern() {
 
 /** Checks references from the code to a page and an optional heading: `docs/x.md, "Heading"`. */
 function checkReferences() {
-  for (const [file, whole] of source) {
-    // Text that is stored in the tree cannot change when a page moves.
-    const text = whole.replace(/utf8\('docs\/.*/, '');
-    for (const [, page, heading] of text.matchAll(/\b(docs\/[\w/-]+\.md)(?:, "([^"]+)")?/g)) {
-      if (!existsSync(join(top, page))) fault(file, `${page} does not exist`);
-      else if (heading !== undefined && !read(page).includes(`# ${heading}\n`))
-        fault(file, `${page} has no heading "${heading}"`);
-    }
+  const check = (where, page, headings) => {
+    if (!existsSync(join(top, page))) return fault(where, `${page} does not exist`);
+    for (const heading of headings.filter((text) => !read(page).includes(`# ${text}\n`)))
+      fault(where, `${page} has no heading "${heading}"`);
+  };
+  for (const [file, text] of source) {
+    for (const [, page, heading] of text.matchAll(/\b(docs\/[\w/-]+\.md)(?:, "([^"]+)")?/g))
+      check(file, page, heading === undefined ? [] : [heading]);
   }
+  for (const [page, headings] of Object.entries(releasedReferences))
+    check('a released message', page, headings);
 }
 
 /** Checks that the files, scripts, commands, options and variables in code spans exist. */

@@ -43,7 +43,7 @@ export const doozerEtcdAdvice: Advice = {
     'start the other members of --initial-cluster; if they are gone for good, restart this node without that flag',
 
   recoverQuorum:
-    'stop all members and start the most current one with --force-new-cluster (docs/reference/doozer-etcd.md, "Loss of the quorum")',
+    'stop all members and start the most current one with --force-new-cluster (docs/etcd/doozer-etcd.md, "Loss of the quorum")',
   newEpoch: '--force-new-cluster',
   recoverSoleVoter: `${restoreSnapshot}, or discard the missing entries permanently with --force-new-cluster`,
   recoverLastCopy: (_, isPartlyReadable) =>

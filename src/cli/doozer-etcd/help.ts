@@ -19,7 +19,7 @@ const listFlags = (treatment: EtcdFlag['treatment']): string =>
 export const formatUsage = (): string => `Usage: doozer-etcd [flags]
 
 Runs a doozer node with the flags, ETCD_ variables or --config-file of etcd 3.4 to 3.6. DOOZERD_ variables add the
-options of doozerd, such as DOOZERD_BACKUP. See docs/reference/doozer-etcd.md.
+options of doozerd, such as DOOZERD_BACKUP. See docs/etcd/doozer-etcd.md.
 
   --print-config  validate the flags, print the equivalent settings of doozerd, and exit
   --version       print the version

@@ -32,7 +32,7 @@ export function formatOpenAccess(status: OpenAccessStatus | null): [string, stri
   if (writable.length > 0) {
     rows.push([
       'open access',
-      `reads and writes are open to clients without a secret at ${writable.join(', ')}; see docs/reference/secure-rollout.md`,
+      `reads and writes are open to clients without a secret at ${writable.join(', ')}; see docs/operations/secure-rollout.md`,
     ]);
   }
   if (readOnly.length > 0) {

@@ -189,7 +189,7 @@ test('knows every flag of the installed etcd', ({ skip }) => {
 });
 
 test('the reference names every flag', () => {
-  const page = readFileSync('docs/reference/doozer-etcd.md', 'utf8');
+  const page = readFileSync('docs/etcd/doozer-etcd.md', 'utf8');
   expect(etcdFlags.filter(({ name }) => !page.includes(`\`--${name}\``))).toEqual([]);
 });
 
