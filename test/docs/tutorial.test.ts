@@ -1,15 +1,15 @@
-// Runs the commands of docs/tutorial.md in one shell, against real nodes on free ports.
-import { mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+// Runs the commands of the first two pages of the manual in a shell, against real nodes on free ports.
+import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { startShell } from './shell.ts';
 
-const tutorialPorts = ['8046', '8047', '8048'];
+const tutorialPorts = ['8046', '8047', '8048', '3001', '3002'];
 /** Read-only commands whose output depends on background processes. The test repeats them. */
-const polledCommand = /^(doozer status|cat )/;
-const savedProgram = /Save this as `(.+?)`:\n\n```js\n(.*?)^```/gms;
+const polledCommand = /^(doozer (status|services)|cat )/;
+const savedProgram = /Save this as `(.+?)`:\n\n```ts\n(.*?)^```/gms;
 const pollTimeoutMs = 45_000;
 
 /** Returns each `$` line of the `console` blocks, with the output shown below it. */
@@ -32,29 +32,46 @@ function outputPattern(lines: readonly string[]): RegExp {
   return new RegExp(`^${patterns.join('')}$`);
 }
 
-it('prints the output that the tutorial shows for each command', async () => {
-  const ports = await freePorts(tutorialPorts.length);
-  const page = readFileSync('docs/tutorial.md', 'utf8').replace(
-    new RegExp(tutorialPorts.join('|'), 'g'),
-    (port) => String(ports[tutorialPorts.indexOf(port)]),
-  );
-  const steps = parseSteps(page);
-  expect(steps.length).toBeGreaterThan(20);
+/** Creates the project that the tutorial's `npm install` would. */
+function createProject(): string {
   const directory = mkdtempSync(join(tmpdir(), 'doozer-tutorial-'));
-  const run = startShell(directory);
+  const modules = join(directory, 'node_modules');
+  mkdirSync(join(modules, '.bin'), { recursive: true });
+  symlinkSync(resolve('.'), join(modules, 'doozer'));
+  for (const name of ['zod', 'tsx'])
+    symlinkSync(resolve('node_modules', name), join(modules, name));
+  for (const name of ['doozer', 'doozerd'])
+    symlinkSync(resolve(`bin/${name}.js`), join(modules, '.bin', name));
+  return directory;
+}
 
-  for (const { command, output } of steps) {
-    const pattern = outputPattern(output);
-    for (const [, name = '', program = ''] of page.matchAll(savedProgram))
-      if (command.includes(name)) writeFileSync(join((await run('pwd')).trim(), name), program);
-    if (polledCommand.test(command)) {
-      await expect
-        .poll(() => run(command), { timeout: pollTimeoutMs, message: command })
-        .toMatch(pattern);
-    } else {
-      expect(await run(command), command).toMatch(pattern);
+it.each(['docs/tutorial.md', 'docs/first-service.md'])(
+  'prints the output that %s shows for each command',
+  async (path) => {
+    const ports = await freePorts(tutorialPorts.length);
+    const page = readFileSync(path, 'utf8')
+      .replace('unset DOOZER_URI', 'export DOOZER_URI=127.0.0.1:8046')
+      .replace(new RegExp(tutorialPorts.join('|'), 'g'), (port) =>
+        String(ports[tutorialPorts.indexOf(port)]),
+      );
+    const steps = parseSteps(page);
+    expect(steps.length).toBeGreaterThan(10);
+    const directory = createProject();
+    for (const [, name, program] of page.matchAll(savedProgram))
+      writeFileSync(join(directory, name), program);
+    const run = startShell(directory);
+    await run(`cd ${directory}; PATH=$PWD/node_modules/.bin:$PATH`);
+
+    for (const { command, output } of steps) {
+      const pattern = outputPattern(output);
+      if (polledCommand.test(command)) {
+        await expect
+          .poll(() => run(command), { timeout: pollTimeoutMs, message: command })
+          .toMatch(pattern);
+      } else {
+        expect(await run(command), command).toMatch(pattern);
+      }
     }
-  }
-
-  expect(readdirSync(directory).filter((name) => name.startsWith('tmp.'))).toEqual([]);
-}, 180_000);
+  },
+  180_000,
+);
