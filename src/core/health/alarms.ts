@@ -28,8 +28,8 @@ const warningNames: readonly string[] = [
 /** Returns true if the alarm concerns single applications, so that the cluster counts as healthy despite it. */
 export const isWarning = ({ name }: Pick<Alarm, 'name'>): boolean => warningNames.includes(name);
 
-/** Called when an alarm is raised, changes its cause, or is cleared. */
-export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared') => void;
+/** Called when an alarm is raised, changes its cause, or is cleared or withdrawn. */
+export type AlarmListener = (alarm: Alarm, state: 'raised' | 'cleared' | 'withdrawn') => void;
 
 /**
  * The active alarms of one node, as shown by status, metrics, the log and the web view. The
@@ -88,11 +88,20 @@ export class Alarms {
   }
 
   clear(name: string): void {
+    this.#remove(name, 'cleared');
+  }
+
+  /** Removes an alarm whose cause is no longer checked, and so may persist. */
+  withdraw(name: string): void {
+    this.#remove(name, 'withdrawn');
+  }
+
+  #remove(name: string, state: 'cleared' | 'withdrawn'): void {
     const alarm = this.#active.get(name);
     if (alarm === undefined) return;
     this.#active.delete(name);
     this.#detailByName.delete(name);
-    this.#listener(alarm, 'cleared');
+    this.#listener(alarm, state);
   }
 
   /** Raises `alarms` and clears the other alarms named in `kinds`. */

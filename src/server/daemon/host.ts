@@ -51,7 +51,7 @@ export class ProcessHost implements Host {
       const hint = next.includes('`doozer ') ? getAdvice(program).commandHint : null;
       if (state === 'raised')
         logger.error({ alarm: name, cause, next, ...(hint && { hint }) }, 'alarm');
-      else logger.info({ alarm: name }, 'alarm cleared');
+      else if (state === 'cleared') logger.info({ alarm: name }, 'alarm cleared');
     });
     logger.output.onFailureChanged = (cause) => this.#onLogFailureChanged(cause);
   }

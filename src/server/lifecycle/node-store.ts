@@ -155,8 +155,9 @@ async function openDirectoryStore(directory: string, deps: InstanceDeps): Promis
   }
 }
 
-function updateFileAlarm({ env: { host } }: InstanceDeps, paths: readonly string[]): void {
+function updateFileAlarm({ env: { host } }: InstanceDeps, paths: readonly string[] | null): void {
   const name = 'files-damaged';
+  if (paths === null) return host?.alarms.withdraw(name);
   if (paths.length === 0) return host?.alarms.clear(name);
   host?.alarms.raise({
     name,

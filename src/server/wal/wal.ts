@@ -347,7 +347,10 @@ export class Wal {
   }
 
   /** Repairs files that are removed or damaged from now on. Call after `recover`. */
-  async monitorFiles(clock: Clock, onOverdue: (paths: readonly string[]) => void): Promise<void> {
+  async monitorFiles(
+    clock: Clock,
+    onOverdue: (paths: readonly string[] | null) => void,
+  ): Promise<void> {
     const { log } = this.#requireOpen();
     for (const name of [dataDirNames.replica, dataDirNames.rejoin])
       await this.#smallFiles.adopt(name);

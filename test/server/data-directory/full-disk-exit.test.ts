@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
 import type { Disk } from '../../../src/io/interfaces/index.ts';
 import { openDisk } from '../../../src/io/system/index.ts';
-import { TestNodes } from '../daemon/support/test-nodes.ts';
+import { captureLog, TestNodes } from '../daemon/support/test-nodes.ts';
 
 const noSpaceError = (path: string) =>
   new ClusterError('ERR_DISK_FAILED', `"${path}" is full`, {
@@ -32,6 +32,21 @@ test('a node that exits or cannot start for lack of space names its earlier data
   await expect(daemon.stopped).rejects.toThrow(advice);
   await daemon.stop();
   await expect(nodes.start('0', options)).rejects.toThrow(advice);
+});
+
+test('a node that exits for lack of space does not log that the alarm is cleared', async () => {
+  const nodes = new TestNodes();
+  onTestFinished(() => nodes.end());
+  const real = await openDisk(nodes.data('0'));
+  const log = captureLog();
+  const getFreeBytes = async () => {
+    if (log.text().includes('"alarm":"disk-full"')) throw noSpaceError('log');
+    return log.text().includes('role changed') ? 0 : null;
+  };
+  const daemon = await nodes.start('0', { disk: { ...real, getFreeBytes }, ...log.options });
+  await expect(daemon.stopped).rejects.toThrow('is full');
+  await daemon.stop();
+  expect(log.text()).not.toContain('alarm cleared');
 });
 
 test('a stop fails if the node had no space to replace a removed file', async () => {

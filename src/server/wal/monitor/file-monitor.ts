@@ -14,8 +14,8 @@ export type FileMonitorDeps = {
   readonly logger: Logger;
   readonly lock: DiskLock;
   readonly checks: readonly FileCheck[];
-  /** Receives, after each pass, the files whose repair is overdue. */
-  readonly onOverdue: (paths: readonly string[]) => void;
+  /** Receives, after each pass, the files whose repair is overdue, and `null` at the stop. */
+  readonly onOverdue: (paths: readonly string[] | null) => void;
   /** After an I/O error, nothing more may be written. */
   readonly hasDiskFailed: () => boolean;
   readonly onDiskError: (error: unknown) => void;
@@ -61,7 +61,7 @@ export class FileMonitor {
   stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
-    return this.#passes.run(async () => this.#deps.onOverdue([]));
+    return this.#passes.run(async () => this.#deps.onOverdue(null));
   }
 
   #runPass(): Promise<void> {

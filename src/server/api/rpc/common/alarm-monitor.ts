@@ -128,12 +128,12 @@ export class AlarmMonitor {
     this.#deps.largestUserFinder?.update();
   }
 
-  /** Stops checking and clears the alarms that this monitor raised. */
+  /** Stops checking and withdraws the alarms that this monitor raised. */
   stop(): void {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#deps.largestUserFinder?.stop();
-    this.#deps.host.alarms.reconcile(nodeAlarmNames, []);
+    for (const name of nodeAlarmNames) this.#deps.host.alarms.withdraw(name);
   }
 }
 
