@@ -4,6 +4,7 @@ import type { CopyReport } from '../server/backup/index.ts';
 import { votersInNewestLog } from './blocked.ts';
 import { Checkers } from './checkers/checkers.ts';
 import { type ExpectedCopyState, RollbackChecker } from './checkers/old-copies.ts';
+import { drawCopyOnWrite } from './disk/copy-on-write.ts';
 import type { SimDirectory } from './disk/directory-tree.ts';
 import { SimDisk } from './disk/disk.ts';
 import type { PowerCutMode } from './disk/image.ts';
@@ -228,11 +229,13 @@ export class SimCluster {
     const { shape } = plan;
     const i = machineLetters.indexOf(name.charAt(0));
     const pace = shape.paces[i] ?? { startMs: 0, rate: 1, pollMs: 0 };
+    const disk = new SimDisk(world, name, shape.disks[i] ?? { slowMs: 0, tailMs: 0 });
+    disk.copyOnWrite = drawCopyOnWrite(world.createPrng(`file system ${name}`));
     return new Machine(name, toAddress(name.charAt(0)), {
       ...deps,
       world,
       store: backupStore,
-      disk: new SimDisk(world, name, shape.disks[i] ?? { slowMs: 0, tailMs: 0 }),
+      disk,
       options: getNodeOptions(plan),
       ...(plan.hasInitialMembers && { seedOptions: getInitialMemberOptions(plan) }),
       getClockPace: () => (this.haveFaultsStopped ? { ...pace, pollMs: 0 } : pace),

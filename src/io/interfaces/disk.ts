@@ -27,6 +27,13 @@ export type DiskFile = ReadableFile & {
    * false if it cannot, and may then have done so for a part. Not durable until `sync`.
    */
   readonly tryAllocate?: (size: number) => Promise<boolean>;
+  /**
+   * Reserves `size` bytes beyond the end of an empty file, where a copy of the file cannot share them.
+   * Returns false if it cannot. Only `measureUnsharedBytes` shows whether it had an effect.
+   */
+  readonly tryReserve?: (size: number) => Promise<boolean>;
+  /** Returns the space that no copy or snapshot shares with this file, or `null` if it is unknown. */
+  readonly measureUnsharedBytes?: () => Promise<number | null>;
   /** Closes the file without syncing it. Call at most once. */
   readonly close: () => Promise<void>;
 };
@@ -57,6 +64,8 @@ export type DiskLock = {
 export type Disk = {
   /** The location, for use in messages. */
   readonly name: string;
+  /** True if overwriting a file may need free space, so that preallocation guarantees nothing. */
+  readonly isCopyOnWrite?: boolean;
   /**
    * Opens a file. `create` makes a new, empty file and fails if it exists. `write` and `read` open
    * an existing file and return `null` if it is missing.

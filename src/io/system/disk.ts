@@ -6,7 +6,7 @@ import { inheritOwner } from '../directories/index.ts';
 import type { Disk } from '../interfaces/index.ts';
 import { diskFailedError, systemErrorCode } from './failure.ts';
 import { openFile } from './file.ts';
-import { createFreeSpaceReader } from './free-space.ts';
+import { createFreeSpaceReader, isCopyOnWrite } from './free-space.ts';
 import { type DirectoryLock, type LockTimes, lockFile } from './lock.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
 import { RangeReader } from './range-reader.ts';
@@ -41,6 +41,7 @@ export async function openDisk(directory: string, lockTimes?: LockTimes): Promis
   };
   return {
     name: root,
+    isCopyOnWrite: await isCopyOnWrite(root),
     open: (path, how) => openFile(at(path), how, assertHeld),
     list: (path) => listSorted(at(path)),
     exists: (path) => pathExists(at(path)),

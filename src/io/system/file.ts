@@ -18,7 +18,7 @@ import {
 import { assert } from '../../base/index.ts';
 import { inheritOwner } from '../directories/index.ts';
 import type { DiskFile } from '../interfaces/index.ts';
-import { tryAllocate } from './allocate.ts';
+import { measureUnsharedBytes, tryAllocate, tryReserve } from './allocate.ts';
 import { diskFailedError, systemErrorCode } from './failure.ts';
 import { InlineSyncPolicy } from './inline-sync-policy.ts';
 import { retryWhileOutOfFiles } from './open-files.ts';
@@ -211,6 +211,15 @@ export class SystemFile implements DiskFile {
     this.#size = size;
     this.#isResizedSinceSync = true;
     return true;
+  }
+
+  async tryReserve(size: number): Promise<boolean> {
+    this.#assertWritable();
+    return tryReserve(this.descriptor, size);
+  }
+
+  measureUnsharedBytes(): Promise<number | null> {
+    return measureUnsharedBytes(this.descriptor);
   }
 
   async size(): Promise<number> {

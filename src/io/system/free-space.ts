@@ -14,6 +14,15 @@ type StatFs = (path: string) => Promise<{
 /** The magic numbers of ext4, XFS, Btrfs and tmpfs, whose fragment size is their block size. */
 const unfragmentedTypes = new Set<number | undefined>([0xef53, 0x58465342, 0x9123683e, 0x01021994]);
 
+/** XFS, which copies the blocks that files share, Btrfs, ZFS and bcachefs. */
+const copyOnWriteTypes = new Set([0x58465342, 0x9123683e, 0x2fc12fc1, 0xca451a4e]);
+
+/** Returns true if `path` is on a Linux file system on which an overwrite may need free space. */
+export async function isCopyOnWrite(path: string): Promise<boolean> {
+  const stats = await statfs(path).catch(() => null);
+  return process.platform === 'linux' && stats !== null && copyOnWriteTypes.has(stats.type);
+}
+
 /**
  * Returns a function that reports the free bytes available to this process at `path`, excluding
  * reserved blocks, or `null` if unknown. Blocks are counted in fragments (statvfs(3)). Node reports

@@ -6,6 +6,7 @@ import type { Disk, DiskSpace } from '../../io/interfaces/index.ts';
 import type { Values } from '../values/index.ts';
 import { isFileMissing, withFile } from './files.ts';
 import { dataDirNames } from './format/layout.ts';
+import type { Headroom } from './headroom.ts';
 import type { OldSegments } from './old-segments.ts';
 import type { OpenSnapshots } from './open-snapshots.ts';
 import { preallocateFile, type SegmentPreallocator } from './segment-preallocator.ts';
@@ -18,6 +19,8 @@ const refillFromCheck = 2;
 
 export type ReserveDeps = {
   readonly disk: Disk;
+  /** `null` unless the file system is copy-on-write. */
+  readonly headroom: Headroom | null;
   readonly preallocator: SegmentPreallocator;
   /** Segments that recovery no longer needs. They are removed first when space is short. */
   readonly oldSegments: OldSegments;
@@ -45,13 +48,19 @@ export class DiskReserve {
     this.#deps = deps;
   }
 
-  /** True if the last space check or segment allocation found the disk full. Does no I/O. */
+  /** True if the last space check, a segment allocation or a write of the log found the disk full. Does no I/O. */
   get isFull(): boolean {
-    return this.#isFull || this.#deps.preallocator.failedAllocationBytes > 0;
+    const { headroom, preallocator } = this.#deps;
+    return this.#isFull || preallocator.failedAllocationBytes > 0 || headroom?.isDepleted === true;
   }
 
   async checkAndMaintainSpace(awaitedBytes: number): Promise<DiskSpace> {
     const { disk, preallocator, oldSegments, openSnapshots, nextSegmentBytes, values } = this.#deps;
+    const { headroom } = this.#deps;
+    if (headroom !== null && !this.#isStopped) {
+      this.#pendingFill = headroom.maintain();
+      await this.#pendingFill;
+    }
     // Deleted values free their space only after some more has been used, which a new segment must
     // not take away.
     const { workingSpaceBytes } = values;
@@ -65,7 +74,7 @@ export class DiskReserve {
     if (hasShrunk) freeBytes = (await disk.getFreeBytes?.()) ?? null;
     const lacking = preallocator.failedAllocationBytes;
     const isLow = !hasSpaceFor(this.#isFull ? neededBytes : keptBytes + limits.diskLowBytes);
-    this.#isFull = lacking > 0 || awaitedBytes > 0 || isLow;
+    this.#isFull = lacking > 0 || awaitedBytes > 0 || isLow || headroom?.isDepleted === true;
     const isShort = this.#isFull || !hasSpaceFor(keptBytes + limits.diskAlarmBytes);
     if (isShort) await openSnapshots.closeReplaced();
     if (lacking > 0 && hasSpaceFor(limits.diskClearBytes)) preallocator.retry(nextSegmentBytes());
@@ -121,8 +130,10 @@ export class DiskReserve {
   async #createIfMissing(path: string, bytes: number): Promise<void> {
     const { disk } = this.#deps;
     if (this.#isStopped || (await disk.exists(path))) return;
+    // Written zeros may be compressed to nothing, and XFS shares them with a copy.
+    const fill = disk.isCopyOnWrite ? 'allocated' : 'written';
     try {
-      await (await preallocateFile(disk, path, bytes, () => this.#isStopped))?.file.close();
+      await (await preallocateFile(disk, path, bytes, () => this.#isStopped, fill))?.file.close();
     } catch (error) {
       // Another writer used the space or removed the file. The next check detects that.
       if (!isDiskFull(error) && !isFileMissing(error)) throw error;

@@ -33,6 +33,12 @@ export async function openExisting(
 export const isFileMissing = (error: unknown): boolean =>
   error instanceof ClusterError && getErrorCode(error.cause) === 'ENOENT';
 
+/** Returns the error of a full disk, for a write that is not even attempted. */
+export function noSpaceError(message: string): ClusterError {
+  const cause = Object.assign(new Error(message), { code: 'ENOSPC' });
+  return new ClusterError('ERR_DISK_FAILED', message, { cause });
+}
+
 /** Runs `use`, and creates a subdirectory again if something else has removed it. */
 async function inDirectory<T>(disk: Disk, directory: string, use: () => Promise<T>): Promise<T> {
   try {

@@ -29,6 +29,7 @@ import {
   type SyncRingEntry,
 } from './format/segment-header.ts';
 import type { HardStateFile } from './hard-state.ts';
+import type { Headroom } from './headroom.ts';
 import type { HistoryFile } from './history-file.ts';
 import { pruneLeftovers } from './leftovers.ts';
 import type { FileCheck } from './monitor/file-monitor.ts';
@@ -48,6 +49,7 @@ const syncBytesMax = 8 * 1024 * 1024;
 
 export type LogDeps = {
   readonly disk: Disk;
+  readonly headroom: Headroom | null;
   readonly logger: Logger;
   readonly hardState: HardStateFile;
   readonly snapshots: DiskSnapshotStore;
@@ -129,6 +131,7 @@ export class DiskLog implements LogStore {
     });
     this.#reserve = new DiskReserve({
       disk: deps.disk,
+      headroom: deps.headroom,
       preallocator: this.#preallocator,
       oldSegments: this.#segmentsKeptForReaders,
       reserveBytes: deps.reserveBytes,

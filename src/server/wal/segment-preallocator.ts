@@ -1,10 +1,10 @@
 // Preallocates the next segment, and falls back to the reserve file when the disk is full.
-import { assert, ClusterError, isDiskFull, limits } from '../../base/index.ts';
+import { assert, isDiskFull, limits } from '../../base/index.ts';
 import type { Disk, DiskFile, Logger } from '../../io/interfaces/index.ts';
-import { createFile, isFileMissing, parentDirectory } from './files.ts';
+import { createFile, isFileMissing, noSpaceError, parentDirectory } from './files.ts';
 import { dataDirNames, headerBytes, preparedSegmentPath } from './format/layout.ts';
 
-/** A durable file whose space is reserved, and which reads as zeros. */
+/** A durable file that reads as zeros. Its space is reserved, except on a copy-on-write disk. */
 export type PreparedSegment = {
   readonly file: DiskFile;
   readonly size: number;
@@ -39,7 +39,7 @@ const fallbackBytesMin = 1024 * 1024;
  * Creates a durable file of zeros at `path` and returns it open, or returns `null` if stopped.
  * If the disk is full, the partial file is removed, which is safe because it contains no data.
  *
- * @param skipsZeros  only allocates the space, if the file system can do that.
+ * @param fill  `allocated` writes no zeros, if the file system can do that. `sparse` takes no space.
  * @throws ERR_DISK_FAILED, including when the disk is full (`isDiskFull`).
  */
 export async function preallocateFile(
@@ -47,15 +47,17 @@ export async function preallocateFile(
   path: string,
   size: number,
   isStopped: () => boolean,
-  skipsZeros = false,
+  fill: 'written' | 'allocated' | 'sparse' = 'written',
 ): Promise<PreparedSegment | null> {
   const partialPath = `${path}.part`;
   await disk.remove(partialPath);
   const file = await createFile(disk, partialPath);
-  let isAllocated: boolean;
+  let isZeroFilled: boolean;
   try {
-    isAllocated = skipsZeros && (await file.tryAllocate?.(size)) === true;
-    await (isAllocated ? file.sync() : writeZeros(file, size, isStopped));
+    if (fill === 'sparse') await file.truncate(size);
+    isZeroFilled =
+      fill === 'written' || (fill === 'allocated' && !(await file.tryAllocate?.(size)));
+    await (isZeroFilled ? writeZeros(file, size, isStopped) : file.sync());
   } catch (error) {
     await file.close().catch(() => undefined);
     if (isDiskFull(error)) await disk.remove(partialPath);
@@ -69,7 +71,7 @@ export async function preallocateFile(
   // Make this rename durable before the next one, so that an earlier file of the same name cannot
   // take its place after a crash.
   await disk.syncDirectory(parentDirectory(path));
-  return { file, size, isZeroFilled: !isAllocated };
+  return { file, size, isZeroFilled };
 }
 
 async function writeZeros(file: DiskFile, size: number, isStopped: () => boolean): Promise<void> {
@@ -83,22 +85,27 @@ async function writeZeros(file: DiskFile, size: number, isStopped: () => boolean
 /**
  * Clears a stale header. After a crash between writing a header and renaming the file, the log may
  * have continued in the previous segment. If the next header write were then lost, the stale header
- * would be mistaken for it.
+ * would be mistaken for it. Returns false on a full disk. The file must then not be used again,
+ * because it may read as cleared although it is not.
  */
-async function clearHeader(file: DiskFile): Promise<void> {
+async function tryClearHeader(file: DiskFile): Promise<boolean> {
   const block = await file.read(0, headerBytes);
-  if (block.every((byte) => byte === 0)) return;
-  await file.write(0, [zeros.subarray(0, headerBytes)]);
-  await file.sync();
+  if (block.every((byte) => byte === 0)) return true;
+  try {
+    await file.write(0, [zeros.subarray(0, headerBytes)]);
+    await file.sync();
+    return true;
+  } catch (error) {
+    if (isDiskFull(error)) return false;
+    throw error;
+  }
 }
 
 /** Fails like a full disk, because filling it even briefly would make other writes fail. */
 async function checkSpaceFor(disk: Disk, size: number): Promise<void> {
   const freeBytes = (await disk.getFreeBytes?.()) ?? Infinity;
   if (freeBytes >= size + Math.min(size, limits.smallFilesBytes)) return;
-  const message = `Cannot allocate a log segment of ${size} bytes: only ${freeBytes} are free`;
-  const cause = Object.assign(new Error(message), { code: 'ENOSPC' });
-  throw new ClusterError('ERR_DISK_FAILED', message, { cause });
+  throw noSpaceError(`Cannot allocate a log segment of ${size} bytes: only ${freeBytes} are free`);
 }
 
 /** Prepares the next segment while the log writes to the current one. */
@@ -215,7 +222,12 @@ export class SegmentPreallocator {
       const prepared = (await this.#awaitPrepared(size)) ?? (await this.#takeReserveFile());
       if (prepared !== null) return prepared;
       // This is the last attempt. If it fails, the log cannot continue and the process exits.
-      const last = await this.#prepareLargestFitting(size);
+      const last = await this.#prepareLargestFitting(size).catch((error: unknown) => {
+        if (!isDiskFull(error) || !this.#disk.isCopyOnWrite) throw error;
+        // The records get their space from the headroom, as they would in any other segment.
+        const isStopped = () => this.#isStopped;
+        return preallocateFile(this.#disk, preparedSegmentPath, size, isStopped, 'sparse');
+      });
       assert(last !== null, 'a stopped log must not request a segment');
       return last;
     } finally {
@@ -256,7 +268,7 @@ export class SegmentPreallocator {
       { disk: this.#disk.name, bytes: size },
       'disk is full: the log is using its reserve; free up disk space',
     );
-    return { file: reserve, size, isZeroFilled: true };
+    return { file: reserve, size, isZeroFilled: !this.#disk.isCopyOnWrite };
   }
 
   async #prepare(size: number): Promise<PreparedSegment | null> {
@@ -264,8 +276,7 @@ export class SegmentPreallocator {
     if (leftover !== null) {
       // A leftover file is complete and all zeros, except perhaps for a header, because it only
       // gets this name once it is durable.
-      if ((await leftover.size()) === size) {
-        await clearHeader(leftover);
+      if ((await leftover.size()) === size && (await tryClearHeader(leftover))) {
         return { file: leftover, size, isZeroFilled: false };
       }
       await leftover.close();
@@ -277,7 +288,7 @@ export class SegmentPreallocator {
       preparedSegmentPath,
       size,
       () => this.#isStopped,
-      this.#hooks.shouldSkipZeros(size),
+      this.#hooks.shouldSkipZeros(size) ? 'allocated' : 'written',
     );
   }
 }

@@ -9,6 +9,7 @@ import {
   stagingPath,
   takeoverCopyPath,
 } from './format/layout.ts';
+import { listHeadroomFiles } from './headroom-files.ts';
 import { oldHistoryPartPath } from './history-file.ts';
 
 /** The files that have no data. The ones that a node misses least come first. */
@@ -25,11 +26,13 @@ export const spareFilePaths = [
 ];
 
 /** Returns false if there is no file left that the node can start without. */
-async function removeExpendableFile(disk: Disk): Promise<boolean> {
+export async function removeExpendableFile(disk: Disk): Promise<boolean> {
   // In any other directory, these names may belong to another program.
   if (!(await disk.exists(dataDirNames.identity)) && !(await disk.exists(dataDirNames.rejoin)))
     return false;
-  for (const path of [...spareFilePaths, dataDirNames.history]) {
+  // The other files may free nothing on a file system that needs the headroom.
+  const { present } = await listHeadroomFiles(disk);
+  for (const path of [...present.toReversed(), ...spareFilePaths, dataDirNames.history]) {
     if (!(await disk.exists(path))) continue;
     await disk.remove(path);
     return true;

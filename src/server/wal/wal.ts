@@ -34,6 +34,7 @@ import {
   takeoverMarkerPath,
 } from './format/layout.ts';
 import { createHardState, type HardStateFile, openHardState } from './hard-state.ts';
+import { Headroom } from './headroom.ts';
 import { HistoryFile } from './history-file.ts';
 import { encodeIdentity, type Identity, readIdentity } from './identity.ts';
 import { IntentFile } from './intent.ts';
@@ -70,7 +71,7 @@ export type WalOptions = ValueOptions & {
   readonly firstSegmentBytes: number;
   /** See `limits.largeSyncBytes`. */
   readonly largeSyncBytes: number;
-  /** Space reserved for use when the disk is full. 0 disables the reserve. */
+  /** Space reserved for a full disk, which also sets the size of the headroom. 0 disables both. */
   readonly reserveBytes: number;
   /**
    * The maximum total size of the segments retained only for log readers. They also never use more
@@ -136,6 +137,7 @@ export class Wal {
   readonly #smallFiles: SmallFiles;
   #monitor: FileMonitor | null = null;
   readonly #disk: Disk;
+  readonly #headroom: Headroom | null;
   readonly #logger: Logger;
   readonly #options: WalOptions;
   readonly #clock: Clock | null;
@@ -146,18 +148,22 @@ export class Wal {
   #openStores: { readonly log: DiskLog; readonly snapshots: DiskSnapshotStore } | null = null;
 
   constructor(deps: WalDeps, lock: DiskLock) {
-    this.#disk = deps.disk;
-    this.intent = new IntentFile(deps.disk);
-    this.history = new HistoryFile(deps.disk);
-    this.#smallFiles = new SmallFiles(deps.disk);
-    this.#logger = deps.logger;
     const options = { ...walDefaults, ...deps.options };
+    const { disk, logger, clock = null } = deps;
+    const fileBytes = Math.ceil(options.reserveBytes / 8);
+    this.#headroom =
+      disk.isCopyOnWrite && fileBytes > 0 ? new Headroom({ disk, logger, clock, fileBytes }) : null;
+    this.#disk = this.#headroom?.disk ?? disk;
+    this.intent = new IntentFile(this.#disk);
+    this.history = new HistoryFile(this.#disk);
+    this.#smallFiles = new SmallFiles(this.#disk);
+    this.#logger = logger;
     const { segmentBytes, firstSegmentBytes } = options;
     assert(
       segmentBytes >= segmentBytesMin,
       `a segment must have at least ${segmentBytesMin} bytes`,
     );
-    this.#clock = deps.clock ?? null;
+    this.#clock = clock;
     this.#options = {
       ...options,
       firstSegmentBytes: Math.min(firstSegmentBytes, segmentBytes),
@@ -243,7 +249,7 @@ export class Wal {
     assert(this.#openStores === null, 'an open log must not be recovered again');
     const identity = this.#requireIdentity();
     const disk = this.#disk;
-    await freeSpaceForSmallFiles(disk);
+    await (this.#headroom?.beginStart() ?? freeSpaceForSmallFiles(disk));
     // File contents and directory entries may exist only in the page cache (see `rewrite-tail.ts`).
     await this.#writeIdentity(identity);
     for (const directory of [dataDirNames.log, dataDirNames.snapshots])
@@ -280,6 +286,7 @@ export class Wal {
     await rewriteTail(disk, scannedLog);
     await snapshots.removeSnapshots(found.unrelatedSnapshots);
     await snapshots.moveDamagedAside(found.snapshots);
+    this.#headroom?.endStart();
     await this.#openLog(scannedLog, hardState, snapshots, snapshot);
     const end = entries.at(-1) ?? snapshot;
     this.#logger.info(
@@ -316,7 +323,8 @@ export class Wal {
     };
     const save = (known: KnownStarts) =>
       this.#smallFiles.write(dataDirNames.starts, encodeBootHistory(nodeId, known));
-    await save(loadedHistory);
+    const saveLoaded = () => save(loadedHistory);
+    await (this.#headroom?.retryForStart(saveLoaded) ?? saveLoaded());
     return { loadedHistory, save };
   }
 
@@ -439,6 +447,7 @@ export class Wal {
   }
 
   async #close(): Promise<void> {
+    this.#headroom?.endStart();
     await this.#monitor?.stop();
     this.#monitor = null;
     await this.#openStores?.log.stop();
@@ -467,6 +476,7 @@ export class Wal {
     const file = await openExisting(this.#disk, lastSegment.path, 'write');
     const deps = {
       disk: this.#disk,
+      headroom: this.#headroom,
       logger: this.#logger,
       clock: this.#clock,
       hardState,

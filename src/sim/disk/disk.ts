@@ -5,12 +5,13 @@
 // - A killed process leaves its completed writes. Its operations in flight may complete fully,
 //   partly or not at all.
 // - Reads, writes and syncs fail on demand. A failed sync drops the dirty data, although reads may
-//   still return it. A full disk rejects writes.
+//   still return it. A full disk rejects writes, and a copy-on-write disk also overwrites.
 // - Durable data is lost on demand (damage.ts).
 import { assert, ClusterError, type Prng } from '../../base/index.ts';
 import type { SimProcess } from '../process.ts';
 import { createTally } from '../tally.ts';
 import type { World } from '../world.ts';
+import type { CopyOnWriteSpace } from './copy-on-write.ts';
 import { DirectoryTree, forEachFile } from './directory-tree.ts';
 import { createDiskError } from './failure.ts';
 import { diskCountNames, type PowerCutMode } from './image.ts';
@@ -54,6 +55,8 @@ export class SimDisk {
   onSnapshotRenamed: (() => void) | null = null;
   /** `null` means unlimited. Lowering the capacity does not truncate existing files. */
   capacityBytes: number | null = null;
+  /** Set this before the first process starts. */
+  copyOnWrite: CopyOnWriteSpace | null = null;
   /** The number of upcoming operations of each kind that will fail with EIO. */
   readonly #pendingFailureCounts = createTally(['read', 'write', 'sync']);
   /** The path of a failed read that has not been retried yet. */
@@ -202,9 +205,9 @@ export class SimDisk {
   }
 
   get usedBytes(): number {
-    let used = 0;
+    let used = this.copyOnWrite?.snapshotBytes ?? 0;
     forEachFile(this.directoryTree.root, (_, file) => {
-      used += file.size;
+      used += this.copyOnWrite?.getUnsharedBytes(file) ?? file.size;
     });
     return used;
   }

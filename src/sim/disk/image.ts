@@ -29,6 +29,8 @@ export const diskCountNames = [
   'valuesRead',
   'valueFilesRemoved',
   'filesAllocated',
+  /** Writes within a file that a full copy-on-write disk rejected. */
+  'overwritesRejected',
   'valueFilesDamaged',
   /** Durable directory entries that vanished. */
   'entriesVanished',

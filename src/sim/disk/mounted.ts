@@ -15,11 +15,13 @@ const readShare = 1 / 8;
 
 /** One process's view of the disk. */
 export class MountedDisk implements Disk {
+  readonly isCopyOnWrite: boolean;
   readonly #disk: SimDisk;
   readonly #process: SimProcess;
   readonly #processGeneration: number;
 
   constructor(disk: SimDisk, process: SimProcess) {
+    this.isCopyOnWrite = disk.copyOnWrite !== null;
     this.#disk = disk;
     this.#process = process;
     this.#processGeneration = disk.processGeneration;

@@ -41,6 +41,8 @@ export class OpenFile implements DiskFile {
   readonly #image: FileImage;
   readonly #path: string;
   #isOpen = true;
+  /** True if a write was accepted without space, so that the next sync fails. */
+  #hasUnplacedWrites = false;
   /** True while an operation is in flight. */
   #isBusy = false;
   /** The operations that wait for the one in flight. */
@@ -79,17 +81,32 @@ export class OpenFile implements DiskFile {
     this.#enqueue({ costRelativeToSync: writeShare, mayCompleteAtOnce: false }, () => {
       this.#disk.failIfInjected('write', 'truncate', this.#path);
       const freeBytes = this.#disk.freeBytes() ?? Number.POSITIVE_INFINITY;
-      if (size - this.#image.size > freeBytes)
+      if (this.#disk.copyOnWrite === null && size - this.#image.size > freeBytes)
         throw this.#disk.createDiskFullError('truncate', this.#path);
       this.#image.resize(size);
+      this.#disk.copyOnWrite?.recordTruncation(this.#image);
     });
 
   readonly tryAllocate = (size: number): Promise<boolean> =>
     this.#enqueue({ costRelativeToSync: writeShare, mayCompleteAtOnce: false }, () => {
       const allocatedBytes = Math.min(size, this.#disk.freeBytes() ?? size);
       this.#image.resize(allocatedBytes);
+      this.#disk.copyOnWrite?.reserve(this.#image, allocatedBytes);
       this.#disk.counts.filesAllocated++;
       return allocatedBytes === size;
+    });
+
+  readonly tryReserve = (size: number): Promise<boolean> =>
+    this.#enqueue({ costRelativeToSync: writeShare, mayCompleteAtOnce: false }, () => {
+      if (size > (this.#disk.freeBytes() ?? size)) return false;
+      this.#disk.copyOnWrite?.reserve(this.#image, size);
+      return true;
+    });
+
+  readonly measureUnsharedBytes = (): Promise<number | null> =>
+    this.#enqueue(reading, () => {
+      const space = this.#disk.copyOnWrite;
+      return space?.traits.canReserve ? space.getUnsharedBytes(this.#image) : null;
     });
 
   readonly sync = (): Promise<void> =>
@@ -98,6 +115,11 @@ export class OpenFile implements DiskFile {
       this.#disk.failIfInjected('sync', 'sync', this.#path, () =>
         this.#image.failSync(prng, counts),
       );
+      if (this.#hasUnplacedWrites) {
+        this.#hasUnplacedWrites = false;
+        this.#image.failSync(prng, counts);
+        throw this.#disk.createDiskFullError('sync', this.#path);
+      }
       counts.syncs++;
       this.#image.sync();
     });
@@ -155,10 +177,15 @@ export class OpenFile implements DiskFile {
       this.#writeRandomPrefix(position, parts),
     );
     const length = totalLength(parts);
-    const freeBytes = disk.freeBytes() ?? Number.POSITIVE_INFINITY;
-    if (position + length - image.size > freeBytes) {
-      const fits = Math.max(0, image.size + freeBytes - position);
-      image.write(position, takePrefix(parts, disk.prng.below(fits + 1)));
+    const fittingBytes = this.#countFittingBytes(position);
+    if (length > fittingBytes && disk.copyOnWrite?.traits.failsInSync) {
+      this.#hasUnplacedWrites = true;
+      image.write(position, parts);
+      return;
+    }
+    if (length > fittingBytes) {
+      if (position + length <= image.size) disk.counts.overwritesRejected++;
+      this.#store(position, takePrefix(parts, disk.prng.below(fittingBytes + 1)));
       throw disk.createDiskFullError('write', this.#path);
     }
     if (isValueFile(this.#path)) {
@@ -167,7 +194,19 @@ export class OpenFile implements DiskFile {
     }
     if (disk.takePendingMisdirect() && misdirectWrite(disk, image, this.#path, position, parts))
       return;
-    image.write(position, parts);
+    this.#store(position, parts);
+  }
+
+  /** Returns how many bytes the disk has space for at `position`. */
+  #countFittingBytes(position: number): number {
+    const freeBytes = this.#disk.freeBytes() ?? Number.POSITIVE_INFINITY;
+    if (this.#disk.copyOnWrite !== null) return freeBytes;
+    return Math.max(0, this.#image.size + freeBytes - position);
+  }
+
+  #store(position: number, parts: readonly Uint8Array[]): void {
+    this.#image.write(position, parts);
+    this.#disk.copyOnWrite?.recordWrite(this.#image, position, totalLength(parts));
   }
 
   /** Writes a prefix of the data, which ends at a sector boundary and may be empty. */
@@ -177,10 +216,7 @@ export class OpenFile implements DiskFile {
     const sectors = Math.ceil((position + length) / sectorBytes) - first;
     const end = (first + this.#disk.prng.below(Math.max(1, sectors))) * sectorBytes;
     const fits = Math.min(length, Math.max(0, end - position));
-    const freeBytes = this.#disk.freeBytes() ?? Number.POSITIVE_INFINITY;
-    if (position + fits - this.#image.size <= freeBytes) {
-      this.#image.write(position, takePrefix(parts, fits));
-    }
+    if (fits <= this.#countFittingBytes(position)) this.#store(position, takePrefix(parts, fits));
   }
 }
 

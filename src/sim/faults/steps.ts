@@ -200,6 +200,7 @@ const handlers: Readonly<Record<StepKind, StepHandler>> = {
     faultedMachines.add(machine);
     machinesWithDiskFaults.add(machine);
     coverageCounts.diskFull++;
+    if (choice % 3 === 0) disk.copyOnWrite?.takeSnapshot(disk.directoryTree.root);
     disk.capacityBytes = disk.usedBytes + (choice % 20_000);
     world.after(forMs, () => {
       disk.capacityBytes = null;

@@ -32,6 +32,8 @@ export const dataDirNames = {
   reserve: 'reserve',
   /** Space reserved for a start on a full disk. A running node never uses it. */
   startReserve: 'reserve.start',
+  /** Space reserved for overwrites on a copy-on-write file system. */
+  headroom: 'headroom',
 } as const;
 
 /**
