@@ -121,7 +121,7 @@ class SoleVoter {
   }
 
   get hasLoggedAlarmCleared(): boolean {
-    return /alarm cleared.*disk-full|disk-full.*alarm cleared/.test(this.#readLog());
+    return /"disk-(full|low)".*alarm cleared/.test(this.#readLog());
   }
 
   describeExit(): string | null {

@@ -48,10 +48,14 @@ export class DiskReserve {
     this.#deps = deps;
   }
 
-  /** True if the last space check, a segment allocation or a write of the log found the disk full. Does no I/O. */
+  /**
+   * True if the last space check, a segment allocation or a write of the log found the disk full. Once
+   * reported, only a check ends that: a smaller segment that fits shows little. Does no I/O.
+   */
   get isFull(): boolean {
     const { headroom, preallocator } = this.#deps;
-    return this.#isFull || preallocator.failedAllocationBytes > 0 || headroom?.isDepleted === true;
+    this.#isFull ||= preallocator.failedAllocationBytes > 0 || headroom?.isDepleted === true;
+    return this.#isFull;
   }
 
   async checkAndMaintainSpace(awaitedBytes: number): Promise<DiskSpace> {

@@ -26,7 +26,12 @@ export async function listHeadroomFiles(
 /** Returns true if deleting the file would free `bytes`, or `null` if the file system does not say. */
 export async function holdsSpace(disk: Disk, path: string, bytes: number): Promise<boolean | null> {
   const file = await disk.open(path, 'read');
-  return file === null ? false : withFile(file, () => hasUnsharedBytes(file, bytes));
+  if (file === null) return false;
+  return withFile(
+    file,
+    async () =>
+      (await hasUnsharedBytes(file, bytes)) ?? ((await file.size()) < bytes ? false : null),
+  );
 }
 
 async function hasUnsharedBytes(file: DiskFile, bytes: number): Promise<boolean | null> {

@@ -37,6 +37,12 @@ const scenes: Record<string, (site: Site, size: number, kind?: FileKind) => Prom
     }
     return { victim };
   },
+  async copyOnWrite(site, size) {
+    site.isCopyOnWrite = true;
+    const { victim } = await scenes.member(site, size);
+    await site.until(() => victim.disk.directoryTree.find('headroom/19') !== null);
+    return { victim };
+  },
   async replica(site, size) {
     await site.createCluster(size);
     const victim = site.addMachine({ isReplica: true });
@@ -147,6 +153,7 @@ function listFaults({ directory, isExpendable, isOpen }: FileKind): string[] {
 
 const clusterSizes = {
   member: [1, 3],
+  copyOnWrite: [1],
   replica: [1],
   rejoining: [3],
   seed: [3],

@@ -1,7 +1,14 @@
 // The rows and columns of the table of damaged files.
 import { expect } from 'vitest';
 
-export type Scene = 'member' | 'replica' | 'rejoining' | 'seed' | 'interrupted' | 'daemon';
+export type Scene =
+  | 'member'
+  | 'copyOnWrite'
+  | 'replica'
+  | 'rejoining'
+  | 'seed'
+  | 'interrupted'
+  | 'daemon';
 
 export type FileKind = {
   readonly name: string;
@@ -65,6 +72,13 @@ export const fileKinds: readonly FileKind[] = [
   },
   { name: 'history', pattern: /^history$/, scene: 'member' },
   { name: 'the reserves', pattern: /^reserve(\.start)?$/, scene: 'member' },
+  {
+    name: 'headroom/',
+    isExpendable: true,
+    pattern: /^headroom\//,
+    directory: 'headroom',
+    scene: 'copyOnWrite',
+  },
   {
     name: 'leftovers of a crash',
     isExpendable: true,

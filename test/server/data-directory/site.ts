@@ -13,6 +13,7 @@ import {
   startEpoch,
 } from '../../../src/server/lifecycle/index.ts';
 import { checkDataDir, type DataDirReport } from '../../../src/server/wal/index.ts';
+import { CopyOnWriteSpace } from '../../../src/sim/disk/copy-on-write.ts';
 import { forEachFile } from '../../../src/sim/disk/directory-tree.ts';
 import { SimDisk } from '../../../src/sim/disk/disk.ts';
 import { FileImage } from '../../../src/sim/disk/image.ts';
@@ -64,6 +65,8 @@ export const addressAt = (i: number): string => `10.0.0.${i + 1}:8046`;
 const bodyOf = (path: string): string => path.padEnd(2000, path);
 
 export class Site extends Stage {
+  /** Applies to the machines that are added later. */
+  isCopyOnWrite = false;
   readonly machines: Machine[] = [];
   readonly replicas = new Set<Machine>();
   /** The message with which each machine's last process failed. */
@@ -89,6 +92,8 @@ export class Site extends Stage {
     const name = 'ABCD'.charAt(machines.length);
     const disk = new SimDisk(world, name, { slowMs: 0, tailMs: 0 });
     disk.wasCorrupted = true;
+    if (this.isCopyOnWrite)
+      disk.copyOnWrite = new CopyOnWriteSpace({ canReserve: false, failsInSync: false });
     const machine = new Machine(name, addressAt(machines.length), {
       world,
       net,

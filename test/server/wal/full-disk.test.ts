@@ -252,6 +252,22 @@ describe('a full disk', () => {
     await wal.stop();
   });
 
+  test('stays full until a check finds space, although a segment could be prepared', async () => {
+    const fillable = new FillableDisk();
+    const wal = await openOn(fillable.disk);
+    const { isFull } = wal.log.diskMaintenance;
+    fillable.fill();
+    await append(wal, 1, 6);
+    for (let i = 0; i < 4; i++) await nextLoopIteration();
+    expect(isFull()).toBe(true);
+    fillable.clear();
+    await append(wal, 7, 15);
+    for (let i = 0; i < 8; i++) await nextLoopIteration();
+    expect(isFull()).toBe(true);
+    expect(await checkIsFull(wal)).toBe(false);
+    await wal.stop();
+  });
+
   test('reports other errors from segment preparation without retrying', async () => {
     const fillable = new FillableDisk();
     const wal = await openOn(fillable.disk);

@@ -123,6 +123,8 @@ export class AlarmMonitor {
       this.#conditionStartMsByName.set(name, since);
       return nowMs - since >= raiseAfterMs;
     });
+    // `disk-full` replaces it, so its cause has not gone.
+    if (status.isDiskFull && !names.has('disk-low')) host.alarms.withdraw('disk-low');
     host.alarms.reconcile(nodeAlarmNames, due);
     for (const { name, detail } of directoryAlarms) this.#deps.details?.set(name, detail);
     this.#deps.largestUserFinder?.update();
