@@ -62,7 +62,7 @@ export const createNativeRequests = ({ lease }: DataIds, tag: number, revision: 
   expiringCount: [{ path: '/expiring', delta: 1, rev: -1, lengthMs: 1000, ...write }],
   transact: [{ compares: [], ifTrue: [{ kind: 'get', path: `/large/${tag % largeCount}` }], ifFalse: [], ...write }],
   grant: [{ lengthMs: 1000, window: 0, ...write }],
-  revoke: [{ lease: leaseId(999_999_999), ...write }, { allowedErrors: /^ERR_NO_LEASE/ }],
+  revoke: [{ lease: leaseId(999_999_999), path: '/', ...write }, { allowedErrors: /^ERR_NO_LEASE/ }],
   keepAlive: [{ leases: [leaseId(lease)], renew: true }],
   lease: [{ lease: leaseId(lease), offset: 0, limit: 1000 }],
   health: [{}],
