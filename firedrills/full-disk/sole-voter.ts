@@ -181,10 +181,12 @@ class SoleVoter {
     });
   }
 
+  /** Also waits for the space check, which restores the reserve for the next start. */
   async waitForAlarm(): Promise<void> {
-    await until('the alarm disk-full', 5000, () =>
-      this.#readLog().includes('disk-full', this.#logOffset) ? true : null,
-    );
+    await until('the alarm disk-full', 5000, () => {
+      const log = this.#readLog().slice(this.#logOffset);
+      return (log.includes('"disk-full"') && log.includes('"disk is full"')) || null;
+    });
   }
 
   async waitUntilWritable(): Promise<void> {
