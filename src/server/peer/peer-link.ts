@@ -85,8 +85,6 @@ export class PeerLink implements Link {
   #handshakeTimer: Timer;
   #hasRejectedPeerProof = false;
   #hasReceivedSinceCheck = true;
-  /** Counts frames and pongs, but not pings. */
-  #hasSentSinceCheck = false;
   #silentIntervalCount = 0;
   #isClosed = false;
   #hasFailedToConnect = false;
@@ -132,13 +130,12 @@ export class PeerLink implements Link {
 
   send(bytes: Uint8Array): void {
     assert(this.isUp, 'frames must only be sent on an established link');
-    this.#hasSentSinceCheck = true;
     this.#deps.wire.send(bytes);
   }
 
   /**
-   * Pings the peer if necessary, and closes the link after several intervals without any message.
-   * Call at a fixed interval. Counting intervals instead of milliseconds means that a process resumed after
+   * Pings the peer, and closes the link after several intervals without any message. Call at a
+   * fixed interval. Counting intervals instead of milliseconds means that a process resumed after
    * an hour has missed one heartbeat, and does not drop all its peers.
    */
   checkLiveness(): void {
@@ -147,14 +144,12 @@ export class PeerLink implements Link {
     const refusal = checkHellos(this.#createHello(), this.#peer);
     if (refusal !== null) return this.close(closeCodes.refused, refusal, false);
     this.#silentIntervalCount = this.#hasReceivedSinceCheck ? 0 : this.#silentIntervalCount + 1;
-    // Ping even while messages arrive, unless this end has sent something too: a peer that is
-    // sending a lot may receive nothing else from this node for a while.
-    const needsPing = !(this.#hasReceivedSinceCheck && this.#hasSentSinceCheck);
     this.#hasReceivedSinceCheck = false;
-    this.#hasSentSinceCheck = false;
     if (this.#silentIntervalCount >= limits.peerIdleIntervalsMax) {
       this.terminate(`no response to ${this.#silentIntervalCount} heartbeats`);
-    } else if (needsPing) {
+    } else {
+      // Ping even while messages arrive: a peer that is sending a lot may receive nothing else from
+      // this node for a while.
       this.#deps.wire.ping();
     }
   }
@@ -189,13 +184,8 @@ export class PeerLink implements Link {
     return this.#hasFailedToConnect;
   }
 
-  /** Records a ping, which the transport has answered. */
-  onPing(): void {
-    this.#hasReceivedSinceCheck = true;
-    this.#hasSentSinceCheck = true;
-  }
-
-  onPong(): void {
+  /** Records a ping or a pong. */
+  onHeartbeat(): void {
     this.#hasReceivedSinceCheck = true;
   }
 

@@ -82,7 +82,7 @@ function linkOver(
       send: (bytes) => (link.peer === null ? end.send(bytes) : end.sendFrame(bytes)),
       // To save work, check whether a pong would arrive instead of sending a ping.
       ping: () => {
-        if (end.simulatePing()) link.onPong();
+        if (end.simulatePing()) link.onHeartbeat();
       },
       close: (code, reason) => {
         // The network never alters frames, so a decoding error indicates an encoder bug.

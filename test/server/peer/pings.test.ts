@@ -41,24 +41,14 @@ function openLink() {
   return { link, wire };
 }
 
-test.each([
-  ['has answered a ping', 0, (link) => link.onPing()],
-  ['has sent and received frames', 0, (link) => [link.send(noBytes), link.onMessage(noBytes)]],
-  ['has only sent frames', 1, (link) => link.send(noBytes)],
-  ['has only received frames', 1, (link) => link.onMessage(noBytes)],
-  ['has only received a pong', 1, (link) => link.onPong()],
-])('a link that %s sends %i pings', (_, count, act) => {
+// The pong is the last sign of life before a stall. Without it, that sign could be a whole interval
+// older, and a peer that stalled for two intervals could lose its link.
+test('a busy link is pinged too, and closed only after three unanswered pings', () => {
   const { link, wire } = openLink();
-  act(link);
-  link.checkLiveness();
-  expect(wire.ping).toHaveBeenCalledTimes(count);
-});
-
-test('a link that needed no ping is closed after three silent intervals', () => {
-  const { link, wire } = openLink();
-  link.onPing();
+  link.send(noBytes);
+  link.onMessage(noBytes);
   for (let i = 0; i < 3; i++) link.checkLiveness();
-  expect([wire.ping.mock.calls.length, wire.destroy.mock.calls.length]).toEqual([2, 0]);
+  expect([wire.ping.mock.calls.length, wire.destroy.mock.calls.length]).toEqual([3, 0]);
   link.checkLiveness();
   expect(wire.destroy).toHaveBeenCalledOnce();
 });

@@ -231,8 +231,8 @@ function createWebSocketLink(
     // Pass a plain Uint8Array, because `Buffer.slice` shares memory where callers expect a copy.
     link.onMessage(isBytes ? new Uint8Array(data.buffer, data.byteOffset, data.length) : null);
   });
-  socket.on('ping', () => link.onPing());
-  socket.on('pong', () => link.onPong());
+  socket.on('ping', () => link.onHeartbeat());
+  socket.on('pong', () => link.onHeartbeat());
   socket.on('error', (error: NodeJS.ErrnoException) => {
     // A host with several addresses fails with an AggregateError that has one error per address.
     const isUnreachable = error.syscall === 'connect' || error instanceof AggregateError;
