@@ -60,16 +60,16 @@ export class DiskReserve {
 
   async checkAndMaintainSpace(awaitedBytes: number): Promise<DiskSpace> {
     const { disk, preallocator, oldSegments, openSnapshots, nextSegmentBytes, values } = this.#deps;
-    const { headroom } = this.#deps;
-    if (headroom !== null && !this.#isStopped) {
-      this.#pendingFill = headroom.maintain();
-      await this.#pendingFill;
-    }
+    const { headroom, reserveBytes } = this.#deps;
     // Deleted values free their space only after some more has been used, which a new segment must
     // not take away.
     const { workingSpaceBytes } = values;
     const keptBytes = workingSpaceBytes === 0 ? 0 : workingSpaceBytes + nextSegmentBytes();
     const neededBytes = Math.max(awaitedBytes, keptBytes + limits.diskClearBytes);
+    if (headroom !== null && !this.#isStopped) {
+      this.#pendingFill = headroom.maintain(neededBytes + reserveBytes);
+      await this.#pendingFill;
+    }
     let freeBytes = (await disk.getFreeBytes?.()) ?? null;
     const hasSpaceFor = (bytes: number) => freeBytes === null || freeBytes >= bytes;
     const hasShrunk = hasSpaceFor(Math.max(awaitedBytes, keptBytes))
@@ -88,7 +88,14 @@ export class DiskReserve {
       await this.#pendingFill;
     }
     const heldBytes = openSnapshots.heldBytes + (values.files?.heldBytes ?? 0);
-    return { isFull: this.#isFull, isShort, freeBytes, neededBytes, heldBytes };
+    const deficit = (await headroom?.measureDeficit()) ?? 0;
+    return {
+      isFull: this.#isFull,
+      isShort,
+      freeBytes,
+      neededBytes: neededBytes + deficit,
+      heldBytes,
+    };
   }
 
   async releaseReservedSpace(): Promise<boolean> {

@@ -12,14 +12,16 @@ const allPaths = Array.from(
   (_, index) => `${dataDirNames.headroom}/${String(index).padStart(2, '0')}`,
 );
 
+/** The headroom is established once its directory exists. Only then were missing files released. */
 export async function listHeadroomFiles(
   disk: Disk,
-): Promise<{ present: string[]; missing: string[] }> {
+): Promise<{ present: string[]; missing: string[]; isEstablished: boolean }> {
   const names = await disk.list(dataDirNames.headroom);
   const found = new Set(names.map((name) => `${dataDirNames.headroom}/${name}`));
   return {
     present: allPaths.filter((path) => found.has(path)),
     missing: allPaths.filter((path) => !found.has(path)),
+    isEstablished: names.length > 0 || (await disk.exists(dataDirNames.headroom)),
   };
 }
 

@@ -58,7 +58,7 @@ export class Headroom {
   /** A release must wait for a file that is being created, which may have taken the last space. */
   readonly #queue = new TaskQueue();
   /** `null` until the files are listed again. */
-  #missingCount: number | null = null;
+  #releasedCount: number | null = null;
   #isDepleted = false;
   #isStarting = false;
   #hasWrittenSinceRelease = true;
@@ -75,7 +75,7 @@ export class Headroom {
       rename: (from, to) => this.#retryIfEssential(to, () => disk.rename(from, to)),
       remove: async (path) => {
         await disk.remove(path);
-        if (path.startsWith(dataDirNames.headroom)) this.#missingCount = null;
+        if (path.startsWith(dataDirNames.headroom)) this.#releasedCount = null;
       },
       getFreeBytes: () => this.#getSpareBytes(),
     };
@@ -90,32 +90,46 @@ export class Headroom {
   async beginStart(): Promise<void> {
     this.#isStarting = true;
     // Only one, because btrfs and XFS report freed space with a delay.
-    if (await this.#isAlmostFull()) await this.#release(0);
+    if (this.#isAlmostFull(await this.#getFreeBytes())) await this.#release(0);
   }
 
   endStart(): void {
     this.#isStarting = false;
   }
 
-  /** Replaces a file for a start whose log is already open. `replace` must create a new file. */
+  /** Lets a step of a start use all files. `replace` must create a new file each time. */
   retryForStart(replace: () => Promise<void>): Promise<void> {
     return this.#retry(replace, 0);
   }
 
-  /** Releases space before the log lacks it, or else takes back free space. Call it periodically. */
-  async maintain(): Promise<void> {
-    if (await this.#isAlmostFull()) {
+  /**
+   * Releases space before the log lacks it, or else takes back free space. Call it periodically. The
+   * files are first created only if `leftBytes` remain, so that they do not fill a small disk.
+   */
+  async maintain(leftBytes: number): Promise<void> {
+    const freeBytes = await this.#getFreeBytes();
+    if (this.#isAlmostFull(freeBytes)) {
       // An idle node must not hand all its files to a program that takes whatever becomes free.
       if (this.#hasWrittenSinceRelease) await this.#release(startFileCount);
       return;
     }
-    const { present, missing } = await listHeadroomFiles(this.#deps.disk);
-    this.#missingCount = missing.length;
-    if (!(await this.#hasSpaceForFile())) return;
+    const { present, missing, isEstablished } = await listHeadroomFiles(this.#deps.disk);
+    this.#releasedCount = isEstablished ? missing.length : 0;
+    if (!isEstablished && freeBytes < leftBytes + missing.length * this.#deps.fileBytes) {
+      this.#isDepleted = false;
+      return;
+    }
+    if (!this.#hasSpaceForFile(freeBytes)) return;
     for (const path of [...(await this.#findWorthless(present)), ...missing])
       if (!(await this.#queue.run(() => this.#tryCreate(path)))) return;
     this.#hasVerifiedAll = true;
-    this.#isDepleted = (await this.#countMissing()) > 0;
+    this.#isDepleted = (await this.#countReleased()) > 0;
+  }
+
+  /** Returns how much space must be freed before any of it counts as free. */
+  async measureDeficit(): Promise<number> {
+    const releasedBytes = (await this.#countReleased()) * this.#deps.fileBytes;
+    return releasedBytes === 0 ? 0 : Math.max(0, releasedBytes - (await this.#getFreeBytes()));
   }
 
   async #open(path: string, how: 'create' | 'write' | 'read'): Promise<DiskFile | null> {
@@ -195,9 +209,9 @@ export class Headroom {
 
   async #tryCreate(path: string): Promise<boolean> {
     const { disk, fileBytes } = this.#deps;
-    if (!(await this.#hasSpaceForFile())) return false;
+    if (!this.#hasSpaceForFile(await this.#getFreeBytes())) return false;
     const isCreated = await createHeadroomFile(disk, path, fileBytes);
-    this.#missingCount = null;
+    this.#releasedCount = null;
     // A quota may be exhausted although the file system reports free space.
     this.#isDepleted ||= !isCreated;
     return isCreated;
@@ -207,27 +221,30 @@ export class Headroom {
     return (await this.#deps.disk.getFreeBytes?.()) ?? Infinity;
   }
 
-  async #isAlmostFull(): Promise<boolean> {
-    return (await this.#getFreeBytes()) < this.#deps.fileBytes / 2;
+  #isAlmostFull(freeBytes: number): boolean {
+    return freeBytes < this.#deps.fileBytes / 2;
   }
 
-  async #hasSpaceForFile(): Promise<boolean> {
-    return (await this.#getFreeBytes()) >= 3 * this.#deps.fileBytes;
+  #hasSpaceForFile(freeBytes: number): boolean {
+    return freeBytes >= 3 * this.#deps.fileBytes;
   }
 
-  async #countMissing(): Promise<number> {
-    this.#missingCount ??= (await listHeadroomFiles(this.#deps.disk)).missing.length;
-    return this.#missingCount;
+  async #countReleased(): Promise<number> {
+    if (this.#releasedCount === null) {
+      const { missing, isEstablished } = await listHeadroomFiles(this.#deps.disk);
+      this.#releasedCount = isEstablished ? missing.length : 0;
+    }
+    return this.#releasedCount;
   }
 
   async #getSpareBytes(): Promise<number | null> {
     const freeBytes = await this.#getFreeBytes();
     if (freeBytes === Infinity) return null;
-    return Math.max(0, freeBytes - (await this.#countMissing()) * this.#deps.fileBytes);
+    return Math.max(0, freeBytes - (await this.#countReleased()) * this.#deps.fileBytes);
   }
 
   async #requireSpareBytes(path: string, parts: readonly Uint8Array[]): Promise<void> {
-    if ((await this.#countMissing()) === 0) return;
+    if (this.#isStarting || (await this.#countReleased()) === 0) return;
     const bytes = parts.reduce((sum, { length }) => sum + length, 0);
     if (bytes <= ((await this.#getSpareBytes()) ?? Infinity)) return;
     throw noSpaceError(`Cannot write "${path}": the disk is full, except for the log's reserve`);

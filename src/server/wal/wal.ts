@@ -205,6 +205,7 @@ export class Wal {
    */
   async initialiseDirectory(identity: Identity): Promise<void> {
     assert(this.#identity === null, 'the directory must not already have an identity');
+    await this.#headroom?.beginStart();
     await this.#clearInterruptedFirstStart();
     const disk = this.#disk;
     await disk.makeDirectory(dataDirNames.log);
@@ -213,13 +214,12 @@ export class Wal {
     // The new directory entries must be durable before the identity file is.
     await disk.syncDirectory('');
     const origin: Position = { index: logIndex(0), term: noTerm };
-    await createFirstSegment(
-      { disk, logger: this.#logger },
-      identity,
-      origin,
-      this.#options.firstSegmentBytes,
-    );
+    const { firstSegmentBytes } = this.#options;
+    const createSegment = () =>
+      createFirstSegment({ disk, logger: this.#logger }, identity, origin, firstSegmentBytes);
+    await (this.#headroom?.retryForStart(createSegment) ?? createSegment());
     await this.#writeIdentity(identity);
+    this.#headroom?.endStart();
     this.#identity = identity;
   }
 

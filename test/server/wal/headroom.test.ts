@@ -24,7 +24,7 @@ class CopyOnWriteNode extends DiskBench {
   wal: Wal;
   lastIndex = 0;
 
-  static async create(traits = {}): Promise<CopyOnWriteNode> {
+  static async create(traits = {}, freeBytes?: number): Promise<CopyOnWriteNode> {
     const node = new CopyOnWriteNode(1);
     node.sim.copyOnWrite = new CopyOnWriteSpace({
       canReserve: true,
@@ -32,6 +32,7 @@ class CopyOnWriteNode extends DiskBench {
       ...traits,
     });
     node.kill();
+    if (freeBytes !== undefined) node.fill(freeBytes);
     await node.start();
     await node.append(2);
     await node.check();
@@ -193,6 +194,29 @@ describe('a full copy-on-write disk', () => {
     expect(node.sim.freeBytes()).toBeGreaterThan(fileBytes / 2);
   });
 
+  test('says how much space must be freed, including the released headroom', async () => {
+    const node = await CopyOnWriteNode.create();
+    node.fill();
+    await node.append(150);
+    node.fill();
+    const { freeBytes, neededBytes } = await node.check();
+    node.sim.capacityBytes += neededBytes - freeBytes;
+    expect(await node.check()).toMatchObject({ freeBytes: limits.diskClearBytes });
+    expect(node.headroomCount).toBe(20);
+  });
+
+  test('starts a new node after the old one has used the headroom and moved its data aside', async () => {
+    const node = await CopyOnWriteNode.create();
+    node.fill();
+    await expect(node.append(2000)).rejects.toSatisfy(isDiskFull);
+    await node.done(node.wal.moveDataAside());
+    node.kill();
+    node.fill();
+    node.lastIndex = 0;
+    await node.start();
+    expect(node.paths()).toContain('aside/1/node');
+  });
+
   test('deletes other files in order to start if there is no headroom', async () => {
     const node = await CopyOnWriteNode.create();
     node.kill();
@@ -200,6 +224,22 @@ describe('a full copy-on-write disk', () => {
     node.fill();
     await node.start();
     expect(node.paths()).not.toContain('reserve.start');
+  });
+});
+
+describe('a copy-on-write disk that is too small for the headroom', () => {
+  test('starts a new node and takes a snapshot', async () => {
+    const node = await CopyOnWriteNode.create({}, 16 * fileBytes);
+    await node.done(writeSnapshot(node.wal.snapshots, metaAt(2, 2), utf8('s')));
+    expect(node.headroomCount).toBe(0);
+  });
+
+  test('is not filled by it, and gets it once there is space', async () => {
+    const node = await CopyOnWriteNode.create({}, limits.diskLowBytes + 16 * fileBytes);
+    expect(await node.check()).toMatchObject({ isFull: false, freeBytes: node.sim.freeBytes() });
+    node.fill(limits.diskClearBytes + 28 * fileBytes);
+    expect(await node.check()).toMatchObject({ isFull: false });
+    expect(node.headroomCount).toBe(20);
   });
 });
 
