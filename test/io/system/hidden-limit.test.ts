@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
-import { limitMemory } from '../../../firedrills/support/health.ts';
 import { knowsFlags } from '../../../src/io/system/garbage-collection.ts';
+import { toNodeMemoryLimit } from '../../../tools/bench/kernel.mjs';
 
 const mib = 1024 * 1024;
 const module = new URL('../../../dist/src/io/system/hidden-limit.js', import.meta.url);
@@ -31,12 +31,12 @@ function run(via: string[], isFitted: boolean) {
 const isSupported = process.platform === 'linux' && knowsFlags();
 
 test.runIf(isSupported)('keeps the young generation within a limit that V8 does not see', () => {
-  expect(run(limitMemory(300), false).youngBytes).toBeGreaterThan(10 * mib);
-  const fitted = run(limitMemory(300), true);
+  expect(run(toNodeMemoryLimit(300), false).youngBytes).toBeGreaterThan(10 * mib);
+  const fitted = run(toNodeMemoryLimit(300), true);
   expect(fitted.isChanged).toBe(true);
   expect(fitted.youngBytes).toBeLessThan(10 * mib);
 });
 
 test.runIf(isSupported)('changes nothing under a limit that is large enough', () => {
-  expect(run(limitMemory(64 * 1024), true).isChanged).toBe(false);
+  expect(run(toNodeMemoryLimit(64 * 1024), true).isChanged).toBe(false);
 });
