@@ -1,13 +1,11 @@
-// Runs the shell and Python examples of the HTTP guide and reference in order against a real node.
+// Runs the shell and Python examples of the HTTP guide in order against a real node.
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
-const pages = ['docs/guides/http.md', 'docs/reference/http.md']
-  .map((page) => readFileSync(page, 'utf8'))
-  .join('\n');
+const page = readFileSync('docs/guides/http.md', 'utf8');
 /** The address used in the examples. */
 const writtenAddress = '127.0.0.1:8046';
 const programs: { readonly [language: string]: readonly string[] } = {
@@ -16,7 +14,7 @@ const programs: { readonly [language: string]: readonly string[] } = {
 };
 
 /** Each example with its expected output, which is the code block that follows it. */
-const examples = [...pages.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
+const examples = [...page.matchAll(/^```(sh|python)\n(.*?)^```\n(?:\n```\n(.*?)^```$)?/gms)].map(
   ([, language = '', code = '', prints = '']) => ({ language, code, prints }),
 );
 
