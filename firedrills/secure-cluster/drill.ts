@@ -84,10 +84,8 @@ async function setUp(
   expect(output.includes('may be lost  1 of 3 voters'), 'the status is as the manual says');
   const [applicationUri = ''] = /^doozers:\S+$/m.exec(output) ?? [];
   expect(applicationUri !== '', '"access add" prints a URI');
-  const health = readCommands(firstCluster, 'etcdctl --endpoints')
-    .replaceAll(`${subnet}.`, `https://${subnet}.`)
-    .replace('etcdctl', 'etcdctl --cacert ca.pem --user "root:$S"');
-  await site.run('operator', health, { S: readSecret(keptFile) });
+  const health = readCommands('etcd/replace-etcd.md', 'etcdctl --endpoints');
+  await site.run('operator', health, { SECRET: readSecret(keptFile) });
   return { applicationUri, keptFile };
 }
 
