@@ -1,5 +1,5 @@
 # Prometheus alert rules for doozer clusters.
-# See docs/reference/metrics.md for the metrics and docs/operations/troubleshooting.md for remedies.
+# See docs/reference/metrics.md for the metrics and docs/operations/troubleshooting.md for the alarms.
 groups:
   - name: doozer
     rules:
