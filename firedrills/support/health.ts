@@ -94,14 +94,17 @@ export async function waitForMemoryBelow(node: Doozerd, bytesMax: number): Promi
   return value;
 }
 
+/** A drill that overloads a node raises these alarms on purpose. */
+const overloadAlarm =
+  /"alarm":"((connections|watches)-(low|full)|watches-refused|client-memory-full|disk-slow)"/;
+
 /** Verifies that the node is still running and that its log contains no internal error. */
 export function expectHealthy(node: Doozerd): void {
   expect(node.isRunning, `${node.address} is running`);
   const log = readFileSync(node.logFile, 'utf8');
   const trace = log
     .split('\n')
-    // A drill that overloads a node raises these alarms on purpose.
-    .filter((line) => !/"alarm":"((connections|watches)-(low|full)|disk-slow)"/.test(line))
+    .filter((line) => !overloadAlarm.test(line))
     .find((line) => /^\s+at |"stack"|Assertion|"level":"error"/.test(line));
   expect(trace === undefined, `the log of ${node.address} contains no stack trace: ${trace}`);
 }
