@@ -116,7 +116,10 @@ async function startNewEpoch(
   const last = isConfirmed
     ? `this node is now the only voter; start it as before, and the others with empty data directories and --seed or --join`
     : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
-  await terminal.write(`${formatLines([...planLines(plan, otherMembers), ['', last]])}`);
+  const lines = planLines(plan, otherMembers);
+  if (url === null && !plan.hasAllAcknowledgedWrites)
+    lines.push(['backup', describeUncheckedBackup(plan, isConfirmed)]);
+  await terminal.write(formatLines([...lines, ['', last]]));
 }
 
 type ReportLine = readonly [kind: string, text: string];
@@ -157,6 +160,14 @@ function describeRetainedWrites({
   return lostThrough === null
     ? 'the log shown above; an unknown number of writes that other nodes acknowledged without this one will be lost'
     : `the log shown above; this node once had entries up to ${formatPosition(lostThrough)}, which are lost`;
+}
+
+/** Only a warning, because a data directory does not record whether its cluster has a backup. */
+function describeUncheckedBackup({ revisionBefore }: EpochPlan, isConfirmed: boolean): string {
+  const remedy = isConfirmed
+    ? `before you start this node, run "doozer backup list STORE", and restore the backup instead if it ends after revision ${revisionBefore}`
+    : "add the node's --config FILE, or --backup STORE";
+  return `NOT CHECKED: if the cluster has a backup, it may contain writes that this node lacks; ${remedy}`;
 }
 
 const getLogEnd = ({ lastIndex: index, lastTerm: term }: EpochPlan) => ({ index, term });

@@ -43,6 +43,7 @@ test('one of three nodes continues with all its data, and new members can join',
   expect(dryRun.output).toMatch(
     /^holds {5}the log shown above; an unknown number of writes .* will be lost/m,
   );
+  expect(dryRun.output).toMatch(/^backup {4}NOT CHECKED: .* --config FILE, or --backup STORE$/m);
   expect(dryRun.output.match(/does not answer$/gm)).toHaveLength(2);
   expect(dryRun.output).toMatch(
     /no epoch was started; run "doozerd new-epoch --yes \S+" to start it/,
@@ -51,6 +52,7 @@ test('one of three nodes continues with all its data, and new members can join',
   const done = await newEpoch('--yes', nodes.data('0'));
   expect(done).toMatchObject({ status: 0, errors: '' });
   expect(done.output).toMatch(/^becomes {3}epoch 2 \(\w{16}\), revision 10000\d+, one voter$/m);
+  expect(done.output).toMatch(/^backup {4}NOT CHECKED: .* before you start this node, run /m);
 
   const survivor = await nodes.start('0');
   const later = await nodes.client(survivor);
@@ -135,6 +137,7 @@ test('two survivors that use the same backup store start different epochs', asyn
   const dryRun = await newEpoch('--backup', directory, nodes.data('0'));
   const command = `doozerd new-epoch --yes --backup '${directory}' ${nodes.data('0')}`;
   expect(dryRun.output).toContain(`no epoch was started; run "${command}" to start it`);
+  expect(dryRun.output).not.toContain('NOT CHECKED');
   const begin = (name: string) => newEpoch('--yes', '--backup', directory, nodes.data(name));
   expect((await begin('0')).output).toMatch(/^becomes {3}epoch 2 /m);
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
