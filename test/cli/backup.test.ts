@@ -1,4 +1,12 @@
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -11,6 +19,7 @@ import { type FakeServer, serve } from '../client/fake-server.ts';
 import { memoryStore } from '../io/object-store/support/memory-store.ts';
 import { silentLogger } from '../server/api/rpc/support/silent.ts';
 import { FakeLogCluster } from '../server/backup/fake-log-cluster.ts';
+import { listReachableAddresses } from '../src/io/system/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
@@ -210,6 +219,15 @@ describe('doozerd restore', () => {
       status: 2,
       errors: expect.stringContaining('--force needs --replace'),
     });
+  });
+
+  it('records the address of the machine in place of a wildcard', async () => {
+    const [own, ...others] = listReachableAddresses('0.0.0.0:8046');
+    const copy = join(directory, 'wildcard');
+    await restore(':wildcard --from :one --cluster prod --listen 0.0.0.0:8046');
+    const [snapshot] = readdirSync(join(copy, 'snapshots'));
+    const stored = readFileSync(join(copy, 'snapshots', snapshot), 'latin1');
+    expect(stored).toContain(others.length === 0 ? own : '0.0.0.0:8046');
   });
 
   it('quotes the suggested command for the shell', async () => {

@@ -1,6 +1,7 @@
 // `doozerd restore`: creates a data directory from a backup.
 import { ClusterError, formatShellCommand } from '../../base/index.ts';
 import { parseAddress, parseListenAddress } from '../../client/discovery/index.ts';
+import { listReachableAddresses } from '../../io/system/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
 import type { Flag } from '../arguments/flags.ts';
@@ -79,7 +80,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   if (isForced && !replacesCluster) throw usageError('--force needs --replace');
   const report = (text: string) => terminal.printError(`doozerd: ${text}`);
   const restoreTarget = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
-  const address = restoredAddress(settings);
+  const address = resolveWildcard(restoredAddress(settings));
   // A relative or local time would mean another state later.
   const exact =
     restoreTarget.kind === 'time' ? { at: new Date(restoreTarget.wallMs).toISOString() } : {};
@@ -122,6 +123,12 @@ function restoredAddress(settings: Settings): string {
   const listen = parse('listen', parseListenAddress) ?? nodeOptions.listen.flagDefault;
   const port = Number(listen.slice(listen.lastIndexOf(':') + 1));
   return parse('advertise', (text) => parseAddress(text, port)) ?? listen;
+}
+
+/** Replaces a wildcard with this machine's address, unless it has several. */
+function resolveWildcard(address: string): string {
+  const [only, ...more] = listReachableAddresses(address);
+  return more.length === 0 ? only : address;
 }
 
 function formatRestoreReport(
