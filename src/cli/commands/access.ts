@@ -224,7 +224,7 @@ async function add(context: CommandContext, text: string): Promise<void> {
   warnAboutLocalFiles(context);
   if (others.length === 0) {
     printNotice(
-      'this is the first named client, so clients without a secret no longer have access',
+      'this is the first named client, so clients without a secret no longer have access, if they had any',
     );
   }
   printNotice(describeSecretUse(context));

@@ -326,6 +326,9 @@ function adviceIfReplaced(
   advice: Advice,
 ): string | null {
   if (strangers.some(({ address }) => address === one.address)) {
+    // A superseded cluster accepts no writes, so repairing its membership would not help.
+    if (members.some(({ alarms }) => alarms.some(({ name }) => name === 'superseded')))
+      return `if ${one.address} is the successor and you keep it, stop the other nodes, move their data directories aside, and start them again`;
     return `start ${one.node} with its data directory at another address; ${kickAdvice(one, advice)}`;
   }
   const hasSuccessor = members.some(

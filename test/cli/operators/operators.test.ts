@@ -350,6 +350,16 @@ test("status does not advise stopping a superseded cluster's successor", () => {
   expect(summariseCluster(createSurvey(old, successor)).problems).toMatchObject(alarms);
 });
 
+test("status does not advise repairing a superseded cluster whose successor has a member's address", () => {
+  const alarms = [{ name: 'superseded', cause: 'c', next: 'n' }];
+  const successor = health(2, { nodeId: idD, members: [member(idD, 2)] });
+  const { problems } = summariseCluster(createSurvey(health(0, { alarms }), health(1), successor));
+  expect(problems.map(({ next }) => next)).toEqual([
+    expect.stringMatching(/^if n2:1 is the successor .* move their data directories aside/),
+    'n',
+  ]);
+});
+
 test('status is unhealthy if the leader cannot commit its entries', () => {
   const stuck = health(0, { uncommittedMs: 12_000 });
   const found = summariseCluster(createSurvey(stuck, health(1), health(2)));
