@@ -8,7 +8,7 @@ export const client = [
     edits: [
       [
         'from: this.#nextRevision,\n            credits',
-        'from: this.#nextRevision + (this.#retryCount > 0 || this.#nextRevision > 1 ? 1 : 0), credits',
+        'from: this.#nextRevision + (this.#nextRevision > 1 ? 1 : 0), credits',
       ],
     ],
   },

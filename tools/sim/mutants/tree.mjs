@@ -16,7 +16,7 @@ export const tree = [
     id: 'quota-refuses-early',
     bug: "a directory's quota refuses the last file that fits",
     file: 'src/core/tree/quotas/apply.js',
-    test: 'test/sim/naive.test.ts',
+    test: 'test/core/tree/quotas.test.ts',
     edits: [['files > filesMax &&', 'files >= filesMax &&']],
   },
   {
