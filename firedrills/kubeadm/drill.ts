@@ -76,6 +76,12 @@ async function runMigration(machine: Machine, reporter: Reporter): Promise<void>
   await node.provision();
   await node.init(null);
   await createObject(node);
+  // `kubeadm init` ends by restarting the kubelet, which stops a pod only if it has read its manifest.
+  const hasReadManifests = async () =>
+    (await node.kubectl(`get --raw /api/v1/nodes/${node.name}/proxy/pods`)).includes(
+      `kube-apiserver-${node.name}`,
+    ) || null;
+  await until('the kubelet to read its manifests', 40_000, hasReadManifests, 1000);
 
   const pki = '/etc/kubernetes/pki/etcd';
   const peerUrl = `https://${machine.host}:2380`;
