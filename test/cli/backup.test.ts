@@ -13,13 +13,13 @@ import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { openStore } from '../../src/io/object-store/index.ts';
+import { listReachableAddresses } from '../../src/io/system/index.ts';
 import { Copier, initStore } from '../../src/server/backup/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { memoryStore } from '../io/object-store/support/memory-store.ts';
 import { silentLogger } from '../server/api/rpc/support/silent.ts';
 import { FakeLogCluster } from '../server/backup/fake-log-cluster.ts';
-import { listReachableAddresses } from '../src/io/system/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
