@@ -165,7 +165,7 @@ function describeRetainedWrites({
 /** Only a warning, because a data directory does not record whether its cluster has a backup. */
 function describeUncheckedBackup({ revisionBefore }: EpochPlan, isConfirmed: boolean): string {
   const remedy = isConfirmed
-    ? `before you start this node, run "doozer backup list STORE", and restore the backup instead if it ends after revision ${revisionBefore}`
+    ? `before you start this node, run "doozer backup get STORE /ctl/name", and restore the backup instead if that reports a revision above ${revisionBefore}`
     : "add the node's --config FILE, or --backup STORE";
   return `NOT CHECKED: if the cluster has a backup, it may contain writes that this node lacks; ${remedy}`;
 }
