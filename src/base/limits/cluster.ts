@@ -179,6 +179,10 @@ export const clusterLimits = {
   promoteAfterMs: 1000,
   /** A new member of `doozer-etcd` waits this long for all initial members, before a majority suffices. */
   seedStartWaitMs: 5000,
+  /** How often a member of `doozer-etcd` queries an initial member that has never joined. */
+  absentSeedPollMs: 1000,
+  /** How long such a member, once it returns, lets the cluster that started without it give way. */
+  giveWayMs: 10_000,
   /** How long the nodes behind a seed name must stay the same before they bootstrap a cluster. */
   seedSettleMs: 2000,
   /**

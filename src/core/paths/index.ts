@@ -47,6 +47,7 @@ export {
   etcdAuthDirectory,
   etcdDigestFile,
   etcdMirrorFile,
+  etcdSeedsFile,
   etcdSourceFile,
   heldKeysFile,
   isInKeys,

@@ -40,6 +40,8 @@ export const epochFile: Path = path('/ctl/epoch');
 /** Describes the etcd snapshot from which the cluster was bootstrapped. */
 export const etcdSourceFile: Path = path('/ctl/etcd-source');
 export const etcdDigestFile: Path = path('/ctl/etcd-digest');
+/** The addresses of the initial members of a cluster of `doozer-etcd`, one per line. */
+export const etcdSeedsFile: Path = path('/ctl/etcd-seeds');
 /** Exists while the cluster mirrors a running etcd. */
 export const etcdMirrorFile: Path = path('/ctl/etcd-mirror');
 export const errorFile: Path = path('/ctl/err');

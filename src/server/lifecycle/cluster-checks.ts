@@ -1,8 +1,11 @@
 // Checks that a restarted node's data still belongs to the right cluster: the one that the operator
 // named, and not one that a restore has replaced.
-import { ClusterError, getAdvice, type Lineage, quoteForShell } from '../../base/index.ts';
+import { ClusterError, getAdvice, type Lineage, limits, quoteForShell } from '../../base/index.ts';
+import type { Client } from '../../client/index.ts';
+import { pause } from '../../io/async/index.ts';
 import { describeSuccessor } from '../backup/index.ts';
 import type { Node } from '../node/index.ts';
+import { shouldGiveWay } from './bootstrap/absent-seeds.ts';
 import { type DialTarget, lookUp, toDialTargets } from './host-names.ts';
 import type { NodeStore } from './node-store.ts';
 import { queryNode, scaleTimeout } from './query.ts';
@@ -14,32 +17,30 @@ const queryTimeoutMs = 2000;
  * Checks that the nodes named by the operator belong to the same cluster as the data directory. A
  * node that was once started without --join has bootstrapped its own cluster, and must not silently
  * continue in it. One match is enough. The node also continues if any of them is unreachable, or if
- * its own cluster has other members.
+ * its own cluster has other members. Nodes that should give way to it get time to stop.
  *
  * @throws ERR_WRONG_CLUSTER if all of them belong to other clusters and this node is the only
  * member of its own.
  */
 export async function checkSameCluster(
   deps: InstanceDeps,
-  node: Pick<Node, 'id' | 'status' | 'setReportedMembers'>,
+  node: Pick<Node, 'id' | 'status' | 'setReportedMembers' | 'view'>,
   lineage: Lineage,
   signal: AbortSignal,
+  mayWait = true,
 ): Promise<void> {
   const { env, options, address, logger } = deps;
   const { clusterName, dataDirectory } = options;
   const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
-  const checkAddress = async (target: DialTarget): Promise<void> => {
+  let mustRepeat = false;
+  const compareWith = async (target: DialTarget, client: Client): Promise<void> => {
     const at = target.via ?? target.address;
-    const { lineage: theirs, membership } = await queryNode(
-      deps,
-      node.id,
-      target,
-      timeoutMs,
-      signal,
-      (client) => client.members({ timeoutMs, signal }),
-    );
+    const { lineage: theirs, membership } = await client.members({ timeoutMs, signal });
     if (theirs === null) throw new ClusterError('ERR_UNREACHABLE', `${at} has no cluster yet`);
     if (theirs.clusterId !== lineage.clusterId) {
+      const other = { address: target.address, client, epoch: theirs.epoch };
+      if (mayWait && (await shouldGiveWay(deps, node, other, { timeoutMs, signal })))
+        mustRepeat = true;
       throw new ClusterError(
         'ERR_WRONG_CLUSTER',
         `${at} belongs to cluster "${clusterName}" with the id ${theirs.clusterId}`,
@@ -47,6 +48,8 @@ export async function checkSameCluster(
     }
     if (!signal.aborted) node.setReportedMembers(membership.addresses);
   };
+  const checkAddress = (target: DialTarget): Promise<void> =>
+    queryNode(deps, node.id, target, timeoutMs, signal, (client) => compareWith(target, client));
   const targets = await Promise.all(
     configuredAddresses(options)
       .filter((at) => at !== address)
@@ -61,6 +64,11 @@ export async function checkSameCluster(
     () => [],
     (error: AggregateError): unknown[] => error.errors,
   );
+  if (mustRepeat) {
+    // They stay if they run an earlier release, or may not query this node.
+    await pause(env.clock, scaleTimeout(deps, limits.giveWayMs), signal);
+    return signal.aborted ? undefined : checkSameCluster(deps, node, lineage, signal, false);
+  }
   const isWrongCluster = (error: unknown): error is ClusterError =>
     error instanceof ClusterError && error.code === 'ERR_WRONG_CLUSTER';
   const other = errors.find(isWrongCluster);

@@ -18,6 +18,7 @@ import {
 import { defaultNodeOptions, Node } from '../node/index.ts';
 import { valuesDirectory } from '../values/index.ts';
 import type { ContinuedData } from '../wal/index.ts';
+import { checkAbsentSeeds } from './bootstrap/absent-seeds.ts';
 import { type Announcer, createAnnouncer } from './bootstrap/announcer.ts';
 import { checkPermissionValid, proposeBootstrap } from './bootstrap/bootstrap.ts';
 import type { BootstrapPermission } from './bootstrap/discovery.ts';
@@ -350,6 +351,7 @@ export class NodeInstance {
         'accepting no writes until a majority of the seeds are voters',
       );
     }
+    this.#haltIfRejected(checkAbsentSeeds(this.#deps, this.#node, this.#shell.signal));
     this.#joiner.scheduleLeaderCheck();
     this.#membershipController.start();
     this.#nodeFilePublisher.start();

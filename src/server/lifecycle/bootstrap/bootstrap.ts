@@ -18,6 +18,7 @@ import {
 import {
   awaitsSeedsName,
   clusterNameFile,
+  etcdSeedsFile,
   nameServiceFile,
   nodeFile,
   rosterFile,
@@ -201,6 +202,8 @@ function createBootstrapCommand(
     if (slot > 0) files.push({ path: slotPath(String(slot)), body: utf8(holder) });
   }
   if (seedCount > 1) files.push({ path: nodeFile(id, awaitsSeedsName), body: noBytes });
+  if (options.seedUrls !== undefined)
+    files.push({ path: etcdSeedsFile, body: utf8([...options.seedUrls.keys()].join('\n')) });
   // etcd's operators expect to find, update or remove a member that has never started.
   const entries = absentSeeds.map((seed) => ({
     ...createReservation(env.random.bytes(idBytes), [options.seedUrls?.get(seed) ?? ''], 'voter'),

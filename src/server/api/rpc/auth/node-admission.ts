@@ -4,6 +4,7 @@ import {
   clusterNameFile,
   compileGlob,
   etcdDigestFile,
+  etcdSeedsFile,
   etcdSourceFile,
   nodesDirectory,
   rosterFile,
@@ -79,9 +80,14 @@ export const joinRequirementText =
 /** The name of a client that may be a node. It can read what it needs to join, or to confirm its removal. */
 export const candidateName = 'node:candidate';
 const candidateScope = new Scope(
-  [clusterNameFile, etcdDigestFile, etcdSourceFile, rosterFile, `${nodesDirectory}/**`].flatMap(
-    (text) => compileGlob(text) ?? [],
-  ),
+  [
+    clusterNameFile,
+    etcdDigestFile,
+    etcdSeedsFile,
+    etcdSourceFile,
+    rosterFile,
+    `${nodesDirectory}/**`,
+  ].flatMap((text) => compileGlob(text) ?? []),
   [],
   candidateName,
 );
