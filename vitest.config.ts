@@ -110,8 +110,8 @@ export default defineConfig({
     globalSetup: ['test/support/build.ts'],
     setupFiles: ['test/support/setup.ts'],
     pool: 'forks',
-    // Tests with real nodes spend much of their time waiting.
-    maxWorkers: tier === 'unit' ? cores : 2 * cores + 2,
+    // Tests with real nodes spend much of their time waiting, though less at their full size.
+    maxWorkers: tier === 'unit' ? cores : 2 * cores + (tier === 'nightly' ? 0 : 2),
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 300_000,
     hookTimeout: 300_000,

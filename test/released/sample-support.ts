@@ -9,7 +9,7 @@ import { Sandbox } from './support.ts';
 export const sha256 = (bytes) => createHash('sha256').update(bytes).digest('hex');
 
 /** Excludes the files that nodes rewrite when they start, and the file of a session that expires. */
-export const isStable = (path) => !/^\/(ctl\/(node|cal|seen|ns)|session)\//.test(path);
+export const isStable = (path) => !/^\/(ctl\/(node|cal|seen|ns|replicas)|session)\//.test(path);
 
 /** A restore also starts a new epoch and rewrites the key spaces. */
 export const survivesRestore = (path) => isStable(path) && !/^\/ctl\/(keys\/|epoch )/.test(path);

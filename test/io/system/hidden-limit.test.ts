@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { knowsFlags } from '../../../src/io/system/garbage-collection.ts';
 import { toNodeMemoryLimit } from '../../../tools/bench/kernel.mjs';
 
-const mib = 1024 * 1024;
+/** The fitted generation has 8 MiB, and at times some pages more. Its next size is 16 MiB. */
+const boundBytes = 15 * 1024 * 1024;
 const module = new URL('../../../dist/src/io/system/hidden-limit.js', import.meta.url);
 
 /** Runs a program whose objects survive long enough to make V8 grow its young generation. */
@@ -31,10 +32,10 @@ function run(via: string[], isFitted: boolean) {
 const isSupported = process.platform === 'linux' && knowsFlags();
 
 test.runIf(isSupported)('keeps the young generation within a limit that V8 does not see', () => {
-  expect(run(toNodeMemoryLimit(300), false).youngBytes).toBeGreaterThan(10 * mib);
+  expect(run(toNodeMemoryLimit(300), false).youngBytes).toBeGreaterThan(boundBytes);
   const fitted = run(toNodeMemoryLimit(300), true);
   expect(fitted.isChanged).toBe(true);
-  expect(fitted.youngBytes).toBeLessThan(10 * mib);
+  expect(fitted.youngBytes).toBeLessThan(boundBytes);
 });
 
 test.runIf(isSupported)('changes nothing under a limit that is large enough', () => {

@@ -60,7 +60,10 @@ const commandWrite = (line: string, input = '') =>
   writeRow(async (tools, { directory }) => {
     const [words, text] = [line, input].map((part) => part.replaceAll('DIR', directory));
     const command = startCommand(tools, `--json ${words}`, text);
-    if ((await command.ended) === 0) return { effect: 'done', detail: '' };
+    const status = await command.ended;
+    // `config` exits with 3 if it has written the change, but could not check every node.
+    if (status === 0 || (status === 3 && line.startsWith('config ')))
+      return { effect: 'done', detail: '' };
     const detail = command.terminal.errorMessages.at(-1) ?? '';
     return { effect: JSON.parse(detail).effect, detail };
   });

@@ -51,6 +51,6 @@ export const unknownHistory = {
 };
 
 export const laterBackup = {
-  versions: ['0.2.0', '0.3.0', '0.4.0', '0.5.0'],
+  versions: ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'],
   because: 'they lack the behaviour version of the backup, as the backup-versions tests check',
 };

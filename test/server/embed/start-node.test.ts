@@ -79,7 +79,8 @@ describe('an embedded node', () => {
   );
 
   test('also reports what it was waiting for when it logs to standard error', async () => {
-    const options = { attach: ['127.0.0.1:1'], logLevel: 'info' } as const;
+    // Unlike `attach`, a seed is awaited for longer than any of the timeouts.
+    const options = { seed: ['127.0.0.1:1', '127.0.0.1:2'], logLevel: 'info' } as const;
     // A busy machine may need a longer timeout to get as far as the wait.
     let attempts = 0;
     const start = () => startNode({ ...options, timeoutMs: 1000 * 2 ** attempts++ }).catch(String);

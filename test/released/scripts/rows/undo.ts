@@ -98,9 +98,10 @@ export const undoRows: Row[] = [
     since: '0.4.0',
     notes: ['the printed hints use `--change ID`'],
     given: { '/pruned/a': '1', '/pruned/sub/b': '2', '/pruned/sub/c': '3' },
+    // A node of an earlier release does not record the command.
     sh: sh`
       echo '{"a": "new"}' | doozer import /pruned --prune >/dev/null
-      doozer undo /pruned --json | grep '"event":"del"' | tail -n 1 | tee line
+      doozer undo /pruned --json | grep '"event":"del"' | tail -n 1 | sed 's/"command":[^,]*,//' | tee line
       doozer undo /pruned --change "$(cut -d '"' -f 4 line)" --yes --json`,
     varies: /^\d+(-\d+|:\w+)$/g,
     differs: failed('listed the whole import as a write'),
