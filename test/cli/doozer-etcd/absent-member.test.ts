@@ -30,10 +30,12 @@ test('wiped members that started an empty cluster exit when the forced member re
 
   const ends = wiped.map(({ stopped }) => stopped.catch(String));
   const forced = await startMember(0);
+  const forcedEnd = forced.stopped.then(() => 'no error', String);
   for (const end of ends) expect(await end).toContain(refusal);
   expect(await grpc(forced).get('k')).toBe('v');
 
   await Promise.allSettled([forced, ...wiped].map((node) => node.stop()));
+  expect(await forcedEnd).toBe('no error');
   const kept = await Promise.all([1, 2].map((i) => startMember(i)));
   expect(await eventually(() => grpc(kept[1]).get('later'))).toBe('kept');
   const { members } = await grpc(kept[1]).call('memberList', { linearizable: true });
