@@ -69,6 +69,9 @@ test.each([
   ['is down', { isReachable: false }, 'continues'],
   ['is being replaced by a restore', { isRestored: true }, 'ends'],
   ['was added later', { addressWhenListed: '' }, 'ends'],
-])('an absent member that %s', async (_, situation, expected) => {
-  expect(await check(situation)).toBe(expected);
-});
+])(
+  'only an earlier, serving cluster stops this member: the absent one %s',
+  async (_, situation, expected) => {
+    expect(await check(situation)).toBe(expected);
+  },
+);
