@@ -6,7 +6,7 @@ import { grpc, nodes, start, stopAll } from './support.ts';
 
 afterEach(stopAll);
 
-const refusal = 'serves another cluster with the same initial members';
+const refusal = 'serves another cluster, which also started with a member at';
 
 async function prepareMembers() {
   const urls = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);

@@ -45,9 +45,13 @@ async function checkForced({ stops = true, addressWhenListed = 'a:1', seeds = 'a
   const reservation = createReservation(new Uint8Array(10).fill(1), ['http://a:1'], 'voter');
   const entries = [{ ...reservation, addressWhenListed }];
   const body = formatRoster({ entries, removedNodeIds: [], removedAddresses: [] }, 1);
+  const files = new Map([
+    [rosterFile, { body }],
+    [etcdSeedsFile, { body: utf8('a:1\nb:1') }],
+  ]);
   const client = {
     members: async () => ({ lineage: { ...lineage('B'), epoch: 1 } }),
-    get: async (path) => (path === rosterFile ? { body } : null),
+    get: async (path) => files.get(path) ?? null,
     close: async () => {},
   };
   let hasWaited = false;
@@ -64,10 +68,10 @@ async function checkForced({ stops = true, addressWhenListed = 'a:1', seeds = 'a
       },
     },
   };
-  const membership = { addresses: new Map([['N', 'a:1']]) };
+  const membership = { voters: [], learners: [], addresses: new Map([['N', 'a:1']]) };
   const node = {
     status: () => ({ raft: { membership } }),
-    view: () => ({ files: new Map([[etcdSeedsFile, { body: utf8(seeds) }]]) }),
+    view: () => ({ files: new Map([[etcdSeedsFile, { body: utf8(seeds) }]]), membership }),
   };
   const options = { attach: ['b:1'], followsMemberList: true, secrets: { rw: '' } };
   const deps = { env, options, address: 'a:1', logger: lineLogger([]) };

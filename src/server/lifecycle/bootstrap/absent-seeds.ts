@@ -12,13 +12,21 @@ import { queryNode, scaleTimeout } from '../query.ts';
 import type { InstanceDeps } from '../types.ts';
 
 type QueryOptions = { readonly timeoutMs: number; readonly signal: AbortSignal };
+type OtherNode = { readonly address: string; readonly client: Client; readonly epoch: number };
+
+/** The initial members of the cluster of the node at `address`, and those that have never joined. */
+interface SeedRecord {
+  readonly address: string;
+  readonly seeds: readonly string[];
+  readonly absent: readonly string[];
+}
 
 const queryTimeoutMs = 2000;
 
 /**
  * Queries the initial members that have never joined, until none is left or `signal` is aborted.
  *
- * @throws ERR_WRONG_CLUSTER if one of them serves another cluster that started with this member.
+ * @throws ERR_WRONG_CLUSTER if one of them serves an earlier cluster that started with this member.
  */
 export async function checkAbsentSeeds(
   deps: InstanceDeps,
@@ -26,24 +34,34 @@ export async function checkAbsentSeeds(
   signal: AbortSignal,
 ): Promise<void> {
   if (!deps.options.followsMemberList) return;
-  const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
+  const options = { timeoutMs: scaleTimeout(deps, queryTimeoutMs), signal };
   const checkSeed = async (seed: string, clusterId: string): Promise<void> => {
-    const theirSeeds = await queryNode(deps, node.id, seed, timeoutMs, signal, (client) =>
-      querySeedsOfOtherCluster(client, clusterId, { timeoutMs, signal }),
-    ).catch((error: unknown): string[] => {
-      if (error instanceof ClusterError) return [];
+    const theirs = await queryNode(
+      deps,
+      node.id,
+      seed,
+      options.timeoutMs,
+      signal,
+      async (client) => {
+        const { lineage } = await client.members(options);
+        if (lineage === null || lineage.clusterId === clusterId) return null;
+        // These reads fail unless the other cluster has a quorum.
+        return querySeedRecord({ address: seed, client, epoch: lineage.epoch }, options);
+      },
+    ).catch((error: unknown): null => {
+      if (error instanceof ClusterError) return null;
       throw error;
     });
     // A node that is catching up may not have applied the removal of the seed yet.
     const { appliedIndex, highestKnownCommit } = node.status();
-    if (signal.aborted || appliedIndex < highestKnownCommit) return;
-    if (theirSeeds.includes(deps.address) && readAbsentSeeds(node.view()).includes(seed))
+    if (theirs === null || signal.aborted || appliedIndex < highestKnownCommit) return;
+    if (startedAfter(readSeedRecord(deps.address, node.view()), theirs))
       throw splitError(deps, seed);
   };
   while (!signal.aborted) {
     const { lineage } = node.view();
     if (lineage !== null) {
-      const absent = readAbsentSeeds(node.view());
+      const { absent } = readSeedRecord(deps.address, node.view());
       if (absent.length === 0) return;
       await Promise.all(absent.map((seed) => checkSeed(seed, lineage.clusterId)));
     }
@@ -55,22 +73,27 @@ export async function checkAbsentSeeds(
 export async function shouldGiveWay(
   deps: InstanceDeps,
   node: Pick<Node, 'view'>,
-  other: { readonly address: string; readonly client: Client; readonly epoch: number },
+  other: OtherNode,
   options: QueryOptions,
 ): Promise<boolean> {
   if (!deps.options.followsMemberList) return false;
-  if (!parseSeeds(node.view().files.get(etcdSeedsFile)?.body).includes(other.address)) return false;
   try {
-    const read = (path: string) => other.client.get(path, { ...options, local: true });
-    const [file, source] = await Promise.all([read(rosterFile), read(etcdSourceFile)]);
-    const roster = parseRoster(file?.body);
-    const absent = roster.epoch === other.epoch ? listAbsentSeeds(roster, source !== null) : [];
-    return absent.includes(deps.address);
+    const theirs = await querySeedRecord(other, { ...options, local: true });
+    return startedAfter(theirs, readSeedRecord(deps.address, node.view()));
   } catch (error) {
     if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return false;
     throw error;
   }
 }
+
+/**
+ * If the other cluster started with this address and no longer awaits it, it was there first. If
+ * each cluster still awaits the other's member, either may have the data, so neither member stops.
+ */
+const startedAfter = (own: SeedRecord, other: SeedRecord): boolean =>
+  own.absent.includes(other.address) &&
+  other.seeds.includes(own.address) &&
+  !other.absent.includes(own.address);
 
 /** A restore shows that the operator wants to replace the cluster of the absent seeds. */
 function listAbsentSeeds({ entries }: RosterContents, isRestored: boolean): string[] {
@@ -80,25 +103,29 @@ function listAbsentSeeds({ entries }: RosterContents, isRestored: boolean): stri
   );
 }
 
-const readAbsentSeeds = (state: TreeState): string[] =>
-  listAbsentSeeds(readRoster(state), state.files.get(etcdSourceFile) !== undefined);
-
 const parseSeeds = (body: Uint8Array | undefined): string[] =>
   (body && decodeText(body)?.split('\n')) ?? [];
 
-/** Returns none if the node is in the cluster `ownId`, or in none. Fails unless it has a quorum. */
-async function querySeedsOfOtherCluster(
-  client: Client,
-  ownId: string,
-  options: QueryOptions,
-): Promise<string[]> {
-  const { lineage } = await client.members(options);
-  if (lineage === null || lineage.clusterId === ownId) return [];
-  return parseSeeds((await client.get(etcdSeedsFile, options))?.body);
+const readSeedRecord = (address: string, state: TreeState): SeedRecord => ({
+  address,
+  seeds: parseSeeds(state.files.get(etcdSeedsFile)?.body),
+  absent: listAbsentSeeds(readRoster(state), state.files.get(etcdSourceFile) !== undefined),
+});
+
+async function querySeedRecord(
+  { address, client, epoch }: OtherNode,
+  options: QueryOptions & { readonly local?: boolean },
+): Promise<SeedRecord> {
+  const [seeds, file, source] = await Promise.all(
+    [etcdSeedsFile, rosterFile, etcdSourceFile].map((path) => client.get(path, options)),
+  );
+  const roster = parseRoster(file?.body);
+  const absent = roster.epoch === epoch ? listAbsentSeeds(roster, source !== null) : [];
+  return { address, seeds: parseSeeds(seeds?.body), absent };
 }
 
 const splitError = ({ address }: InstanceDeps, seed: string): ClusterError =>
   new ClusterError(
     'ERR_WRONG_CLUSTER',
-    `Cannot run at ${address}: this member's cluster started while the initial member at ${seed} was down, and that member serves another cluster with the same initial members. To join that cluster, move this data directory away, run "etcdctl member add NAME --peer-urls URL" against it, and start with the printed variables. To keep this cluster instead, stop that member, start this cluster's members, and remove the unstarted one with "etcdctl member remove ID"`,
+    `Cannot run at ${address}: this member's cluster started while the initial member at ${seed} was down, and that member serves another cluster, which also started with a member at ${address}. To join that cluster, move this data directory away, run "etcdctl member add NAME --peer-urls URL" against it, and start with the printed variables. To keep this cluster instead, stop that member, start this cluster's members, and remove the unstarted one with "etcdctl member remove ID"`,
   );

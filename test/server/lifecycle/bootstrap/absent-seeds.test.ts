@@ -4,31 +4,33 @@ import { etcdSeedsFile, etcdSourceFile, rosterFile } from '../../../../src/core/
 import { createReservation, formatRoster } from '../../../../src/core/roster/index.ts';
 import { checkAbsentSeeds } from '../../../../src/server/lifecycle/bootstrap/absent-seeds.ts';
 
-const roster = (contents) => ({
-  body: formatRoster({ entries: [], removedNodeIds: [], removedAddresses: [], ...contents }, 1),
-});
+function rosterAwaiting(addressWhenListed) {
+  const reservation = createReservation(new Uint8Array(10).fill(1), ['http://x:1'], 'voter');
+  const entries = [{ ...reservation, addressWhenListed }];
+  return { body: formatRoster({ entries, removedNodeIds: [], removedAddresses: [] }, 1) };
+}
 
 /** Runs the check at b:1, in cluster B, until its first pause. The seed a:1 has never joined. */
 async function check({
   clusterId = 'A',
   theirSeeds = 'a:1\nb:1\nc:1',
+  theirAbsentSeed = 'c:1',
+  theirEpoch = 1,
   hasQuorum = true,
   isReachable = true,
   isRestored = false,
   addressWhenListed = 'a:1',
   appliedIndex = 9,
 }) {
-  const reservation = createReservation(new Uint8Array(10).fill(1), ['http://a:1'], 'voter');
-  const files = new Map([
-    [rosterFile, roster({ entries: [{ ...reservation, addressWhenListed }] })],
-  ]);
+  const files = new Map([[rosterFile, rosterAwaiting(addressWhenListed)]]);
   if (isRestored) files.set(etcdSourceFile, { body: utf8('snapshot') });
   const membership = { voters: [], learners: [], addresses: new Map() };
   const state = { files, membership, lineage: { clusterId: 'B', epoch: 1 } };
   const client = {
-    members: async () => ({ lineage: clusterId && { clusterId } }),
+    members: async () => ({ lineage: clusterId && { clusterId, epoch: theirEpoch } }),
     get: async (path, { local }) => {
       if (!hasQuorum && !local) throw new ClusterError('ERR_NO_LEADER', 'no leader');
+      if (path === rosterFile) return rosterAwaiting(theirAbsentSeed);
       return path === etcdSeedsFile && theirSeeds ? { body: utf8(theirSeeds) } : null;
     },
     close: async () => {},
@@ -61,6 +63,12 @@ async function check({
 test.each([
   ['serves a cluster that started with this member', {}, 'ERR_WRONG_CLUSTER'],
   ['serves a cluster that started with others', { theirSeeds: 'a:1\nb:10' }, 'continues'],
+  ['serves a cluster that still awaits this member', { theirAbsentSeed: 'b:1' }, 'continues'],
+  [
+    'awaited it until it was forced',
+    { theirAbsentSeed: 'b:1', theirEpoch: 2 },
+    'ERR_WRONG_CLUSTER',
+  ],
   ['has bootstrapped alone', { theirSeeds: null }, 'continues'],
   ['has no quorum', { hasQuorum: false }, 'continues'],
   ['is empty', { clusterId: null }, 'continues'],
