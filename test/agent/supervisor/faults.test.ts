@@ -72,7 +72,8 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
   it('waits for the machine whose final save has failed', async (context) => {
     const { site, a, b } = await createPair(context, commands);
     site.removeStore();
-    expect(await a.stop('--stop-time', '3s')).toMatchObject({
+    // The supervisor has the last third of this time to exit.
+    expect(await a.stop('--stop-time', '12s')).toMatchObject({
       code: 0,
       err: expect.stringContaining('NOT SAVED'),
       json: { stopped: true, notSaved: [a.path()] },

@@ -238,13 +238,11 @@ describe('the verification after an undo', () => {
   });
 
   it('prints a command that restores what was lost after --change', async () => {
-    await createAndDelete(chain, [paths.secret]);
-    const { errors, output } = await run(
-      `undo / --change ${await client.revision()} --yes --json`,
-      {
-        onVerify: () => client.delete(`${root}/${paths.secret}`),
-      },
-    );
+    await createAndDelete(chain, []);
+    const deletion = await client.delete(`${root}/${paths.secret}`);
+    const { errors, output } = await run(`undo / --change ${deletion} --yes --json`, {
+      onVerify: () => client.delete(`${root}/${paths.secret}`),
+    });
     expect(output).toContain(`{"path":"${root}/${paths.secret}","action":"lost"}`);
     await run(`${/Run: doozer (.*?--deleted)/.exec(errors)?.[1]} --yes`);
     expect(await exists(paths.secret)).toBe(true);
