@@ -15,7 +15,7 @@ type Turn = {
   contents: Contents;
   /** The machine gave up the lock by itself, while it could reach the cluster. */
   isPlannedEnd: boolean;
-  /** The directory was replaced under the program. */
+  /** The directory was replaced under the program, or another machine ran it at the same time. */
   isDamaged: boolean;
   /** The machines that have since recorded a start. As far as others know, each has run the program. */
   readonly successors: Set<string>;
@@ -54,6 +54,8 @@ export class RunCheckers implements Observer {
   readonly #firstTokens = new Map<Machine, { readonly token: number; readonly cluster: number }>();
   #isWarned = false;
   #isEndUnrecorded = false;
+  /** The tokens of two locks, in different clusters, under which the program has run at once. */
+  #overlap: readonly (number | undefined)[] = [];
   /** The directory that each machine had when it began to check its data. */
   readonly #checkedInodes = new Map<Machine, number>();
 
@@ -159,20 +161,24 @@ export class RunCheckers implements Observer {
   onProgramStarted(host: Machine, token: number): void {
     const { cluster, config, store } = this.#site();
     const other = this.#hosts.find(({ program }) => program !== null);
+    const turn = this.#turn;
+    const isSameOverlap =
+      token !== turn?.token && [token, turn?.token].every((one) => this.#overlap.includes(one));
+    const isOverlapping = other !== undefined || isSameOverlap;
     if (other !== undefined) {
       // A machine that never knew the old cluster cannot wait for its leases.
       const [old, current] =
         host.disk.run.lock?.cluster === cluster.id ? [other, host] : [host, other];
       const isForeign = old.disk.run.lock?.cluster !== cluster.id && !current.hasKnownOldCluster;
-      if (!isForeign)
+      if (!isForeign && !isSameOverlap)
         throw this.#violate(
           'single',
           `${host.name} starts the program while ${other.name} runs it`,
         );
       this.counts.excused++;
+      this.#overlap = [token, turn?.token];
       other.killProgram();
     }
-    const turn = this.#turn;
     const isSameTenure = turn?.token === token && turn.boot === host.boot?.id;
     if (turn !== null && token <= turn.token && !isSameTenure && !this.#damage.has('cluster')) {
       throw this.#violate(
@@ -191,7 +197,8 @@ export class RunCheckers implements Observer {
     this.counts.starts++;
     if (turn !== null && turn.host !== host)
       this.counts[turn.isPlannedEnd ? 'plannedMoves' : 'moves']++;
-    if (config.data !== 'none' && turn !== null) this.#checkStart(host, contents, turn);
+    if (config.data !== 'none' && turn !== null && !isSameOverlap)
+      this.#checkStart(host, contents, turn);
     const isContinued = turn?.boot === host.boot?.id && turn?.contents === contents;
     if (!isContinued || store.latest?.contents === contents) this.#hasSaveFailed = false;
     this.#turn = {
@@ -200,7 +207,7 @@ export class RunCheckers implements Observer {
       token,
       contents,
       isPlannedEnd: false,
-      isDamaged: this.#checkedInodes.get(host) !== host.disk.directory.inode,
+      isDamaged: isOverlapping || this.#checkedInodes.get(host) !== host.disk.directory.inode,
       successors: new Set(),
     };
     this.#saved = commonPrefix(this.#saved, contents);

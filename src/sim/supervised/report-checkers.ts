@@ -10,6 +10,14 @@ const takeoverMs = 150_000;
 const storeFaults: readonly Condition[] = ['storeRefuses', 'storeHangs', 'storeLosesResponses'];
 const machineFaults: readonly Condition[] = ['diskFull', 'noVariables', 'crashing'];
 
+/** `--save` runs only under the lock of a start, so a machine that cannot start keeps the only copy. */
+function isUnableToSave(host: Host): boolean {
+  const state = host.supervisor?.state;
+  if (state?.config.data !== 'unfenced' || !host.has('noVariables')) return false;
+  const { isOwed, token } = state.saves;
+  return isOwed && token !== null && token !== state.lease?.token;
+}
+
 export class ReportCheckers {
   readonly #site: Site;
   readonly #hosts: readonly Host[];
@@ -60,6 +68,7 @@ export class ReportCheckers {
 
   #couldTakeOver(): boolean {
     const isBlocked = (host: Host): boolean =>
+      isUnableToSave(host) ||
       storeFaults.some((fault) => host.has(fault)) ||
       Boolean(host.disk.run.views[0]?.question) ||
       (host.isSupervised && host.disk.run.order === 'stop');
