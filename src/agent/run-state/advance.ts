@@ -97,7 +97,7 @@ function isHandoverDue({ config, handoverAtMs, lease, nowMs, tenure }: Draft): b
   );
 }
 
-function advanceRecovering(run: Draft, { goal }: PhaseOf<'recovering'>): void {
+function advanceRecovering(run: Draft, { goal, healthySinceMs }: PhaseOf<'recovering'>): void {
   if (run.lease?.isConfirmed === false && holds(run, 'recover')) return;
   if (!holds(run, 'kill')) {
     const reason = 'its lock was lost while it was unsupervised';
@@ -105,7 +105,7 @@ function advanceRecovering(run: Draft, { goal }: PhaseOf<'recovering'>): void {
     return stop(run, 'standBy', 0);
   }
   run.actions.push({ kind: 'adoptProgram' });
-  if (goal === null) watch(run);
+  if (goal === null) watch(run, healthySinceMs);
   else stop(run, goal, run.config.stopGraceMs);
 }
 

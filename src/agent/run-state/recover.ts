@@ -36,6 +36,7 @@ export function toStoredPhase(state: RunState, boot: string): StoredPhase {
     kind: phase.kind,
     goal: 'goal' in phase ? phase.goal : null,
     tenure,
+    healthySinceMs: 'healthySinceMs' in phase ? phase.healthySinceMs : null,
     owesSave: saves.isOwed,
     saveToken: saves.token,
     stopRequestedAtMs: request?.requestedAtMs ?? null,
@@ -55,11 +56,12 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
   const hasData = config.data !== 'none';
   const isAdopted = program === 'same';
   const requestedAtMs = (found.isSuccessor ? stored?.stopRequestedAtMs : null) ?? nowMs;
+  const healthySinceMs = isSameTenure ? (stored.healthySinceMs ?? null) : null;
   const run: Draft = {
     config,
     nowMs,
     actions: [],
-    phase: { kind: 'recovering', goal },
+    phase: { kind: 'recovering', goal, healthySinceMs },
     order,
     stop: order === 'stop' ? { ...found.stopOptions, requestedAtMs } : null,
     isExpedited: false,

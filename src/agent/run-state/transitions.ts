@@ -50,8 +50,8 @@ export function start(run: Draft, token: number): void {
   run.actions.push({ kind: 'startProgram', token });
 }
 
-export function watch(run: Draft): void {
-  run.phase = { kind: 'running', healthySinceMs: null };
+export function watch(run: Draft, healthySinceMs: number | null = null): void {
+  run.phase = { kind: 'running', healthySinceMs };
   run.actions.push({ kind: 'watchProgram' });
 }
 

@@ -61,7 +61,11 @@ export type Departure = Extract<Goal, 'handOver' | 'end'>;
 
 export type Phase =
   /** A predecessor's program is running, and the cluster has not yet confirmed its lock. */
-  | { readonly kind: 'recovering'; readonly goal: Goal | null }
+  | {
+      readonly kind: 'recovering';
+      readonly goal: Goal | null;
+      readonly healthySinceMs: number | null;
+    }
   /** Waits for the variables and the lock. */
   | { readonly kind: 'standby'; readonly sinceMs: number; readonly isAnnounced: boolean }
   | {
@@ -163,6 +167,7 @@ export type StoredPhase = {
   readonly kind: Phase['kind'];
   readonly goal: Goal | null;
   readonly tenure: Tenure | null;
+  readonly healthySinceMs?: number | null;
   readonly owesSave: boolean;
   readonly saveToken: number | null;
   readonly stopRequestedAtMs: number | null;

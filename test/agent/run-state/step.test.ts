@@ -25,8 +25,7 @@ const nothing = {
 };
 
 /** A supervisor whose lease is renewed while time passes, with another machine waiting. */
-function supervise(found = {}, changes = {}) {
-  let nowMs = 0;
+function supervise(found = {}, changes = {}, nowMs = 0) {
   let { actions, state } = recover({ ...config, ...changes }, { ...nothing, ...found }, nowMs);
   const send = (kind, fields = {}) => {
     const next = step(state, { kind, ...fields }, nowMs);
@@ -74,6 +73,19 @@ it('keeps a program that has become healthy', () => {
   pass(59_000);
   send('health', { state: 'passing', reason: '' });
   expect(pass(120_000)).toBe('running');
+});
+
+it('continues to count the healthy time of an adopted program', () => {
+  const first = running();
+  first.pass(55_000);
+  first.send('health', { state: 'passing', reason: '' });
+  const lease = { token: 1, lengthMs: 15_000, endMs: 70_000, isConfirmed: false };
+  const succeed = ({ stored }, nowMs) =>
+    supervise({ isSuccessor: true, stored: stored(), lease, program: 'same' }, {}, nowMs);
+  const { pass, send } = succeed(succeed(first, 60_000), 61_000);
+  expect([pass(0), pass(5000)]).toEqual(['running', 'running']);
+  send('health', { state: 'failing', reason: 'refused' });
+  expect([pass(59_000), pass(2000)]).toEqual(['running', 'stopping']);
 });
 
 it('hands over only after the final save and its record', () => {
