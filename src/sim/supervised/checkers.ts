@@ -197,8 +197,11 @@ export class RunCheckers implements Observer {
     this.counts.starts++;
     if (turn !== null && turn.host !== host)
       this.counts[turn.isPlannedEnd ? 'plannedMoves' : 'moves']++;
-    if (config.data !== 'none' && turn !== null && !isSameOverlap)
-      this.#checkStart(host, contents, turn);
+    if (config.data !== 'none' && turn !== null) {
+      if (!contents.isWhole)
+        throw this.#violate('whole', `${host.name} starts with the remains of a load`);
+      if (!isSameOverlap) this.#checkStart(host, contents, turn);
+    }
     const isContinued = turn?.boot === host.boot?.id && turn?.contents === contents;
     if (!isContinued || store.latest?.contents === contents) this.#hasSaveFailed = false;
     this.#turn = {
@@ -295,8 +298,6 @@ export class RunCheckers implements Observer {
   }
 
   #checkStart(host: Machine, contents: Contents, turn: Turn): void {
-    if (!contents.isWhole)
-      throw this.#violate('whole', `${host.name} starts with the remains of a load`);
     const lostMs = turn.contents.workMs - commonPrefix(contents, turn.contents).workMs;
     const isPermitted = this.#permitted.has(host);
     if (lostMs === 0) return;

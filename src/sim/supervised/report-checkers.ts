@@ -10,12 +10,12 @@ const takeoverMs = 150_000;
 const storeFaults: readonly Condition[] = ['storeRefuses', 'storeHangs', 'storeLosesResponses'];
 const machineFaults: readonly Condition[] = ['diskFull', 'noVariables', 'crashing'];
 
-/** `--save` runs only under the lock of a start, so a machine that cannot start keeps the only copy. */
+/** `--save` runs only under the lock of a start, so a holder that cannot start keeps the only copy. */
 function isUnableToSave(host: Host): boolean {
   const state = host.supervisor?.state;
   if (state?.config.data !== 'unfenced' || !host.has('noVariables')) return false;
-  const { isOwed, token } = state.saves;
-  return isOwed && token !== null && token !== state.lease?.token;
+  const { isHopeless, isOwed, token } = state.saves;
+  return isOwed && !isHopeless && token !== null && token !== (state.lease?.token ?? token);
 }
 
 export class ReportCheckers {
