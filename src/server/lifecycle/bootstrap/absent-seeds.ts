@@ -55,7 +55,7 @@ export async function checkAbsentSeeds(
     // A node that is catching up may not have applied the removal of the seed yet.
     const { appliedIndex, highestKnownCommit } = node.status();
     if (theirs === null || signal.aborted || appliedIndex < highestKnownCommit) return;
-    if (startedAfter(readSeedRecord(deps.address, node.view()), theirs))
+    if (mustGiveWay(readSeedRecord(deps.address, node.view()), theirs))
       throw splitError(deps, seed);
   };
   while (!signal.aborted) {
@@ -79,7 +79,7 @@ export async function shouldGiveWay(
   if (!deps.options.followsMemberList) return false;
   try {
     const theirs = await querySeedRecord(other, { ...options, local: true });
-    return startedAfter(theirs, readSeedRecord(deps.address, node.view()));
+    return mustGiveWay(theirs, readSeedRecord(deps.address, node.view()));
   } catch (error) {
     if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return false;
     throw error;
@@ -87,10 +87,11 @@ export async function shouldGiveWay(
 }
 
 /**
- * If the other cluster started with this address and no longer awaits it, it was there first. If
- * each cluster still awaits the other's member, either may have the data, so neither member stops.
+ * If the other cluster started with this address and no longer awaits it, it was there first, or an
+ * operator has chosen it. If each cluster still awaits the other's member, either may have the data,
+ * so neither member stops.
  */
-const startedAfter = (own: SeedRecord, other: SeedRecord): boolean =>
+const mustGiveWay = (own: SeedRecord, other: SeedRecord): boolean =>
   own.absent.includes(other.address) &&
   other.seeds.includes(own.address) &&
   !other.absent.includes(own.address);
