@@ -226,6 +226,7 @@ export class DirectoryModel implements KeptData {
       return false;
     }
     if (isFinal && !directory().isUnchecked) throw superseded('the store has a later save');
+    if (!directory().isUnchecked) await write({ isUnchecked: true });
     return ask('the store has a later save', ['local'], answers) === 'local';
   }
 

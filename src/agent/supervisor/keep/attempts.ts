@@ -13,7 +13,7 @@ export type Attempts = {
   readonly store: string;
   /** The number of the latest attempt, for the directory's holder and for those that it has claimed. */
   readonly counts: Readonly<Record<number, number>>;
-  /** True if the program was started although the store could not be asked for later saves. */
+  /** True if the program has run although the store could not be asked for later saves, or had one. */
   readonly isUnchecked: boolean;
 };
 

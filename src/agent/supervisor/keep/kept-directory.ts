@@ -348,6 +348,8 @@ export class KeptDirectory {
     if (isFinal && !isUnchecked) {
       throw new ClusterError('ERR_SUPERSEDED', `${store.name} has a later save than "${root}"`);
     }
+    // The program has run on this copy, so the next start must not replace it without a choice.
+    if (!isUnchecked) await guard.record({ isUnchecked: true });
     const question = { id: `behind ${root} ${holder}`, options: [useLocal(this.#location)] };
     new ChoiceNeeded(divergedText(this.#location), question).getChoiceOrThrow(answers);
     return true;

@@ -169,6 +169,13 @@ describe('a disk image beside its original', () => {
     return { ...setup, original, copy: await setup.started('copy') };
   }
 
+  it('keeps its changes at a restart if the original saved first', async () => {
+    const { copy, original } = await startCopy();
+    expect([await original.saveVersion(3), await copy.saveVersion(2)]).toEqual([true, false]);
+    expect([await copy.restart(), copy.read()]).toEqual([false, 2]);
+    expect(copy.view().problem).toContain('both have changed');
+  });
+
   it('takes a new holder number, so that a late save of the original fails', async () => {
     const { copy, original, readStored } = await startCopy();
     expect([await copy.saveVersion(2), await original.saveVersion(3)]).toEqual([true, false]);
