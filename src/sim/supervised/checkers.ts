@@ -17,6 +17,8 @@ type Turn = {
   isPlannedEnd: boolean;
   /** The directory was replaced under the program, or another machine ran it at the same time. */
   isDamaged: boolean;
+  /** The log said that the changes were lost, and no stop had been requested. */
+  isLossReported: boolean;
   /** The machines that have since recorded a start. As far as others know, each has run the program. */
   readonly successors: Set<string>;
 };
@@ -95,6 +97,8 @@ export class RunCheckers implements Observer {
     if (line.includes('NOT FINAL')) this.#isWarned = true;
     if (line.includes('could not be recorded')) this.#isEndUnrecorded = true;
     const { supervisor } = host;
+    if (host === this.#turn?.host && line.includes('were NOT SAVED'))
+      this.#turn.isLossReported ||= host.disk.run.order !== 'stop';
     if (!line.startsWith('NOT SAVED') || host !== this.#turn?.host) return;
     // A process that dies at once has not stored the failure.
     this.#site().world.after(0, () => {
@@ -210,6 +214,7 @@ export class RunCheckers implements Observer {
       token,
       contents,
       isPlannedEnd: false,
+      isLossReported: false,
       isDamaged: isOverlapping || this.#checkedInodes.get(host) !== host.disk.directory.inode,
       successors: new Set(),
     };
@@ -284,6 +289,8 @@ export class RunCheckers implements Observer {
       );
     }
     if (!isSaved || contains(store.latest?.contents ?? noContents, turn.contents)) return;
+    // This stops a standby, whose loss both machines reported at the takeover.
+    if (turn.isLossReported && turn.successors.size > 0) return;
     throw this.#violate(
       'status',
       `--stop on ${host.name} reports nothing, but its data is not saved`,

@@ -208,6 +208,8 @@ export class DirectoryModel implements KeptData {
     }
     if (await call(() => store.latestHolder > held.holder))
       throw superseded('another machine has taken over');
+    if (isFinal && !hasLock() && (await call(() => store.lastClaim > held.holder)))
+      throw superseded('another machine has started to load');
     return { save: toSaveName(save), isConsistent: true };
   }
 

@@ -111,7 +111,8 @@ export class DirectoryData implements KeptData {
   }
 
   async save(request: SaveRequest): Promise<SaveResult> {
-    const { answers, hasLock, isFinal, log } = request;
+    const { answers, isFinal, log, token } = request;
+    const hasLock = token === 0 ? undefined : request.hasLock;
     const { beforeSaveCommand, findProgram } = this.#deps;
     await this.#beforeSave(request, !isFinal);
     const findProcesses = isFinal || beforeSaveCommand !== null ? null : findProgram();

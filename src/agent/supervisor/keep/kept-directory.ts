@@ -53,7 +53,8 @@ type SaveOptions = {
   readonly answers?: OperatorAnswers;
   readonly log?: (line: string) => void;
   readonly isFinal?: boolean;
-  readonly hasLock?: () => boolean;
+  /** Absent if the run has no lock. */
+  readonly hasLock?: (() => boolean) | undefined;
 };
 
 /** A directory that follows its program from machine to machine through a store. */
@@ -271,8 +272,16 @@ export class KeptDirectory {
       }
       saved = await this.#save(held, guard, request);
     }
+    // Only the lock proves that the machine with a later claim will not start.
+    const mayBeMissed =
+      isFinal && options.hasLock?.() !== true && (await hasLaterClaim(store, held.holder));
+    if (mayBeMissed) saved = await this.#recordSave({ ...saved, isContested: true }, guard);
     if (saved.isContested) {
       await assertNotReplaced(this.#location, { ...held, state: 'held' });
+      if (mayBeMissed) {
+        const message = `another machine has started to load "${root}", and may start without the final save; check the data there`;
+        throw new ClusterError('ERR_SUPERSEDED', message);
+      }
       if (!wasContested)
         log?.(`another machine has started to load "${root}", and may miss further changes`);
     }

@@ -2,9 +2,11 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
+import { findUnsaved } from '../../../../src/agent/run-state/index.ts';
+import { claimHolder } from '../../../../src/agent/supervisor/keep/holders.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { machines, never } from './machines.ts';
-import { stateOf, supervisor } from './supervisors.ts';
+import { Cluster, site, stateOf, supervisor } from './supervisors.ts';
 
 const contents = (root) => readFileSync(join(root, 'db'), 'utf8');
 
@@ -109,4 +111,50 @@ it('ignores a load that was abandoned before the program restarted', async () =>
   await folder('there').start();
   expect(await folder('here').start()).not.toContain('unsaved');
   expect(lines).toEqual([]);
+});
+
+/** Stops the program on `a` after `b` has chosen its save, and before `b` has recorded its start. */
+async function stopDuringTakeover(cluster, isSuccessor) {
+  const { machine, started, store } = site(cluster);
+  const first = await started('a', 1);
+  const a = isSuccessor ? machine('a') : first;
+  a.write(2);
+  const create = store.create.bind(store);
+  let isSaved = null;
+  store.create = async (name, body) => {
+    if (name.startsWith('started/')) isSaved ??= await a.saveFinal();
+    return create(name, body);
+  };
+  const b = await started('b');
+  return { a, b, isSaved, started };
+}
+
+it.each([
+  ['has lost the lock', () => new Cluster(), false],
+  ['has lost the lock and its supervisor', () => new Cluster(), true],
+  ['has no lock', () => null, false],
+  ['has no lock, and has lost its supervisor', () => null, true],
+])(
+  'fails a final save that the next machine misses, if the run %s',
+  async (_, cluster, isSuccessor) => {
+    const { a, b, isSaved, started } = await stopDuringTakeover(cluster(), isSuccessor);
+    expect(b.read()).toBe(1);
+    expect(isSaved).toBe(false);
+    expect(findUnsaved({ owesSave: true }, [a.view()])).toMatchObject([
+      { problem: expect.stringContaining('may start without the final save') },
+    ]);
+    await started('a');
+    expect(contents(join(a.root, '.doozer/replaced'))).toBe('2');
+    expect(readFileSync(join(a.root, '.doozer/replaced.kind'), 'utf8')).toContain('unsaved');
+  },
+);
+
+it('makes the final save under the lock although a load was abandoned', async () => {
+  const { machine, readStored, started, store } = site();
+  await started('a', 1);
+  await claimHolder(store, null);
+  const successor = machine('a');
+  successor.write(2);
+  expect(await successor.saveFinal()).toBe(true);
+  expect(await readStored()).toBe(2);
 });
