@@ -111,14 +111,13 @@ export class DirectoryData implements KeptData {
   }
 
   async save(request: SaveRequest): Promise<SaveResult> {
-    const { answers, isFinal, log, token } = request;
-    const hasLock = token === 0 ? undefined : request.hasLock;
+    const { answers, hasLock, isFinal, log, token } = request;
     const { beforeSaveCommand, findProgram } = this.#deps;
     await this.#beforeSave(request, !isFinal);
     const findProcesses = isFinal || beforeSaveCommand !== null ? null : findProgram();
     const directory = this.#directory;
     const saved = await directory
-      .save(findProcesses, { answers, hasLock, isFinal, log })
+      .save(findProcesses, { answers, hasLock, isFinal, log, token })
       .finally(() => this.#restoreStarts().catch(() => undefined));
     return {
       save: { store: directory.storeId, name: saved.name },

@@ -86,6 +86,13 @@ export async function restoreHolder(
 export const readLastClaim = async (store: ObjectStore): Promise<number> =>
   parseHolder((await lastName(store, holdersPrefix)) ?? holderName(0));
 
+/** Returns the host and the time of the latest claim, for messages. */
+export async function describeLastClaim(store: ObjectStore): Promise<string> {
+  const bytes = await store.read(holderName(await readLastClaim(store)));
+  const { at = null, host = null } = (bytes && parseRecord(decodeUtf8(bytes))) ?? {};
+  return `${JSON.stringify(host)}, at ${JSON.stringify(at)}`;
+}
+
 /** Returns the number of the holder that started last, or 0. */
 async function lastStarted(store: ObjectStore): Promise<number> {
   const started = await lastName(store, startedPrefix);

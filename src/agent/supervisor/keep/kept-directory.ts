@@ -12,6 +12,7 @@ import { catchUp, latestAttempt, noAttempts, readAttempts, writeAttempts } from 
 import { DirectoryGuard } from './directory-guard.ts';
 import { HolderClaims } from './holder-claims.ts';
 import {
+  describeLastClaim,
   hasLaterClaim,
   readLastClaim,
   readLatestState,
@@ -53,8 +54,9 @@ type SaveOptions = {
   readonly answers?: OperatorAnswers;
   readonly log?: (line: string) => void;
   readonly isFinal?: boolean;
-  /** Absent if the run has no lock. */
-  readonly hasLock?: (() => boolean) | undefined;
+  /** The fencing token of the lock, or 0 if the run has none. */
+  readonly token?: number;
+  readonly hasLock?: () => boolean;
 };
 
 /** A directory that follows its program from machine to machine through a store. */
@@ -272,16 +274,9 @@ export class KeptDirectory {
       }
       saved = await this.#save(held, guard, request);
     }
-    // Only the lock proves that the machine with a later claim will not start.
-    const mayBeMissed =
-      isFinal && options.hasLock?.() !== true && (await hasLaterClaim(store, held.holder));
-    if (mayBeMissed) saved = await this.#recordSave({ ...saved, isContested: true }, guard);
+    if (isFinal) await this.#confirmFinalSave(held, saved, guard, options);
     if (saved.isContested) {
       await assertNotReplaced(this.#location, { ...held, state: 'held' });
-      if (mayBeMissed) {
-        const message = `another machine has started to load "${root}", and may start without the final save; check the data there`;
-        throw new ClusterError('ERR_SUPERSEDED', message);
-      }
       if (!wasContested)
         log?.(`another machine has started to load "${root}", and may miss further changes`);
     }
@@ -362,6 +357,23 @@ export class KeptDirectory {
     const question = { id: `behind ${root} ${holder}`, options: [useLocal(this.#location)] };
     new ChoiceNeeded(divergedText(this.#location), question).getChoiceOrThrow(answers);
     return true;
+  }
+
+  /** @throws ERR_SUPERSEDED if another machine may have chosen its save before this one. */
+  async #confirmFinalSave(
+    held: Holder,
+    saved: SaveRecord,
+    guard: DirectoryGuard,
+    { hasLock, token = 0 }: SaveOptions,
+  ): Promise<void> {
+    const { root, store } = this.#location;
+    // Only the lock proves that the machine with a later claim will not start.
+    if (token !== 0 && hasLock?.() === true) return;
+    if (!(await hasLaterClaim(store, held.holder))) return;
+    await this.#recordSave({ ...saved, isContested: true }, guard);
+    await assertNotReplaced(this.#location, { ...held, state: 'held' });
+    const message = `another machine (${await describeLastClaim(store)}) has started to load "${root}", and may start without the final save; check the data there, or, if that load was abandoned, start and stop the run here`;
+    throw new ClusterError('ERR_SUPERSEDED', message);
   }
 
   async #saveAsNewHolder(

@@ -141,7 +141,11 @@ it.each([
     expect(b.read()).toBe(1);
     expect(isSaved).toBe(false);
     expect(findUnsaved({ owesSave: true }, [a.view()])).toMatchObject([
-      { problem: expect.stringContaining('may start without the final save') },
+      {
+        problem: expect.stringMatching(
+          /\(".+", at "20.+"\) has started to load .* without the final save/,
+        ),
+      },
     ]);
     await started('a');
     expect(contents(join(a.root, '.doozer/replaced'))).toBe('2');
@@ -157,4 +161,14 @@ it('makes the final save under the lock although a load was abandoned', async ()
   successor.write(2);
   expect(await successor.saveFinal()).toBe(true);
   expect(await readStored()).toBe(2);
+});
+
+it('reports an abandoned load at the stop of a run without a lock, until it has started again', async () => {
+  const { started, store } = site(null);
+  const first = await started('a', 1);
+  await claimHolder(store, null);
+  expect(await first.saveFinal()).toBe(false);
+  const again = await started('a');
+  expect(again.read()).toBe(1);
+  expect(await again.saveFinal()).toBe(true);
 });
