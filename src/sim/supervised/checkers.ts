@@ -17,7 +17,7 @@ type Turn = {
   isPlannedEnd: boolean;
   /** The directory was replaced under the program, or another machine ran it at the same time. */
   isDamaged: boolean;
-  /** The log said that the changes were lost, and no stop had been requested. */
+  /** The machine logged the loss of its changes as a standby, before any request to stop. */
   isLossReported: boolean;
   /** The machines that have since recorded a start. As far as others know, each has run the program. */
   readonly successors: Set<string>;
@@ -97,8 +97,10 @@ export class RunCheckers implements Observer {
     if (line.includes('NOT FINAL')) this.#isWarned = true;
     if (line.includes('could not be recorded')) this.#isEndUnrecorded = true;
     const { supervisor } = host;
-    if (host === this.#turn?.host && line.includes('were NOT SAVED'))
-      this.#turn.isLossReported ||= host.disk.run.order !== 'stop';
+    if (host === this.#turn?.host && line.includes('were NOT SAVED')) {
+      this.#turn.isLossReported ||=
+        host.disk.run.order !== 'stop' && supervisor?.state?.phase.kind === 'standby';
+    }
     if (!line.startsWith('NOT SAVED') || host !== this.#turn?.host) return;
     // A process that dies at once has not stored the failure.
     this.#site().world.after(0, () => {
@@ -231,6 +233,9 @@ export class RunCheckers implements Observer {
     const { cluster, store } = this.#site();
     const { contents } = save;
     this.#savesByName.set(formatSaveName(save), contents);
+    // A rollback during a save, like one just after it, shows only at the next save.
+    const isRolledBack = this.#damage.has('store') && save.holder > store.latestHolder;
+    if (isRolledBack && host === this.#turn?.host) this.#hasSaveFailed = false;
     if (store.latest !== save) return;
     this.counts.saves++;
     if (!contents.isWhole) throw this.#violate('whole', `${host.name} saves the remains of a load`);
@@ -289,7 +294,7 @@ export class RunCheckers implements Observer {
       );
     }
     if (!isSaved || contains(store.latest?.contents ?? noContents, turn.contents)) return;
-    // This stops a standby, whose loss both machines reported at the takeover.
+    // The loss belongs to an earlier takeover, not to this stop.
     if (turn.isLossReported && turn.successors.size > 0) return;
     throw this.#violate(
       'status',
