@@ -38,9 +38,9 @@ afterAll(async () => {
   for (const made of [directory, home]) rmSync(made, { recursive: true, force: true });
 });
 
-/** Matches warnings, which may accompany an error. */
+/** Matches warnings and hints, which may accompany an error. */
 const notes =
-  /doozer: (-\S+ has no effect on|waiting for|[^\n]* has no leader|"[^\n]*" cannot match a file)/;
+  /doozer: (-\S+ has no effect on|waiting for|[^\n]* has no leader|"[^\n]*" cannot match a file|to return [^\n]* to an earlier state)/;
 
 /** Counts the exit statuses, which are printed after a long run. */
 class Tally {
