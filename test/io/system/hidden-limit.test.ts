@@ -3,11 +3,14 @@ import { expect, test } from 'vitest';
 import { knowsFlags } from '../../../src/io/system/garbage-collection.ts';
 import { toNodeMemoryLimit } from '../../../tools/bench/kernel.mjs';
 
-/** The fitted generation has 8 MiB, and at times some pages more. Its next size is 16 MiB. */
-const boundBytes = 15 * 1024 * 1024;
+const limitMib = 300;
+const boundBytes = (limitMib / 32) * 1024 * 1024;
 const module = new URL('../../../dist/src/io/system/hidden-limit.js', import.meta.url);
 
-/** Runs a program whose objects survive long enough to make V8 grow its young generation. */
+/**
+ * Runs a program whose objects survive long enough to make V8 grow its young generation. Returns the
+ * median size of its two halves, because Node 26 at times adds pages beyond the size that it chose.
+ */
 function run(via: string[], isFitted: boolean) {
   const program = `
     import { getHeapSpaceStatistics } from 'node:v8';
@@ -15,14 +18,15 @@ function run(via: string[], isFitted: boolean) {
     let isChanged = false;
     if (${isFitted}) fitHeapToHiddenLimit(() => (isChanged = true));
     const kept = [];
-    let youngBytes = 0;
+    const sizes = [];
     for (let i = 0; i < 1e6; i++) {
       kept[i % 1e5] = { i, list: [i] };
       if (i % 5000 > 0) continue;
       await new Promise(setImmediate);
       const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space');
-      youngBytes = Math.max(youngBytes, young.space_size);
+      sizes.push(2 * (young.space_used_size + young.space_available_size));
     }
+    const youngBytes = sizes.sort((a, b) => a - b)[sizes.length >> 1];
     console.log(JSON.stringify({ isChanged, youngBytes }));`;
   const words = [...via, process.execPath, '--min-semi-space-size=1', '--input-type=module'];
   const env = { ...process.env, NODE_OPTIONS: '' };
@@ -32,8 +36,8 @@ function run(via: string[], isFitted: boolean) {
 const isSupported = process.platform === 'linux' && knowsFlags();
 
 test.runIf(isSupported)('keeps the young generation within a limit that V8 does not see', () => {
-  expect(run(toNodeMemoryLimit(300), false).youngBytes).toBeGreaterThan(boundBytes);
-  const fitted = run(toNodeMemoryLimit(300), true);
+  expect(run(toNodeMemoryLimit(limitMib), false).youngBytes).toBeGreaterThan(boundBytes);
+  const fitted = run(toNodeMemoryLimit(limitMib), true);
   expect(fitted.isChanged).toBe(true);
   expect(fitted.youngBytes).toBeLessThan(boundBytes);
 });
