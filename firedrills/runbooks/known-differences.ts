@@ -9,6 +9,8 @@ export type Outcome = {
   readonly voters?: readonly string[] | undefined;
   /** After a refusal of `--force-new-cluster`, the other members that were running. */
   readonly refusedBeside?: readonly string[];
+  /** After a wipe, true if the member was running. */
+  readonly wasRunning?: boolean;
 };
 
 export type ComparedStep = {
@@ -22,6 +24,8 @@ type Cause = {
   readonly name: string;
   /** Selects the defects that it causes besides an outage. */
   readonly explains?: (defect: Defect) => boolean;
+  /** True if it explains no outage. */
+  readonly keepsQuorum?: boolean;
 };
 
 type FindCause = (step: ComparedStep, later: readonly ComparedStep[]) => Cause | null;
@@ -68,19 +72,76 @@ const findRefusedForce: FindCause = ({ member, etcd, doozer: { refusedBeside = [
   };
 };
 
+const findVoteAfterWipe: FindCause = ({ member, etcd }, later) => {
+  if (!etcd.wasRunning) return null;
+  const own = later.filter((step) => step.member === member);
+  if (own.some((step) => step.action === 'remove' && step.doozer.summary === 'ok')) return null;
+  const end = later.findIndex(
+    (step) => step.member === member && ['stop', 'kill'].includes(step.action),
+  );
+  const removal = (end < 0 ? later : later.slice(0, end)).find(
+    (step) =>
+      step.action === 'remove' && step.etcd.summary === 'ok' && step.doozer.summary !== 'ok',
+  );
+  if (removal === undefined) return null;
+  return {
+    name: `only etcd removed ${removal.member}, with the vote of ${member}, which had been wiped`,
+    explains: ({ kind, subject }) =>
+      (kind === 'not serving' || kind === 'dead voter') && subject === member,
+    keepsQuorum: true,
+  };
+};
+
+const needsLeader: readonly Action[] = [
+  'add',
+  'add-learner',
+  'promote',
+  'remove',
+  'update',
+  'lead',
+];
+
+const showsService = ({ action, doozer: { summary } }: ComparedStep): boolean =>
+  /^(healthy|wrote)/.test(summary) || (summary === 'ok' && needsLeader.includes(action));
+
+/** Finds a restored member that moved before the cluster served, and was needed for a majority. */
+function findEarlyMove(steps: readonly ComparedStep[], defects: readonly Defect[]): Cause | null {
+  if (!defects.some(({ kind, stage }) => kind === 'outage' && stage === 'after the steps'))
+    return null;
+  const restored = steps.flatMap(({ action, member, doozer }, i) => {
+    const later = steps.slice(i + 1);
+    if (action !== 'restore' || doozer.summary !== 'ok' || countWiped([member], later) > 0)
+      return [];
+    const own = later.filter((step) => step.member === member);
+    const hasMoved = own.some(
+      (step, j) =>
+        step.action === 'start' &&
+        step.doozer.summary === 'not healthy yet' &&
+        own.slice(0, j).some((earlier) => earlier.action === 'edit-url'),
+    );
+    return { member, hasMoved, hasServed: later.some(showsService) };
+  });
+  const moved = restored.find(({ hasMoved, hasServed }) => hasMoved && !hasServed);
+  if (moved === undefined || restored.filter(({ hasMoved }) => !hasMoved).length >= 2) return null;
+  return { name: `${moved.member} moved before the restored cluster had served` };
+}
+
 /** Returns the known differences in `steps`, or `null` unless they explain all that is worse in doozer. */
 export function explainWorse(
   steps: readonly ComparedStep[],
   etcd: readonly Defect[],
   doozer: readonly Defect[],
 ): string | null {
-  const causes = steps.flatMap((step, i) =>
-    [findAbandonedAddition, findLateVoter, findRefusedForce].flatMap(
-      (find) => find(step, steps.slice(i + 1)) ?? [],
-    ),
-  );
+  const causes = steps
+    .flatMap((step, i) =>
+      [findAbandonedAddition, findLateVoter, findRefusedForce, findVoteAfterWipe].flatMap(
+        (find) => find(step, steps.slice(i + 1)) ?? [],
+      ),
+    )
+    .concat(findEarlyMove(steps, doozer) ?? []);
   if (causes.length === 0) return null;
   const isPartOfOutage = ({ kind, stage }: Defect): boolean =>
+    causes.some(({ keepsQuorum }) => !keepsQuorum) &&
     (kind === 'outage' || kind === 'not serving') &&
     doozer.some((other) => other.kind === 'outage' && other.stage === stage);
   const unexplained = doozer.filter(

@@ -137,7 +137,8 @@ export class Operator {
       : { summary };
   }
 
-  async #wipe(member: Member): Promise<void> {
+  async #wipe(member: Member): Promise<Outcome> {
+    const wasRunning = member.program !== null;
     if (this.#added.has(member) && (await member.passesProbe())) {
       const row = findListed(await this.#cluster.listMembers([member]).catch(() => []), member);
       if (row?.isVoter) member.voterId = row.id;
@@ -147,6 +148,7 @@ export class Operator {
       member.deleteData();
       return true;
     });
+    return { summary: 'ok', wasRunning };
   }
 
   /**

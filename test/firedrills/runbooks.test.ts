@@ -132,3 +132,54 @@ it.each<[keyof typeof firstSteps, string, Defect[], boolean]>([
   });
   expect(explainWorse([firstSteps[first], ...later], [], defects) !== null).toBe(isExpected);
 });
+
+const deadVoter = [defect('not serving', 'a'), defect('dead voter', 'a')];
+
+it.each<[boolean, string, Defect[], boolean]>([
+  [true, 'remove b', deadVoter, true],
+  [false, 'remove b', deadVoter, false],
+  [true, 'remove b', [defect('dead voter', 'c')], false],
+  [true, 'remove b', [...deadVoter, outage], false],
+  [true, 'remove b', [defect('split')], false],
+  [true, 'remove c', deadVoter, false],
+  [true, 'stop a, remove b', deadVoter, false],
+  [true, 'remove b, remove a', deadVoter, false],
+])(
+  'after a wipe of a (running: %s) and "%s", where only etcd removes b, expects %j: %s',
+  (wasRunning, list, defects, isExpected) => {
+    const steps = parseSteps(`wipe a, ${list}`).map((step) => ({
+      action: step.action,
+      member: 'abcd'[step.machine],
+      etcd: step.action === 'wipe' ? { ...ok, wasRunning } : ok,
+      doozer: formatStep(step) === 'remove b' ? { summary: 'failed: no member is healthy' } : ok,
+    }));
+    expect(explainWorse(steps, [], defects) !== null).toBe(isExpected);
+  },
+);
+
+const [restored, moved] = ['restore c: ok', 'edit-url c: ok, start c: not healthy yet'];
+
+it.each<[string, Defect[], boolean]>([
+  [`restore a: ok, ${restored}, ${moved}`, [outage, defect('not serving', 'a')], true],
+  [`restore a: ok, restore b: ok, wipe b: ok, ${restored}, ${moved}`, [outage], true],
+  [`restore a: ok, restore b: ok, ${restored}, ${moved}`, [outage], false],
+  [`${restored}, ${moved}`, [outage, lost], false],
+  [`${restored}, ${moved}`, [defect('outage', '', 'after a full restart')], false],
+  [`restore a: ok, ${moved}`, [outage], false],
+  [`restore c: failed, ${moved}`, [outage], false],
+  [`${restored}, start a: healthy, ${moved}`, [outage], false],
+  [`${restored}, put a: wrote x, ${moved}`, [outage], false],
+  [`${restored}, update c: ok, ${moved}`, [outage], false],
+  [`${restored}, update c: failed, ${moved}`, [outage], true],
+  [`${restored}, wipe c: ok, ${moved}`, [outage], false],
+  [`${restored}, start c: not healthy yet`, [outage], false],
+  [`${restored}, start c: not healthy yet, edit-url c: ok`, [outage], false],
+  [`${restored}, edit-url c: ok, start c: exits with 1`, [outage], false],
+])('after "%s", expects the defects %j: %s', (list, defects, isExpected) => {
+  const steps = list.split(', ').map((text) => {
+    const [step, summary] = text.split(': ');
+    const [{ action, machine }] = parseSteps(step);
+    return { action, member: 'abcd'[machine], etcd: ok, doozer: { summary } };
+  });
+  expect(explainWorse(steps, [], defects) !== null).toBe(isExpected);
+});
