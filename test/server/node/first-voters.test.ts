@@ -28,3 +28,13 @@ test.each([
     expect(countMissingVoters(state, seeds)).toBe(missing);
   },
 );
+
+test('a forced epoch does not wait for the seeds that its only voter was still awaiting', () => {
+  const lost = new FakeLogCluster(new FakeClock());
+  for (let slot = 0; slot < 3; slot++) lost.set(`/ctl/cal/${slot}`, '');
+  const options = { term: 1, membership: soleMembership(idOf('B'), 'b:1'), keySpaces: [] };
+  const lineage = (epoch) => ({ ...lost.lineage, epoch });
+  const awaiting = nextEpoch(lost.state, { ...options, lineage: lineage(2), awaitsSeeds: true });
+  expect(countMissingVoters(awaiting, 3)).toBe(1);
+  expect(countMissingVoters(nextEpoch(awaiting, { ...options, lineage: lineage(3) }), 3)).toBe(0);
+});

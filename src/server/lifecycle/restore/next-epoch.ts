@@ -94,9 +94,12 @@ export function nextEpoch(before: TreeState, next: NextEpochOptions): TreeState 
     state = command(state, { kind: 'delete', path, guard: -1 });
   const body = utf8(String(index));
   state = command(state, { kind: 'set', path: epochFile, body, guard: -1 });
-  for (const id of next.awaitsSeeds === true ? membership.voters : []) {
+  for (const id of membership.voters) {
     const path = nodeFile(id, awaitsSeedsName);
-    state = command(state, { kind: 'set', path, body: noBytes, guard: -1 });
+    if (next.awaitsSeeds === true)
+      state = command(state, { kind: 'set', path, body: noBytes, guard: -1 });
+    else if (fileAt(state, path) !== null)
+      state = command(state, { kind: 'delete', path, guard: -1 });
   }
   const { etcdRevision = 0, isComplete = true } = next;
   // The API was enabled after the restored state. Enabling it again later would repeat revisions.
