@@ -28,7 +28,11 @@ type Cause = {
   readonly keepsQuorum?: boolean;
 };
 
-type FindCause = (step: ComparedStep, later: readonly ComparedStep[]) => Cause | null;
+type FindCause = (
+  step: ComparedStep,
+  later: readonly ComparedStep[],
+  earlier: readonly ComparedStep[],
+) => Cause | null;
 
 const countWiped = (members: readonly string[], steps: readonly ComparedStep[]): number =>
   members.filter((name) => steps.some(({ action, member }) => action === 'wipe' && member === name))
@@ -72,16 +76,34 @@ const findRefusedForce: FindCause = ({ member, etcd, doozer: { refusedBeside = [
   };
 };
 
-const findVoteAfterWipe: FindCause = ({ member, etcd }, later) => {
-  if (!etcd.wasRunning) return null;
+const isForced = (steps: readonly ComparedStep[]): boolean =>
+  steps.some(({ action }) => action === 'force');
+
+/** True if the last of `steps` that starts or ends `member` has ended it. */
+const isDown = (member: string, steps: readonly ComparedStep[]): boolean =>
+  ['stop', 'kill'].includes(
+    steps.findLast(
+      (step) => step.member === member && ['start', 'stop', 'kill'].includes(step.action),
+    )?.action ?? 'start',
+  );
+
+const findVoteAfterWipe: FindCause = ({ member, etcd }, later, earlier) => {
+  if (!etcd.wasRunning || isForced(later)) return null;
   const own = later.filter((step) => step.member === member);
-  if (own.some((step) => step.action === 'remove' && step.doozer.summary === 'ok')) return null;
+  if (
+    own.some((step) => ['remove', 'restore'].includes(step.action) && step.doozer.summary === 'ok')
+  )
+    return null;
   const end = later.findIndex(
     (step) => step.member === member && ['stop', 'kill'].includes(step.action),
   );
   const removal = (end < 0 ? later : later.slice(0, end)).find(
-    (step) =>
-      step.action === 'remove' && step.etcd.summary === 'ok' && step.doozer.summary !== 'ok',
+    (step, i) =>
+      step.action === 'remove' &&
+      step.member !== member &&
+      isDown(step.member, [...earlier, ...later.slice(0, i)]) &&
+      step.etcd.summary === 'ok' &&
+      /deadline exceeded|no member is healthy/.test(step.doozer.summary),
   );
   if (removal === undefined) return null;
   return {
@@ -119,10 +141,12 @@ function findEarlyMove(steps: readonly ComparedStep[], defects: readonly Defect[
         step.doozer.summary === 'not healthy yet' &&
         own.slice(0, j).some((earlier) => earlier.action === 'edit-url'),
     );
-    return { member, hasMoved, hasServed: later.some(showsService) };
+    return { member, hasMoved, shouldServe: later.some(showsService) || isForced(later) };
   });
-  const moved = restored.find(({ hasMoved, hasServed }) => hasMoved && !hasServed);
-  if (moved === undefined || restored.filter(({ hasMoved }) => !hasMoved).length >= 2) return null;
+  const moved = restored.find(({ hasMoved, shouldServe }) => hasMoved && !shouldServe);
+  // Two members are a majority of the drill's cluster.
+  const unmoved = restored.filter(({ hasMoved }) => !hasMoved);
+  if (moved === undefined || restored.length < 2 || unmoved.length >= 2) return null;
   return { name: `${moved.member} moved before the restored cluster had served` };
 }
 
@@ -135,7 +159,7 @@ export function explainWorse(
   const causes = steps
     .flatMap((step, i) =>
       [findAbandonedAddition, findLateVoter, findRefusedForce, findVoteAfterWipe].flatMap(
-        (find) => find(step, steps.slice(i + 1)) ?? [],
+        (find) => find(step, steps.slice(i + 1), steps.slice(0, i)) ?? [],
       ),
     )
     .concat(findEarlyMove(steps, doozer) ?? []);

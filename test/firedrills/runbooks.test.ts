@@ -135,51 +135,65 @@ it.each<[keyof typeof firstSteps, string, Defect[], boolean]>([
 
 const deadVoter = [defect('not serving', 'a'), defect('dead voter', 'a')];
 
+/** Parses steps such as `remove b: failed`, with doozer's outcome. Each succeeds on etcd. */
+const parseOutcomes = (list: string, etcd = ok) =>
+  list.split(', ').map((text) => {
+    const [step, summary = 'ok'] = text.split(': ');
+    const [{ action, machine }] = parseSteps(step);
+    return {
+      action,
+      member: 'abcd'[machine],
+      etcd: action === 'wipe' ? etcd : ok,
+      doozer: { summary },
+    };
+  });
+
+const timesOut = 'remove b: context deadline exceeded';
+
 it.each<[boolean, string, Defect[], boolean]>([
-  [true, 'remove b', deadVoter, true],
-  [false, 'remove b', deadVoter, false],
-  [true, 'remove b', [defect('dead voter', 'c')], false],
-  [true, 'remove b', [...deadVoter, outage], false],
-  [true, 'remove b', [defect('split')], false],
-  [true, 'remove c', deadVoter, false],
-  [true, 'stop a, remove b', deadVoter, false],
-  [true, 'remove b, remove a', deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}`, deadVoter, true],
+  [true, `wipe a, stop b, remove b: no member is healthy`, deadVoter, true],
+  [false, `kill b, wipe a, ${timesOut}`, deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}`, [defect('dead voter', 'c')], false],
+  [true, `kill b, wipe a, ${timesOut}`, [...deadVoter, outage], false],
+  [true, `kill b, wipe a, ${timesOut}`, [defect('split')], false],
+  [true, 'kill b, wipe a, remove b', deadVoter, false],
+  [true, 'kill b, wipe a, remove b: member not found', deadVoter, false],
+  [true, `wipe a, ${timesOut}`, deadVoter, false],
+  [true, `kill b, start b, wipe a, ${timesOut}`, deadVoter, false],
+  [true, 'wipe a, remove a: context deadline exceeded', deadVoter, false],
+  [true, `kill b, wipe a, stop a, ${timesOut}`, deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}, remove a`, deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}, restore a`, deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}, force c`, deadVoter, false],
 ])(
-  'after a wipe of a (running: %s) and "%s", where only etcd removes b, expects %j: %s',
+  'if a ran when it was wiped (%s), after "%s", expects %j: %s',
   (wasRunning, list, defects, isExpected) => {
-    const steps = parseSteps(`wipe a, ${list}`).map((step) => ({
-      action: step.action,
-      member: 'abcd'[step.machine],
-      etcd: step.action === 'wipe' ? { ...ok, wasRunning } : ok,
-      doozer: formatStep(step) === 'remove b' ? { summary: 'failed: no member is healthy' } : ok,
-    }));
+    const steps = parseOutcomes(list, { ...ok, wasRunning });
     expect(explainWorse(steps, [], defects) !== null).toBe(isExpected);
   },
 );
 
-const [restored, moved] = ['restore c: ok', 'edit-url c: ok, start c: not healthy yet'];
+const [restored, moved] = ['restore a, restore c', 'edit-url c, start c: not healthy yet'];
 
 it.each<[string, Defect[], boolean]>([
-  [`restore a: ok, ${restored}, ${moved}`, [outage, defect('not serving', 'a')], true],
-  [`restore a: ok, restore b: ok, wipe b: ok, ${restored}, ${moved}`, [outage], true],
-  [`restore a: ok, restore b: ok, ${restored}, ${moved}`, [outage], false],
+  [`${restored}, ${moved}`, [outage, defect('not serving', 'a')], true],
+  [`restore b, wipe b, ${restored}, ${moved}`, [outage], true],
+  [`restore b, ${restored}, ${moved}`, [outage], false],
+  [`restore c, ${moved}`, [outage], false],
   [`${restored}, ${moved}`, [outage, lost], false],
   [`${restored}, ${moved}`, [defect('outage', '', 'after a full restart')], false],
-  [`restore a: ok, ${moved}`, [outage], false],
-  [`restore c: failed, ${moved}`, [outage], false],
+  [`restore a, restore b, ${moved}`, [outage], false],
+  [`restore a, restore c: failed, ${moved}`, [outage], false],
   [`${restored}, start a: healthy, ${moved}`, [outage], false],
   [`${restored}, put a: wrote x, ${moved}`, [outage], false],
-  [`${restored}, update c: ok, ${moved}`, [outage], false],
+  [`${restored}, update c, ${moved}`, [outage], false],
   [`${restored}, update c: failed, ${moved}`, [outage], true],
-  [`${restored}, wipe c: ok, ${moved}`, [outage], false],
+  [`${restored}, wipe c, ${moved}`, [outage], false],
+  [`${restored}, ${moved}, force a`, [outage], false],
   [`${restored}, start c: not healthy yet`, [outage], false],
-  [`${restored}, start c: not healthy yet, edit-url c: ok`, [outage], false],
-  [`${restored}, edit-url c: ok, start c: exits with 1`, [outage], false],
+  [`${restored}, start c: not healthy yet, edit-url c`, [outage], false],
+  [`${restored}, edit-url c, start c: exits with 1`, [outage], false],
 ])('after "%s", expects the defects %j: %s', (list, defects, isExpected) => {
-  const steps = list.split(', ').map((text) => {
-    const [step, summary] = text.split(': ');
-    const [{ action, machine }] = parseSteps(step);
-    return { action, member: 'abcd'[machine], etcd: ok, doozer: { summary } };
-  });
-  expect(explainWorse(steps, [], defects) !== null).toBe(isExpected);
+  expect(explainWorse(parseOutcomes(list), [], defects) !== null).toBe(isExpected);
 });
