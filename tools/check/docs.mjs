@@ -15,9 +15,10 @@ const pages = filesUnder('.', '.md');
 const source = new Map(filesUnder('src', '.ts', '.tsx').map((file) => [file, read(file)]));
 const sourceText = [...source.values()].join('\n');
 
-/** The pages and headings that releases since 0.3.0 print or store. They must never disappear. */
+/** The pages and headings that releases print or store. They must never disappear. */
 const releasedReferences = {
   'docs/keys.md': [],
+  'docs/operating.md': ['Loss of the quorum', 'Nodes that differ'],
   'docs/operations/first-cluster.md': ['Connections'],
   'docs/operations/memory.md': [],
   'docs/operations/tls-and-secrets.md': [],
@@ -26,7 +27,13 @@ const releasedReferences = {
     'Loss of the quorum',
     'Nodes that differ',
   ],
+  'docs/raft.md': ['A lone voter'],
   'docs/reference/doozer-etcd.md': ['Loss of the quorum'],
+  'docs/troubleshooting.md': [
+    'A data folder that is an older copy',
+    'Loss of the quorum',
+    'Nodes that differ',
+  ],
 };
 
 checkLinks();
