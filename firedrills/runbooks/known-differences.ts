@@ -87,20 +87,18 @@ const isDown = (member: string, steps: readonly ComparedStep[]): boolean =>
     )?.action ?? 'start',
   );
 
+const repairs: readonly Action[] = ['remove', 'restore', 'add', 'add-learner'];
+
 const findVoteAfterWipe: FindCause = ({ member, etcd }, later, earlier) => {
-  if (!etcd.wasRunning || isForced(later)) return null;
-  const own = later.filter((step) => step.member === member);
-  if (
-    own.some((step) => ['remove', 'restore'].includes(step.action) && step.doozer.summary === 'ok')
-  )
-    return null;
+  if (!etcd.wasRunning || isForced([...earlier, ...later])) return null;
+  // A repair counts even if it failed, because the failure may be a fault of its own.
+  if (later.some((step) => step.member === member && repairs.includes(step.action))) return null;
   const end = later.findIndex(
     (step) => step.member === member && ['stop', 'kill'].includes(step.action),
   );
   const removal = (end < 0 ? later : later.slice(0, end)).find(
     (step, i) =>
       step.action === 'remove' &&
-      step.member !== member &&
       isDown(step.member, [...earlier, ...later.slice(0, i)]) &&
       step.etcd.summary === 'ok' &&
       /deadline exceeded|no member is healthy/.test(step.doozer.summary),
@@ -126,6 +124,9 @@ const needsLeader: readonly Action[] = [
 const showsService = ({ action, doozer: { summary } }: ComparedStep): boolean =>
   /^(healthy|wrote)/.test(summary) || (summary === 'ok' && needsLeader.includes(action));
 
+const isStartWithoutService = ({ action, doozer }: ComparedStep): boolean =>
+  action === 'start' && doozer.summary === 'not healthy yet';
+
 /** Finds a restored member that moved before the cluster served, and was needed for a majority. */
 function findEarlyMove(steps: readonly ComparedStep[], defects: readonly Defect[]): Cause | null {
   if (!defects.some(({ kind, stage }) => kind === 'outage' && stage === 'after the steps'))
@@ -134,19 +135,25 @@ function findEarlyMove(steps: readonly ComparedStep[], defects: readonly Defect[
     const later = steps.slice(i + 1);
     if (action !== 'restore' || doozer.summary !== 'ok' || countWiped([member], later) > 0)
       return [];
-    const own = later.filter((step) => step.member === member);
-    const hasMoved = own.some(
-      (step, j) =>
-        step.action === 'start' &&
-        step.doozer.summary === 'not healthy yet' &&
-        own.slice(0, j).some((earlier) => earlier.action === 'edit-url'),
-    );
-    return { member, hasMoved, shouldServe: later.some(showsService) || isForced(later) };
+    const findOwn = (after: number, matches: (step: ComparedStep) => boolean): number =>
+      steps.findIndex((step, j) => j > after && step.member === member && matches(step));
+    const editedAt = findOwn(i, (step) => step.action === 'edit-url');
+    return {
+      member,
+      editedAt,
+      startedAt: findOwn(i, (step) => step.action === 'start'),
+      hasMoved: editedAt >= 0 && findOwn(editedAt, isStartWithoutService) >= 0,
+      hasExited: findOwn(i, (step) => step.doozer.summary.startsWith('exits')) >= 0,
+      shouldServe: later.some(showsService),
+    };
   });
   const moved = restored.find(({ hasMoved, shouldServe }) => hasMoved && !shouldServe);
-  // Two members are a majority of the drill's cluster.
+  if (moved === undefined || isForced(steps) || restored.some(({ hasExited }) => hasExited))
+    return null;
+  // Two members are a majority of the drill's cluster. If two had started, they should have served.
   const unmoved = restored.filter(({ hasMoved }) => !hasMoved);
-  if (moved === undefined || restored.length < 2 || unmoved.length >= 2) return null;
+  const started = restored.filter(({ startedAt }) => startedAt >= 0 && startedAt < moved.editedAt);
+  if (restored.length < 2 || unmoved.length >= 2 || started.length >= 2) return null;
   return { name: `${moved.member} moved before the restored cluster had served` };
 }
 

@@ -165,7 +165,10 @@ it.each<[boolean, string, Defect[], boolean]>([
   [true, `kill b, wipe a, stop a, ${timesOut}`, deadVoter, false],
   [true, `kill b, wipe a, ${timesOut}, remove a`, deadVoter, false],
   [true, `kill b, wipe a, ${timesOut}, restore a`, deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}, start b, remove a: failed`, deadVoter, false],
+  [true, `kill b, wipe a, ${timesOut}, start b, add a`, deadVoter, false],
   [true, `kill b, wipe a, ${timesOut}, force c`, deadVoter, false],
+  [true, `force c, kill b, wipe a, ${timesOut}`, deadVoter, false],
 ])(
   'if a ran when it was wiped (%s), after "%s", expects %j: %s',
   (wasRunning, list, defects, isExpected) => {
@@ -191,8 +194,13 @@ it.each<[string, Defect[], boolean]>([
   [`${restored}, update c: failed, ${moved}`, [outage], true],
   [`${restored}, wipe c, ${moved}`, [outage], false],
   [`${restored}, ${moved}, force a`, [outage], false],
+  [`force a, ${restored}, ${moved}`, [outage], false],
+  [`${restored}, start c, stop c, ${moved}, start a`, [outage], true],
+  [`${restored}, start a, start c, stop c, ${moved}`, [outage], false],
+  [`${restored}, ${moved}, start a: exits with 1`, [outage], false],
   [`${restored}, start c: not healthy yet`, [outage], false],
   [`${restored}, start c: not healthy yet, edit-url c`, [outage], false],
+  [`${restored}, start c, edit-url c, start c: already runs`, [outage], false],
   [`${restored}, edit-url c, start c: exits with 1`, [outage], false],
 ])('after "%s", expects the defects %j: %s', (list, defects, isExpected) => {
   expect(explainWorse(parseOutcomes(list), [], defects) !== null).toBe(isExpected);
