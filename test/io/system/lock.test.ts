@@ -107,10 +107,12 @@ describe('a locked directory', () => {
     async (os) => {
       // Without Linux's abstract sockets, contenders behave as if they were on different machines.
       vi.spyOn(process, 'platform', 'get').mockReturnValue(os);
+      // A stall longer than these times is a pause, after which a second contender may take over.
+      const times = { ...fastTimes, staleAfterMs: 1000, takeoverWaitMs: 1000 };
       for (const before of [null, remoteHolder(), 'pid 0\n']) {
         if (before !== null) writeFileSync(path, before);
         const tries = await Promise.allSettled(
-          Array.from({ length: 8 }, () => lockFile(path, fastTimes)),
+          Array.from({ length: 8 }, () => lockFile(path, times)),
         );
         const taken = tries.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
         expect(taken).toHaveLength(1);
