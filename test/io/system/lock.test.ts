@@ -102,6 +102,16 @@ describe('a locked directory', () => {
     }
   });
 
+  test('is not granted if another contender replaces the lock file during the takeover', async () => {
+    writeFileSync(path, remoteHolder());
+    const locking = lockFile(path, { ...fastTimes, takeoverWaitMs: 2000 });
+    await expect
+      .poll(() => readFileSync(path, 'utf8'), { timeout: 60_000 })
+      .not.toBe(remoteHolder());
+    writeFileSync(path, remoteHolder());
+    await expect(locking).rejects.toMatchObject(held);
+  });
+
   test.each(['linux', 'darwin'] as const)(
     'is granted to exactly one of many concurrent contenders (%s)',
     async (os) => {
