@@ -20,6 +20,7 @@ export type Losses = {
 
 const pollMs = 100;
 const callOptions = { timeoutMs: 30_000 };
+const catchUpMsMax = 30_000;
 
 /** @param scope  `all` makes each member read all of its values first. */
 export async function findLosses(context: CommandContext, scope: 'all' | 'lost'): Promise<Losses> {
@@ -53,9 +54,13 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
     const followers = leader.members.filter(({ id }) => id !== leader.nodeId);
     await Promise.all(followers.map(({ address }) => checkFollower(address)));
     // The leader comes last, so that it can fetch whatever the others have found.
-    const page = await withNodeClient(context, leader.address, async (client) =>
-      readAllPages(client, await recheck(client, scope, onWait)),
-    ).catch((error: unknown) => {
+    const page = await withNodeClient(context, leader.address, async (client) => {
+      if (!(await waitForApply(client, leader.commitIndex, onWait)))
+        doubts.push(
+          `${leader.address} has not applied the latest writes within ${catchUpMsMax / 1000} s, so the list may be outdated; retry`,
+        );
+      return readAllPages(client, await recheck(client, scope, onWait));
+    }).catch((error: unknown) => {
       if (!(error instanceof ClusterError)) throw error;
       throw new CliError(`Error: cannot check the member at ${leader.address}: ${explain(error)}`);
     });
@@ -74,6 +79,22 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
 
 const explain = ({ code, message }: ClusterError): string =>
   code === 'ERR_UNKNOWN_VERB' ? 'it runs a release before 0.5.0; upgrade it' : message;
+
+/**
+ * A repair can delay the leader, so that a follower acknowledges a write before the leader applies it.
+ * Returns false on a timeout. A leader whose log is blocked will not catch up, and reports that itself.
+ */
+async function waitForApply(client: Client, index: number, onWait: () => void): Promise<boolean> {
+  const deadlineMs = performance.now() + catchUpMsMax;
+  while ((await client.health(callOptions)).appliedIndex < index) {
+    const { blocksLog } = await client.admin.lostValues({ recheck: 'none', from: 0 }, callOptions);
+    if (blocksLog) return true;
+    if (performance.now() > deadlineMs) return false;
+    onWait();
+    await delay(pollMs);
+  }
+  return true;
+}
 
 async function recheck(
   { admin }: Client,

@@ -11,8 +11,10 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { Admin } from '../../../src/client/admin.ts';
 import { get, put, when } from '../../../src/client/connect/index.ts';
+import { Values } from '../../../src/server/values/index.ts';
 import { eventually, until } from '../../support/until.ts';
 import { DamagedCluster } from './support/damaged-cluster.ts';
 import {
@@ -42,6 +44,23 @@ async function readSnapshot(client) {
   let bytes = 0;
   for await (const chunk of (await client.admin.state()).pieces) bytes += chunk.length;
   return bytes;
+}
+
+/** Suspends the loads of one node, and with them its apply loop, until the result is called. */
+function suspendLoads({ onTestFinished }, directory) {
+  const { load } = Values.prototype;
+  const suspended = [];
+  const spy = vi.spyOn(Values.prototype, 'load').mockImplementation(function (...args) {
+    const run = () => load.apply(this, args);
+    if (this.files?.disk.name === directory) suspended.push(run);
+    else run();
+  });
+  const resume = () => {
+    spy.mockRestore();
+    for (const run of suspended.splice(0)) run();
+  };
+  onTestFinished(resume);
+  return resume;
 }
 
 // On a busy machine, several clusters in one process would miss their own timeouts.
@@ -178,6 +197,9 @@ describe('damaged values', () => {
     await eventually(async () =>
       expect((await cluster.run('status')).output).toContain('new-epoch'),
     );
+    const { errors } = await cluster.run('lost-keys', '--drop', '--yes');
+    expect(errors).toMatch(/cannot apply its log.*nothing was deleted/s);
+    expect(errors).not.toContain('may be outdated');
     await cluster.restart(0, async () => {
       const before = hashFiles(cluster.data());
       expect((await runOfflineCommand('new-epoch', cluster.data())).output).toContain('/etcd/k3=');
@@ -242,6 +264,28 @@ describe('damaged values', () => {
       await cluster.expectValues(i, [2, 3, 4, 5]);
       expect(await readSnapshot(await cluster.client(i))).toBeGreaterThan(70_000);
     }
+  });
+
+  test('a key that a follower has replaced is not listed while the leader is behind', async (context) => {
+    const cluster = await DamagedCluster.start(context, 3);
+    const client = await cluster.client(1);
+    cluster.damageEverywhere(2, 4);
+    const resumeLeader = suspendLoads(context, cluster.data(0));
+    await client.transact(swap('/data/6', '=', sampleValue(6)));
+    await client.set('/data/4', 'again', -1);
+    const leader = await (await cluster.client(0)).health();
+    expect([leader.role, leader.appliedIndex < leader.commitIndex]).toEqual(['leader', true]);
+    const queries = vi.spyOn(Admin.prototype, 'lostValues');
+    context.onTestFinished(() => queries.mockRestore());
+    const listed = cluster.run('lost-keys');
+    // The command queries the leader last, and repeats the query while it waits.
+    await until(() => {
+      const { contexts } = queries.mock;
+      const leaderAdmin = [...new Set(contexts)][2];
+      return contexts.filter((admin) => admin === leaderAdmin).length >= 2;
+    });
+    resumeLeader();
+    expect(await listed).toMatchObject({ status: 1, output: '/data/2\n' });
   });
 
   test('a removed member prevents a drop, and supplies its values when it rejoins', async (context) => {
