@@ -1,6 +1,6 @@
 // Finds the values of which no member has a copy.
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterError } from '../../base/index.ts';
+import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LostValue, LostValuesPage } from '../../protocol/native/index.ts';
 import { collectHealth, surveyMembers, withNodeClient } from '../operators/survey.ts';
@@ -15,12 +15,16 @@ export type Losses = {
   /** The members that responded and still have damaged values. */
   readonly damagedMembers: readonly string[];
   readonly blocksLog: boolean;
+  /** True if `values` may include keys that have been written again. */
+  readonly isOutdated: boolean;
   readonly replicas: readonly string[];
 };
 
 const pollMs = 100;
 const callOptions = { timeoutMs: 30_000 };
 const catchUpMsMax = 30_000;
+/** If the check has repaired the value that blocks the log, the next attempt to apply it succeeds. */
+const unblockMsMax = 2 * limits.valueRepairWaitMs;
 
 /** @param scope  `all` makes each member read all of its values first. */
 export async function findLosses(context: CommandContext, scope: 'all' | 'lost'): Promise<Losses> {
@@ -54,17 +58,17 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
     const followers = leader.members.filter(({ id }) => id !== leader.nodeId);
     await Promise.all(followers.map(({ address }) => checkFollower(address)));
     // The leader comes last, so that it can fetch whatever the others have found.
-    const page = await withNodeClient(context, leader.address, async (client) => {
-      if (!(await waitForApply(client, leader.commitIndex, onWait)))
-        doubts.push(
-          `${leader.address} has not applied the latest writes within ${catchUpMsMax / 1000} s, so the list may be outdated; retry`,
-        );
-      return readAllPages(client, await recheck(client, scope, onWait));
-    }).catch((error: unknown) => {
+    const { page, isOutdated } = await withNodeClient(context, leader.address, (client) =>
+      recheckLeader(client, scope, leader.commitIndex, onWait),
+    ).catch((error: unknown) => {
       if (!(error instanceof ClusterError)) throw error;
       throw new CliError(`Error: cannot check the member at ${leader.address}: ${explain(error)}`);
     });
     noteResult(leader.address, page);
+    if (isOutdated)
+      doubts.push(
+        `the member at ${leader.address} has not applied the latest writes, so the list may be outdated`,
+      );
     if (leader.role !== 'leader') doubts.push('the cluster has no leader');
     const spares = leader.members.filter(({ slot }) => slot === null);
     if (page.total > 0 && leader.emptySlots.length > spares.length)
@@ -73,27 +77,35 @@ export async function findLosses(context: CommandContext, scope: 'all' | 'lost')
       );
     const listed = collectHealth(responsesByAddress).flatMap(({ replicas }) => replicas ?? []);
     const replicas = [...new Set(listed.map(({ address }) => address))];
-    return { values: page.values, doubts, damagedMembers, blocksLog: page.blocksLog, replicas };
+    const { values, blocksLog } = page;
+    return { values, doubts, damagedMembers, blocksLog, isOutdated, replicas };
   });
 }
 
 const explain = ({ code, message }: ClusterError): string =>
   code === 'ERR_UNKNOWN_VERB' ? 'it runs a release before 0.5.0; upgrade it' : message;
 
-/**
- * A repair can delay the leader, so that a follower acknowledges a write before the leader applies it.
- * Returns false on a timeout. A leader whose log is blocked will not catch up, and reports that itself.
- */
-async function waitForApply(client: Client, index: number, onWait: () => void): Promise<boolean> {
-  const deadlineMs = performance.now() + catchUpMsMax;
-  while ((await client.health(callOptions)).appliedIndex < index) {
-    const { blocksLog } = await client.admin.lostValues({ recheck: 'none', from: 0 }, callOptions);
-    if (blocksLog) return true;
-    if (performance.now() > deadlineMs) return false;
-    onWait();
-    await delay(pollMs);
+/** A repair can delay the leader, so that a follower acknowledges a write before the leader applies it. */
+async function recheckLeader(
+  client: Client,
+  scope: 'all' | 'lost',
+  commitIndex: number,
+  onWait: () => void,
+): Promise<{ readonly page: LostValuesPage; readonly isOutdated: boolean }> {
+  const isBehind = async (): Promise<boolean> =>
+    (await client.admin.health(callOptions)).appliedIndex < commitIndex;
+  let isOutdated = await isBehind();
+  let page = await recheck(client, scope, onWait);
+  if (isOutdated) {
+    const deadlineMs = performance.now() + (page.blocksLog ? unblockMsMax : catchUpMsMax);
+    do {
+      onWait();
+      await delay(pollMs);
+      isOutdated = await isBehind();
+    } while (isOutdated && performance.now() < deadlineMs);
+    page = await recheck(client, 'lost', onWait);
   }
-  return true;
+  return { page: await readAllPages(client, page), isOutdated };
 }
 
 async function recheck(

@@ -197,9 +197,6 @@ describe('damaged values', () => {
     await eventually(async () =>
       expect((await cluster.run('status')).output).toContain('new-epoch'),
     );
-    const { errors } = await cluster.run('lost-keys', '--drop', '--yes');
-    expect(errors).toMatch(/cannot apply its log.*nothing was deleted/s);
-    expect(errors).not.toContain('may be outdated');
     await cluster.restart(0, async () => {
       const before = hashFiles(cluster.data());
       expect((await runOfflineCommand('new-epoch', cluster.data())).output).toContain('/etcd/k3=');
@@ -273,19 +270,44 @@ describe('damaged values', () => {
     const resumeLeader = suspendLoads(context, cluster.data(0));
     await client.transact(swap('/data/6', '=', sampleValue(6)));
     await client.set('/data/4', 'again', -1);
-    const leader = await (await cluster.client(0)).health();
+    const leader = await (await cluster.client(0)).admin.health();
     expect([leader.role, leader.appliedIndex < leader.commitIndex]).toEqual(['leader', true]);
-    const queries = vi.spyOn(Admin.prototype, 'lostValues');
-    context.onTestFinished(() => queries.mockRestore());
-    const listed = cluster.run('lost-keys');
-    // The command queries the leader last, and repeats the query while it waits.
-    await until(() => {
-      const { contexts } = queries.mock;
-      const leaderAdmin = [...new Set(contexts)][2];
-      return contexts.filter((admin) => admin === leaderAdmin).length >= 2;
+    const { health } = Admin.prototype;
+    const checks = vi.spyOn(Admin.prototype, 'lostValues');
+    // The leader stays behind until the command has checked it and waits for it.
+    const polls = vi.spyOn(Admin.prototype, 'health').mockImplementation(function (...args) {
+      if (checks.mock.contexts.includes(this)) resumeLeader();
+      return health.apply(this, args);
     });
-    resumeLeader();
-    expect(await listed).toMatchObject({ status: 1, output: '/data/2\n' });
+    context.onTestFinished(() => {
+      for (const spy of [checks, polls]) spy.mockRestore();
+    });
+    expect(await cluster.run('lost-keys')).toMatchObject({ status: 1, output: '/data/2\n' });
+  });
+
+  test('the list is marked as outdated while the log is blocked, and is current once its value is back', async (context) => {
+    const cluster = await DamagedCluster.start(context, 1);
+    await cluster.restart();
+    await (await cluster.etcd()).call('put', { key: '/k3', ignoreValue: true });
+    await (await cluster.client()).set('/data/4', 'again', -1);
+    const [directory, oldVolume] = [join(cluster.data(), 'values'), cluster.data('old')];
+    await cluster.restart(0, () => {
+      cluster.damageEverywhere(4);
+      cpSync(directory, oldVolume, { recursive: true });
+      cluster.damageEverywhere(3);
+    });
+    await eventually(async () =>
+      expect((await cluster.run('status')).output).toContain('new-epoch'),
+    );
+    const { errors } = await cluster.run('lost-keys');
+    expect(errors).toContain('may be outdated');
+    expect(errors).not.toContain('write the keys again');
+    expect((await cluster.run('lost-keys', '--drop', '--yes', '--force')).errors).toMatch(
+      /cannot apply its log.*nothing was deleted/s,
+    );
+    cpSync(oldVolume, directory, { recursive: true });
+    expect(await cluster.run('lost-keys')).toMatchObject({ status: 0, output: '' });
+    expect(await readText(await cluster.client(), '/data/4')).toBe('again');
   });
 
   test('a removed member prevents a drop, and supplies its values when it rejoins', async (context) => {

@@ -50,8 +50,11 @@ version. --drop ends with {"deleted", "restored", "compactedAt"}.`,
     if (values.length === 0) return reportNoLoss(context, losses);
     if (isDropping) return drop(context, losses);
     const restores = losses.replicas.length > 0 ? ', which first restores what a replica has' : '';
+    const advice = losses.isOutdated
+      ? 'check "doozer status", and run this command again'
+      : `write the keys again if you can, then run "doozer lost-keys --drop"${restores}`;
     context.printNotice(
-      `doozer: the members found no copy of ${formatCount(values.length, 'value')}; write the keys again if you can, then run "doozer lost-keys --drop"${restores}`,
+      `doozer: the members found no copy of ${formatCount(values.length, 'value')}; ${advice}`,
     );
     return status.not;
   },
