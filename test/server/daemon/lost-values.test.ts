@@ -263,7 +263,7 @@ describe('damaged values', () => {
     }
   });
 
-  test('a key that a follower has replaced is not listed while the leader is behind', async (context) => {
+  test('a key that was written again through a follower is not listed if the leader is behind', async (context) => {
     const cluster = await DamagedCluster.start(context, 3);
     const client = await cluster.client(1);
     cluster.damageEverywhere(2, 4);
