@@ -1,4 +1,6 @@
 export const isNightly = process.env['TEST_TIER'] === 'nightly';
+/** True in a plain `npm test`, which runs only the main cases of each area. */
+export const isQuick = process.env['TEST_TIER'] === 'quick';
 
 /** Returns the number of random cases or seeds to run: `full` in the nightly tier, otherwise `quick`. */
 export const scale = (full: number, quick = Math.ceil(full / 5)): number =>
