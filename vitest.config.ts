@@ -107,7 +107,7 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\/(src|firedrills)\//] } },
     // Tests trust only their own CAs, and loading others can triple the start-up time of Node.
     env: { ...codeCacheEnv, NODE_EXTRA_CA_CERTS: '' },
-    globalSetup: ['test/support/build.ts'],
+    globalSetup: ['test/support/build.ts', 'test/support/programs.ts'],
     setupFiles: ['test/support/setup.ts'],
     pool: 'forks',
     // Tests with real nodes spend much of their time waiting, though less at their full size.
