@@ -4,6 +4,7 @@
 // Start at `drawPlan`, which derives a plan from a seed, and `Run`, which executes it. `shrink`
 // minimises a failing plan. `RepairRun` checks that a cluster forms and repairs itself without an
 // operator, and `SupervisedRun` checks `doozer run --one`. The fire drills use the exported history checkers on real clusters.
+// Tests and the fuzzer use `memoryDisk`.
 //
 // The same plan always produces the same run, so all time and randomness must come from `World`. No
 // other module imports this one, and it is not packaged.
@@ -17,6 +18,7 @@ export { checkWatch, findEventMismatch } from './checkers/watches.ts';
 export { WriteChecker } from './checkers/writes.ts';
 export type { CoverageCounts } from './coverage.ts';
 export { addCounts, coverageMinimums, findCoverageGaps } from './coverage.ts';
+export { memoryDisk } from './disk/memory-disk.ts';
 export type {
   ClientEvent,
   ClientRequest,

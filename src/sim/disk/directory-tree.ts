@@ -124,21 +124,28 @@ export class DirectoryTree {
     // Most file systems have a journal, so they lose only the most recent changes.
     const journal = mode === 'each for itself' && prng.below(3) === 0;
     const whole = journal ? prng.below(this.#unsyncedChanges.length + 1) : 0;
+    const { keptCount, lostCount } = this.powerCutKeeping(
+      (i) =>
+        mode === 'all kept' || (mode !== 'all lost' && (journal ? i < whole : prng.below(2) === 0)),
+    );
+    counts.namesKept += keptCount;
+    counts.namesLost += lostCount;
+  }
+
+  /** Keeps each unsynced change that `isKept` selects, unless it depends on a lost one. */
+  powerCutKeeping(isKept: (position: number) => boolean): { keptCount: number; lostCount: number } {
     const lost: DirectoryChange[] = [];
+    let keptCount = 0;
     for (const [i, change] of this.#unsyncedChanges.entries()) {
-      const isKept =
-        mode === 'all kept' || (mode !== 'all lost' && (journal ? i < whole : prng.below(2) === 0));
-      const synced = change.unsyncedDirectories.size === 0;
-      if (synced || (isKept && !lost.some((other) => conflicts(change, other)))) {
-        apply(change);
-        if (!synced) counts.namesKept++;
-      } else {
-        lost.push(change);
-        counts.namesLost++;
-      }
+      const survives = isKept(i) && !lost.some((other) => conflicts(change, other));
+      const isSynced = change.unsyncedDirectories.size === 0;
+      if (isSynced || survives) apply(change);
+      else lost.push(change);
+      if (survives && !isSynced) keptCount++;
     }
     this.#unsyncedChanges = [];
     restore(this.#root);
+    return { keptCount, lostCount: lost.length };
   }
 
   /** Drops a durable directory entry. */

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../base/index.ts';
 
-type SystemCode = 'EIO' | 'ENOSPC' | 'EEXIST' | 'ENOENT' | 'EISDIR';
+type SystemCode = 'EIO' | 'ENOSPC' | 'EEXIST' | 'ENOENT' | 'EISDIR' | 'EFBIG';
 
 /**
  * Creates a disk error in the form that every `Disk` uses, with the system error code in the cause.

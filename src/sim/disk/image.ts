@@ -46,6 +46,9 @@ export type DiskCounts = Record<(typeof diskCountNames)[number], number>;
  */
 export type PowerCutMode = 'each for itself' | 'all kept' | 'all lost';
 
+/** Decides the fate of an unsynced sector, or of an unsynced directory change or size (`name`). */
+export type Survival = (what: 'sector' | 'name') => 'kept' | 'lost' | 'torn';
+
 /** The unit of writing. A sector is written atomically, except during a power cut. */
 export const sectorBytes = 512;
 
@@ -187,6 +190,25 @@ export class FileImage {
     if (size !== this.#size) counts.sizesLost++;
     for (const [sector, undos] of this.#dirtySectors())
       this.#decideSectorFate(sector, undos, prng, mode, counts);
+    this.#resetToDisk(size);
+  }
+
+  /** Like `powerCut`, but `survival` decides. A torn sector is updated almost up to its middle. */
+  powerCutWith(survival: Survival): void {
+    if (!this.isDirty) return;
+    const isSizeKept = this.#size === this.#durableSize || survival('name') === 'kept';
+    for (const [sector, undos] of this.#dirtySectors()) {
+      const fate = survival('sector');
+      if (fate === 'kept') continue;
+      const bytes = this.#getSectorBytes(sector);
+      const front = fate === 'torn' ? bytes.slice(0, sectorBytes / 2 - wordBytes) : noBytes;
+      this.#rollBack(sector, undos, 0);
+      bytes.set(front);
+    }
+    this.#resetToDisk(isSizeKept ? this.#size : this.#durableSize);
+  }
+
+  #resetToDisk(size: number): void {
     for (const [sector, held] of this.#sectorsDroppedByFailedSync ?? [])
       this.#getSectorBytes(sector).set(held);
     this.#bytes.fill(0, size);

@@ -5,7 +5,7 @@ import { checkDataDir } from '../../../src/server/wal/index.ts';
 import { RecordReplay } from '../../../src/server/wal/recovery/replay.ts';
 import { regionsOf, reseal } from '../../../tools/fuzz/data-directory.mjs';
 import { lineage } from '../../../tools/fuzz/history.mjs';
-import { memoryDisk } from '../../../tools/fuzz/memory-disk.mjs';
+import { memoryDisk } from '../../support/memory-disk.ts';
 import {
   createWal,
   entry,

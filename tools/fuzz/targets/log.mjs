@@ -2,6 +2,7 @@
 // metadata files), as `doozerd check` and a starting node read them.
 import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
 import { regionsOf, reseal } from '../data-directory.mjs';
+import { createDisk } from '../disk.mjs';
 import {
   applyAll,
   entriesOf,
@@ -12,7 +13,6 @@ import {
   snapshotOf,
 } from '../history.mjs';
 import { load } from '../load.mjs';
-import { memoryDisk } from '../memory-disk.mjs';
 import { mutateBytes } from '../mutate.mjs';
 
 const { checkDataDir, openWal } = await load('server/wal/index');
@@ -29,7 +29,7 @@ const open = (disk) => openWal({ disk, logger: silentLogger, options });
 
 /** Writes a directory with the real log, and returns its contents at several moments. */
 async function writeSeeds() {
-  const disk = memoryDisk();
+  const disk = createDisk();
   const seeds = [];
   const wal = await open(disk);
   await wal.initialiseDirectory({ nodeId, lineage, clusterName: 'test', behaviourVersion: 3 });
@@ -137,7 +137,7 @@ export const parsers = [
     name: 'data directory',
     generate,
     async run({ files }) {
-      const disk = memoryDisk(files);
+      const disk = createDisk(files);
       // This error reports an interrupted restore.
       await unlessRejected(['ERR_BAD_ARGUMENT'], () => checkDataDir(disk));
       const errors = ['ERR_DISK_CORRUPT', 'ERR_DISK_FAILED', 'ERR_BAD_ARGUMENT'];

@@ -1,9 +1,9 @@
 // Fuzzes the receiver of a snapshot in the block form.
 import { crc32 } from 'node:zlib';
 import { ensure, ensureEqual, unlessRejected } from '../check.mjs';
+import { createDisk } from '../disk.mjs';
 import { applyAll, entriesOf } from '../history.mjs';
 import { load } from '../load.mjs';
-import { memoryDisk } from '../memory-disk.mjs';
 import { concat, mutateBytes } from '../mutate.mjs';
 import { chunksOf } from '../random.mjs';
 
@@ -16,7 +16,7 @@ const options = {
   diskValueBytesMin: 1,
   valueFileBytesMin: 4,
 };
-const openValues = async () => new Values(await ValueFiles.open(memoryDisk(), options));
+const openValues = async () => new Values(await ValueFiles.open(createDisk(), options));
 const nothing = async () => {};
 
 async function createSeed() {
