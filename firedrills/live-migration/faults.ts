@@ -1,5 +1,4 @@
 // The faults that are injected while the mirror follows etcd.
-import { methods } from '../../src/protocol/etcd/index.ts';
 import { expect, until } from '../support/wait.ts';
 import { ImportCommand } from './import-command.ts';
 import { type Migration, startFollower, waitForClients } from './migration.ts';
@@ -65,7 +64,7 @@ async function compactPastFollower(migration: Migration): Promise<string> {
   const revision = await sides.readRevision('etcd');
   // The compaction would also cancel a client's watch that is behind.
   await waitForClients(migration, 'etcd');
-  await sides.withClient('etcd', (client) => client.call(methods.compact, { revision }));
+  await sides.withClient('etcd', (client) => client.call('compact', { revision }));
   migration.follower = await startFollower(sides);
   expect(reloadLine.test(migration.follower.output), '--follow starts again from a snapshot');
   return 'etcd compacted past the stopped --follow, which loaded a new snapshot';

@@ -1,6 +1,6 @@
 // The keys that the drill writes. Each is written once, and its value follows from its name.
 import { must } from '../../src/base/index.ts';
-import { type KeyValue, methods } from '../../src/protocol/etcd/index.ts';
+import type { KeyValue } from '../../src/protocol/etcd/index.ts';
 import { expect } from '../support/wait.ts';
 import type { Sides } from './sides.ts';
 
@@ -22,7 +22,7 @@ export async function seedEtcd(sides: Sides, keyCount: number): Promise<Revision
       const length = Math.min(keysPerTxn, keyCount - acknowledged.size);
       const keys = Array.from({ length }, (_, i) => `${seedPrefix}${acknowledged.size + i}`);
       const success = keys.map((key) => ({ requestPut: { key, value: toValue(key) } }));
-      const { header } = await client.call(methods.txn, { success });
+      const { header } = await client.call('txn', { success });
       for (const key of keys) acknowledged.set(key, must(header, 'a header').revision);
     }
   });
@@ -35,7 +35,7 @@ export const readFromDoozer = (sides: Sides, prefix: string): Promise<KeyValue[]
     const found: KeyValue[] = [];
     const range = { rangeEnd: `${prefix.slice(0, -1)}0`, limit: keysPerPage };
     for (let key = prefix; ; key = `${found.at(-1)?.key}\0`) {
-      const { kvs, more } = await client.call(methods.range, { ...range, key });
+      const { kvs, more } = await client.call('range', { ...range, key });
       found.push(...kvs);
       if (!more) return found.sort((a, b) => a.modRevision - b.modRevision);
     }

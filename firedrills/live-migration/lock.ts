@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { must } from '../../src/base/index.ts';
-import { type KeyValue, methods } from '../../src/protocol/etcd/index.ts';
+import type { KeyValue } from '../../src/protocol/etcd/index.ts';
 import { expect } from '../support/wait.ts';
 import { Etcdctl } from './etcdctl.ts';
 import { proxyUrl } from './proxy.ts';
@@ -40,7 +40,7 @@ export class Lock {
     let lowestTtl = ttlSeconds;
     await etcdctl.waitFor('the holder to renew its lease in doozer', async () => {
       const { ttl } = await this.#sides.withClient('doozer', (client) =>
-        client.call(methods.leaseTimeToLive, { id: kv.lease }),
+        client.call('leaseTimeToLive', { id: kv.lease }),
       );
       lowestTtl = Math.min(lowestTtl, ttl);
       // The nodes' estimates differ slightly, and a renewal adds a third of the TTL.
@@ -81,7 +81,7 @@ async function contend(sides: Sides, role: string, position: number): Promise<Co
 
 async function readQueue(sides: Sides, side: Side): Promise<KeyValue[]> {
   const { kvs } = await sides.withClient(side, (client) =>
-    client.call(methods.range, { key: `${name}/`, rangeEnd: `${name}0` }),
+    client.call('range', { key: `${name}/`, rangeEnd: `${name}0` }),
   );
   return [...kvs].sort((a, b) => a.createRevision - b.createRevision);
 }

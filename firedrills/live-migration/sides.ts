@@ -1,9 +1,8 @@
 import { must } from '../../src/base/index.ts';
-import { methods } from '../../src/protocol/etcd/index.ts';
 import { Store } from '../kubernetes/store.ts';
-import { EtcdClient } from '../memory/etcd-client.ts';
 import { Authority } from '../support/authority.ts';
 import { Cluster } from '../support/etcd/cluster.ts';
+import { GrpcClient } from '../support/etcd/grpc-client.ts';
 import type { Member } from '../support/etcd/member.ts';
 import { isEtcdBefore } from '../support/etcd/version.ts';
 import type { Network } from '../support/network.ts';
@@ -50,12 +49,12 @@ export class Sides {
     return new Sides(scratch, etcd, store);
   }
 
-  connect(url: string): EtcdClient {
-    return new EtcdClient(new URL(url).host, this.store.credentials);
+  connect(url: string): GrpcClient {
+    return new GrpcClient(new URL(url).host, this.store.credentials);
   }
 
   /** Calls `use` with the side's servers in turn, until it succeeds. */
-  async withClient<T>(side: Side, use: (client: EtcdClient) => Promise<T>): Promise<T> {
+  async withClient<T>(side: Side, use: (client: GrpcClient) => Promise<T>): Promise<T> {
     const urls = this.#listUrls(side);
     let attempts = 0;
     const attempt = (): Promise<T> => this.#callAt(urls[attempts++ % urls.length] ?? '', use);
@@ -63,9 +62,7 @@ export class Sides {
   }
 
   async readRevision(side: Side): Promise<number> {
-    const { header } = await this.withClient(side, (client) =>
-      client.call(methods.range, { key: '/' }),
-    );
+    const { header } = await this.withClient(side, (client) => client.call('range', { key: '/' }));
     return must(header, 'a response has a header').revision;
   }
 
@@ -81,7 +78,7 @@ export class Sides {
     const find = async (): Promise<Member | null> => {
       for (const member of this.etcd.running) {
         const { header, leader } = await this.#callAt(member.clientUrl, (client) =>
-          client.call(methods.status, {}),
+          client.call('status'),
         );
         if (header?.memberId === leader) return member;
       }
@@ -104,7 +101,7 @@ export class Sides {
   async #probe(side: Side, url: string): Promise<boolean> {
     const write = async (): Promise<boolean> => {
       try {
-        await this.#callAt(url, (client) => client.call(methods.put, { key: '/probe' }));
+        await this.#callAt(url, (client) => client.call('put', { key: '/probe' }));
         return true;
       } catch (error) {
         if (rejectionBySide[side].test(String(error))) return false;
@@ -118,7 +115,7 @@ export class Sides {
     return side === 'etcd' ? this.etcdUrls : this.store.urls;
   }
 
-  async #callAt<T>(url: string, use: (client: EtcdClient) => Promise<T>): Promise<T> {
+  async #callAt<T>(url: string, use: (client: GrpcClient) => Promise<T>): Promise<T> {
     const client = this.connect(url);
     try {
       return await use(client);

@@ -1,4 +1,3 @@
-import { methods } from '../../src/protocol/etcd/index.ts';
 import { expect, until } from '../support/wait.ts';
 import { Etcdctl } from './etcdctl.ts';
 import type { Sides } from './sides.ts';
@@ -21,8 +20,8 @@ export class Straggler {
 
   static async start(sides: Sides): Promise<Straggler> {
     const lease = await sides.withClient('etcd', async (client) => {
-      const { id } = await client.call(methods.leaseGrant, { ttl: ttlSeconds });
-      await client.call(methods.put, { key, lease: id });
+      const { id } = await client.call('leaseGrant', { ttl: ttlSeconds });
+      await client.call('put', { key, lease: id });
       return id;
     });
     const straggler = new Straggler(sides, lease);
@@ -47,7 +46,7 @@ export class Straggler {
 
   async #hasKey(): Promise<boolean> {
     const { count } = await this.#sides.withClient('doozer', (client) =>
-      client.call(methods.range, { key }),
+      client.call('range', { key }),
     );
     return count > 0;
   }

@@ -1,6 +1,5 @@
 import { must } from '../../src/base/index.ts';
-import { methods } from '../../src/protocol/etcd/index.ts';
-import type { EtcdClient } from '../memory/etcd-client.ts';
+import type { GrpcClient } from '../support/etcd/grpc-client.ts';
 import { nowMs, until } from '../support/wait.ts';
 import { type RevisionByKey, toValue } from './keys.ts';
 import { proxyUrl } from './proxy.ts';
@@ -13,7 +12,7 @@ const tickMs = 10;
 /** Limits the TLS handshakes while no server accepts connections. */
 const reconnectMs = 50;
 
-type Connection = { readonly client: EtcdClient; readonly openedMs: number };
+type Connection = { readonly client: GrpcClient; readonly openedMs: number };
 
 /** Writes new keys through the proxy at a fixed rate. A failed write is not retried. */
 export class Writers {
@@ -68,7 +67,7 @@ export class Writers {
     const key = `${loadPrefix}${number}`;
     this.#pendingCount++;
     const response = await this.#connect(number % connectionCount)
-      .call(methods.put, { key, value: toValue(key) })
+      .call('put', { key, value: toValue(key) })
       .catch(() => null);
     this.#pendingCount--;
     if (response === null) return;
@@ -76,7 +75,7 @@ export class Writers {
     this.#acknowledgedAtMs.push(nowMs());
   }
 
-  #connect(index: number): EtcdClient {
+  #connect(index: number): GrpcClient {
     const old = this.#connections.get(index);
     if (old && (!old.client.isClosed || nowMs() - old.openedMs < reconnectMs)) return old.client;
     const client = this.#sides.connect(proxyUrl);

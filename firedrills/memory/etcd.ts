@@ -3,13 +3,13 @@ import { randomBytes } from 'node:crypto';
 import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
-import { etcdErrors, methods } from '../../src/protocol/etcd/index.ts';
+import { etcdErrors } from '../../src/protocol/etcd/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
+import { GrpcClient } from '../support/etcd/grpc-client.ts';
 import { formatMib, limitMemory, statusKib } from '../support/health.ts';
 import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
-import { EtcdClient } from './etcd-client.ts';
 
 export type EtcdScenario = {
   readonly name: string;
@@ -86,12 +86,12 @@ export async function runEtcdScenario(
     );
     await pods.expectKeys(keyCount());
     for (const index of members) {
-      const bytes = await pods.withClient(index, (client) => client.saveSnapshot());
+      const bytes = await pods.withClient(index, countSnapshotBytes);
       expect(bytes > keyCount() * valueBytes, `a snapshot of ${bytes} bytes has all values`);
     }
   });
   await step('while deleting', async () => {
-    await pods.withClient(0, (client) => client.call(methods.deleteRange, allKeys));
+    await pods.withClient(0, (client) => client.call('deleteRange', allKeys));
     await pods.expectKeys(0);
     await until('a write to succeed again', waitMaxMs, () =>
       pods.withClient(0, (client) => put(client, 0, valueBytes)),
@@ -101,8 +101,8 @@ export async function runEtcdScenario(
   for (const index of members) await pods.kill(index);
 }
 
-const put = (client: EtcdClient, transaction: number, valueBytes: number) =>
-  client.call(methods.txn, {
+const put = (client: GrpcClient, transaction: number, valueBytes: number) =>
+  client.call('txn', {
     success: Array.from({ length: putsPerTransaction }, (_, i) => ({
       requestPut: {
         key: toKey(transaction * putsPerTransaction + i),
@@ -111,11 +111,23 @@ const put = (client: EtcdClient, transaction: number, valueBytes: number) =>
     })),
   });
 
+/** Reads a snapshot as `etcdctl snapshot save` does. */
+async function countSnapshotBytes(client: GrpcClient): Promise<number> {
+  const stream = client.stream('snapshot').send({}).halfClose();
+  let bytes = 0;
+  stream.raw.on('data', () => {
+    for (const { blob } of stream.responses.splice(0)) bytes += blob.length;
+  });
+  const error = await stream.ended;
+  if (error !== null) throw error;
+  return bytes;
+}
+
 /** Runs the writers, spread over the given members. */
 async function runWriters(
   pods: Pods,
   indexes: readonly number[],
-  write: (client: EtcdClient) => Promise<void>,
+  write: (client: GrpcClient) => Promise<void>,
 ): Promise<void> {
   const start = (_: unknown, i: number) => pods.withClient(indexes[i % indexes.length] ?? 0, write);
   await Promise.all(Array.from({ length: writers }, start));
@@ -136,7 +148,7 @@ async function fill(pods: Pods, valueBytes: number): Promise<number[]> {
         } catch (error) {
           if (errorMessage(error) !== etcdErrors.noSpace.message) throw error;
           isFull = true;
-          if ((await client.call(methods.range, { key })).count === 0) return false;
+          if ((await client.call('range', { key })).count === 0) return false;
         }
         return accepted.push(transaction);
       });
@@ -186,8 +198,8 @@ class Pods {
     return pods;
   }
 
-  async withClient<T>(index: number, action: (client: EtcdClient) => Promise<T>): Promise<T> {
-    const client = new EtcdClient(this.#endpoints[index] ?? '');
+  async withClient<T>(index: number, action: (client: GrpcClient) => Promise<T>): Promise<T> {
+    const client = new GrpcClient(this.#endpoints[index] ?? '');
     try {
       return await action(client);
     } finally {
@@ -199,9 +211,7 @@ class Pods {
   async expectKeys(expected: number): Promise<void> {
     for (const index of members) {
       const read = () =>
-        this.withClient(index, (client) =>
-          client.call(methods.range, { ...allKeys, countOnly: true }),
-        );
+        this.withClient(index, (client) => client.call('range', { ...allKeys, countOnly: true }));
       const { count } = (await until(`member ${index} to serve`, waitMaxMs, read, 200)).value;
       expect(count === expected, `member ${index} has ${expected} keys, not ${count}`);
     }

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { limits, must } from '../../src/base/index.ts';
 import type { MirrorStatus } from '../../src/core/health/index.ts';
-import { methods } from '../../src/protocol/etcd/index.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import type { Side } from './side.ts';
 import type { Site } from './site.ts';
@@ -21,16 +20,16 @@ const attemptsMax = 20;
 const alarmDelayMs = 10_000;
 
 const readKeys = (side: Side, revision = 0) =>
-  side.use((client) => client.call(methods.range, { key: '\0', rangeEnd: '\0', revision }));
+  side.use((client) => client.call('range', { key: '\0', rangeEnd: '\0', revision }));
 
 const readRevision = async (side: Side): Promise<number> =>
   must((await readKeys(side)).header, 'a response has a header').revision;
 
 const readLeases = (side: Side): Promise<string[]> =>
   side.use(async (client) => {
-    const { leases } = await client.call(methods.leaseLeases, {});
+    const { leases } = await client.call('leaseLeases');
     const describe = async ({ id }: { id: bigint }): Promise<string> =>
-      `${id}: ${(await client.call(methods.leaseTimeToLive, { id })).grantedTtl} s`;
+      `${id}: ${(await client.call('leaseTimeToLive', { id })).grantedTtl} s`;
     return (await Promise.all(leases.map(describe))).sort();
   });
 

@@ -1,5 +1,5 @@
-import { EtcdClient } from '../memory/etcd-client.ts';
 import type { Credentials } from '../support/authority.ts';
+import { GrpcClient } from '../support/etcd/grpc-client.ts';
 
 /** A member without a quorum may never respond. */
 const callMs = 5000;
@@ -14,7 +14,7 @@ export class Side {
   readonly urls: readonly string[];
   readonly machines: Machines;
   readonly #credentials: Credentials | undefined;
-  readonly #clients = new Map<number, EtcdClient>();
+  readonly #clients = new Map<number, GrpcClient>();
   #preferred = 0;
 
   constructor(urls: readonly string[], credentials: Credentials | undefined, machines: Machines) {
@@ -24,12 +24,12 @@ export class Side {
   }
 
   /** Makes one attempt. After a failure, the next one uses another server. */
-  async use<T>(action: (client: EtcdClient) => Promise<T>, index = this.#preferred): Promise<T> {
+  async use<T>(action: (client: GrpcClient) => Promise<T>, index = this.#preferred): Promise<T> {
     const known = this.#clients.get(index);
     const client =
       known?.isClosed === false
         ? known
-        : new EtcdClient(new URL(this.urls[index] ?? '').host, this.#credentials);
+        : new GrpcClient(new URL(this.urls[index] ?? '').host, this.#credentials);
     this.#clients.set(index, client);
     const timer = setTimeout(() => client.close(), callMs);
     try {

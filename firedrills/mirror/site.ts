@@ -2,7 +2,6 @@ import type { ChildProcess } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { must } from '../../src/base/index.ts';
-import { methods } from '../../src/protocol/etcd/index.ts';
 import { Authority, type Credentials } from '../support/authority.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { Member } from '../support/etcd/member.ts';
@@ -90,7 +89,7 @@ export class Site {
   async waitUntilServing(): Promise<void> {
     for (const side of [this.etcd, this.doozer])
       for (const [index, url] of side.urls.entries()) {
-        const read = () => side.use((client) => client.call(methods.range, { key: '/' }), index);
+        const read = () => side.use((client) => client.call('range', { key: '/' }), index);
         await until(`${url} to serve reads`, 30_000, read, 300);
       }
   }

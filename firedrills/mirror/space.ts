@@ -1,7 +1,6 @@
 // Compacts etcd, and fills and frees the quotas. Other faults can fail any of these calls.
 import { ClusterError, must } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
-import { methods } from '../../src/protocol/etcd/index.ts';
 import { nowMs, pause, until } from '../support/wait.ts';
 import type { Site } from './site.ts';
 
@@ -12,9 +11,9 @@ const healMs = 60_000;
 
 const compactOnce = ({ etcd }: Site): Promise<unknown> =>
   etcd.use(async (client) => {
-    const { header } = await client.call(methods.range, { key: fillerKey, countOnly: true });
+    const { header } = await client.call('range', { key: fillerKey, countOnly: true });
     const { revision } = must(header, 'a response has a header');
-    return await client.call(methods.compact, { revision, physical: true }).catch((error) => {
+    return await client.call('compact', { revision, physical: true }).catch((error) => {
       if (!/has been compacted/.test(String(error))) throw error;
     });
   });
@@ -36,7 +35,7 @@ export async function fillEtcd(site: Site, lengthMs: number): Promise<string> {
   for (const endMs = nowMs() + lengthMs; nowMs() < endMs; await pause(100))
     if (!isFull)
       await site.etcd
-        .use((client) => client.call(methods.put, put))
+        .use((client) => client.call('put', put))
         .catch((error: unknown) => {
           isFull = /database space exceeded/.test(String(error));
         });
@@ -47,17 +46,17 @@ export async function fillEtcd(site: Site, lengthMs: number): Promise<string> {
 /** Follows etcd's procedure for the alarm NOSPACE. */
 async function freeEtcd(site: Site): Promise<void> {
   const { etcd } = site;
-  await etcd.use((client) => client.call(methods.deleteRange, { key: fillerKey }));
+  await etcd.use((client) => client.call('deleteRange', { key: fillerKey }));
   await compactOnce(site);
   for (const index of etcd.urls.keys())
     await etcd.use(async (client) => {
       // The member must have applied the compaction.
-      await client.call(methods.range, { key: fillerKey });
-      await client.call(methods.defragment, {});
+      await client.call('range', { key: fillerKey });
+      await client.call('defragment');
     }, index);
   await etcd.use(async (client) => {
-    for (const alarm of (await client.call(methods.alarm, { action: 'GET' })).alarms)
-      await client.call(methods.alarm, { action: 'DEACTIVATE', ...alarm });
+    for (const alarm of (await client.call('alarm', { action: 'GET' })).alarms)
+      await client.call('alarm', { action: 'DEACTIVATE', ...alarm });
   });
 }
 

@@ -1,6 +1,5 @@
 import type { Prng } from '../../src/base/index.ts';
-import { methods } from '../../src/protocol/etcd/index.ts';
-import type { EtcdClient } from '../memory/etcd-client.ts';
+import type { GrpcClient } from '../support/etcd/grpc-client.ts';
 import { pause, until } from '../support/wait.ts';
 import type { Site } from './site.ts';
 
@@ -55,28 +54,28 @@ export class Writer {
     return (await Promise.all([finished, write()]))[0];
   }
 
-  async #write(client: EtcdClient): Promise<Response> {
+  async #write(client: GrpcClient): Promise<Response> {
     const [choice, key] = [this.#prng.below(20), this.#pickKey()];
     const lease = this.#leases[this.#prng.below(8)] ?? 0n;
-    if (choice < 7) return await client.call(methods.put, { key, value: this.#pickValue() });
-    if (choice < 11) return await client.call(methods.put, { key, lease });
+    if (choice < 7) return await client.call('put', { key, value: this.#pickValue() });
+    if (choice < 11) return await client.call('put', { key, lease });
     if (choice < 14) return await this.#transact(client, 1 + this.#prng.below(10));
-    if (choice < 16) return await client.call(methods.deleteRange, { key });
-    if (choice < 17) return await client.call(methods.deleteRange, { key, rangeEnd: `${key}\xff` });
-    if (choice < 18) return await client.call(methods.leaseRevoke, { id: lease });
-    const granted = await client.call(methods.leaseGrant, { ttl: 2 + this.#prng.below(60) });
+    if (choice < 16) return await client.call('deleteRange', { key });
+    if (choice < 17) return await client.call('deleteRange', { key, rangeEnd: `${key}\xff` });
+    if (choice < 18) return await client.call('leaseRevoke', { id: lease });
+    const granted = await client.call('leaseGrant', { ttl: 2 + this.#prng.below(60) });
     this.#leases[this.#prng.below(8)] = granted.id;
     return granted;
   }
 
-  #transact(client: EtcdClient, size: number): Promise<Response> {
+  #transact(client: GrpcClient, size: number): Promise<Response> {
     const keys = new Set(Array.from({ length: size }, () => this.#pickKey()));
     const success = Array.from(keys, (key) =>
       this.#prng.below(5) === 0
         ? { requestDeleteRange: { key } }
         : { requestPut: { key, value: this.#pickValue() } },
     );
-    return client.call(methods.txn, { success });
+    return client.call('txn', { success });
   }
 
   /** Some keys are prefixes of others, and some are not valid paths or UTF-8. */

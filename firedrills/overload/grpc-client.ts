@@ -1,11 +1,6 @@
-import {
-  type ClientHttp2Session,
-  type ClientHttp2Stream,
-  connect,
-  constants,
-  type IncomingHttpHeaders,
-} from 'node:http2';
+import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { encodeProtobuf, type Init, type Method } from '../../src/protocol/etcd/index.ts';
+import { frame, openCall } from '../support/etcd/grpc-client.ts';
 import {
   type Call,
   type Connection,
@@ -17,9 +12,7 @@ import {
 } from './connection.ts';
 
 export function encodeGrpcMessage<T>(method: Method<string, T>, request: NoInfer<Init<T>>): Buffer {
-  const message = Buffer.concat([Buffer.alloc(5), encodeProtobuf(method.request, request)]);
-  message.writeUInt32BE(message.length - 5, 1);
-  return message;
+  return frame(encodeProtobuf(method.request, request));
 }
 
 export async function openGrpcSession(port: number): Promise<ClientHttp2Session> {
@@ -40,16 +33,10 @@ export function openGrpcStream(
   { path }: Pick<Method, 'path'>,
   onEnd: OnResult,
 ): ClientHttp2Stream {
-  const headers = { ':method': 'POST', ':path': path, 'content-type': 'application/grpc' };
-  const stream = session.request({ ...headers, te: 'trailers' });
   let error: string | null = closedError;
-  const onHeaders = ({
-    'grpc-status': status,
-    'grpc-message': text,
-  }: IncomingHttpHeaders): void => {
-    if (status !== undefined) error = status === '0' ? null : decodeURIComponent(`${text}`);
-  };
-  stream.on('response', onHeaders).on('trailers', onHeaders).on('error', ignore);
+  const stream = openCall(session, path, ({ code, message }) => {
+    error = code === 0 ? null : message;
+  }).on('error', ignore);
   return stream.on('end', () => stream.end()).on('close', () => onEnd(error));
 }
 
