@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { connect } from '../../src/client/connect/index.ts';
 import { WriteLoad } from '../support/doozer-client.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
-import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
+import { type Doozerd, freeAddresses, type Scratch } from '../support/processes.ts';
 import { verifyAcknowledged } from '../support/read-back.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
@@ -16,7 +16,7 @@ export const drillPlan: DrillPlan = {
 const withinMs = 30_000;
 
 export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
-  const addresses = (await freePorts(9)).map((port) => `127.0.0.1:${port}`);
+  const addresses = await freeAddresses(9);
   const load = new WriteLoad(addresses, 4, 2000);
   const cluster = new MovingCluster(scratch, addresses.slice(0, 3));
   cluster.start(0, 1, 2);

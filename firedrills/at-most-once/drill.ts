@@ -7,7 +7,7 @@ import { readFinalState } from '../support/history/read-finals.ts';
 import { countFaults } from '../support/leader-kills.ts';
 import { UsageError } from '../support/options.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
-import { freePorts, type Scratch, top } from '../support/processes.ts';
+import { freeAddresses, type Scratch, top } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 import { countOutcomes, findViolations, type History, type Write } from './check.ts';
@@ -26,7 +26,7 @@ const shownViolationsMax = 10;
 
 export const drill: Drill = async (scratch, reporter, argv) => {
   const program = await buildGoProgram(scratch, 'firedrills/at-most-once/writers.go');
-  const endpoints = (await freePorts(voters.length + 1)).map((port) => `127.0.0.1:${port}`);
+  const endpoints = await freeAddresses(voters.length + 1);
   const campaign = await startCluster(scratch, reporter, argv, endpoints);
   const { cluster, options } = campaign;
   const baseline = await cluster.withClient(voters, (client) => client.rev());

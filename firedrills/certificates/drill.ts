@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Authority } from '../support/authority.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
@@ -149,7 +148,7 @@ async function onEach(
 }
 
 const countReloads = ({ node }: TlsNode): number =>
-  readFileSync(node.logFile, 'utf8').split('"certificate replaced"').length - 1;
+  node.output.split('"certificate replaced"').length - 1;
 
 /**
  * Restarts the nodes one at a time, so that every peer connection is re-established with the new

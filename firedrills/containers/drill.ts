@@ -39,7 +39,7 @@ export const drill: Drill = async (scratch, reporter) => {
   const network = Network.make(6);
   scratch.atEnd(async () => network.remove());
   const runtime = new Runtime(scratch, network);
-  await startMinio(scratch, network, backupSecret);
+  await startMinio(scratch, `${network.hubIp}:9000`, 'bucket', backupSecret, network.viaHub);
   await runKubernetes(runtime, network, reporter);
   await runCompose(runtime, reporter);
 };

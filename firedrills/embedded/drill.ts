@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { connect } from '../../src/client/connect/index.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
-import { freePorts, type Scratch } from '../support/processes.ts';
+import { freeAddresses, type Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import type { FromProgram, ProgramStats, ToProgram } from './messages.ts';
@@ -76,7 +76,7 @@ class Program {
 }
 
 export async function drill(scratch: Scratch, reporter: Reporter): Promise<void> {
-  const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const addresses = await freeAddresses(3);
   const programs = addresses.map(
     (address) =>
       new Program(

@@ -1,6 +1,6 @@
 // Checks the promises of docs/reference/faults.md on a node that no other node can stand in for.
 import { randomBytes } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage, getErrorCode } from '../../src/base/index.ts';
 import type { Client } from '../../src/client/connect/index.ts';
@@ -205,6 +205,6 @@ class SoleVoter {
   }
 
   #readLog(): string {
-    return this.#process === null ? '' : readFileSync(this.#process.logFile, 'utf8');
+    return this.#process === null ? '' : this.#process.output;
   }
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { createPrng, type Prng } from '../../src/base/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
@@ -155,7 +155,7 @@ async function restore(
   const argv = ['restore', directory, '-from', store, '-c', 'prod', '-at', String(revision)];
   const command = scratch.doozerd('restore', [...argv, '-replace', '-force', '-l', address]);
   const status = await command.ended;
-  expect(status === 0, `the restore succeeds (${readFileSync(command.logFile, 'utf8')})`);
+  expect(status === 0, `the restore succeeds (${command.output})`);
 }
 
 /** Returns the number of sets of keys that the cluster of these nodes has issued. */

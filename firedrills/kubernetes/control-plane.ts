@@ -1,12 +1,11 @@
-import { type ChildProcess, spawn } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
-import { once } from 'node:events';
-import { closeSync, openSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { text } from 'node:stream/consumers';
 import { type Authority, type Credentials, readCredentials } from '../support/authority.ts';
 import { hubIp } from '../support/network.ts';
 import type { Scratch } from '../support/processes.ts';
+import { Program } from '../support/programs.ts';
+import { Subprocess } from '../support/subprocess.ts';
 import { expect, until } from '../support/wait.ts';
 import { HttpsClient } from './https-client.ts';
 import type { Store } from './store.ts';
@@ -27,7 +26,7 @@ export class ControlPlane {
   readonly api: HttpsClient;
   readonly #scratch: Scratch;
   readonly #serving: Credentials;
-  readonly #servers: ChildProcess[] = [];
+  readonly #servers: Program[] = [];
 
   constructor(scratch: Scratch, authority: Authority) {
     this.#scratch = scratch;
@@ -41,7 +40,7 @@ export class ControlPlane {
 
   /** True if neither server has exited. */
   get isRunning(): boolean {
-    return this.#servers.every(isRunning);
+    return this.#servers.every(({ isRunning }) => isRunning);
   }
 
   async start(store: Store): Promise<void> {
@@ -87,8 +86,7 @@ export class ControlPlane {
   }
 
   async stopControllers(): Promise<void> {
-    const controllers = this.#servers.pop();
-    if (controllers?.kill('SIGKILL')) await once(controllers, 'exit');
+    await this.#servers.pop()?.kill();
   }
 
   async waitUntilReady(): Promise<void> {
@@ -104,46 +102,29 @@ export class ControlPlane {
 
   /** Runs `kubectl ARGS` to completion and returns its output. @throws if it fails. */
   async kubectl(args: readonly string[], stdin = ''): Promise<string> {
-    const child = this.startKubectl(args);
-    child.stdin.on('error', () => {}).end(stdin);
-    const [stdout, stderr, [status]] = await Promise.all([
-      text(child.stdout),
-      text(child.stderr),
-      once(child, 'exit'),
-    ]);
+    const { status, stdout, stderr } = await this.startKubectl(args).communicate(stdin);
     expect(status === 0, `kubectl ${args.join(' ')} succeeds (${stderr.trim()})`);
     return stdout;
   }
 
-  startKubectl(args: readonly string[]) {
+  startKubectl(args: readonly string[]): Subprocess {
     const files = [
       `--kubeconfig=${this.#file('kubeconfig')}`,
       `--cache-dir=${this.#file('cache')}`,
     ];
-    return this.#killAtEnd(spawn('kubectl', [...files, ...args]));
+    const kubectl = new Subprocess(['kubectl', ...files, ...args]);
+    this.#scratch.atEnd(() => kubectl.kill());
+    return kubectl;
   }
 
   #startServer(name: string, args: readonly string[]): void {
-    const log = openSync(this.#file(`${name}.log`), 'a');
-    const child = spawn(name, args, { cwd: this.#scratch.folder, stdio: ['ignore', log, log] });
-    closeSync(log);
-    this.#servers.push(this.#killAtEnd(child));
-  }
-
-  #killAtEnd<Child extends ChildProcess>(child: Child): Child {
-    this.#scratch.atEnd(async () => {
-      if (isRunning(child) && child.kill('SIGKILL')) await once(child, 'exit');
-    });
-    return child;
+    this.#servers.push(new Program(this.#scratch, name, [name, ...args]));
   }
 
   #file(name: string): string {
     return join(this.#scratch.folder, name);
   }
 }
-
-export const isRunning = ({ exitCode, signalCode }: ChildProcess): boolean =>
-  exitCode === null && signalCode === null;
 
 const createKubeconfig = ({ caFile, certFile, keyFile }: Credentials) => ({
   apiVersion: 'v1',

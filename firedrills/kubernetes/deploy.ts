@@ -55,7 +55,7 @@ export const createNamespacedDrill =
     }
     const network = Network.make(nodeCount);
     scratch.atEnd(async () => network.remove());
-    await runInside(scratch, reporter, ['ip', 'netns', 'exec', network.hub], [name, ...argv], {
+    await runInside(scratch, reporter, network.viaHub, [name, ...argv], {
       [insideVariable]: network.name,
       PATH: findOrInstallKubernetes(reporter),
     });

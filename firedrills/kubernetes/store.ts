@@ -4,7 +4,8 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Authority, type Credentials, readCredentials } from '../support/authority.ts';
 import type { Network } from '../support/network.ts';
-import type { CommandResult, Doozerd, Scratch } from '../support/processes.ts';
+import type { Doozerd, Scratch } from '../support/processes.ts';
+import type { CommandResult } from '../support/subprocess.ts';
 import { expect, until } from '../support/wait.ts';
 import { HttpsClient } from './https-client.ts';
 

@@ -1,7 +1,8 @@
-import type { ChildProcess } from 'node:child_process';
 import { createInterface } from 'node:readline';
+import { must } from '../../src/base/index.ts';
+import type { Subprocess } from '../support/subprocess.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
-import { type ControlPlane, isRunning } from './control-plane.ts';
+import type { ControlPlane } from './control-plane.ts';
 import { createNamespace, resourcePath } from './features.ts';
 
 const namespace = 'watched';
@@ -14,7 +15,7 @@ export class WatchedLoad {
   /** The longest time that one write took, including its retries. */
   longestWriteMs = 0;
   readonly #kubernetes: ControlPlane;
-  readonly #kubectl: ChildProcess;
+  readonly #kubectl: Subprocess;
   readonly #expected: string[] = [];
   readonly #reported: string[] = [];
   #errorOutput = '';
@@ -27,8 +28,9 @@ export class WatchedLoad {
       ...['get', 'configmaps', '-n', namespace, '-l', 'load', '-w', '--output-watch-events'],
       ...['-o', 'jsonpath={.type} {.object.metadata.name} {.object.data.step}{"\\n"}'],
     ]);
-    createInterface(kubectl.stdout).on('line', (line) => this.#reported.push(line));
-    kubectl.stderr.on('data', (chunk: Buffer) => {
+    const stdout = must(kubectl.child.stdout, 'kubectl writes to a pipe');
+    createInterface(stdout).on('line', (line) => this.#reported.push(line));
+    kubectl.child.stderr?.on('data', (chunk: Buffer) => {
       this.#errorOutput += chunk;
     });
     this.#kubectl = kubectl;
@@ -64,9 +66,9 @@ export class WatchedLoad {
 
   async #waitForReports(count: number): Promise<void> {
     await until(`kubectl to report ${count} events`, outageMsMax, () =>
-      this.#reported.length >= count || !isRunning(this.#kubectl) ? true : null,
+      this.#reported.length >= count || !this.#kubectl.isRunning ? true : null,
     );
-    expect(isRunning(this.#kubectl), `kubectl get -w is still running (${this.#errorOutput})`);
+    expect(this.#kubectl.isRunning, `kubectl get -w is still running (${this.#errorOutput})`);
   }
 
   async #writeUntilStopped(): Promise<void> {

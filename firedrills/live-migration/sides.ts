@@ -3,6 +3,7 @@ import { Store } from '../kubernetes/store.ts';
 import { Authority } from '../support/authority.ts';
 import { Cluster } from '../support/etcd/cluster.ts';
 import { GrpcClient } from '../support/etcd/grpc-client.ts';
+import { toTlsFlags } from '../support/etcd/launch.ts';
 import type { Member } from '../support/etcd/member.ts';
 import { isEtcdBefore } from '../support/etcd/version.ts';
 import type { Network } from '../support/network.ts';
@@ -132,14 +133,7 @@ async function planEtcd(scratch: Scratch, authority: Authority): Promise<Cluster
     member.peerUrl = member.peerUrl.replace('http:', 'https:');
   }
   etcd.configure(etcd.founders);
-  const { caFile, certFile, keyFile } = authority.create('etcd-member', '/CN=etcd', proxyIp);
-  for (const prefix of ['', 'peer-'])
-    etcd.setFlags({
-      [`${prefix}cert-file`]: certFile,
-      [`${prefix}key-file`]: keyFile,
-      [`${prefix}trusted-ca-file`]: caFile,
-      [`${prefix}client-cert-auth`]: 'true',
-    });
+  etcd.setFlags(toTlsFlags(authority.create('etcd-member', '/CN=etcd', proxyIp)));
   // As in kubeadm's manifest. An idle watch of the API server then resumes after a compaction.
   const stage = isEtcdBefore('3.6') ? 'experimental-' : '';
   etcd.setFlags({ [`${stage}watch-progress-notify-interval`]: '5s' });

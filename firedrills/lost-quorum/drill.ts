@@ -1,4 +1,4 @@
-import { readFileSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DrillCluster } from '../support/cluster.ts';
 import { WriteLoad } from '../support/doozer-client.ts';
@@ -113,7 +113,7 @@ async function newEpoch(
   const directory = dataDirectory(scratch, cluster, nodeIndex);
   const command = scratch.doozerd(`epoch:${nodeIndex}`, ['new-epoch', ...words, directory]);
   const ended = await command.ended;
-  const output = readFileSync(command.logFile, 'utf8');
+  const output = command.output;
   expect(ended === status, `new-epoch exits with ${status}, not ${ended}: ${output}`);
   return { output };
 }

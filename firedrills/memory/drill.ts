@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { ClusterError, formatByteSize } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
@@ -125,7 +124,7 @@ async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Pr
   await write(client, scenario, 2 * count, (i) => `/data/${names[i % count]}`);
   const restarted = cluster.start(2);
   await caughtUp(cluster, await client.rev());
-  const isBySnapshot = readFileSync(restarted.logFile, 'utf8').includes('snapshot installed');
+  const isBySnapshot = restarted.output.includes('snapshot installed');
   expect(
     isBySnapshot,
     'the restarted voter installed a snapshot while its own tree was at the quota',

@@ -7,7 +7,7 @@ import { etcdErrors } from '../../src/protocol/etcd/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { GrpcClient } from '../support/etcd/grpc-client.ts';
 import { formatMib, limitMemory, statusKib } from '../support/health.ts';
-import { type Doozerd, freePorts, type Scratch } from '../support/processes.ts';
+import { type Doozerd, freeAddresses, type Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, until } from '../support/wait.ts';
 
@@ -186,7 +186,7 @@ class Pods {
 
   static async start(scratch: Scratch, reporter: Reporter, via: string[]): Promise<Pods> {
     const cluster = await DrillCluster.plan(scratch, 3, '--member-timeout', '0', '--log-kept', '0');
-    const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const endpoints = await freeAddresses(3);
     for (const [index, endpoint] of endpoints.entries()) {
       cluster.argsAt.set(index, ['--etcd', endpoint]);
       cluster.viaAt.set(index, via);

@@ -4,9 +4,11 @@ import { join } from 'node:path';
 import { must } from '../../src/base/index.ts';
 import { Authority, type Credentials } from '../support/authority.ts';
 import { DrillCluster } from '../support/cluster.ts';
+import { toTlsFlags } from '../support/etcd/launch.ts';
 import { Member } from '../support/etcd/member.ts';
 import type { Network } from '../support/network.ts';
-import type { CommandResult, Doozerd, Scratch } from '../support/processes.ts';
+import type { Doozerd, Scratch } from '../support/processes.ts';
+import type { CommandResult } from '../support/subprocess.ts';
 import { expect, until } from '../support/wait.ts';
 import { Side } from './side.ts';
 
@@ -157,15 +159,8 @@ function planEtcd(
       'initial-advertise-peer-urls': member.peerUrl,
       'initial-cluster': peers.join(),
       'quota-backend-bytes': `${etcdQuotaBytes}`,
+      ...(server && toTlsFlags(server)),
     };
-    if (server)
-      for (const prefix of ['', 'peer-'])
-        Object.assign(member.flags, {
-          [`${prefix}cert-file`]: server.certFile,
-          [`${prefix}key-file`]: server.keyFile,
-          [`${prefix}trusted-ca-file`]: server.caFile,
-          [`${prefix}client-cert-auth`]: 'true',
-        });
     // etcd preallocates 128 MB for each member.
     scratch.atEnd(async () => member.deleteData());
     return member;

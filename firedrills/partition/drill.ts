@@ -59,7 +59,7 @@ async function runOuter(
 ): Promise<void> {
   const network = Network.make(voters);
   scratch.atEnd(async () => network.remove());
-  const via = ['ip', 'netns', 'exec', network.hub];
+  const via = network.viaHub;
   await runInside(scratch, reporter, via, ['partition', ...argv], {
     [insideVariable]: network.name,
   });

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../support/processes.ts';
+import { freeAddresses } from '../support/processes.ts';
 import { findProgram, Program } from '../support/programs.ts';
 import type { Follower, Setup } from './follower.ts';
 import { readRecipe } from './recipes.ts';
@@ -13,7 +13,7 @@ export const readTraefikTags = (): string[] =>
 
 export async function startTraefik({ admin, scratch }: Setup): Promise<Follower[]> {
   const path = findProgram('traefik', "conda-forge's traefik");
-  const [proxy = '', api = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const [proxy = '', api = ''] = await freeAddresses(2);
   const recipe = readRecipe('Traefik', 'yaml', {
     '127.0.0.1:8049': admin,
     '":80"': `${proxy}\n  traefik:\n    address: ${api}`,

@@ -1,13 +1,10 @@
 // Performs the single steps of a sequence. Any step may fail, and the operator then continues.
+
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
-import {
-  type Cluster,
-  findListed,
-  parseInitialFlags,
-  type Snapshot,
-} from '../support/etcd/cluster.ts';
+import { type Cluster, findListed, type Snapshot } from '../support/etcd/cluster.ts';
+import { parseInitialFlags } from '../support/etcd/launch.ts';
 import type { Member } from '../support/etcd/member.ts';
 import { nowMs, pause } from '../support/wait.ts';
 import { settle, waitUntilLoaded } from './examine.ts';

@@ -38,7 +38,7 @@ export const drill: Drill = async (scratch, reporter) => {
   if (inside === undefined) {
     const network = Network.make(machineCount, undefined, subnet);
     scratch.atEnd(async () => network.remove());
-    const via = ['ip', 'netns', 'exec', network.hub];
+    const via = network.viaHub;
     return runInside(scratch, reporter, via, ['secure-cluster'], {
       [insideVariable]: network.name,
     });
@@ -46,7 +46,7 @@ export const drill: Drill = async (scratch, reporter) => {
   exitWithParent();
   const network = new Network(inside, machineCount, subnet);
   const site = new Site(scratch, network);
-  await startMinio(scratch, network, site.bucketEnv);
+  await startMinio(scratch, `${network.hubIp}:9000`, 'bucket', site.bucketEnv, network.viaHub);
 
   const { applicationUri, keptFile } = await setUp(site, reporter);
   const stopWriting = await startApplication(applicationUri, reporter);

@@ -5,8 +5,9 @@ import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { quoteForShell } from '../../src/base/index.ts';
 import type { Network } from '../support/network.ts';
-import { type CommandResult, type Scratch, top } from '../support/processes.ts';
+import { type Scratch, top } from '../support/processes.ts';
 import { Program } from '../support/programs.ts';
+import type { CommandResult } from '../support/subprocess.ts';
 import { expect } from '../support/wait.ts';
 
 /** The shortest that a node accepts. */

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorMessage } from '../../src/base/index.ts';
 import { connect } from '../../src/client/connect/index.ts';
@@ -93,9 +93,7 @@ export async function drill(scratch: Scratch, reporter: Reporter): Promise<void>
     reporter.log(`a client gets: ${stderr.trim().split('\n')[0]}`);
     await restart(2, args);
     await until(`a member to be refused with "${refusal}"`, restartMs, () =>
-      readFileSync(nodes[2].logFile, 'utf8').split('"stopped"').at(-1)?.includes(refusal)
-        ? true
-        : null,
+      nodes[2].output.split('"stopped"').at(-1)?.includes(refusal) ? true : null,
     );
     // The leader counts a member for a second after its last response.
     await until('the refused member not to count', restartMs, async () => {

@@ -35,7 +35,7 @@ export class SharedDiskHost {
    * node.
    */
   nodePid(node: Doozerd): number {
-    return getOnlyChild(node.process);
+    return getOnlyChild(node.child);
   }
 
   /**

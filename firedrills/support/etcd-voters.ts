@@ -1,5 +1,5 @@
 import { DrillCluster } from './cluster.ts';
-import { type Doozerd, freePorts, type Scratch } from './processes.ts';
+import { type Doozerd, freeAddresses, type Scratch } from './processes.ts';
 import type { Reporter } from './reporter.ts';
 import { until } from './wait.ts';
 
@@ -20,7 +20,7 @@ export class EtcdVoters {
 
   static async start(scratch: Scratch, reporter: Reporter): Promise<EtcdVoters> {
     const cluster = await DrillCluster.plan(scratch, 3, '-timeout', '0');
-    const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const endpoints = await freeAddresses(3);
     for (const [i, endpoint] of endpoints.entries()) cluster.argsAt.set(i, ['-etcd', endpoint]);
     const voters = new EtcdVoters(cluster, await cluster.startThreeVoters(reporter), endpoints);
     await voters.restart();

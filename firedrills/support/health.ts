@@ -101,7 +101,7 @@ const overloadAlarm =
 /** Verifies that the node is still running and that its log contains no internal error. */
 export function expectHealthy(node: Doozerd): void {
   expect(node.isRunning, `${node.address} is running`);
-  const log = readFileSync(node.logFile, 'utf8');
+  const log = node.output;
   const trace = log
     .split('\n')
     .filter((line) => !overloadAlarm.test(line))

@@ -1,22 +1,25 @@
+// MinIO, a real S3 server. `micromamba create -p DIR -c conda-forge minio-server` installs it as DIR/bin/minio.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Network } from './network.ts';
 import type { Scratch } from './processes.ts';
 import { findProgram, Program } from './programs.ts';
-import { run } from './root.ts';
-import { until } from './wait.ts';
+import { Subprocess } from './subprocess.ts';
+import { poll } from './wait.ts';
 
-/** Starts an S3 server with the bucket `bucket` on port 9000 of the clients' namespace. */
+const probe = `fetch(process.argv[1], { signal: AbortSignal.timeout(2000) })
+  .then(({ ok }) => process.exit(ok ? 0 : 1))`;
+
+/** Starts a server with one empty bucket. `via` is the command prefix that enters its namespace. */
 export async function startMinio(
   scratch: Scratch,
-  network: Network,
+  address: string,
+  bucket: string,
   keys: Readonly<Record<'AWS_ACCESS_KEY_ID' | 'AWS_SECRET_ACCESS_KEY', string>>,
+  via: readonly string[] = [],
 ): Promise<void> {
   const minio = findProgram('minio', 'minio-server from conda-forge');
   const directory = join(scratch.folder, 'minio');
-  mkdirSync(join(directory, 'bucket'), { recursive: true });
-  const address = `${network.hubIp}:9000`;
-  const inHub = ['netns', 'exec', network.hub];
+  mkdirSync(join(directory, bucket), { recursive: true });
   const env = {
     PATH: process.env['PATH'],
     HOME: scratch.folder,
@@ -25,15 +28,14 @@ export async function startMinio(
     MINIO_UPDATE: 'off',
     MINIO_BROWSER: 'off',
   };
-  const command = ['ip', ...inHub, minio, 'server', '--address', address, directory];
-  const store = new Program(scratch, 'minio', command, { env });
+  const command = [...via, minio, 'server', '--address', address, directory];
+  const server = new Program(scratch, 'minio', command, { env, isTethered: true });
   const url = `http://${address}/minio/health/cluster`;
-  const isUp = () => {
-    try {
-      return run('ip', ...inHub, 'curl', '-fsS', '--noproxy', '*', '-m', '2', url);
-    } catch {
-      throw new Error(store.output);
-    }
+  // Only a process in the same namespace can reach it.
+  const isUp = async (): Promise<boolean> => {
+    server.expectRunning();
+    const client = new Subprocess([...via, process.execPath, '-e', probe, url], { env });
+    return (await client.communicate()).status === 0;
   };
-  await until('MinIO', 20_000, isUp, 250);
+  await poll('MinIO to start', isUp, { everyMs: 250 });
 }

@@ -78,6 +78,11 @@ export class Network {
     return ['ip', 'netns', 'exec', this.#namespace(nodeIndex)];
   }
 
+  /** The command prefix that runs a program in the clients' namespace. */
+  get viaHub(): string[] {
+    return ['ip', 'netns', 'exec', this.hub];
+  }
+
   /**
    * Drops traffic between the nodes for which `reach` is false, and allows all other traffic.
    * Clients can always reach every node.

@@ -1,30 +1,22 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { type CommandResult, Subprocess } from './subprocess.ts';
 
 /** The repository root, relative to the compiled file. */
 export const top = fileURLToPath(new URL('../../..', import.meta.url));
 const doozerFile = join(top, 'bin', 'doozer.js');
 
-export type CommandResult = {
-  readonly status: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
-};
-
-/** A doozerd process started by a drill. Signals go only to its pid. */
-export class Doozerd {
+/** A doozerd process started by a drill. */
+export class Doozerd extends Subprocess {
   readonly address: string;
   readonly args: readonly string[];
-  readonly logFile: string;
   /** True if it runs through `via`, and so perhaps in another network namespace. */
   readonly isWrapped: boolean;
-  readonly process: ChildProcess;
-  readonly ended: Promise<number | null>;
   #wasStopped = false;
 
   /**
@@ -38,28 +30,14 @@ export class Doozerd {
     via: readonly string[] = [],
     release = top,
   ) {
+    const command = [...via, process.execPath, join(release, 'bin', 'doozerd.js'), ...args];
+    super(command, {
+      cwd: directory,
+      logFile: join(directory, `${address.replace(':', '-')}.log`),
+    });
     this.address = address;
     this.args = args;
     this.isWrapped = via.length > 0;
-    this.logFile = join(directory, `${address.replace(':', '-')}.log`);
-    const log = openSync(this.logFile, 'a');
-    const program = join(release, 'bin', 'doozerd.js');
-    const [command = process.execPath, ...argv] = [...via, process.execPath, program, ...args];
-    this.process = spawn(command, argv, {
-      cwd: directory,
-      stdio: ['ignore', log, log],
-    });
-    closeSync(log);
-    this.ended = new Promise((resolve) => this.process.once('exit', resolve));
-  }
-
-  get pid(): number {
-    if (this.process.pid === undefined) throw new Error(`doozerd ${this.address} did not start`);
-    return this.process.pid;
-  }
-
-  get isRunning(): boolean {
-    return this.process.exitCode === null && this.process.signalCode === null;
   }
 
   /** True if the process exited without the drill stopping it. */
@@ -67,21 +45,9 @@ export class Doozerd {
     return !this.isRunning && !this.#wasStopped;
   }
 
-  signal(name: 'SIGSTOP' | 'SIGCONT' | 'SIGKILL' | 'SIGTERM'): void {
-    if (!this.isRunning) return;
-    if (name === 'SIGKILL' || name === 'SIGTERM') this.#wasStopped = true;
-    process.kill(this.pid, name);
-  }
-
-  async kill(): Promise<void> {
-    this.signal('SIGCONT');
-    this.signal('SIGKILL');
-    await this.ended;
-  }
-
-  /** Returns the last lines of its log, for failure reports. */
-  tail(lines = 15): string {
-    return readFileSync(this.logFile, 'utf8').split('\n').slice(-lines).join('\n');
+  override signal(name: NodeJS.Signals): void {
+    if (this.isRunning && (name === 'SIGKILL' || name === 'SIGTERM')) this.#wasStopped = true;
+    super.signal(name);
   }
 }
 
@@ -90,12 +56,16 @@ export class Doozerd {
  * removes the directory.
  */
 export class Scratch {
-  readonly folder = mkdtempSync(join(tmpdir(), 'doozer-drill-'));
+  readonly folder: string;
   readonly nodes: Doozerd[] = [];
   /** True once `cleanUp` has started. A process that starts later would outlive the drill. */
   isClosing = false;
-  readonly #clients: ChildProcess[] = [];
+  readonly #clients: Subprocess[] = [];
   readonly #cleanups: ((keep: boolean) => Promise<void>)[] = [];
+
+  constructor(parent = tmpdir()) {
+    this.folder = mkdtempSync(join(parent, 'doozer-drill-'));
+  }
 
   doozerd(
     address: string,
@@ -122,44 +92,29 @@ export class Scratch {
     args: readonly string[],
     stdin: string | Uint8Array = '',
   ): Promise<CommandResult> {
-    const child = this.client(uri, args);
-    const out: Buffer[] = [];
-    const err: Buffer[] = [];
-    child.stdout?.on('data', (chunk: Buffer) => out.push(chunk));
-    child.stderr?.on('data', (chunk: Buffer) => err.push(chunk));
-    child.stdin?.on('error', () => {});
-    child.stdin?.end(stdin);
-    return new Promise((resolve) => {
-      child.once('close', (status) =>
-        resolve({
-          status,
-          stdout: Buffer.concat(out).toString(),
-          stderr: Buffer.concat(err).toString(),
-        }),
-      );
-    });
+    return this.#startClient(uri, args, []).communicate(stdin);
   }
 
   /** Starts `doozer ARGS` and leaves it running, as `watch` needs. See `Doozerd` for `via`. */
   client(uri: string, args: readonly string[], via: readonly string[] = []): ChildProcess {
-    const [command = '', ...argv] = [...via, process.execPath, doozerFile, ...args];
-    const child = spawn(command, argv, {
-      cwd: this.folder,
-      env: { ...process.env, DOOZER_URI: uri },
-      stdio: ['pipe', 'pipe', 'pipe'],
-    });
-    this.#clients.push(child);
-    return child;
+    return this.#startClient(uri, args, via).child;
+  }
+
+  #startClient(uri: string, args: readonly string[], via: readonly string[]): Subprocess {
+    const options = { cwd: this.folder, env: { ...process.env, DOOZER_URI: uri } };
+    const client = new Subprocess([...via, process.execPath, doozerFile, ...args], options);
+    this.#clients.push(client);
+    return client;
   }
 
   /** With `keep`, the logs and data are left in place for debugging. */
   async cleanUp(keep = false): Promise<void> {
     this.isClosing = true;
-    for (const client of this.#clients) client.kill('SIGKILL');
+    for (const client of this.#clients) client.signal('SIGKILL');
     await Promise.all(this.nodes.map((node) => node.kill()));
     for (const cleanup of this.#cleanups.splice(0)) await cleanup(keep);
-    const isEmpty = readdirSync(this.folder).length === 0;
-    if (!keep || isEmpty) rmSync(this.folder, { recursive: true, force: true });
+    if (!keep || readdirSync(this.folder).length === 0)
+      rmSync(this.folder, { recursive: true, force: true });
   }
 }
 
@@ -181,7 +136,8 @@ const firstPort = lowestPort + portsEach * (rangeNumber % 22);
 const allocated = new Set<number>();
 
 /** The stored data of the releases names its nodes' ports, so its tests cannot use others. */
-const isRecordedInSamples = (port: number): boolean => [151, 291].includes(Math.floor(port / 100));
+const isRecordedInSamples = (port: number): boolean =>
+  (port >= 15_100 && port <= 15_399) || (port >= 29_146 && port <= 29_149);
 
 /** Returns ports on 127.0.0.1 that were just free. No port is returned twice within 500. */
 export async function freePorts(count: number): Promise<number[]> {
@@ -196,6 +152,18 @@ export async function freePorts(count: number): Promise<number[]> {
     if (await isFree(port)) ports.push(port);
   }
   return ports;
+}
+
+export const freeAddresses = async (count: number): Promise<string[]> =>
+  (await freePorts(count)).map((port) => `127.0.0.1:${port}`);
+
+/** Returns true if `address`, a host and a port, accepts TCP connections. */
+export function isListening(address: string): Promise<boolean> {
+  const { hostname, port } = new URL(`tcp://${address}`);
+  const socket = connect(Number(port), hostname);
+  return new Promise<boolean>((resolve) => {
+    socket.on('connect', () => resolve(true)).on('error', () => resolve(false));
+  }).finally(() => socket.destroy());
 }
 
 const isFree = (port: number): Promise<boolean> =>

@@ -4,8 +4,9 @@ import { existsSync, readdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { CannotRun } from '../support/cannot-run.ts';
 import type { Network } from '../support/network.ts';
-import { type CommandResult, type Scratch, top } from '../support/processes.ts';
+import { type Scratch, top } from '../support/processes.ts';
 import { findProgram, Program } from '../support/programs.ts';
+import type { CommandResult } from '../support/subprocess.ts';
 import { until } from '../support/wait.ts';
 
 export const packageDirectory = '/usr/lib/node_modules/doozer';

@@ -7,7 +7,7 @@ import {
   deleteNamespace,
   resourcePath,
 } from '../kubernetes/features.ts';
-import type { CommandResult } from '../support/processes.ts';
+import type { CommandResult } from '../support/subprocess.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
 
 const chainCount = 60;

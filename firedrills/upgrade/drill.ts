@@ -3,7 +3,7 @@ import { newestVersion } from '../../src/core/tree/index.ts';
 import type { Campaign } from '../support/campaign.ts';
 import { runChecked } from '../support/checked-drill.ts';
 import { type DrillPlan, standardTimeoutMs } from '../support/plan.ts';
-import { freePorts, type Scratch, top } from '../support/processes.ts';
+import { freeAddresses, type Scratch, top } from '../support/processes.ts';
 import { findProgram } from '../support/programs.ts';
 import { installRelease, type Release, releasedLibrary, releases } from '../support/released.ts';
 import type { Reporter } from '../support/reporter.ts';
@@ -40,7 +40,7 @@ async function upgradeFrom(
   const released = installRelease(top, join(scratch.folder, release.version), release);
   const etcdctl =
     release.behaviourVersion >= etcdVersion ? findProgram('etcdctl', "Debian's etcd-client") : null;
-  const endpoints = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+  const endpoints = await freeAddresses(3);
   await runChecked(scratch, reporter, argv, {
     name: 'upgrade',
     voters: 3,

@@ -1,10 +1,16 @@
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import {
+  planMember,
+  toInitialFlags,
+  toRestoreArguments,
+  toServerArguments,
+} from '../../firedrills/support/etcd/launch.ts';
+import { runTool } from '../../firedrills/support/etcd/tools.ts';
 import { isEtcdBefore } from '../../firedrills/support/etcd/version.ts';
-import { findFreeAddresses } from './free-addresses.ts';
+import { Scratch } from '../../firedrills/support/processes.ts';
+import { Program } from '../../firedrills/support/programs.ts';
 import { until } from './until.ts';
 
 export { etcdVersion } from '../../firedrills/support/etcd/version.ts';
@@ -16,51 +22,30 @@ export { etcdVersion } from '../../firedrills/support/etcd/version.ts';
 export async function startEtcd(
   snapshot?: string,
 ): Promise<{ address: string; stop: () => Promise<void> }> {
-  const directory = mkdtempSync(
-    join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'doozer-etcd-'),
-  );
-  // The gateway dials the configured address, so port 0 does not work.
-  const [address = '', peer] = await findFreeAddresses(2);
-  const flags = {
-    'bcrypt-cost': 4,
-    'data-dir': join(directory, 'data'),
-    'listen-client-urls': `http://${address}`,
-    'advertise-client-urls': `http://${address}`,
-    'listen-peer-urls': `http://${peer}`,
-    'initial-advertise-peer-urls': `http://${peer}`,
-    'initial-cluster': `default=http://${peer}`,
-  };
-  const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
-  if (snapshot !== undefined) {
-    const restore = args.filter((arg) => /^--(data|initial)/.test(arg));
-    const tool = isEtcdBefore('3.5') ? 'etcdctl' : 'etcdutl';
-    execFileSync(tool, ['snapshot', 'restore', snapshot, ...restore], { stdio: 'pipe' });
-  }
-  const child = spawn('etcd', args, { stdio: ['ignore', 'ignore', 'pipe'] });
-  const exited = once(child, 'exit');
-  let log = '';
-  child.stderr.on('data', (chunk) => {
-    log = `${log}${chunk}`.slice(-2000);
-  });
-  const stop = async () => {
-    child.kill('SIGKILL');
-    await exited;
-    rmSync(directory, { recursive: true, force: true });
-  };
-  const isServing = () => {
-    if (child.exitCode !== null) throw new Error(`etcd exited: ${log}`);
-    const request = { method: 'POST', body: '{"key":"YQ=="}' };
-    return fetch(`http://${address}/v3/kv/range`, request).then(
-      // With authentication, the request lacks a user name.
-      ({ ok, status }) => ok || status === 400,
-      () => false,
-    );
-  };
+  const scratch = new Scratch(existsSync('/dev/shm') ? '/dev/shm' : tmpdir());
+  const stop = () => scratch.cleanUp();
   try {
+    const member = await planMember('default', join(scratch.folder, 'data'));
+    const flags = toInitialFlags(member, [member]);
+    if (snapshot !== undefined) {
+      const tool = isEtcdBefore('3.5') ? 'etcdctl' : 'etcdutl';
+      await runTool(tool, toRestoreArguments(member, snapshot, flags));
+    }
+    const args = toServerArguments(member, { ...flags, 'bcrypt-cost': '4' });
+    const etcd = new Program(scratch, 'etcd', ['etcd', ...args], { isTethered: true });
+    const isServing = () => {
+      etcd.expectRunning();
+      const request = { method: 'POST', body: '{"key":"YQ=="}' };
+      return fetch(`${member.clientUrl}/v3/kv/range`, request).then(
+        // With authentication, the request lacks a user name.
+        ({ ok, status }) => ok || status === 400,
+        () => false,
+      );
+    };
     await until(isServing, 'etcd to start', 25);
+    return { address: new URL(member.clientUrl).host, stop };
   } catch (error) {
     await stop();
     throw error;
   }
-  return { address, stop };
 }

@@ -1,13 +1,8 @@
-const timeoutMs = 90_000;
-/** Taken before a test can install fake timers. */
-const setRealTimeout = setTimeout;
-
-/** Most conditions hold at once. The others are polled less and less often, to leave them the CPU. */
-const pause = (attempt: number, leastMs = 1) =>
-  new Promise((resolve) => setRealTimeout(resolve, Math.max(leastMs, Math.min(attempt, 50))));
+import { poll } from '../../firedrills/support/wait.ts';
 
 /**
- * Polls `condition` until it is true.
+ * Polls `condition` until it is true. Most conditions hold at once. The others are polled less and
+ * less often, to leave them the CPU.
  *
  * @throws Error naming `what` after 90 seconds.
  */
@@ -16,22 +11,23 @@ export async function until(
   what = String(condition),
   everyMs = 1,
 ): Promise<void> {
-  const deadline = Date.now() + timeoutMs;
-  for (let attempt = 0; !(await condition()); attempt++) {
-    if (Date.now() > deadline) throw new Error(`Timed out waiting for: ${what}`);
-    await pause(attempt, everyMs);
-  }
+  const backOff = (attempt: number) => Math.max(everyMs, Math.min(attempt, 50));
+  await poll(what, condition, { timeoutMs: 90_000, everyMs: backOff });
 }
 
 /** Repeats `check` until it no longer throws, and returns its result. After 90 seconds, it throws the last error. */
 export async function eventually<T>(check: () => T | Promise<T>): Promise<T> {
-  const deadline = Date.now() + timeoutMs;
-  for (let attempt = 0; ; attempt++) {
+  let result: T;
+  let lastError: unknown;
+  const passes = async () => {
     try {
-      return await check();
+      result = await check();
+      return true;
     } catch (error) {
-      if (Date.now() > deadline) throw error;
+      lastError = error;
+      return false;
     }
-    await pause(attempt);
-  }
+  };
+  await until(passes).catch(() => Promise.reject(lastError));
+  return result;
 }

@@ -1,13 +1,10 @@
 // The procedures that several scenarios share. Unlike the steps of a sequence, they must succeed.
+
 import { randomUUID } from 'node:crypto';
 import { errorMessage } from '../../../src/base/index.ts';
-import {
-  type Cluster,
-  type Machines,
-  parseInitialFlags,
-  type Snapshot,
-} from '../../support/etcd/cluster.ts';
-import type { Flags, Member } from '../../support/etcd/member.ts';
+import type { Cluster, Machines, Snapshot } from '../../support/etcd/cluster.ts';
+import { type Flags, parseInitialFlags } from '../../support/etcd/launch.ts';
+import type { Member } from '../../support/etcd/member.ts';
 import { expect } from '../../support/wait.ts';
 
 /** Starts with stopped machines, and must end with at least three voters. */

@@ -1,9 +1,11 @@
 // The operations on a cluster. They use only etcd's flags and tools, so they run on either server.
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts, type Scratch } from '../processes.ts';
 import { until } from '../wait.ts';
-import { type Flags, Member, toArguments } from './member.ts';
+import { type Flags, toArguments, toInitialFlags, toRestoreArguments } from './launch.ts';
+import { Member } from './member.ts';
 import { runTool } from './tools.ts';
 
 export type ListedMember = {
@@ -199,8 +201,8 @@ export class Cluster {
     flags: Flags,
   ): Promise<void> {
     const initialFlags = toInitialFlags(member, members);
-    const all = { ...initialFlags, name: member.name, 'data-dir': member.directory, ...flags };
-    await runTool('etcdutl', ['snapshot', 'restore', snapshot.file, ...toArguments(all)]);
+    const args = toRestoreArguments(member, snapshot.file, { ...initialFlags, ...flags });
+    await runTool('etcdutl', args);
     member.initialFlags = initialFlags;
     member.received = new Set(snapshot.keys);
     member.rolledBack = this.#keys.slice(snapshot.writeCount);
@@ -216,19 +218,4 @@ export function findListed(
     list.find(({ name }) => name === member.name) ??
     list.find(({ peerUrl }) => peerUrl === member.peerUrl)
   );
-}
-
-/** Returns the settings that `member add` has printed. */
-export function parseInitialFlags(output: string): Flags {
-  const flags: Flags = {};
-  for (const [, name = '', value = ''] of output.matchAll(/^ETCD_(INITIAL\w+)="(.*)"$/gm))
-    flags[name.toLowerCase().replaceAll('_', '-')] = value;
-  return flags;
-}
-
-function toInitialFlags(member: Member, members: readonly Member[]): Flags {
-  return {
-    'initial-advertise-peer-urls': member.peerUrl,
-    'initial-cluster': members.map(({ name, peerUrl }) => `${name}=${peerUrl}`).join(),
-  };
 }

@@ -1,13 +1,8 @@
 import { rmSync } from 'node:fs';
-import { connect } from 'node:net';
 import { join } from 'node:path';
-import { type Scratch, top } from '../processes.ts';
+import { isListening, type Scratch, top } from '../processes.ts';
 import { Program } from '../programs.ts';
-
-export type Flags = Record<string, string>;
-
-export const toArguments = (flags: Flags): string[] =>
-  Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
+import { type Flags, type MemberPlan, toServerArguments } from './launch.ts';
 
 export const doozerEtcd: readonly string[] = [process.execPath, join(top, 'bin', 'doozer-etcd.js')];
 
@@ -16,7 +11,7 @@ const probeMs = 2000;
 const stopMs = 15_000;
 
 /** One machine. As in a unit file, its settings stay until a step changes them. */
-export class Member {
+export class Member implements MemberPlan {
   readonly name: string;
   directory: string;
   clientUrl = '';
@@ -52,16 +47,7 @@ export class Member {
 
   start(command: readonly string[] = this.#command): Program {
     if (this.program !== null) return this.program;
-    const args = toArguments({
-      name: this.name,
-      'data-dir': this.directory,
-      'listen-client-urls': this.clientUrl,
-      'advertise-client-urls': this.clientUrl,
-      'listen-peer-urls': this.peerUrl,
-      'listen-metrics-urls': this.metricsUrl,
-      ...this.initialFlags,
-      ...this.flags,
-    });
+    const args = toServerArguments(this, { ...this.initialFlags, ...this.flags });
     const env = { ...process.env, ...this.variables };
     const program = new Program(this.#scratch, this.#logName, [...command, ...args], { env });
     this.program = program;
@@ -73,12 +59,8 @@ export class Member {
   }
 
   async stop(signal: 'SIGKILL' | 'SIGTERM' = 'SIGTERM'): Promise<void> {
-    const { program } = this;
     this.isEnabled = false;
-    const timer = setTimeout(() => void program?.stop('SIGKILL'), stopMs);
-    program?.signal('SIGCONT');
-    await program?.stop(signal);
-    clearTimeout(timer);
+    await (signal === 'SIGKILL' ? this.program?.kill() : this.program?.end(stopMs));
   }
 
   deleteData(): void {
@@ -102,10 +84,6 @@ export class Member {
   }
 
   isListening(): Promise<boolean> {
-    const { hostname, port } = new URL(this.peerUrl);
-    const socket = connect(Number(port), hostname);
-    return new Promise<boolean>((resolve) => {
-      socket.on('connect', () => resolve(true)).on('error', () => resolve(false));
-    }).finally(() => socket.destroy());
+    return isListening(new URL(this.peerUrl).host);
   }
 }

@@ -1,10 +1,8 @@
 // Endpoints that are not voting members of the fenced etcd.
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+
 import { expect, onTestFinished } from 'vitest';
+import { Scratch } from '../../../firedrills/support/processes.ts';
+import { Program } from '../../../firedrills/support/programs.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import { findFreeAddresses } from '../../support/free-addresses.ts';
 import { until } from '../../support/until.ts';
@@ -12,14 +10,9 @@ import { acceptsWrites, etcdctl, needsEtcd, startMirror, startRealEtcd } from '.
 
 /** Runs `etcd` in an empty directory, and waits until it serves `address`. */
 async function spawnEtcd(address: string, line: string) {
-  const cwd = mkdtempSync(join(tmpdir(), 'doozer-etcd-'));
-  const child = spawn('etcd', line.split(' '), { cwd, stdio: 'ignore' });
-  const exited = once(child, 'exit');
-  const stop = async () => {
-    child.kill('SIGKILL');
-    await exited;
-    rmSync(cwd, { recursive: true, force: true });
-  };
+  const scratch = new Scratch();
+  new Program(scratch, 'etcd', ['etcd', ...line.split(' ')], { isTethered: true });
+  const stop = () => scratch.cleanUp();
   onTestFinished(stop);
   await until(async () => {
     const client = new GrpcClient(address);
