@@ -20,7 +20,7 @@ export async function startProgram(file, args, env) {
   helper.child.stderr.on('data', (chunk) => {
     stderr = (stderr + chunk).slice(-2000);
   });
-  const timer = setTimeout(helper.kill, readyTimeoutMs);
+  const timer = setTimeout(() => helper.kill(), readyTimeoutMs);
   await new Promise((ready, failed) => {
     helper.child.stdout.on('data', (chunk) => {
       stdout = (stdout + chunk).slice(-1000);
@@ -35,12 +35,4 @@ export async function startProgram(file, args, env) {
 }
 
 /** Closes a helper's stdin and resolves with everything it prints until it exits. */
-export async function readFinalOutput(helper) {
-  let stdout = '';
-  helper.child.stdout.on('data', (chunk) => {
-    stdout += chunk;
-  });
-  helper.child.stdin.end();
-  await helper.ended;
-  return stdout.trim();
-}
+export const readFinalOutput = async (helper) => (await helper.communicate('')).stdout.trim();

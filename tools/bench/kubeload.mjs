@@ -1,6 +1,7 @@
 // Runs peers/kubeload against clusters that last for one round.
+
+import { pause, poll } from '../lib/rig.mjs';
 import { readCpuMs } from './kernel.mjs';
-import { pause, until } from './nodes.mjs';
 import { createScratchDirectory, remove, runForOutput } from './processes.mjs';
 import { buildGo } from './toolchain.mjs';
 
@@ -44,7 +45,7 @@ export async function waitUntilIdle(cluster) {
     return readCpuMs(cluster.pids()) - before < idleCpuMs * cluster.members.length;
   };
   await pause(burstEndMs);
-  await until('the cluster does not become idle', isIdle, { everyMs: 0 });
+  await poll('the cluster to become idle', isIdle, { everyMs: 0 });
 }
 
 /** @throws if a request failed or a watch missed an event. */

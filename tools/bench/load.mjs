@@ -69,7 +69,7 @@ function promise() {
 async function waitWithTimeout(load, { secs = 0, warm = 0, op }) {
   // An open-ended run has no timeout, because the caller stops it.
   const endless = secs === 0 && op !== 'fill';
-  const timer = endless ? null : setTimeout(load.kill, (secs + warm) * 1000 + slackMs);
+  const timer = endless ? null : setTimeout(() => load.kill(), (secs + warm) * 1000 + slackMs);
   const status = await load.ended;
   clearTimeout(timer);
   return status;

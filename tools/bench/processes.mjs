@@ -1,18 +1,13 @@
 // Tracks every process and temporary directory of a benchmark, and cleans them up on completion,
 // failure or a signal. Only processes started here are signalled, by pid.
-import { spawn, spawnSync } from 'node:child_process';
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { rejectUnknownOptions, Subprocess } from '../lib/rig.mjs';
 
 const running = new Set();
 let isEnding = false;
 const folders = new Set();
-/**
- * With `setpriv` from util-linux, the kernel kills the children when this process dies for any
- * reason.
- */
-const hasSetpriv = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true']).status === 0;
 
 /** Creates a temporary directory, which `remove` or `cleanUp` deletes. */
 export function createScratchDirectory() {
@@ -26,6 +21,13 @@ export function remove(folder) {
   folders.delete(folder);
 }
 
+/** Signals the descendants too, in case the child is a launcher. */
+class ProcessTree extends Subprocess {
+  signal(name) {
+    if (this.isRunning) for (const pid of listProcessTree(this.pid).reverse()) sendTo(pid, name);
+  }
+}
+
 /**
  * Starts a program.
  *
@@ -34,55 +36,16 @@ export function remove(folder) {
  * `log` is the file that receives its output. Without it, stdout is a pipe (`child.stdout`), and
  * stdin is a pipe that closes when this process exits.
  */
-export function start(command, args, { log, cwd, env = {}, ipc = false } = {}) {
+export function start(command, args, { log, cwd, env = {}, ipc = false, ...rest } = {}) {
+  rejectUnknownOptions(rest);
   if (isEnding) throw new Error('cannot start a process during shutdown');
-  const fd = log === undefined ? null : openSync(log, 'a');
-  const stdio = fd === null ? ['pipe', 'pipe', 'pipe'] : ['ignore', fd, fd];
-  const [program, ...rest] = hasSetpriv
-    ? ['setpriv', '--pdeathsig', 'KILL', command, ...args]
-    : [command, ...args];
-  const child = spawn(program, rest.map(String), {
-    cwd,
+  const started = new ProcessTree([command, ...args].map(String), {
+    ...{ cwd, logFile: log, hasIpc: ipc, isTethered: true },
     env: { ...process.env, ...env },
-    stdio: ipc ? [...stdio, 'ipc'] : stdio,
   });
-  if (fd !== null) closeSync(fd);
-  child.stdin?.on('error', () => {});
-  const isRunning = () => child.exitCode === null && child.signalCode === null;
-  const ended = new Promise((resolve) => {
-    const settle = () => {
-      running.delete(handle);
-      resolve(child.exitCode);
-    };
-    child.once('close', settle);
-    child.once('error', settle);
-  });
-  const handle = {
-    child,
-    pid: child.pid,
-    ended,
-    isRunning,
-    log: () => (log === undefined ? '' : readFileSync(log, 'utf8')),
-    signal: (name) => {
-      if (!isRunning()) return;
-      // Signal descendants too, in case the child is a launcher.
-      for (const pid of listProcessTree(child.pid).reverse()) sendTo(pid, name);
-    },
-    /** Sends SIGTERM, then SIGKILL after `patienceMs`. */
-    end: async (patienceMs = 10_000) => {
-      handle.signal('SIGTERM');
-      handle.signal('SIGCONT');
-      const timer = setTimeout(() => handle.signal('SIGKILL'), patienceMs);
-      await ended;
-      clearTimeout(timer);
-    },
-    kill: async () => {
-      handle.signal('SIGKILL');
-      await ended;
-    },
-  };
-  running.add(handle);
-  return handle;
+  running.add(started);
+  void started.ended.then(() => running.delete(started));
+  return started;
 }
 
 function sendTo(pid, name) {
@@ -136,14 +99,8 @@ export function cleanUpOnSignals() {
 /** Runs a program to completion and returns its stdout. */
 export async function runForOutput(command, args, options = {}) {
   const handle = start(command, args, options);
-  const chunks = [];
-  const stderrChunks = [];
-  handle.child.stdout.on('data', (chunk) => chunks.push(chunk));
-  handle.child.stderr.on('data', (chunk) => stderrChunks.push(chunk));
-  const status = await handle.ended;
-  if (status !== 0) {
-    const stderr = Buffer.concat(stderrChunks).toString().slice(-2000);
-    throw new Error(`${command} exited with ${status ?? handle.child.signalCode}: ${stderr}`);
-  }
-  return Buffer.concat(chunks).toString();
+  const { status, stdout, stderr } = await handle.communicate();
+  if (status === 0) return stdout;
+  const reason = status ?? handle.child.signalCode;
+  throw new Error(`${command} exited with ${reason}: ${stderr.slice(-2000)}`);
 }

@@ -2,13 +2,13 @@
 // build and Debian's Chromium. Starts a temporary cluster and runs the node-failure drill on it. The
 // npm package includes the images, so shrink them with `pngquant --nofs -f --ext .png`.
 import { mkdirSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { chromium } from 'playwright-core';
 import objects from '../../test/browser/support/kubernetes-objects.json' with { type: 'json' };
-import { connectTo, freePort, pause, startNode, waitUntilServing } from '../bench/nodes.mjs';
+import { connectTo, freeAddress, startNode, waitUntilServing } from '../bench/nodes.mjs';
 import { cleanUp, cleanUpOnSignals, createScratchDirectory } from '../bench/processes.mjs';
 import { codeCacheEnv, top } from '../lib/files.mjs';
+import { isListening, pause } from '../lib/rig.mjs';
 
 const folder = process.argv[2] ?? join(top, 'docs/operations/web-view');
 const wide = { width: 1040, height: 640 };
@@ -55,23 +55,21 @@ try {
 
 /** Starts a node on the README's ports, or on free ports if those are in use. */
 async function start(listen, web) {
-  const address = `127.0.0.1:${await preferPort(listen)}`;
-  const webAddress = `127.0.0.1:${await preferPort(web)}`;
-  const extra =
-    nodes.length === 0 ? ['--etcd', `127.0.0.1:${await freePort()}`] : ['-a', nodes[0].address];
+  const address = await preferPort(listen);
+  const webAddress = await preferPort(web);
+  const extra = nodes.length === 0 ? ['--etcd', await freeAddress()] : ['-a', nodes[0].address];
   const args = ['-w', webAddress, '--web-edit', '-timeout', '5', ...extra];
   const data = join(scratch, String(nodes.length));
-  const node = { address, web: webAddress, ...startNode({ folder: scratch, address, data, args }) };
+  const node = Object.assign(startNode({ folder: scratch, address, data, args }), {
+    web: webAddress,
+  });
   nodes.push(node);
   await waitUntilServing(node, address);
 }
 
-function preferPort(wanted) {
-  return new Promise((resolve) => {
-    const server = createServer();
-    server.once('error', () => resolve(freePort()));
-    server.listen(wanted, '127.0.0.1', () => server.close(() => resolve(wanted)));
-  });
+async function preferPort(port) {
+  const address = `127.0.0.1:${port}`;
+  return (await isListening(address)) ? await freeAddress() : address;
 }
 
 /** Writes a realistic sample tree. */

@@ -3,9 +3,9 @@
 // while in use.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
+import { freePorts, pause } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { readMemory, startCpuMeter, sum } from '../kernel.mjs';
-import { freePort, pause } from '../nodes.mjs';
 import { listProcessTree } from '../processes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -37,7 +37,7 @@ export const backupCases = [
 
 function backupCase(name, about, mode) {
   const open = async (stage) => {
-    const port = await freePort();
+    const [port] = await freePorts(1);
     const store = await startHelper('object-store', [mode ?? 'none', port]);
     const env = {
       AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,

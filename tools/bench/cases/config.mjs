@@ -1,8 +1,9 @@
 // Compares a checked and confirmed change of a configuration with a watch event to the same programs.
 import { once } from 'node:events';
+import { poll } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { readCpuMs } from '../kernel.mjs';
-import { connectTo, until } from '../nodes.mjs';
+import { connectTo } from '../nodes.mjs';
 import { median } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
 
@@ -40,8 +41,8 @@ export const configCase = {
       return survey.programs.filter((one) => one.verdict === 'accepts' && one.revision >= revision)
         .length;
     };
-    await until(
-      'all programs report',
+    await poll(
+      'all programs to report',
       async () => (await countAccepting(null, 0)) === programCount,
     );
 

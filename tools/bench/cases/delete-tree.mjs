@@ -1,7 +1,9 @@
 // Deletes a directory with many files: doozer's client library against `etcdctl del --prefix`.
+
+import { pause, poll } from '../../lib/rig.mjs';
 import { writeFiles } from '../files.mjs';
 import { readCpuMs } from '../kernel.mjs';
-import { connectTo, pause, until } from '../nodes.mjs';
+import { connectTo } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 import { valueBytes } from './traffic.mjs';
 
@@ -80,7 +82,7 @@ function driveEtcd({ addresses, etcdctl }) {
 }
 
 const waitForCount = (members, countOn, count) =>
-  until(`the members do not have ${count} files`, async () => {
+  poll(`the members to have ${count} files`, async () => {
     const counts = await Promise.all(members.map((member) => countOn(member)));
     return counts.every((found) => found === count);
   });

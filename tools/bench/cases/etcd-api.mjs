@@ -1,7 +1,8 @@
 // Compares doozer's etcd API with etcd. One program, built on etcd's Go client, drives both.
+
+import { pause } from '../../lib/rig.mjs';
 import { readMemory, sum } from '../kernel.mjs';
 import { fill, runLoad } from '../load.mjs';
-import { pause } from '../nodes.mjs';
 import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 import { keys, valueBytes, warmSeconds } from './traffic.mjs';
 

@@ -1,8 +1,9 @@
 // Measures the write outage after the leader is killed (kill -9) or suspended (SIGSTOP): the
 // longest gap between successful puts. Twelve clients, spread over the nodes, retry continuously
 // with a 150 ms timeout.
+
+import { pause } from '../../lib/rig.mjs';
 import { startLoad } from '../load.mjs';
-import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const load = { op: 'put', clients: 12, patienceMs: 150, size: 256, keys: 1000 };

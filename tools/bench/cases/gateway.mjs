@@ -5,9 +5,10 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { userInfo } from 'node:os';
 import { join } from 'node:path';
+import { isListening, poll } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { runLoad } from '../load.mjs';
-import { freeAddress, isListening, until } from '../nodes.mjs';
+import { freeAddress } from '../nodes.mjs';
 import { start } from '../processes.mjs';
 
 const clients = 50;
@@ -150,7 +151,7 @@ async function startTraefik(scratch, address, instance) {
     ...[`--entryPoints.web.address=${address}`, `--providers.file.filename=${routes}`],
   ];
   const peer = await startPeer('traefik', words, folder, address);
-  await until('traefik did not load its route', async () => {
+  await poll('traefik to load its route', async () => {
     const response = await fetch(`http://${address}/`, { method: 'HEAD' });
     return response.ok;
   });
@@ -176,8 +177,8 @@ function startDnsmasq(scratch, address) {
 
 async function startPeer(command, words, folder, address) {
   const peer = start(command, words, { log: join(folder, 'log') });
-  await until(`${command} did not listen`, () => {
-    if (!peer.isRunning()) throw new Error(`${command} exited: ${peer.log().slice(-2000)}`);
+  await poll(`${command} to listen`, () => {
+    peer.expectRunning();
     return isListening(address);
   });
   return peer;

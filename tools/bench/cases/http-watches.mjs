@@ -1,9 +1,10 @@
 // The memory and CPU time that HTTP watches cost a node: while idle, and while a file that all of them watch changes
 // once a second. See docs/internals/benchmarks.md.
 import { join } from 'node:path';
+import { pause } from '../../lib/rig.mjs';
 import { readFinalOutput, startHelper } from '../helpers.mjs';
 import { readMemory, startCpuMeter } from '../kernel.mjs';
-import { connectTo, freeAddress, pause, startNode, waitUntilServing } from '../nodes.mjs';
+import { connectTo, freeAddress, startNode, waitUntilServing } from '../nodes.mjs';
 import { createScratchDirectory } from '../processes.mjs';
 import { getLaunchOptions } from '../systems/start.mjs';
 

@@ -1,6 +1,7 @@
 // Measures the resource usage of an idle node.
+
+import { pause } from '../../lib/rig.mjs';
 import { startCpuMeter, sum } from '../kernel.mjs';
-import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const settleMs = 5000;

@@ -1,10 +1,11 @@
 // Measures nodes with many files: startup, attaching a new node, and the cost of a put.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
+import { pause, poll } from '../../lib/rig.mjs';
 import { benchFileBody, benchFilePath, buildDataDirectory } from '../folder.mjs';
 import { readMemory } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
-import { connectTo, freeAddress, pause, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { connectTo, freeAddress, startNode, waitUntilServing } from '../nodes.mjs';
 import { createScratchDirectory, remove } from '../processes.mjs';
 import { getLaunchOptions, startCluster } from '../systems/start.mjs';
 
@@ -138,7 +139,7 @@ async function openAttach(stage) {
         const beganMs = performance.now();
         const data = join(template.scratch, `attached-${n}`);
         second = startNode({ ...common, address, data, args: ['-a', template.address] });
-        await until('the node did not become a voter', async () => {
+        await poll('the node to become a voter', async () => {
           return ((await client.get('/ctl/cal/1'))?.body.length ?? 0) > 0;
         });
         const votesMs = performance.now() - beganMs;

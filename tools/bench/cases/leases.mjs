@@ -1,9 +1,11 @@
 // Measures ephemeral files: the CPU cost of lease keep-alives and, after all holders are killed at
 // once, the time until the last file is deleted and the put latency of other clients meanwhile.
+
+import { pause, poll } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { startCpuMeter, sum } from '../kernel.mjs';
 import { startLoad, summariseBins } from '../load.mjs';
-import { connectTo, pause, until } from '../nodes.mjs';
+import { connectTo } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const clients = 1000;
@@ -72,8 +74,8 @@ async function killAll({ options, tools }, { addresses }, holders) {
     }
   })();
   const isGone = async () => (await client.stat('/leased')) === null;
-  await until('the leased files were not deleted', isGone, {
-    limitMs: expiryTimeoutMs,
+  await poll('the leased files to be deleted', isGone, {
+    timeoutMs: expiryTimeoutMs,
     everyMs: 20,
   });
   const lastGoneMs = Date.now() - killedMs;

@@ -55,7 +55,8 @@ async function startClients({ contender, tools }, cluster, clients) {
   const leader = await cluster.leader();
   const addrs = [...cluster.addresses.slice(leader), ...cluster.addresses.slice(0, leader)];
   const args = [...words, 'op=lock', `addrs=${addrs}`, `clients=${clients}`];
-  const { child, ended, kill } = start(command, args, { env });
+  const load = start(command, args, { env });
+  const { child, ended } = load;
   let stderr = '';
   child.stderr.on('data', (chunk) => {
     stderr = (stderr + chunk).slice(-2000);
@@ -69,7 +70,7 @@ async function startClients({ contender, tools }, cluster, clients) {
     if (result.acquired !== count) throw new Error(`acquired ${result.acquired} of ${count} locks`);
     return result;
   };
-  return { lock, kill };
+  return { lock, kill: () => load.kill() };
 }
 
 async function measure(load, cluster, count) {

@@ -4,9 +4,9 @@ import { randomBytes } from 'node:crypto';
 import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { pause } from '../../lib/rig.mjs';
 import { loadModule } from '../dist.mjs';
 import { startProgram } from '../helpers.mjs';
-import { pause } from '../nodes.mjs';
 import { quantile } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
 

@@ -1,11 +1,21 @@
 // Adds a fourth, non-voting member to a cluster with many files, and measures the CPU time of all
 // four processes until the new one has all the files.
+
 import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
+import {
+  isListening,
+  parseInitialFlags,
+  pause,
+  planMember,
+  poll,
+  toServerArguments,
+} from '../../lib/rig.mjs';
 import { benchPath, writeFiles } from '../files.mjs';
 import { readCpuMs } from '../kernel.mjs';
-import { connectTo, freeAddress, isListening, pause, startNode, until } from '../nodes.mjs';
+import { connectTo, freeAddress, startNode } from '../nodes.mjs';
 import { createScratchDirectory, remove, start } from '../processes.mjs';
+import { announceMember, quietFlags } from '../systems/etcd.mjs';
 import { getLaunchOptions, startCluster } from '../systems/start.mjs';
 import { valueBytes } from './traffic.mjs';
 
@@ -54,7 +64,7 @@ async function measure(stage, cluster, count) {
   const [beforeMs, beganMs] = [readCpuMs(cluster.pids()), performance.now()];
   const running = member.start();
   try {
-    await until('the new member does not listen', () => isListening(member.address), polling);
+    await poll('the new member to listen', () => isListening(member.address), polling);
     await member.waitFor(count);
     const sendersMs = readCpuMs(cluster.pids()) - beforeMs;
     const receiverMs = readCpuMs([running.pid]);
@@ -92,33 +102,19 @@ async function withClient(address, use) {
 }
 
 async function prepareEtcdMember({ options }, cluster, folder) {
-  const [address, peer] = [await freeAddress(), `http://${await freeAddress()}`];
-  const metrics = `http://${await freeAddress()}`;
-  const data = join(folder, 'data');
-  let added = null;
-  // etcd rejects a new member until the others have been connected for five seconds.
-  await until('etcd does not accept a new member', async () => {
-    added = await cluster
-      .etcdctl('member', 'add', 'new', '--learner', `--peer-urls=${peer}`)
-      .catch(() => null);
-    return added !== null;
-  });
-  const args = [
-    ...['--name', 'new', '--data-dir', data, '--logger', 'zap', '--log-level', 'error'],
-    ...['--listen-client-urls', `http://${address}`],
-    ...['--advertise-client-urls', `http://${address}`],
-    ...['--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer],
-    ...['--initial-cluster', /ETCD_INITIAL_CLUSTER="(.*)"/.exec(added)[1]],
-    ...['--initial-cluster-state', 'existing', '--listen-metrics-urls', metrics],
-  ];
+  const member = await planMember('new', join(folder, 'data'));
+  const { directory: data, metricsUrl: metrics } = member;
+  const address = new URL(member.clientUrl).host;
+  const added = await announceMember(cluster.etcdctl, member, '--learner');
+  const args = toServerArguments(member, { ...parseInitialFlags(added), ...quietFlags });
   return {
     address,
     start: () => start(options.etcd, args, { log: join(folder, 'new.log') }),
     // The member often serves no request for seven more seconds, until it has retried publishing
     // its address. That idle time must not count against etcd.
     waitFor: (count) =>
-      until(
-        'the new member does not catch up from a snapshot',
+      poll(
+        'the new member to catch up from a snapshot',
         async () => hasSnapshot(data) && (await readKeysMetric(metrics).catch(() => 0)) >= count,
         { everyMs: 100 },
       ),

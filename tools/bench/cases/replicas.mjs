@@ -1,10 +1,11 @@
 // Measures what replicas cost the leader at a steady put rate, and the throughput that they add.
 import { cpSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { pause, poll } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { dedicateCore, readCpuSeconds, readMemory, startCpuMeter, sum } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
-import { connectTo, freeAddress, pause, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { connectTo, freeAddress, startNode, waitUntilServing } from '../nodes.mjs';
 import { createScratchDirectory, remove } from '../processes.mjs';
 import { quantile } from '../statistics.mjs';
 import { getLaunchOptions, startCluster } from '../systems/start.mjs';
@@ -296,7 +297,7 @@ async function openBehind(stage) {
       try {
         const reader = await connectTo(address);
         const isCaughtUp = async () => (await reader.status()).appliedIndex >= appliedIndex;
-        await until('the replica did not catch up', isCaughtUp, { everyMs: 10, limitMs: 300_000 });
+        await poll('the replica to catch up', isCaughtUp, { everyMs: 10, timeoutMs: 300_000 });
         const tookMs = performance.now() - beganMs;
         const replicaUs = (readCpuSeconds(replica.pid) / entries) * 1e6;
         await reader.close();

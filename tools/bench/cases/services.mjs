@@ -1,8 +1,10 @@
 // Measures what service heartbeats cost the leader, through the client library and over HTTP.
 // 10,000 instances of 500 services hold 10 s leases and renew them three times per lease.
+
+import { pause } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { startCpuMeter, sum } from '../kernel.mjs';
-import { connectTo, pause } from '../nodes.mjs';
+import { connectTo } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const instances = 10_000;

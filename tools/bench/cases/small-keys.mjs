@@ -71,9 +71,9 @@ function podCase(limitMib, least) {
     if (contender.system === 'etcd') limitRunningProcess(cluster.pids()[0], limitMib);
     const filled = await kubeload('puts', { keys: 2 * least });
     const [node] = cluster.members;
-    const isOutOfMemory = contender.system === 'etcd' && !node.isRunning();
+    const isOutOfMemory = contender.system === 'etcd' && !node.isRunning;
     if (filled.unresponsive > 0 && !isOutOfMemory)
-      throw new Error(`no response after ${filled.keys} keys:\n${node.log().slice(-2000)}`);
+      throw new Error(`no response after ${filled.keys} keys:\n${node.tail()}`);
     return { accepted: filled.keys };
   };
   return {

@@ -3,9 +3,9 @@
 // thread between two timer ticks during a snapshot, including GC. `longestBetweenMs` is the same
 // between snapshots.
 import { fileURLToPath } from 'node:url';
+import { pause } from '../../lib/rig.mjs';
 import { readMemory } from '../kernel.mjs';
 import { startLoad, summariseBins } from '../load.mjs';
-import { pause } from '../nodes.mjs';
 import { startLarge } from './large.mjs';
 
 const inside = fileURLToPath(new URL('../programs/inside.mjs', import.meta.url));
@@ -81,7 +81,7 @@ async function putsAndSnapshots({ options, tools }, cluster) {
  * nodes.
  */
 function findSnapshotWindows(cluster, beganMs) {
-  const each = cluster.members.map((node) => parseSnapshots(node.log(), beganMs));
+  const each = cluster.members.map((node) => parseSnapshots(node.output, beganMs));
   const windows = each.flat();
   const untilMs = Math.min(...each.map((own) => own.at(-1)?.toMs ?? beganMs));
   const isDuring = (binEndMs) =>

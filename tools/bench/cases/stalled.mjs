@@ -1,9 +1,10 @@
 // Measures how stalled watchers, and watchers of files that never change, affect other clients.
 // Each round measures with and without them.
+
+import { pause } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { readMemory } from '../kernel.mjs';
 import { runLoad } from '../load.mjs';
-import { pause } from '../nodes.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const connections = 20;

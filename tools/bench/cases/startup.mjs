@@ -1,11 +1,14 @@
 // Measures the CPU time that the programs need to start: one read by the command-line client, and
 // the restart of a small node.
+
 import { mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { isListening, poll, toInitialFlags, toServerArguments } from '../../lib/rig.mjs';
 import { readThreadSeconds } from '../kernel.mjs';
-import { connectTo, freeAddress, isListening, nodeEnv, until } from '../nodes.mjs';
+import { connectTo, freeAddress, nodeEnv } from '../nodes.mjs';
 import { runForOutput, start } from '../processes.mjs';
 import { median } from '../statistics.mjs';
+import { quietFlags } from '../systems/etcd.mjs';
 
 const key = '/config/colour';
 const value = 'blue';
@@ -103,10 +106,10 @@ async function createSystem({ contender, options, scratch }, caseName) {
     start: async () => {
       const node = start(program, args, { env: system.env, log: join(folder, 'node.log') });
       const isUp = () => {
-        if (!node.isRunning()) throw new Error(`the node exited:\n${node.log().slice(-2000)}`);
+        node.expectRunning();
         return isListening(address);
       };
-      await until('the node does not listen', isUp, { everyMs: 10 });
+      await poll('the node to listen', isUp, { everyMs: 10 });
       return node;
     },
   };
@@ -132,16 +135,17 @@ function describeEtcd(program, folder, address, peer) {
   // Use the etcdctl of the same release.
   const etcdctl = join(dirname(program), 'etcdctl');
   const options = [`--endpoints=${address}`, '--dial-timeout=30s', '--command-timeout=30s'];
+  const member = {
+    name: 'm',
+    directory: join(folder, 'data'),
+    clientUrl: `http://${address}`,
+    peerUrl: `http://${peer}`,
+    metricsUrl: '',
+  };
+  const flags = { ...toInitialFlags(member, [member]), ...quietFlags };
   const getArgs = [...options, 'get', '--print-value-only', key];
   return {
-    nodeCommand: [
-      ...[program, '--name', 'm', '--data-dir', join(folder, 'data')],
-      ...['--listen-client-urls', `http://${address}`],
-      ...['--advertise-client-urls', `http://${address}`],
-      ...['--listen-peer-urls', `http://${peer}`],
-      ...['--initial-advertise-peer-urls', `http://${peer}`],
-      ...['--initial-cluster', `m=http://${peer}`, '--logger', 'zap', '--log-level', 'error'],
-    ],
+    nodeCommand: [program, ...toServerArguments(member, flags)],
     getCommand: [etcdctl, ...getArgs],
     put: () => runForOutput(etcdctl, [...options, 'put', key, value]),
     get: async () => (await runForOutput(etcdctl, getArgs)).trim(),

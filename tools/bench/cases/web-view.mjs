@@ -1,9 +1,10 @@
 // The cost and the latency of the web view. See docs/internals/benchmarks.md.
 import { join } from 'node:path';
+import { pause } from '../../lib/rig.mjs';
 import { benchFilePath, buildDataDirectory } from '../folder.mjs';
 import { readFinalOutput, startHelper } from '../helpers.mjs';
 import { readMemory, startCpuMeter } from '../kernel.mjs';
-import { connectTo, freeAddress, pause } from '../nodes.mjs';
+import { connectTo, freeAddress } from '../nodes.mjs';
 import { createScratchDirectory } from '../processes.mjs';
 import { quantile } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';

@@ -1,5 +1,5 @@
 // Stall scenarios with large numbers of leases, sessions and locks.
-import { until } from '../nodes.mjs';
+import { poll } from '../../lib/rig.mjs';
 import { range, transaction } from './probe.mjs';
 
 async function grant(raw, count, lengthMs, window = 0) {
@@ -50,7 +50,7 @@ export const leaseScenarios = [
       const leases = await grant(raw, 20_000, 30_000);
       await raw.run(leases.map((id) => ({ kind: 'set', path: `/e/${id}`, lease: id })));
       await probe.stall('expire20000LeasesMs', () =>
-        until('the files were not deleted', isGone(probe, '/e')),
+        poll('the files to be deleted', isGone(probe, '/e')),
       );
     },
   },

@@ -1,9 +1,10 @@
 // Runs one node, connects to it, and measures its event loop.
 import { dirname, join } from 'node:path';
+import { isListening, pause, poll } from '../../lib/rig.mjs';
 import { buildDataTemplate } from '../cases/large.mjs';
 import { loadModule } from '../dist.mjs';
 import { readThreadSeconds } from '../kernel.mjs';
-import { freeAddress, isListening, pause, startNode, until } from '../nodes.mjs';
+import { freeAddress, startNode } from '../nodes.mjs';
 import { createScratchDirectory, remove, runForOutput } from '../processes.mjs';
 import { waitForEtcdApi } from '../systems/doozer.mjs';
 import { getLaunchOptions } from '../systems/start.mjs';
@@ -75,7 +76,7 @@ export class Probe {
       nodeArgs: [...nodeArgs, '--import', inside],
       env: { ...env, BENCH_DIST: this.#stage.contender.stand.dist, ...this.#scenario.env },
     });
-    await until('the node did not listen', () => isListening(address), { limitMs: patienceMs });
+    await poll('the node to listen', () => isListening(address), { timeoutMs: patienceMs });
     this.client = await this.connect(this.#scenario.env?.DOOZER_RWSECRET);
     await this.client.get('/ctl/name');
     if (etcdAddress !== null) await waitForEtcdApi(etcdAddress);

@@ -1,6 +1,6 @@
 // Event loop stall scenarios with ten thousand watches on one connection: their cost per write,
 // event fan-out, and opening and closing them.
-import { pause, until } from '../nodes.mjs';
+import { pause, poll } from '../../lib/rig.mjs';
 import { range, transaction } from './probe.mjs';
 
 const count = 10_000;
@@ -59,7 +59,7 @@ export const watchScenarios = [
       const deliver = (request, events) => async () => {
         const expected = raw.events + events * count;
         await writer.run([request]);
-        await until('not all events arrived', () => raw.events >= expected);
+        await poll('all events to arrive', () => raw.events >= expected);
       };
       await probe.stall('fanOutMs', deliver({ kind: 'set', path: '/hot/a' }, 1));
       const many = transaction(

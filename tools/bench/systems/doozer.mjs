@@ -1,8 +1,11 @@
 // Starts a doozer cluster on loopback, with three voters by default.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { connectWithSecret, freeAddress, startNode, until, waitUntilServing } from '../nodes.mjs';
+import { poll, rejectUnknownOptions } from '../../lib/rig.mjs';
+import { connectWithSecret, freeAddress, startNode, waitUntilServing } from '../nodes.mjs';
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
+
+const planOptions = 'folder doozerd nodeArgs env args voters first etcd secret'.split(' ');
 
 /**
  * @param plan { folder, doozerd?, nodeArgs?, env?, args?, voters?, first?, etcd?, secret? }. `doozerd` is
@@ -11,6 +14,7 @@ import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
  */
 export async function startDoozer(plan) {
   const { folder, doozerd, nodeArgs = [], args = [], voters = memberCount, secret } = plan;
+  rejectUnknownOptions(plan, planOptions);
   const env = { ...plan.env, ...(secret && { DOOZERD_SECRET: secret }) };
   mkdirSync(folder, { recursive: true });
   const addresses = [plan.first?.address ?? (await freeAddress())];
@@ -48,7 +52,7 @@ export async function startDoozer(plan) {
 }
 
 export const waitForEtcdApi = (address) =>
-  until(`${address} does not serve the etcd API`, async () => {
+  poll(`${address} to serve the etcd API`, async () => {
     const response = await fetch(`http://${address}/health`);
     return (await response.json()).health === 'true';
   });
@@ -59,7 +63,7 @@ async function addVoters(address, voters, secret) {
   try {
     for (let slot = 1; slot < voters; slot++) {
       await client.set(`/ctl/cal/${slot}`, '', -1);
-      await until(`no node took slot ${slot}`, async () => {
+      await poll(`a node to take slot ${slot}`, async () => {
         const file = await client.get(`/ctl/cal/${slot}`);
         return (file?.body.length ?? 0) > 0;
       });
@@ -74,7 +78,7 @@ export async function findLeader(addresses, secret) {
   const client = await connectWithSecret(secret, addresses);
   try {
     let index = -1;
-    await until('no leader was elected', async () => {
+    await poll('a leader', async () => {
       const { leader } = await client.status();
       const { membership } = await client.members();
       index = addresses.indexOf(membership.addresses.get(leader));

@@ -1,9 +1,18 @@
 // Starts an etcd cluster on loopback with default settings. Like doozer, etcd syncs
 // every write.
+
 import { existsSync, mkdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { createCertificates } from '../certificates.mjs';
-import { freeAddress, until } from '../nodes.mjs';
+import {
+  Authority,
+  planMember,
+  poll,
+  rejectUnknownOptions,
+  toInitialFlags,
+  toRestoreArguments,
+  toServerArguments,
+  toTlsFlags,
+} from '../../lib/rig.mjs';
 import { runForOutput, start } from '../processes.mjs';
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
@@ -20,11 +29,16 @@ export function findRestoreTool(etcd) {
   return existsSync(etcdutl) ? etcdutl : 'etcdctl';
 }
 
-const toTlsFlags = (certs, prefix) => [
-  ...[`--${prefix}cert-file`, join(certs, 'cert.pem')],
-  ...[`--${prefix}key-file`, join(certs, 'key.pem')],
-  ...[`--${prefix}trusted-ca-file`, join(certs, 'ca.pem'), `--${prefix}client-cert-auth`],
-];
+export const quietFlags = { logger: 'zap', 'log-level': 'error' };
+
+/** Writes ca.pem into `folder`, and a cert.pem and key.pem that members and clients share. */
+function createCredentials(folder) {
+  mkdirSync(folder);
+  const authority = new Authority(folder, 'ca');
+  const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
+  authority.issue(certFile, keyFile, '/CN=bench');
+  return { caFile: authority.file, certFile, keyFile };
+}
 
 /**
  * @param plan { folder, command, env?, args?, voters?, tls?, restore?, metrics? }. `command` is etcd, or any
@@ -34,49 +48,49 @@ const toTlsFlags = (certs, prefix) => [
  * listens on its entry of `metricsAddresses`.
  */
 export async function startEtcd(plan) {
-  const { folder, command, args: more = [], voters = memberCount, restore } = plan;
+  const {
+    folder,
+    command,
+    env,
+    args = [],
+    voters = memberCount,
+    tls,
+    restore,
+    metrics,
+    ...rest
+  } = plan;
+  rejectUnknownOptions(rest);
   mkdirSync(folder, { recursive: true });
-  const certs = plan.tls ? join(folder, 'certs') : '';
-  if (plan.tls) await createCertificates(certs);
-  const toUrl = (address) => `${plan.tls ? 'https' : 'http'}://${address}`;
-  const addresses = [];
-  const peers = [];
-  const metricsAddresses = [];
-  const addClientAddresses = async () => {
-    addresses.push(await freeAddress());
-    if (plan.metrics) metricsAddresses.push(await freeAddress());
+  const certs = tls ? join(folder, 'certs') : '';
+  const tlsFlags = tls ? toTlsFlags(createCredentials(certs)) : {};
+  const [plans, addresses, metricsAddresses] = [[], [], []];
+  const planNext = () => {
+    const name = `m${plans.length}`;
+    return planMember(name, join(folder, name), tls ? 'https' : 'http');
   };
-  while (addresses.length < voters) {
-    await addClientAddresses();
-    peers.push(await freeAddress());
-  }
-  const toIdentityFlags = (index) => [
-    ...['--name', `m${index}`, '--data-dir', join(folder, `m${index}`)],
-    ...['--initial-advertise-peer-urls', toUrl(peers[index])],
-    ...['--initial-cluster', peers.map((peer, i) => `m${i}=${toUrl(peer)}`).join(',')],
-  ];
+  const register = (member) => {
+    plans.push(metrics ? member : { ...member, metricsUrl: '' });
+    addresses.push(new URL(member.clientUrl).host);
+    if (metrics) metricsAddresses.push(new URL(member.metricsUrl).host);
+  };
+  while (plans.length < voters) register(await planNext());
   const startMember = (index) => {
-    const [program, ...args] = [
-      ...command,
-      ...toIdentityFlags(index),
-      ...['--listen-client-urls', toUrl(addresses[index])],
-      ...['--advertise-client-urls', toUrl(addresses[index])],
-      ...['--listen-peer-urls', toUrl(peers[index])],
-      ...['--initial-cluster-state', index < voters ? 'new' : 'existing'],
-      ...(plan.tls ? [...toTlsFlags(certs, ''), ...toTlsFlags(certs, 'peer-')] : []),
-      ...(plan.metrics ? ['--listen-metrics-urls', `http://${metricsAddresses[index]}`] : []),
-      ...['--logger', 'zap', '--log-level', 'error'],
-      ...more,
-    ];
-    return start(program, args, { log: join(folder, `m${index}.log`), env: plan.env });
+    const flags = {
+      ...toInitialFlags(plans[index], plans),
+      'initial-cluster-state': index < voters ? 'new' : 'existing',
+      ...tlsFlags,
+      ...quietFlags,
+    };
+    const [program, ...words] = [...command, ...toServerArguments(plans[index], flags), ...args];
+    return start(program, words, { log: join(folder, `m${index}.log`), env });
   };
-  const clientFlags = plan.tls
+  const clientFlags = tls
     ? [`--cacert=${certs}/ca.pem`, `--cert=${certs}/cert.pem`, `--key=${certs}/key.pem`]
     : [];
   const etcdctl = (...args) =>
     runForOutput('etcdctl', [`--endpoints=${addresses}`, ...clientFlags, ...args]);
   const healthy = () =>
-    until('etcd did not become healthy', async () => {
+    poll('etcd to become healthy', async () => {
       try {
         await etcdctl('endpoint', 'health');
         return true;
@@ -91,18 +105,14 @@ export async function startEtcd(plan) {
   };
   const members = [];
   const addMember = async () => {
-    const [index, peer] = [members.length, await freeAddress()];
-    // etcd rejects a new member until the others have been connected for five seconds.
-    await until('etcd does not accept a new member', () =>
-      etcdctl('member', 'add', `m${index}`, `--peer-urls=${toUrl(peer)}`).catch(() => false),
-    );
-    peers.push(peer);
-    await addClientAddresses();
-    members.push(startMember(index));
+    const member = await planNext();
+    await announceMember(etcdctl, member);
+    register(member);
+    members.push(startMember(members.length));
   };
-  for (let index = 0; restore !== undefined && index < voters; index++) {
-    const args = ['snapshot', 'restore', restore.file, ...toIdentityFlags(index)];
-    await runForOutput(restore.tool, args);
+  for (const member of restore === undefined ? [] : plans) {
+    const flags = toInitialFlags(member, plans);
+    await runForOutput(restore.tool, toRestoreArguments(member, restore.file, flags));
   }
   return await killOnFailure(members, async () => {
     for (let index = 0; index < voters; index++) members.push(startMember(index));
@@ -111,3 +121,9 @@ export async function startEtcd(plan) {
     return createCluster({ system: 'etcd', etcdctl, addMember, certs, metricsAddresses, ...parts });
   });
 }
+
+/** Runs `member add` and returns its output. etcd refuses until its members have been connected for 5 s. */
+export const announceMember = (etcdctl, { name, peerUrl }, ...flags) =>
+  poll('etcd to accept a new member', () =>
+    etcdctl('member', 'add', name, `--peer-urls=${peerUrl}`, ...flags).catch(() => false),
+  );

@@ -11,11 +11,11 @@ let started = 0;
  * @param stage { contender: { name, system, stand, nodeArgs, env }, scratch, options }
  * @param more Additional options for `startDoozer`, and `etcdArgs`, the flags for etcd's members.
  */
-export function startCluster({ contender, scratch, options }, more = {}) {
+export function startCluster({ contender, scratch, options }, { etcdArgs, ...more } = {}) {
   const folder = join(scratch, `${contender.name}-${++started}`);
   if (contender.system === 'etcd') {
-    const { etcdArgs: args, voters } = more;
-    return startEtcd({ folder, command: [options.etcd], args, voters, metrics: true });
+    const { voters } = more;
+    return startEtcd({ folder, command: [options.etcd], args: etcdArgs, voters, metrics: true });
   }
   if (contender.system === 'zookeeper') return startZooKeeper({ folder });
   const { doozerd, nodeArgs, env } = getLaunchOptions(contender);
@@ -31,8 +31,10 @@ export function startCluster({ contender, scratch, options }, more = {}) {
  *
  * @param plan Options for `startEtcd`, and for doozer `via`, a command prefix, and `nodeArgs`.
  */
-export function startWithEtcdFlags({ contender, scratch, options }, plan) {
-  const { via = [], nodeArgs = [] } = plan;
+export function startWithEtcdFlags(
+  { contender, scratch, options },
+  { via = [], nodeArgs = [], ...plan },
+) {
   const folder = join(scratch, `${contender.name}-${++started}`);
   if (contender.system === 'etcd') return startEtcd({ ...plan, folder, command: [options.etcd] });
   const program = join(dirname(contender.stand.doozerd), 'doozer-etcd.js');

@@ -4,7 +4,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { freePort, until } from '../nodes.mjs';
+import { freePorts, poll } from '../../lib/rig.mjs';
 import { start } from '../processes.mjs';
 import { createCluster, killOnFailure, memberCount } from './cluster.mjs';
 
@@ -14,7 +14,8 @@ const queryTimeoutMs = 1000;
 export async function startZooKeeper({ folder }) {
   const ports = [];
   while (ports.length < memberCount) {
-    ports.push({ client: await freePort(), peer: await freePort(), election: await freePort() });
+    const [client, peer, election] = await freePorts(3);
+    ports.push({ client, peer, election });
   }
   for (const index of ports.keys()) writeSettings(join(folder, `s${index + 1}`), index, ports);
   const startMember = (index) => {
@@ -25,7 +26,7 @@ export async function startZooKeeper({ folder }) {
   };
   const modes = () => Promise.all(ports.map(({ client }) => queryMode(client)));
   const healthy = () =>
-    until('ZooKeeper did not become healthy', async () => {
+    poll('ZooKeeper to become healthy', async () => {
       const all = await modes();
       return all.every((mode) => mode !== null) && all.includes('leader');
     });
