@@ -97,7 +97,8 @@ install_conda() {
 # The real programs that the tests compare with or run against.
 install_test_programs() {
   install_debian chromium-headless-shell prometheus nghttp2-client haproxy etcd-server etcd-client \
-    python3-etcd3 python3-etcd3gw iproute2 && install_conda minio minio-server || return 1
+    python3-etcd3 python3-etcd3gw iproute2 curl openssl procps gpg gpg-agent gpgv xz-utils \
+    zsh fish man-db mandoc && install_conda minio minio-server || return 1
   PATH=$PATH:$scratch/minio/bin
 }
 

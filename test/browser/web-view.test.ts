@@ -7,7 +7,7 @@ import { path } from '../../src/core/paths/index.ts';
 import { openWeb } from '../server/api/listeners/support/web.ts';
 import { type FakeNode, otherId } from '../server/api/rpc/support/fake-node.ts';
 import { quietHost } from '../server/api/rpc/support/quiet-host.ts';
-import { Chromium, hasBrowser, mustHaveBrowser, seriousFindings } from './support/browser.ts';
+import { Chromium, hasBrowser, seriousFindings } from './support/browser.ts';
 import { NodeProcess } from './support/node-process.ts';
 
 const chromium = new Chromium();
@@ -60,13 +60,6 @@ async function expectFlash(page: Page, selector: string, action: () => unknown):
   await action();
   await watch.evaluate(({ seen }) => seen);
 }
-
-test.runIf(mustHaveBrowser)(
-  'a browser is installed (apt-get install chromium, or set CHROMIUM to its path)',
-  () => {
-    expect(hasBrowser).toBe(true);
-  },
-);
 
 describe.runIf(hasBrowser)('in a browser', () => {
   chromium.runForTests();

@@ -12,6 +12,7 @@ import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import { allSubcommands } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
+import { hasPrograms } from '../support/programs.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
@@ -119,8 +120,6 @@ describe('completion', () => {
   });
 });
 
-const hasShell = (name: string): boolean => spawnSync(name, ['-c', 'exit 0']).status === 0;
-
 /**
  * A directory with a stub `doozer` for the shell to find. The stub forwards to this process,
  * because Node starts slowly.
@@ -165,7 +164,7 @@ async function runShell(shell: string, words: readonly string[]): Promise<string
   return stdout.split('\n').slice(0, -1);
 }
 
-describe.runIf(hasShell('bash'))('in bash', () => {
+describe.runIf(hasPrograms('bash'))('in bash', () => {
   withProgram();
 
   /** Returns bash's completions for the last word of each line. */
@@ -196,7 +195,7 @@ done`;
   });
 });
 
-describe.runIf(hasShell('fish') && hasShell('bash'))('in fish', () => {
+describe.runIf(hasPrograms('fish', 'bash'))('in fish', () => {
   withProgram();
 
   it('completes commands, options and paths of the live cluster', async () => {
@@ -216,7 +215,7 @@ end`;
   });
 });
 
-describe.runIf(hasShell('zsh'))('in zsh', () => {
+describe.runIf(hasPrograms('zsh'))('in zsh', () => {
   it('the script has valid syntax', async () => {
     const terminal = new FakeTerminal();
     await doozer(['completion', 'zsh'], terminal);

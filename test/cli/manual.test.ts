@@ -10,6 +10,7 @@ import { allSubcommands } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';
 import { body, escapeRoff } from '../../tools/man/roff.ts';
+import { hasPrograms } from '../support/programs.ts';
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const written = pages(releaseVersion());
@@ -56,7 +57,7 @@ describe('the man pages', () => {
       expect(page).toContain(`.TP ${shownSpellings(flag).join(', ')} `);
   });
 
-  it.runIf(spawnSync('man', ['--version']).status === 0)('render in man without warnings', () => {
+  it.runIf(hasPrograms('man'))('render in man without warnings', () => {
     for (const file of Object.keys(written)) {
       const words = ['--warnings', '-E', 'UTF-8', '-l', '-Tutf8', '-Z', `${top}${folder}/${file}`];
       const { status: ended, stderr } = spawnSync('man', words, {
@@ -66,15 +67,12 @@ describe('the man pages', () => {
     }
   });
 
-  it.runIf(spawnSync('mandoc', ['-Tlint', '/dev/null']).error === undefined)(
-    'pass the mandoc linter',
-    () => {
-      for (const file of Object.keys(written)) {
-        const { stdout } = spawnSync('mandoc', ['-Tlint', '-Wwarning', `${top}${folder}/${file}`]);
-        expect(stdout.toString().replaceAll(/.*missing date.*\n/g, '')).toBe('');
-      }
-    },
-  );
+  it.runIf(hasPrograms('mandoc'))('pass the mandoc linter', () => {
+    for (const file of Object.keys(written)) {
+      const { stdout } = spawnSync('mandoc', ['-Tlint', '-Wwarning', `${top}${folder}/${file}`]);
+      expect(stdout.toString().replaceAll(/.*missing date.*\n/g, '')).toBe('');
+    }
+  });
 });
 
 describe('converting plain text to man markup', () => {

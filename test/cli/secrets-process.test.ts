@@ -1,6 +1,6 @@
 // Provokes many errors with known secrets, then searches all output and files for those secrets.
 
-import { type ChildProcess, spawnSync } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { connect as dialTcp } from 'node:net';
@@ -29,8 +29,8 @@ function start(words: readonly string[], env: Record<string, string> = {}) {
   return program;
 }
 
+/** Returns the command line that `ps` would show. */
 const readPsOutput = (child: ChildProcess): string =>
-  spawnSync('ps', ['-o', 'args=', '-p', String(child.pid)]).stdout.toString() +
   readFileSync(`/proc/${child.pid}/cmdline`, 'latin1').replaceAll('\0', ' ');
 
 const filesIn = (path: string): string[] =>

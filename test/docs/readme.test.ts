@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { hasPrograms } from '../support/programs.ts';
 import { startShell } from './shell.ts';
 
 const writtenPorts = ['8046', '8047', '8048', '8045', '8000', '8001', '8002', '8003', '2379'];
@@ -19,54 +20,58 @@ function createClone(withFreePorts: (path: string) => string): string {
   return clone;
 }
 
-it('replaces a node, runs the program and undoes a deletion as the README says', async () => {
-  const ports = await freePorts(writtenPorts.length);
-  const withFreePorts = (path: string) =>
-    readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
-      String(ports[writtenPorts.indexOf(port)]),
+it.runIf(hasPrograms('bash'))(
+  'replaces a node, runs the program and undoes a deletion as the README says',
+  async () => {
+    const ports = await freePorts(writtenPorts.length);
+    const withFreePorts = (path: string) =>
+      readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
+        String(ports[writtenPorts.indexOf(port)]),
+      );
+    const [, replace, apply, program, change, undo] = Array.from(
+      withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
+      ([, block]) => block,
     );
-  const [, replace, apply, program, change, undo] = Array.from(
-    withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
-    ([, block]) => block,
-  );
-  const clone = createClone(withFreePorts);
-  const run = startShell(clone);
-  const eventually = (command: string) => expect.poll(() => run(command), { interval: 500 });
-  const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
+    const clone = createClone(withFreePorts);
+    const run = startShell(clone);
+    const eventually = (command: string) => expect.poll(() => run(command), { interval: 500 });
+    const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
 
-  await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
-  await eventually('cat start.log').toContain('with 3 voters');
+    await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
+    await eventually('cat start.log').toContain('with 3 voters');
 
-  expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
+    expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
 
-  expect(await run(apply)).toContain('+ greeting: "hello"');
-  writeFileSync(join(clone, 'greeter.mts'), program);
-  // The second copy runs in a project as `npm init -y` creates it, whose .ts files are CommonJS.
-  await run(
-    `mkdir -p own/node_modules; ln -s ${clone} own/node_modules/doozer; cp greeter.mts own`,
-  );
-  writeFileSync(join(clone, 'own/package.json'), '{ "name": "own", "type": "commonjs" }');
-  const startGreeter = (log: string, directory = '.') =>
-    run(`node --import tsx ${directory}/greeter.mts >${log} 2>&1 & echo $!`);
-  const holder = Number(await startGreeter('first.log'));
-  await eventually('cat first.log').toContain(`hello from process ${holder}`);
-  const waiter = Number(await startGreeter('second.log', 'own'));
-  await eventually('cat second.log').toContain('waiting');
-  expect(await run(change)).toContain('not written: 2 of 2 programs reject it');
-  await eventually('cat first.log').toContain('bonjour');
-  expect(await run('cat second.log')).toBe('waiting for the lock\n');
-  process.kill(holder, 'SIGTERM');
+    expect(await run(apply)).toContain('+ greeting: "hello"');
+    writeFileSync(join(clone, 'greeter.mts'), program);
+    // The second copy runs in a project as `npm init -y` creates it, whose .ts files are CommonJS.
+    await run(
+      `mkdir -p own/node_modules; ln -s ${clone} own/node_modules/doozer; cp greeter.mts own`,
+    );
+    writeFileSync(join(clone, 'own/package.json'), '{ "name": "own", "type": "commonjs" }');
+    const startGreeter = (log: string, directory = '.') =>
+      run(`node --import tsx ${directory}/greeter.mts >${log} 2>&1 & echo $!`);
+    const holder = Number(await startGreeter('first.log'));
+    await eventually('cat first.log').toContain(`hello from process ${holder}`);
+    const waiter = Number(await startGreeter('second.log', 'own'));
+    await eventually('cat second.log').toContain('waiting');
+    expect(await run(change)).toContain('not written: 2 of 2 programs reject it');
+    await eventually('cat first.log').toContain('bonjour');
+    expect(await run('cat second.log')).toBe('waiting for the lock\n');
+    process.kill(holder, 'SIGTERM');
 
-  expect(await run(undo)).toMatch(/doozer undo .*\nEUR\n$/s);
+    expect(await run(undo)).toMatch(/doozer undo .*\nEUR\n$/s);
 
-  await eventually('cat second.log').toContain(`bonjour from process ${waiter}`);
-  const members = replace.trimEnd().split('\n').at(-1);
-  await eventually(members).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
-  expect(await run(members)).not.toContain(killed);
-  await run('kill $(jobs -pr); wait');
+    await eventually('cat second.log').toContain(`bonjour from process ${waiter}`);
+    const members = replace.trimEnd().split('\n').at(-1);
+    await eventually(members).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
+    expect(await run(members)).not.toContain(killed);
+    await run('kill $(jobs -pr); wait');
 
-  await run('node tools/start.mjs >restart.log 2>&1 &');
-  await eventually('cat restart.log').toContain('with 3 voters');
-  expect(await run(`node bin/doozer.js cat /shop/currency --address ${spare}`)).toBe('EUR\n');
-  await run('kill $(jobs -pr); wait');
-}, 180_000);
+    await run('node tools/start.mjs >restart.log 2>&1 &');
+    await eventually('cat restart.log').toContain('with 3 voters');
+    expect(await run(`node bin/doozer.js cat /shop/currency --address ${spare}`)).toBe('EUR\n');
+    await run('kill $(jobs -pr); wait');
+  },
+  180_000,
+);

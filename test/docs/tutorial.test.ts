@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { hasPrograms } from '../support/programs.ts';
 import { startShell } from './shell.ts';
 
 const tutorialPorts = ['8046', '8047', '8048', '3001', '3002'];
@@ -45,7 +46,7 @@ function createProject(): string {
   return directory;
 }
 
-it.each(['docs/tutorial.md', 'docs/first-service.md'])(
+it.runIf(hasPrograms('bash', 'curl')).each(['docs/tutorial.md', 'docs/first-service.md'])(
   'prints the output that %s shows for each command',
   async (path) => {
     const ports = await freePorts(tutorialPorts.length);

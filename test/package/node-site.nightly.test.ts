@@ -8,12 +8,9 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { hashFile } from '../../tools/release/archive.mjs';
 import { downloadNode } from '../../tools/release/node-site.mjs';
 import { architectures, nodeVersion } from '../../tools/release/targets.mjs';
+import { hasPrograms } from '../support/programs.ts';
 
-const hasPrograms = ['gpg', 'gpgv', 'xz'].every(
-  (name) => spawnSync(name, ['--version']).status === 0,
-);
-
-describe.runIf(hasPrograms)("Node's site", () => {
+describe.runIf(hasPrograms('gpg', 'gpgv', 'xz'))("Node's site", () => {
   let root: string;
   const at = (...path: string[]) => join(root, ...path);
   const gpg = (signer: string, args: string[], input = '') =>

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
 import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { createTestRun, until } from './runs.ts';
 
 async function listen(port = 0) {
@@ -99,7 +100,7 @@ describe("the reported cause of a program's exit", () => {
   });
 });
 
-it.runIf(process.getuid() === 0 && process.platform === 'linux')(
+it.runIf(process.getuid() === 0 && process.platform === 'linux' && hasPrograms('setpriv'))(
   'lets a program that dropped root touch $DOOZER_ALIVE and open /dev/stderr',
   async () => {
     const script = 'touch "$DOOZER_ALIVE" && echo "$DOOZER_ALIVE" >/dev/stderr && exit 78';

@@ -3,11 +3,12 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
+import { canRun } from '../../support/programs.ts';
 import { isRunning } from './runs.ts';
 import { createPair, createSite, dataKinds, dataOptions } from './site.ts';
 
 const isLinux = existsSync('/proc/self/stat');
-const canMount = spawnSync('unshare', ['-m', 'mount', '-t', 'tmpfs', 'none', '/tmp']).status === 0;
+const canMount = canRun('unshare', '-m', 'mount', '-t', 'tmpfs', 'none', '/tmp');
 const lease = ['--length', '10s'];
 const stopped = { name: 'shop', stopped: true };
 

@@ -8,6 +8,7 @@ import { sendOrder } from '../../../src/agent/supervisor/index.ts';
 import { allProcesses } from '../../../src/agent/supervisor/processes.ts';
 import { toShellLine } from '../../../src/agent/supervisor/watchdog.ts';
 import { launcher } from '../../cli/program.ts';
+import { canRun } from '../../support/programs.ts';
 import { createTestRun, isRunning, until } from './runs.ts';
 
 const idle = 'while :; do sleep 0.05 & wait $!; done';
@@ -82,32 +83,33 @@ it('forwards USR1, USR2, WINCH and HUP to the main process only, and opens no de
   expect(said.errors).not.toMatch(/debugger|inspector/i);
 });
 
-const hasScript = spawnSync('script', ['-qec', 'true', '/dev/null']).status === 0;
-
-it.runIf(hasScript)('forwards neither a resize nor the hang-up of its terminal', async () => {
-  const run = runWithEvents();
-  const terminal = spawn('script', ['-qec', `tty; exec ${toShellLine(run.line)}`, '/dev/null']);
-  onTestFinished(() => void terminal.kill('SIGKILL'));
-  const [device = ''] = String(await once(terminal.stdout, 'data')).split(/\s/);
-  await run.untilEvent('ready');
-  const [supervisor = Number.NaN] = run.now()?.keepers ?? [];
-  expect(spawnSync('stty', ['-F', device, 'cols', '123']).status).toBe(0);
-  process.kill(supervisor, 'SIGHUP');
-  await run.untilEvent('HUP');
-  terminal.kill('SIGKILL');
-  // The heartbeat counter advances every 100 ms, and the supervisor decides on SIGHUP within 300
-  // ms.
-  const beat = () => Number(run.folder.readFirstLine('keeper')?.split(' ')[2]);
-  const before = beat();
-  await until(() => beat() > before + 20, 'the supervisor to continue');
-  expect(run.events()).toEqual(['ready', 'HUP']);
-  process.kill(supervisor, 'SIGHUP');
-  await until(() => run.events().length === 3, 'a SIGHUP after the hang-up');
-});
+it.runIf(canRun('script', '-qec', 'true', '/dev/null'))(
+  'forwards neither a resize nor the hang-up of its terminal',
+  async () => {
+    const run = runWithEvents();
+    const terminal = spawn('script', ['-qec', `tty; exec ${toShellLine(run.line)}`, '/dev/null']);
+    onTestFinished(() => void terminal.kill('SIGKILL'));
+    const [device = ''] = String(await once(terminal.stdout, 'data')).split(/\s/);
+    await run.untilEvent('ready');
+    const [supervisor = Number.NaN] = run.now()?.keepers ?? [];
+    expect(spawnSync('stty', ['-F', device, 'cols', '123']).status).toBe(0);
+    process.kill(supervisor, 'SIGHUP');
+    await run.untilEvent('HUP');
+    terminal.kill('SIGKILL');
+    // The heartbeat counter advances every 100 ms, and the supervisor decides on SIGHUP within 300
+    // ms.
+    const beat = () => Number(run.folder.readFirstLine('keeper')?.split(' ')[2]);
+    const before = beat();
+    await until(() => beat() > before + 20, 'the supervisor to continue');
+    expect(run.events()).toEqual(['ready', 'HUP']);
+    process.kill(supervisor, 'SIGHUP');
+    await until(() => run.events().length === 3, 'a SIGHUP after the hang-up');
+  },
+);
 
 const container = [process.getuid?.() === 0 ? '-pf' : '-Urpf', '--mount-proc', '--kill-child'];
 
-describe.runIf(spawnSync('unshare', [...container, 'true']).status === 0)('as process 1', () => {
+describe.runIf(canRun('unshare', ...container, 'true'))('as process 1', () => {
   /** `preload` runs in each Node process before doozer's own code. */
   function start(preload: string) {
     const run = runWithEvents();

@@ -1,6 +1,6 @@
 // The output of `doozer run`, with real processes.
 
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -12,6 +12,7 @@ import { lastLines } from '../../../src/agent/supervisor/index.ts';
 import { findProcessByArgument } from '../../../src/agent/supervisor/processes.ts';
 import { readRecord } from '../../../src/agent/supervisor/record.ts';
 import { launcher } from '../../cli/program.ts';
+import { canRun, hasPrograms } from '../../support/programs.ts';
 import { createTestRun, until } from './runs.ts';
 import { canHideProc, startWithoutProc } from './without-proc.ts';
 
@@ -60,7 +61,7 @@ it('lets the program write without any supervisor, and prints that output later'
   expect([said.errors, run.pid()]).toEqual(['last\n', before.pid]);
 });
 
-it.runIf(process.platform === 'linux' && spawnSync('perl', ['-e', '1']).status === 0)(
+it.runIf(process.platform === 'linux' && hasPrograms('perl'))(
   'prints a large write that Node follows with process.exit()',
   async () => {
     const script = `process.stdout.write('123456789\\n'.repeat(50000)); process.exit(78)`;
@@ -126,7 +127,7 @@ it.runIf(canHideProc)('delivers output and detects a taken port without /proc', 
   expect(said.errors).toMatch(/^.* NODE_OPTIONS .*\nerror\n$/);
 });
 
-it.runIf(spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()]).status === 0)(
+it.runIf(canRun('unshare', '-Urm', 'mount', '-t', 'tmpfs', 'none', tmpdir()))(
   'keeps the program running on a full disk, and says that output may be lost',
   async () => {
     const { state } = createTestRun();

@@ -1,17 +1,19 @@
 // Imitates macOS on Linux: a mount namespace hides /proc, `process.platform` is "darwin", and `ps` takes macOS's options.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import { launcher } from '../../cli/program.ts';
+import { canRun, hasPrograms } from '../../support/programs.ts';
 
 const unshare = [process.getuid?.() === 0 ? '-m' : '-Urm', 'sh', '-c'];
 /** Moves /proc to the directory `$0`. */
 const hide = 'mount --rbind /proc "$0" && mount -t tmpfs none /proc && exec "$@"';
 
-export const canHideProc = spawnSync('unshare', [...unshare, hide, tmpdir(), 'true']).status === 0;
+export const canHideProc =
+  hasPrograms('ps') && canRun('unshare', ...unshare, hide, tmpdir(), 'true');
 
 /** The real `ps` needs /proc, so it runs in a separate namespace where /proc is visible again. */
 const ps = `#!/bin/sh

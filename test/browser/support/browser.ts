@@ -2,14 +2,13 @@ import { existsSync } from 'node:fs';
 import axe from 'axe-core';
 import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect } from 'vitest';
+import { hasRequirement } from '../../support/programs.ts';
 
 /** Debian's packages of the same names. The headless shell needs much less CPU time. */
 const installed = ['/usr/bin/chromium-headless-shell', '/usr/bin/chromium'].find(existsSync);
 const executablePath = process.env['CHROMIUM'] ?? installed ?? '';
 
-export const hasBrowser = existsSync(executablePath);
-/** In CI, skipped tests would go unnoticed, so a missing browser is a failure. */
-export const mustHaveBrowser = process.env['CI'] !== undefined;
+export const hasBrowser = hasRequirement('chromium', existsSync(executablePath));
 
 /** The timeout for browser waits. It is generous, because the machine may be busy. */
 const timeoutMs = 30_000;

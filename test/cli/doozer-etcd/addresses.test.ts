@@ -3,6 +3,7 @@ import { promisify } from 'node:util';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { chooseOwnUrl } from '../../../src/cli/doozer-etcd/own-url.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { grpc, lacks, nodes, start, startPair, stopAll } from './support.ts';
 
 afterEach(stopAll);
@@ -47,22 +48,24 @@ test('members with old flags or none find each other after all were updated', as
   expect(await grpc(moved[1]).get('k')).toBe('v');
 });
 
-test('restored members take their addresses from the restore', async ({ skip }) => {
-  skip(lacks('etcdctl'), 'needs etcdctl');
-  const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
-  await run('etcdctl', '--endpoints', (await start('old')).etcdAddress, 'snapshot', 'save', 'db');
-  const ports = await freePorts(2);
-  const cluster = ports.map((port) => `${port}=http://localhost:${port}`).join();
-  const restore = async (port) => {
-    const flags = `--name=${port} --data-dir=${port} --initial-cluster=${cluster} --initial-advertise-peer-urls=http://localhost:${port}`;
-    await run(
-      lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
-      'snapshot',
-      'restore',
-      'db',
-      ...flags.split(' '),
-    );
-    return (await start(`${port}`, { 'listen-peer-urls': `http://127.0.0.1:${port}` })).address;
-  };
-  expect(await Promise.all(ports.map(restore))).toEqual(ports.map((port) => `localhost:${port}`));
-});
+test.runIf(hasPrograms('etcdctl'))(
+  'restored members take their addresses from the restore',
+  async () => {
+    const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
+    await run('etcdctl', '--endpoints', (await start('old')).etcdAddress, 'snapshot', 'save', 'db');
+    const ports = await freePorts(2);
+    const cluster = ports.map((port) => `${port}=http://localhost:${port}`).join();
+    const restore = async (port) => {
+      const flags = `--name=${port} --data-dir=${port} --initial-cluster=${cluster} --initial-advertise-peer-urls=http://localhost:${port}`;
+      await run(
+        lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+        'snapshot',
+        'restore',
+        'db',
+        ...flags.split(' '),
+      );
+      return (await start(`${port}`, { 'listen-peer-urls': `http://127.0.0.1:${port}` })).address;
+    };
+    expect(await Promise.all(ports.map(restore))).toEqual(ports.map((port) => `localhost:${port}`));
+  },
+);

@@ -7,6 +7,7 @@ import { afterAll, expect, test } from 'vitest';
 import { etcdFlags, findEtcdFlag } from '../../../src/cli/doozer-etcd/flags.ts';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { pemFile } from '../../support/certificates.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'doozer-etcd-'));
@@ -177,9 +178,8 @@ test('doozerd warns about the variables of etcd', async () => {
   expect(terminal.errors).toContain('ignoring ETCD_DATA_DIR; only doozer-etcd');
 });
 
-test('knows every flag of the installed etcd', ({ skip }) => {
-  const { error, stderr, stdout } = spawnSync('etcd', ['--help'], { encoding: 'utf8' });
-  skip(error !== undefined, 'needs etcd');
+test.runIf(hasPrograms('etcd'))('knows every flag of the installed etcd', () => {
+  const { stderr, stdout } = spawnSync('etcd', ['--help'], { encoding: 'utf8' });
   const flags = [...(stdout + stderr).matchAll(/^ +--([\w-]+)(?: '(.*)')?/gm)];
   expect(flags.length).toBeGreaterThan(70);
   for (const [, name, byDefault] of flags) {

@@ -7,6 +7,7 @@ import { doozer } from '../../../src/cli/doozer.ts';
 import { ensureSelfSigned } from '../../../src/server/daemon/self-signed.ts';
 import { slots } from '../../server/daemon/support/test-nodes.ts';
 import { pemFile, pemFiles } from '../../support/certificates.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { eventually, until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 import { grpc, lacks, nodes, start, startPair, statusOf, stopAll } from './support.ts';
@@ -62,66 +63,69 @@ test('serves each URL with its own scheme, and no data at a metrics URL', async 
   ]).toEqual([405, 404, 200, 403, 200, 'failed', 403]);
 });
 
-test('a revoked certificate or intermediate is rejected on both ports once the list is reloaded', async ({
-  skip,
-}) => {
-  skip(lacks('openssl'), 'needs openssl');
-  // The signature of a list is not checked, so a CA with the same name can stand in.
-  const openssl = (...words) =>
-    execFileSync('openssl', words, { cwd: nodes.folder, stdio: 'pipe' });
-  const { file } = new Authority(nodes.folder, 'doozer test ca');
-  const sign = [
-    'ca',
-    '-config',
-    'conf',
-    '-cert',
-    file,
-    '-keyfile',
-    file.replace('.pem', '-key.pem'),
-  ];
-  writeFileSync(
-    nodes.data('conf'),
-    '[ca]\ndefault_ca=d\n[d]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n',
-  );
-  writeFileSync(nodes.data('index'), '');
-  writeFileSync(
-    nodes.data('between'),
-    readFileSync(pemFile('chained'), 'utf8').split(/(?=-----BEGIN)/)[1],
-  );
-  openssl(...sign, '-gencrl', '-out', 'crl');
-  const node = await start('a', {
-    'listen-client-urls': 'https://127.0.0.1:0',
-    'cert-file': pemFile('node'),
-    'key-file': pemFile('node-key'),
-    'trusted-ca-file': pemFile('ca'),
-    'client-crl-file': nodes.data('crl'),
-  });
-  const tryAll = () =>
-    Promise.all(
-      ['client', 'chained', 'node-b'].flatMap((name) => [
-        grpc(node, pemFiles(name, 'ca'))
-          .get('k')
-          .catch(({ code }) => code),
-        statusOf(`https://${node.address}/v1/tree/ctl/name`, readCredentials(pemFiles(name, 'ca'))),
-      ]),
+test.runIf(hasPrograms('openssl'))(
+  'a revoked certificate or intermediate is rejected on both ports once the list is reloaded',
+  async () => {
+    // The signature of a list is not checked, so a CA with the same name can stand in.
+    const openssl = (...words) =>
+      execFileSync('openssl', words, { cwd: nodes.folder, stdio: 'pipe' });
+    const { file } = new Authority(nodes.folder, 'doozer test ca');
+    const sign = [
+      'ca',
+      '-config',
+      'conf',
+      '-cert',
+      file,
+      '-keyfile',
+      file.replace('.pem', '-key.pem'),
+    ];
+    writeFileSync(
+      nodes.data('conf'),
+      '[ca]\ndefault_ca=d\n[d]\ndatabase=index\ndefault_md=sha256\ndefault_crl_days=1\n',
     );
-  expect(await tryAll()).toEqual([null, 200, null, 200, null, 200]);
-  for (const revoked of [pemFile('client'), 'between']) openssl(...sign, '-revoke', revoked);
-  appendFileSync(nodes.data('crl'), openssl(...sign, '-gencrl'));
-  node.reloadCertificates();
-  await expect.poll(tryAll).toEqual([-1, 403, -1, 403, null, 200]);
-  const der = openssl('crl', '-in', 'crl', '-outform', 'der');
-  for (const damaged of [
-    '',
-    'text',
-    der.subarray(0, -1),
-    openssl('x509', '-in', file, '-outform', 'der'),
-  ]) {
-    writeFileSync(nodes.data('crl'), damaged);
+    writeFileSync(nodes.data('index'), '');
+    writeFileSync(
+      nodes.data('between'),
+      readFileSync(pemFile('chained'), 'utf8').split(/(?=-----BEGIN)/)[1],
+    );
+    openssl(...sign, '-gencrl', '-out', 'crl');
+    const node = await start('a', {
+      'listen-client-urls': 'https://127.0.0.1:0',
+      'cert-file': pemFile('node'),
+      'key-file': pemFile('node-key'),
+      'trusted-ca-file': pemFile('ca'),
+      'client-crl-file': nodes.data('crl'),
+    });
+    const tryAll = () =>
+      Promise.all(
+        ['client', 'chained', 'node-b'].flatMap((name) => [
+          grpc(node, pemFiles(name, 'ca'))
+            .get('k')
+            .catch(({ code }) => code),
+          statusOf(
+            `https://${node.address}/v1/tree/ctl/name`,
+            readCredentials(pemFiles(name, 'ca')),
+          ),
+        ]),
+      );
+    expect(await tryAll()).toEqual([null, 200, null, 200, null, 200]);
+    for (const revoked of [pemFile('client'), 'between']) openssl(...sign, '-revoke', revoked);
+    appendFileSync(nodes.data('crl'), openssl(...sign, '-gencrl'));
     node.reloadCertificates();
-  }
-  expect(await tryAll()).toEqual([-1, 403, -1, 403, null, 200]);
-});
+    await expect.poll(tryAll).toEqual([-1, 403, -1, 403, null, 200]);
+    const der = openssl('crl', '-in', 'crl', '-outform', 'der');
+    for (const damaged of [
+      '',
+      'text',
+      der.subarray(0, -1),
+      openssl('x509', '-in', file, '-outform', 'der'),
+    ]) {
+      writeFileSync(nodes.data('crl'), damaged);
+      node.reloadCertificates();
+    }
+    expect(await tryAll()).toEqual([-1, 403, -1, 403, null, 200]);
+  },
+);
 
 test.each([{ allowedNames: ['doozer test node'] }, { allowedHosts: ['localhost'] }])(
   '%j applies to peers and clients',
@@ -143,68 +147,71 @@ test.each([{ allowedNames: ['doozer test node'] }, { allowedHosts: ['localhost']
   },
 );
 
-test('starts from restored directories at the same revision, and never joins the cluster that it replaces', async ({
-  skip,
-}) => {
-  skip(lacks('etcdctl'), 'needs etcdctl');
-  const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
-  const source = await start('source');
-  const value = 'v'.repeat(100_000);
-  await grpc(source).put('k', value);
-  await run('etcdctl', '--endpoints', source.etcdAddress, 'snapshot', 'save', 'db');
-  const restore = (indexes: number[]) => async (cluster, urls) => {
-    await run('rm', '-rf', ...indexes.map((i) => 'ab'[i]));
-    for (const i of indexes)
-      await run(
-        lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
-        'snapshot',
-        'restore',
-        'db',
-        `--name=${'ab'[i]}`,
-        `--data-dir=${'ab'[i]}`,
-        `--initial-cluster=${cluster}`,
-        `--initial-advertise-peer-urls=${urls[i]}`,
-      );
-  };
-  const pair = await startPair(
-    'http',
-    { 'initial-cluster-state': 'existing', 'force-new-cluster': 'true' },
-    restore([0, 1]),
-  );
-  expect(await grpc(pair[1]).call('range', { key: 'k' })).toMatchObject({
-    header: { revision: 2 },
-    count: 1,
-  });
-  for (const node of pair) expect(await grpc(node).get('k')).toBe(value);
-  expect(readdirSync(nodes.data('a/member/doozer/values'))).not.toEqual([]);
-  expect(readdirSync(nodes.data('b/member/wal'))).toEqual([]);
-
-  // A third voter keeps the old cluster's quorum.
-  await (await nodes.client(...pair)).set('/ctl/cal/2', '', 0);
-  const third = await nodes.start('c', { clusterName: 'etcd-cluster', attach: [pair[0].address] });
-  const old = await nodes.client(third);
-  await until(async () => !(await slots(old)).includes(''));
-  await grpc(pair[0]).put('k', 'later');
-  const urls = pair.map(({ address }) => `http://${address}`);
-  const rollBack = async (i: number) => {
-    await pair[i].stop();
-    await restore([i])(`a=${urls[0]},b=${urls[1]}`, urls);
-    return start('ab'[i], {
-      'listen-peer-urls': urls[i],
-      'log-level': 'info',
-      'log-outputs': nodes.data('log'),
+test.runIf(hasPrograms('etcdctl'))(
+  'starts from restored directories at the same revision, and never joins the cluster that it replaces',
+  async () => {
+    const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
+    const source = await start('source');
+    const value = 'v'.repeat(100_000);
+    await grpc(source).put('k', value);
+    await run('etcdctl', '--endpoints', source.etcdAddress, 'snapshot', 'save', 'db');
+    const restore = (indexes: number[]) => async (cluster, urls) => {
+      await run('rm', '-rf', ...indexes.map((i) => 'ab'[i]));
+      for (const i of indexes)
+        await run(
+          lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+          'snapshot',
+          'restore',
+          'db',
+          `--name=${'ab'[i]}`,
+          `--data-dir=${'ab'[i]}`,
+          `--initial-cluster=${cluster}`,
+          `--initial-advertise-peer-urls=${urls[i]}`,
+        );
+    };
+    const pair = await startPair(
+      'http',
+      { 'initial-cluster-state': 'existing', 'force-new-cluster': 'true' },
+      restore([0, 1]),
+    );
+    expect(await grpc(pair[1]).call('range', { key: 'k' })).toMatchObject({
+      header: { revision: 2 },
+      count: 1,
     });
-  };
-  const waiting = rollBack(1);
-  await eventually(() =>
-    expect(readFileSync(nodes.data('log'), 'utf8')).toContain('did not start from this restore'),
-  );
-  expect((await old.members()).membership.learners).toEqual([]);
-  await old.close();
-  await third.stop();
-  for (const node of await Promise.all([rollBack(0), waiting]))
-    expect(await grpc(node).get('k')).toBe(value);
-});
+    for (const node of pair) expect(await grpc(node).get('k')).toBe(value);
+    expect(readdirSync(nodes.data('a/member/doozer/values'))).not.toEqual([]);
+    expect(readdirSync(nodes.data('b/member/wal'))).toEqual([]);
+
+    // A third voter keeps the old cluster's quorum.
+    await (await nodes.client(...pair)).set('/ctl/cal/2', '', 0);
+    const third = await nodes.start('c', {
+      clusterName: 'etcd-cluster',
+      attach: [pair[0].address],
+    });
+    const old = await nodes.client(third);
+    await until(async () => !(await slots(old)).includes(''));
+    await grpc(pair[0]).put('k', 'later');
+    const urls = pair.map(({ address }) => `http://${address}`);
+    const rollBack = async (i: number) => {
+      await pair[i].stop();
+      await restore([i])(`a=${urls[0]},b=${urls[1]}`, urls);
+      return start('ab'[i], {
+        'listen-peer-urls': urls[i],
+        'log-level': 'info',
+        'log-outputs': nodes.data('log'),
+      });
+    };
+    const waiting = rollBack(1);
+    await eventually(() =>
+      expect(readFileSync(nodes.data('log'), 'utf8')).toContain('did not start from this restore'),
+    );
+    expect((await old.members()).membership.learners).toEqual([]);
+    await old.close();
+    await third.stop();
+    for (const node of await Promise.all([rollBack(0), waiting]))
+      expect(await grpc(node).get('k')).toBe(value);
+  },
+);
 
 test('a self-signed certificate is replaced only before it expires, or for a new host', async () => {
   const files = { certFile: nodes.data('c'), keyFile: nodes.data('k') };

@@ -6,7 +6,7 @@ import { freePorts } from '../../../firedrills/support/processes.ts';
 import { EtcdDataDirectory } from '../../../src/cli/doozer-etcd/data-directory.ts';
 import { createKeys, writeDatabase } from '../../protocol/etcd/support.ts';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
-import { etcdVersion } from '../../support/etcd-process.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { eventually } from '../../support/until.ts';
 import { grpc, lacks, nodes, start, startPair, stopAll } from './support.ts';
 
@@ -23,18 +23,20 @@ const expectVoters = (node, count: number) =>
     )
     .toEqual(Array(count).fill(true));
 
-test('etcd does not start in the directory, and a copy of its database fails', async ({ skip }) => {
-  skip(etcdVersion === null, 'needs etcd');
-  const node = await start('a');
-  await grpc(node).put('k', 'v');
-  await node.stop();
-  const urls = ['listen-peer', 'listen-client', 'advertise-client'].map(
-    (kind) => `--${kind}-urls=http://127.0.0.1:0`,
-  );
-  await expect(run('etcd', '--data-dir=a', ...urls)).rejects.toThrow('is a directory');
-  expect(() => copyFileSync(nodes.data('a/member/snap/db'), nodes.data('copy'))).toThrow();
-  expect(await grpc(await start('a')).get('k')).toBe('v');
-});
+test.runIf(hasPrograms('etcd'))(
+  'etcd does not start in the directory, and a copy of its database fails',
+  async () => {
+    const node = await start('a');
+    await grpc(node).put('k', 'v');
+    await node.stop();
+    const urls = ['listen-peer', 'listen-client', 'advertise-client'].map(
+      (kind) => `--${kind}-urls=http://127.0.0.1:0`,
+    );
+    await expect(run('etcd', '--data-dir=a', ...urls)).rejects.toThrow('is a directory');
+    expect(() => copyFileSync(nodes.data('a/member/snap/db'), nodes.data('copy'))).toThrow();
+    expect(await grpc(await start('a')).get('k')).toBe('v');
+  },
+);
 
 test('the advice for a directory in which both servers have run keeps the data', async () => {
   const node = await start('a b');
@@ -125,77 +127,83 @@ test('with authentication, --force-new-cluster tells a running minority from a q
   expect(await root.get('k')).toBe('v');
 });
 
-test('saves a snapshot without a quorum, and starts from it with --wal-dir', async ({ skip }) => {
-  skip(lacks('etcdctl'), 'needs etcdctl');
-  const [a, b] = await startPair('http');
-  await grpc(a).put('k', 'v');
-  await b.stop(true);
-  await eventually(() => run('etcdctl', '--endpoints', a.etcdAddress, 'snapshot', 'save', 'db'));
-  await run(
-    lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
-    'snapshot',
-    'restore',
-    'db',
-    '--data-dir=c',
-    '--wal-dir=wal',
-  );
-  for (const expected of ['v', 'later']) {
-    const node = await start('c', { 'wal-dir': nodes.data('wal') });
-    expect(await grpc(node).get('k')).toBe(expected);
-    await grpc(node).put('k', 'later');
-    await node.stop();
-    writeFileSync(nodes.data('wal/0000000000000001-0000000000000009.wal'), '');
-  }
-});
-
-test('refuses a restore by copying files, which would serve old data or none', async ({ skip }) => {
-  skip(lacks('etcdctl'), 'needs etcdctl');
-  const node = await start('a');
-  await run('etcdctl', '--endpoints', node.etcdAddress, 'snapshot', 'save', 'saved');
-  await node.stop();
-  await run(
-    lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
-    'snapshot',
-    'restore',
-    'saved',
-    '--data-dir=restored',
-  );
-  for (const [script, advice] of [
-    ['rm -r * && cp -R ../../a/member/snap .', 'member/doozer is missing'],
-    ['cp ../../saved snap/db', 'etcdutl snapshot restore'],
-    ['rm -r doozer snap/db && cp ../../saved snap/db', 'without a log'],
-    ['rm -r snap && cp -R ../../restored/member/* .', "already has a node's data"],
-  ]) {
-    await run('sh', '-c', `rm -rf b && cp -R a b && cd b/member && ${script}`);
-    await expect(start('b')).rejects.toThrow(advice);
-  }
-  rmSync(nodes.data('a/member/doozer'), { recursive: true });
-  await expectVoters(await start('a'), 1);
-});
-
-test('snapshots of one revision differ if their roles or values do', async ({ skip }) => {
-  skip(lacks('etcdctl'), 'needs etcdctl');
-  const { etcdAddress } = await start('a');
-  const restore = async (name: string) => {
-    await run('etcdctl', '--endpoints', etcdAddress, 'snapshot', 'save', 'db');
+test.runIf(hasPrograms('etcdctl'))(
+  'saves a snapshot without a quorum, and starts from it with --wal-dir',
+  async () => {
+    const [a, b] = await startPair('http');
+    await grpc(a).put('k', 'v');
+    await b.stop(true);
+    await eventually(() => run('etcdctl', '--endpoints', a.etcdAddress, 'snapshot', 'save', 'db'));
     await run(
       lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
       'snapshot',
       'restore',
       'db',
-      `--data-dir=${name}`,
+      '--data-dir=c',
+      '--wal-dir=wal',
     );
-    return new EtcdDataDirectory(nodes.data(name)).readRestoredData();
-  };
-  const before = await restore('before');
-  await run('etcdctl', '--endpoints', etcdAddress, 'role', 'add', 'reader');
-  const after = await restore('after');
-  expect(after.description).toBe(before.description);
-  expect(after.digest).not.toBe(before.digest);
-  const digests = ['one', 'two'].map((value) => {
-    const keys = [{ ...createKeys(1)[0], value: Buffer.from(value) }];
-    writeFileSync(after.path, writeDatabase({ revision: 2, keys }));
-    return new EtcdDataDirectory(nodes.data('after')).readRestoredData().digest;
-  });
-  expect(digests[0]).not.toBe(digests[1]);
-});
+    for (const expected of ['v', 'later']) {
+      const node = await start('c', { 'wal-dir': nodes.data('wal') });
+      expect(await grpc(node).get('k')).toBe(expected);
+      await grpc(node).put('k', 'later');
+      await node.stop();
+      writeFileSync(nodes.data('wal/0000000000000001-0000000000000009.wal'), '');
+    }
+  },
+);
+
+test.runIf(hasPrograms('etcdctl'))(
+  'refuses a restore by copying files, which would serve old data or none',
+  async () => {
+    const node = await start('a');
+    await run('etcdctl', '--endpoints', node.etcdAddress, 'snapshot', 'save', 'saved');
+    await node.stop();
+    await run(
+      lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+      'snapshot',
+      'restore',
+      'saved',
+      '--data-dir=restored',
+    );
+    for (const [script, advice] of [
+      ['rm -r * && cp -R ../../a/member/snap .', 'member/doozer is missing'],
+      ['cp ../../saved snap/db', 'etcdutl snapshot restore'],
+      ['rm -r doozer snap/db && cp ../../saved snap/db', 'without a log'],
+      ['rm -r snap && cp -R ../../restored/member/* .', "already has a node's data"],
+    ]) {
+      await run('sh', '-c', `rm -rf b && cp -R a b && cd b/member && ${script}`);
+      await expect(start('b')).rejects.toThrow(advice);
+    }
+    rmSync(nodes.data('a/member/doozer'), { recursive: true });
+    await expectVoters(await start('a'), 1);
+  },
+);
+
+test.runIf(hasPrograms('etcdctl'))(
+  'snapshots of one revision differ if their roles or values do',
+  async () => {
+    const { etcdAddress } = await start('a');
+    const restore = async (name: string) => {
+      await run('etcdctl', '--endpoints', etcdAddress, 'snapshot', 'save', 'db');
+      await run(
+        lacks('etcdutl') ? 'etcdctl' : 'etcdutl',
+        'snapshot',
+        'restore',
+        'db',
+        `--data-dir=${name}`,
+      );
+      return new EtcdDataDirectory(nodes.data(name)).readRestoredData();
+    };
+    const before = await restore('before');
+    await run('etcdctl', '--endpoints', etcdAddress, 'role', 'add', 'reader');
+    const after = await restore('after');
+    expect(after.description).toBe(before.description);
+    expect(after.digest).not.toBe(before.digest);
+    const digests = ['one', 'two'].map((value) => {
+      const keys = [{ ...createKeys(1)[0], value: Buffer.from(value) }];
+      writeFileSync(after.path, writeDatabase({ revision: 2, keys }));
+      return new EtcdDataDirectory(nodes.data('after')).readRestoredData().digest;
+    });
+    expect(digests[0]).not.toBe(digests[1]);
+  },
+);

@@ -4,11 +4,12 @@ import { expect, onTestFinished, test } from 'vitest';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { GrpcClient } from '../../server/api/etcd/support.ts';
 import { startNode } from '../../server/api/etcd/users/support.ts';
-import { etcdVersion, startEtcd } from '../../support/etcd-process.ts';
+import { startEtcd } from '../../support/etcd-process.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
-export const needsEtcd = test.runIf(etcdVersion !== null || process.env['CI'] !== undefined);
+export const needsEtcd = test.runIf(hasPrograms('etcd', 'etcdctl'));
 
 /** Blocks this process, so that the command under test does nothing meanwhile. */
 export const etcdctl = (address: string, line: string) =>

@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ClusterError, formatShellCommand, limits } from '../../../src/base/index.ts';
 import { readPastFiles } from '../../../src/cli/commands/history-at.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { canRun } from '../../support/programs.ts';
 import { pickColumns } from '../../support/scale.ts';
 import { launcher, startProgram } from '../program.ts';
 import { numbered, useRealNode } from '../real-node.ts';
@@ -179,21 +180,24 @@ describe('on a terminal', () => {
   });
 
   // The options of script(1) are those of util-linux.
-  it.runIf(process.platform === 'linux')('also asks if the input is a pipe', async () => {
-    await fill('/pipe', { a: '1', b: '2', c: '3' });
-    const line = `${defineDoozer}; echo a: 1 | doozer import /pipe --prune`;
-    const env = { ...process.env, DOOZER_URI: address(), SHELL: '/bin/sh' };
-    const child = spawn('script', ['-qec', line, '/dev/null'], { env });
-    onTestFinished(() => void child.kill('SIGKILL'));
-    let screen = '';
-    child.stdout.on('data', (chunk: Buffer) => {
-      screen += chunk.toString();
-      if (screen.endsWith('[y/N] ')) child.stdin.write('y\n');
-    });
-    expect(await once(child, 'close')).toEqual([0, null]);
-    expect(screen).toContain('Delete 2 of 3 files at /pipe?');
-    expect(await read('/pipe')).toEqual({ a: '1' });
-  });
+  it.runIf(canRun('script', '-qec', 'true', '/dev/null'))(
+    'also asks if the input is a pipe',
+    async () => {
+      await fill('/pipe', { a: '1', b: '2', c: '3' });
+      const line = `${defineDoozer}; echo a: 1 | doozer import /pipe --prune`;
+      const env = { ...process.env, DOOZER_URI: address(), SHELL: '/bin/sh' };
+      const child = spawn('script', ['-qec', line, '/dev/null'], { env });
+      onTestFinished(() => void child.kill('SIGKILL'));
+      let screen = '';
+      child.stdout.on('data', (chunk: Buffer) => {
+        screen += chunk.toString();
+        if (screen.endsWith('[y/N] ')) child.stdin.write('y\n');
+      });
+      expect(await once(child, 'close')).toEqual([0, null]);
+      expect(screen).toContain('Delete 2 of 3 files at /pipe?');
+      expect(await read('/pipe')).toEqual({ a: '1' });
+    },
+  );
 });
 
 describe('the undo command', () => {

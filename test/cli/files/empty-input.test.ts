@@ -1,11 +1,12 @@
 // Commands that read standard input, when it is empty or a terminal.
 
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../../client/fake-server.ts';
+import { canRun } from '../../support/programs.ts';
 import { until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 import { launcher } from '../program.ts';
@@ -75,18 +76,19 @@ it('warns when "backup put" receives no files', async () => {
 });
 
 // The `script` of util-linux provides the terminal.
-const hasScript = spawnSync('script', ['--version']).status === 0;
-
-it.runIf(hasScript)('prints a prompt when it reads from a terminal', async () => {
-  const line = `"${process.execPath}" "${launcher}" doozer -a ${server.address} set /port -1`;
-  const child = spawn('script', ['-qec', line, '/dev/null']);
-  onTestFinished(() => void child.kill('SIGKILL'));
-  let screen = '';
-  child.stdout.on('data', (chunk) => {
-    screen += chunk;
-  });
-  await until(() => screen.includes('reading standard input; end it with Ctrl-D'), 'the prompt');
-  child.stdin.write('8080\n\x04');
-  expect(await once(child, 'close')).toEqual([0, null]);
-  expect(cluster.textAt('/port')).toBe('8080\n');
-});
+it.runIf(canRun('script', '-qec', 'true', '/dev/null'))(
+  'prints a prompt when it reads from a terminal',
+  async () => {
+    const line = `"${process.execPath}" "${launcher}" doozer -a ${server.address} set /port -1`;
+    const child = spawn('script', ['-qec', line, '/dev/null']);
+    onTestFinished(() => void child.kill('SIGKILL'));
+    let screen = '';
+    child.stdout.on('data', (chunk) => {
+      screen += chunk;
+    });
+    await until(() => screen.includes('reading standard input; end it with Ctrl-D'), 'the prompt');
+    child.stdin.write('8080\n\x04');
+    expect(await once(child, 'close')).toEqual([0, null]);
+    expect(cluster.textAt('/port')).toBe('8080\n');
+  },
+);

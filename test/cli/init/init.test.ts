@@ -196,7 +196,7 @@ describe('doozer init', () => {
     const { output } = await init(...seeds, '--backup', odd, '--defer-backup', '--', name);
     const printed = output.split('\n').filter((line) => /^ {2}(doozerd --|.* && )/.test(line));
     const script = `doozer() { echo "$3"; }; doozerd() { echo "$2"; }\n${printed.join('\n')}`;
-    const [url, file] = execFileSync('bash', ['-c', script], { encoding: 'utf8' }).split('\n');
+    const [url, file] = execFileSync('sh', ['-c', script], { encoding: 'utf8' }).split('\n');
     expect(url).toBe(odd);
     expect(await readOptions('--config', file)).toMatchObject({
       clusterName: name,

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { serve } from '../../client/fake-server.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { eventually } from '../../support/until.ts';
 import { startProgram } from '../program.ts';
 
@@ -27,7 +28,7 @@ test('doozerd ignores SIGUSR1', { timeout: 30_000 }, async () => {
   expect(said.errors).not.toMatch(/debugger|inspector/i);
 });
 
-test.runIf(process.platform === 'linux')(
+test.runIf(process.platform === 'linux' && hasPrograms('ps'))(
   'doozer lock and its guard ignore SIGUSR1',
   { timeout: 30_000 },
   async () => {

@@ -1,5 +1,5 @@
 // `doozer lock` on a real pseudo-terminal, which util-linux's `script` provides.
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { readProcess, signalIfAlive } from '../../../src/agent/supervisor/processes.ts';
@@ -7,11 +7,10 @@ import { toShellLine } from '../../../src/agent/supervisor/watchdog.ts';
 import { isRunning } from '../../agent/supervisor/runs.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, serve } from '../../client/fake-server.ts';
+import { canRun } from '../../support/programs.ts';
 import { until } from '../../support/until.ts';
 import { untilGuarded } from '../guard.ts';
 import { launcher } from '../program.ts';
-
-const hasScript = spawnSync('script', ['-qec', 'true', '/dev/null']).status === 0;
 
 let address;
 let client;
@@ -64,7 +63,7 @@ const stubborn = `trap '' INT TERM; echo "pid $$"; exec sleep 1000`;
 /** A child, an orphan in another session, and an orphan that has also cleared its environment. */
 const family = ['sh', '-c', 'sh -c "$0" & (setsid sh -c "$0" &); (env -i sh -c "$0" &); wait'];
 
-describe.runIf(hasScript || process.env['CI'])('doozer lock on a terminal', () => {
+describe.runIf(canRun('script', '-qec', 'true', '/dev/null'))('doozer lock on a terminal', () => {
   it('lets the program prompt on /dev/tty without echo', async () => {
     const prompt = `exec </dev/tty; stty -echo; printf 'password: ' >/dev/tty; read -r word; echo "length \${#word}"; exit 7`;
     const { screen, see, status, type } = await startOnTerminal(['sh', '-c', prompt]);

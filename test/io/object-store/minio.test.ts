@@ -7,10 +7,11 @@ import { findCredentials } from '../../../src/io/object-store/credentials.ts';
 import { openStore, verifyStore } from '../../../src/io/object-store/index.ts';
 import { openBucket } from '../../../src/io/object-store/open.ts';
 import { describeStore, listNames } from '../../contracts/store.contract.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { s3Env } from './support/env.ts';
-import { hasMinio, type Minio, minioKeys, startMinio } from './support/minio.ts';
+import { type Minio, minioKeys, startMinio } from './support/minio.ts';
 
-describe.skipIf(!hasMinio)('a real S3 server (skipped without MinIO)', () => {
+describe.runIf(hasPrograms('minio'))('a real S3 server', () => {
   let server: Minio;
   let opened = 0;
   beforeAll(async () => {

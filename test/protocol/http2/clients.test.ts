@@ -1,5 +1,5 @@
 // Runs independent HTTP/2 implementations against the server, over real sockets.
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import http2 from 'node:http2';
@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { GrpcConnection } from '../../../src/protocol/http2/index.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { message } from './support.ts';
 
 /** Starts a server that echoes each message, and that answers `/header` with the `token` header. */
@@ -142,10 +143,7 @@ test('node:http2 finishes its call during a shutdown', async () => {
   await closed;
 });
 
-const hasH2load = spawnSync('h2load', ['--version']).error === undefined;
-
-test('h2load completes all requests', async ({ skip }) => {
-  skip(!hasH2load && process.env['CI'] === undefined, 'h2load is not installed');
+test.runIf(hasPrograms('h2load'))('h2load completes all requests', async () => {
   const { url } = await serve();
   const directory = mkdtempSync(`${tmpdir()}/doozer-h2load-`);
   onTestFinished(() => rmSync(directory, { recursive: true }));

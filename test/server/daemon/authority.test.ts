@@ -7,6 +7,7 @@ import { parseAuthority } from '../../../src/io/tls/index.ts';
 import { createAuthority } from '../../../src/io/x509/index.ts';
 import { listCertifiedHosts } from '../../../src/server/daemon/certified-hosts.ts';
 import { nodeTls, pemFile } from '../../support/certificates.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { until } from '../../support/until.ts';
 import { captureLog, runOfflineCommand, slots, TestNodes } from './support/test-nodes.ts';
 
@@ -83,7 +84,7 @@ test('every port presents the renewed certificate, and open connections continue
   await client.set('/a', 'after', -1);
 });
 
-test.each([
+test.runIf(hasPrograms('openssl')).each([
   ['its own', () => oldText],
   [
     'an RSA',

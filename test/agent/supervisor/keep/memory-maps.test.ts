@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
@@ -22,6 +22,7 @@ import {
 import { changeStamp, walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
 import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
 import { limits } from '../../../../src/base/index.ts';
+import { hasPrograms } from '../../../support/programs.ts';
 import { until } from '../runs.ts';
 import { machines } from './machines.ts';
 
@@ -37,9 +38,7 @@ for line in sys.stdin:
 
 beforeEach(({ skip }) => {
   if (statfsSync(tmpdir()).type === tmpfsType) skip('needs a temporary directory on a disk');
-  if (spawnSync('python3', ['-V']).status === 0) return;
-  if (process.env['CI']) throw new Error('needs python3');
-  skip('needs python3');
+  skip(!hasPrograms('python3'));
 });
 
 async function startProgram() {

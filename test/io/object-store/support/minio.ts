@@ -2,7 +2,6 @@ import { spawnSync } from 'node:child_process';
 import { startMinio as startServer } from '../../../../firedrills/support/minio.ts';
 import { freeAddresses, Scratch } from '../../../../firedrills/support/processes.ts';
 
-export const hasMinio = spawnSync('minio', ['--version']).status === 0;
 
 export const minioKeys = { accessKeyId: 'AKTEST', secretAccessKey: 'SKTESTSKTEST' };
 

@@ -9,7 +9,8 @@ import { ImportCommands } from '../../../../src/cli/etcd/import-commands.ts';
 import { decodeJson, encodeJson, methods } from '../../../../src/protocol/etcd/index.ts';
 import { startProgram } from '../../../cli/program.ts';
 import { createKeys, readDatabase, writeDatabase } from '../../../protocol/etcd/support.ts';
-import { etcdVersion, startEtcd } from '../../../support/etcd-process.ts';
+import { startEtcd } from '../../../support/etcd-process.ts';
+import { hasPrograms } from '../../../support/programs.ts';
 import { until } from '../../../support/until.ts';
 import {
   blockingReads,
@@ -83,7 +84,7 @@ async function connectToEtcd(snapshot?: string) {
   return { client, post };
 }
 
-const needsEtcd = test.runIf(etcdVersion !== null || process.env['CI'] !== undefined);
+const needsEtcd = test.runIf(hasPrograms('etcd'));
 
 needsEtcd(
   'imports a snapshot of etcd with its users, and writes one that etcd restores',

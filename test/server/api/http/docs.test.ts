@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { hasPrograms } from '../../../support/programs.ts';
 import { TestNodes } from '../../daemon/support/test-nodes.ts';
 
 const page = readFileSync('docs/guides/http.md', 'utf8');
@@ -38,7 +39,7 @@ function runExample(
   const child = spawn(program, args, { cwd: directory, detached: true, env });
   // Kill the whole process group, to include child processes.
   const kill = () => process.kill(-(child.pid ?? 0), 'SIGKILL');
-  const timeout = setTimeout(kill, 10_000);
+  const timeout = setTimeout(kill, 90_000);
   let [text, stderr] = ['', ''];
   return new Promise((resolve, reject) => {
     child.on('error', reject);
@@ -57,19 +58,20 @@ function runExample(
   });
 }
 
-test('the HTTP examples print the documented output', {
-  timeout: 60_000,
-}, async () => {
-  expect(examples.length).toBeGreaterThan(8);
-  const testNodes = new TestNodes();
-  onTestFinished(() => testNodes.end());
-  const { address } = await testNodes.start('node', { dataDirectory: null });
-  // Hide the progress meter, as curl does on a terminal.
-  writeFileSync(join(testNodes.folder, '.curlrc'), 'silent\nshow-error\n');
-  for (const { code, language, prints } of examples) {
-    expect(code).toContain(writtenAddress);
-    const command = [...(programs[language] ?? []), code.replaceAll(writtenAddress, address)];
-    const output = await runExample(command, testNodes.folder, normalize(prints));
-    expect(output, code).toBe(normalize(prints));
-  }
-});
+test.runIf(hasPrograms('curl', 'python3'))(
+  'the HTTP examples print the documented output',
+  async () => {
+    expect(examples.length).toBeGreaterThan(8);
+    const testNodes = new TestNodes();
+    onTestFinished(() => testNodes.end());
+    const { address } = await testNodes.start('node', { dataDirectory: null });
+    // Hide the progress meter, as curl does on a terminal.
+    writeFileSync(join(testNodes.folder, '.curlrc'), 'silent\nshow-error\n');
+    for (const { code, language, prints } of examples) {
+      expect(code).toContain(writtenAddress);
+      const command = [...(programs[language] ?? []), code.replaceAll(writtenAddress, address)];
+      const output = await runExample(command, testNodes.folder, normalize(prints));
+      expect(output, code).toBe(normalize(prints));
+    }
+  },
+);

@@ -8,6 +8,7 @@ import { Histogram, secondsBounds } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';
 import { encodeDoozerRequest } from '../../../../src/protocol/legacy/index.ts';
 import { metricRows } from '../../../../src/server/api/listeners/metrics.ts';
+import { hasPrograms } from '../../../support/programs.ts';
 import { until } from '../../../support/until.ts';
 import { request } from '../rpc/support/doozer.ts';
 import { ServedNode, type ServedNodeOptions } from './support/served.ts';
@@ -178,15 +179,8 @@ test.each([
 
 const promtool = (...args: string[]) =>
   execFileSync('promtool', args, { encoding: 'utf8', stdio: 'pipe' });
-const hasPromtool = (() => {
-  try {
-    return promtool('--version') !== '';
-  } catch {
-    return false;
-  }
-})();
 
-test.skipIf(!hasPromtool)('alerts fire when they should (skipped without promtool)', () => {
+test.runIf(hasPrograms('promtool'))('alerts fire when they should', () => {
   const file = fileURLToPath(new URL('alerts.yml', import.meta.url));
   expect(promtool('test', 'rules', file)).toContain('SUCCESS');
 });

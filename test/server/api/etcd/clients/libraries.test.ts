@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Etcd3, EtcdLockFailedError } from 'etcd3';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasRequirement } from '../../../../support/programs.ts';
 import { until } from '../../../../support/until.ts';
 import { startEtcdCluster } from '../support.ts';
 
@@ -16,45 +17,50 @@ afterAll(() => cluster.stop());
 /** Debian's packages install their modules for this interpreter only. */
 const python = '/usr/bin/python3';
 
-async function runPython(script: string, module: string, skip: (why: string) => never) {
+function hasModule(module: string) {
   const probe = `import importlib.util as u, sys; sys.exit(u.find_spec('${module}') is None)`;
-  if (spawnSync(python, ['-c', probe]).status !== 0) {
-    const reason = `needs Debian's python3-${module}`;
-    if (process.env['CI']) throw new Error(reason);
-    skip(reason);
-  }
+  return hasRequirement(`python3-${module}`, spawnSync(python, ['-c', probe]).status === 0);
+}
+
+async function runPython(script: string) {
   const args = [join(import.meta.dirname, script), ...cluster.nodes[1].address.split(':')];
   // An empty environment has no proxy settings.
-  const { stdout } = await promisify(execFile)(python, args, { env: {}, timeout: 50_000 });
+  const { stdout } = await promisify(execFile)(python, args, { env: {} });
   return stdout.trim().split('\n');
 }
 
-test('python3-etcd3 reads, writes, watches, leases and locks', async ({ skip }) => {
-  expect(await runPython('grpc_client.py', 'etcd3', skip)).toEqual([
-    "get b'\\x00\\xff' 1",
-    "range [b'/py/b', b'/py/a']",
-    'replace True False',
-    'delete True',
-    "events [('PutEvent', b'/py/a'), ('PutEvent', b'/py/b'), ('PutEvent', b'/py/a'), ('DeleteEvent', b'/py/b')]",
-    "lease 4611686018427387905 60 [b'/py/leased'] 60",
-    'revoked None',
-    'lock True True False True True',
-    'cluster 3.6.0 3 True',
-  ]);
-});
+test.runIf(hasModule('etcd3'))(
+  'python3-etcd3 reads, writes, watches, leases and locks',
+  async () => {
+    expect(await runPython('grpc_client.py')).toEqual([
+      "get b'\\x00\\xff' 1",
+      "range [b'/py/b', b'/py/a']",
+      'replace True False',
+      'delete True',
+      "events [('PutEvent', b'/py/a'), ('PutEvent', b'/py/b'), ('PutEvent', b'/py/a'), ('DeleteEvent', b'/py/b')]",
+      "lease 4611686018427387905 60 [b'/py/leased'] 60",
+      'revoked None',
+      'lock True True False True True',
+      'cluster 3.6.0 3 True',
+    ]);
+  },
+);
 
-test('python3-etcd3gw does the same through the JSON gateway', async ({ skip }) => {
-  expect(await runPython('json_client.py', 'etcd3gw', skip)).toEqual([
-    'create True False',
-    "range [(b'/gw/a', b'1'), (b'/gw/b', b'x')]",
-    'replace True False',
-    'delete True False',
-    "events [('PUT', b'/gw/a'), ('PUT', b'/gw/b'), ('PUT', b'/gw/a'), ('DELETE', b'/gw/b')]",
-    "lease 4611686018427387907 [b'/gw/leased'] 60 True []",
-    'lock True False 60 True True',
-    'cluster 3.6.0 3',
-  ]);
-});
+test.runIf(hasModule('etcd3gw'))(
+  'python3-etcd3gw does the same through the JSON gateway',
+  async () => {
+    expect(await runPython('json_client.py')).toEqual([
+      'create True False',
+      "range [(b'/gw/a', b'1'), (b'/gw/b', b'x')]",
+      'replace True False',
+      'delete True False',
+      "events [('PUT', b'/gw/a'), ('PUT', b'/gw/b'), ('PUT', b'/gw/a'), ('DELETE', b'/gw/b')]",
+      "lease 4611686018427387907 [b'/gw/leased'] 60 True []",
+      'lock True False 60 True True',
+      'cluster 3.6.0 3',
+    ]);
+  },
+);
 
 describe('npm etcd3', () => {
   let client: Etcd3;

@@ -3,7 +3,8 @@
 import { inspect } from 'node:util';
 import { expect, it, onTestFinished } from 'vitest';
 import { createPrng } from '../../../../../src/base/index.ts';
-import { etcdVersion, startEtcd } from '../../../../support/etcd-process.ts';
+import { startEtcd } from '../../../../support/etcd-process.ts';
+import { hasPrograms } from '../../../../support/programs.ts';
 import { scale } from '../../../../support/scale.ts';
 import { startNode } from '../users/support.ts';
 import { type AuthRequest, createAuthRequests, hasAllChecks, users } from './auth-requests.ts';
@@ -66,14 +67,13 @@ class AuthRun {
   }
 }
 
-it.for([
+it.runIf(hasPrograms('etcd')).for([
   ['gRPC', createGrpcDriver, operations],
   ['the JSON gateway', createJsonDriver, operations / 4],
 ])(
   'grants and denies the same requests as etcd over %s',
   { timeout: 120_000 + 20 * operations },
-  async ([, createDriver, count], { skip }) => {
-    skip(etcdVersion === null && process.env['CI'] === undefined, 'etcd is not installed');
+  async ([, createDriver, count]) => {
     const node = await startNode();
     const etcd = await startEtcd();
     onTestFinished(etcd.stop);

@@ -4,6 +4,7 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { createPrng } from '../../../../../src/base/index.ts';
 import { etcdVersion, startEtcd } from '../../../../support/etcd-process.ts';
+import { hasPrograms } from '../../../../support/programs.ts';
 import { scale } from '../../../../support/scale.ts';
 import { EtcdNode } from '../support.ts';
 import { createGrpcDriver, createJsonDriver, type Driver } from './drivers.ts';
@@ -19,11 +20,10 @@ const transports: [string, (address: string) => Driver, number][] = [
   ['the JSON gateway', createJsonDriver, operations / 5],
 ];
 
-it.for(transports)(
+it.runIf(hasPrograms('etcd')).for(transports)(
   'returns the same responses, errors and events as etcd over %s',
   { timeout: 120_000 + 20 * operations },
-  async ([name, createDriver, count], { skip }) => {
-    skip(etcdVersion === null && process.env['CI'] === undefined, 'etcd is not installed');
+  async ([name, createDriver, count]) => {
     const node = await EtcdNode.start();
     onTestFinished(() => node.stop());
     const etcd = await startEtcd();

@@ -1,4 +1,3 @@
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -17,6 +16,7 @@ import {
   SETTINGS,
 } from '../../../../protocol/http2/support.ts';
 import { installPem, nodeTls, pemFile, pemFiles } from '../../../../support/certificates.ts';
+import { hasPrograms } from '../../../../support/programs.ts';
 import { until } from '../../../../support/until.ts';
 import { accessFile } from '../../rpc/support/accounts.ts';
 import { EtcdNode, frame, GrpcClient } from '../support.ts';
@@ -169,31 +169,31 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
   }
 });
 
-test('the common name of a certificate identifies a client only with -tlsclients', async ({
-  skip,
-}) => {
-  skip(spawnSync('openssl', ['version']).status !== 0 && !process.env['CI'], 'needs openssl');
-  const authority = new Authority(temporaryDirectory(), 'ca');
-  const files = authority.create('node', '/CN=node', '127.0.0.1');
-  const app = authority.create('app', '/CN=app', null);
-  const ambiguous = authority.create('two', '/CN=app/CN=other', null);
-  const results: unknown[] = [];
-  for (const clientsCertified of [true, false]) {
-    const node = await start({ secret: 'correct horse', tls: { ...files, clientsCertified } });
-    const access = accessFile({ read: [], write: ['/etcd/app/**'] }, 'app.secret');
-    await (await node.native()).set('/ctl/access/app', access, -1);
-    for (const tls of [app, ambiguous]) {
-      results.push(
-        await node
-          .grpc(tls)
-          .get('/app/a')
-          .catch(({ message }) => message),
-      );
+test.runIf(hasPrograms('openssl'))(
+  'the common name of a certificate identifies a client only with -tlsclients',
+  async () => {
+    const authority = new Authority(temporaryDirectory(), 'ca');
+    const files = authority.create('node', '/CN=node', '127.0.0.1');
+    const app = authority.create('app', '/CN=app', null);
+    const ambiguous = authority.create('two', '/CN=app/CN=other', null);
+    const results: unknown[] = [];
+    for (const clientsCertified of [true, false]) {
+      const node = await start({ secret: 'correct horse', tls: { ...files, clientsCertified } });
+      const access = accessFile({ read: [], write: ['/etcd/app/**'] }, 'app.secret');
+      await (await node.native()).set('/ctl/access/app', access, -1);
+      for (const tls of [app, ambiguous]) {
+        results.push(
+          await node
+            .grpc(tls)
+            .get('/app/a')
+            .catch(({ message }) => message),
+        );
+      }
     }
-  }
-  const anonymous = 'etcdserver: user name is empty';
-  expect(results).toEqual([null, anonymous, anonymous, anonymous]);
-});
+    const anonymous = 'etcdserver: user name is empty';
+    expect(results).toEqual([null, anonymous, anonymous, anonymous]);
+  },
+);
 
 test('a node of startCluster serves the API again after it rejoins under a new id', async () => {
   await using cluster = await startCluster(3, { etcd: true });
