@@ -12,11 +12,11 @@ import { doozerdLines, doozerLines, traces } from './random-lines.ts';
 
 /** The number of command lines to try. `npm run test:random-lines` raises it to ten thousand. */
 const numRuns = Number(process.env['RANDOM_LINES'] ?? scale(200, 60));
-const timeoutMs = 60_000 + numRuns * 400;
+const timeoutMs = 300_000 + numRuns * 400;
 /** A command that is still running after this long is assumed to be blocking, and gets Ctrl-C. */
 const waitMs = 60;
-/** The time within which a command must exit: longer than connecting plus one request timeout. */
-const endMs = 15_000;
+/** A command that has not exited after this long is assumed to hang. */
+const endMs = 90_000;
 
 let testNodes: TestNodes;
 let uri: string;

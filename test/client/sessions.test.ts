@@ -381,5 +381,5 @@ describe('under random faults of requests and responses', () => {
       },
     );
     await fc.assert(property, { numRuns: scale(300) });
-  }, 120_000);
+  });
 });

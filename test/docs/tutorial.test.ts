@@ -11,7 +11,6 @@ const tutorialPorts = ['8046', '8047', '8048', '3001', '3002'];
 /** Read-only commands whose output depends on background processes. The test repeats them. */
 const polledCommand = /^(doozer (status|services)|cat )/;
 const savedProgram = /Save this as `(.+?)`:\n\n```ts\n(.*?)^```/gms;
-const pollTimeoutMs = 45_000;
 
 /** Returns each `$` line of the `console` blocks, with the output shown below it. */
 function parseSteps(page: string) {
@@ -66,13 +65,10 @@ it.runIf(hasPrograms('bash', 'curl')).each(['docs/tutorial.md', 'docs/first-serv
     for (const { command, output } of steps) {
       const pattern = outputPattern(output);
       if (polledCommand.test(command)) {
-        await expect
-          .poll(() => run(command), { timeout: pollTimeoutMs, message: command })
-          .toMatch(pattern);
+        await expect.poll(() => run(command), { message: command }).toMatch(pattern);
       } else {
         expect(await run(command), command).toMatch(pattern);
       }
     }
   },
-  180_000,
 );

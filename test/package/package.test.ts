@@ -42,7 +42,7 @@ beforeAll(async () => {
     project.write(file, readFileSync(new URL(`support/${file}`, import.meta.url), 'utf8'));
   for (const { code, i } of examples) project.write(source(i), code);
   for (const { code, file } of embedded) project.write(file, code);
-}, 300_000);
+});
 
 afterAll(async () => {
   await testNodes.end();

@@ -69,7 +69,7 @@ test('answers pipelined, fragmented TCP queries, with backpressure for a slow re
   });
   tcp.resume();
   const size = 2 + encodeQuery('web.service.doozer', 'A').length + 250 * 16;
-  await expect.poll(() => bytes, { timeout: 5000 }).toBe(count * size);
+  await expect.poll(() => bytes).toBe(count * size);
 });
 
 test('closes the longest-idle connection at the connection limit', async () => {

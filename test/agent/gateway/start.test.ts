@@ -79,9 +79,7 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
   const second = await started(node.address);
   expect(await ask(second.dns, 'web.service.doozer')).toBe('SERVFAIL');
   expect(await get(second.admin, '/readyz')).toBe('503 no table yet\n');
-  await expect
-    .poll(() => ask(second.dns, 'db.service.doozer'), { timeout: 5000 })
-    .toBe('NOERROR A 10.0.0.6');
+  await expect.poll(() => ask(second.dns, 'db.service.doozer')).toBe('NOERROR A 10.0.0.6');
   expect(await get(second.admin, '/readyz')).toBe('200 ready\n');
   expect(await get(second.admin, '/services')).toMatch(
     /^200 \{"ageMs":\d+,"cluster":\{"name":"test",.*"web":\[\{"id":"a","instance":\{"address":"10.0.0.5:80"/,
@@ -93,9 +91,7 @@ test('resolves names from the cluster, and keeps doing so during an outage', asy
   const again = await testNodes.start('0', { listen: node.address });
   const other = await testNodes.client(again);
   await other.set('/service/db/a', one.replace('.5:', '.7:'), -1);
-  await expect
-    .poll(() => ask(second.dns, 'db.service.doozer'), { timeout: 20_000 })
-    .toBe('NOERROR A 10.0.0.7');
+  await expect.poll(() => ask(second.dns, 'db.service.doozer')).toBe('NOERROR A 10.0.0.7');
 });
 
 test('the admin port rejects requests through the gateway, and -implicit none hides services', async () => {
@@ -106,8 +102,7 @@ test('the admin port rejects requests through the gateway, and -implicit none hi
   await client.set('/service/spy/a', JSON.stringify({ address: usual.admin, static: true }));
   await client.set('/route/spy.local', '{"/":"spy"}');
   const rejected = /^403 .* through a gateway/;
-  const poll = (gateway, host) =>
-    expect.poll(() => get(gateway.http, '/services', host), { timeout: 30_000 });
+  const poll = (gateway, host) => expect.poll(() => get(gateway.http, '/services', host));
   await poll(usual, 'spy.localhost').toMatch(rejected);
   await poll(strict, 'spy.local').toMatch(rejected);
   expect(await get(strict.http, '/services', 'spy.localhost')).toMatch(/^404 /);

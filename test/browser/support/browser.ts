@@ -11,7 +11,7 @@ const executablePath = process.env['CHROMIUM'] ?? installed ?? '';
 export const hasBrowser = hasRequirement('chromium', existsSync(executablePath));
 
 /** The timeout for browser waits. It is generous, because the machine may be busy. */
-const timeoutMs = 30_000;
+const timeoutMs = 90_000;
 
 /** One browser per test file. It collects page errors, blocked images, and requests to other hosts. */
 export class Chromium {

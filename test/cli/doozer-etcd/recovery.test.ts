@@ -12,8 +12,7 @@ import { grpc, lacks, nodes, start, startPair, stopAll } from './support.ts';
 
 afterEach(stopAll);
 
-const run = (program, ...words) =>
-  promisify(execFile)(program, words, { cwd: nodes.folder, timeout: 45_000 });
+const run = (program, ...words) => promisify(execFile)(program, words, { cwd: nodes.folder });
 const listMembers = async (node) =>
   (await grpc(node).call('memberList', { linearizable: true })).members;
 const expectVoters = (node, count: number) =>

@@ -131,7 +131,7 @@ describe('doozer init', () => {
       status: 0,
       output: expect.stringContaining('restored  cluster "prod"'),
     });
-  }, 120_000);
+  });
 
   it('keeps the files if S3 fails after its test, and prints the command that finishes', async () => {
     const server = await s3Server();

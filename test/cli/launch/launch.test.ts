@@ -122,5 +122,5 @@ test('a node saves its code when it has started', async () => {
   await eventually(() => {
     const [name] = fs.readdirSync(directory);
     expect(fs.readFileSync(join(directory, name)).includes('"node started"')).toBe(true);
-  }, 30_000);
+  });
 });

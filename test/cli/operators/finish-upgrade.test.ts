@@ -9,9 +9,7 @@ import { eventually } from '../../support/until.ts';
 
 const { version } = releases.findLast(({ behaviourVersion }) => behaviourVersion < newestVersion);
 
-test('an upgrade waits for an older replica at the end of a chain', {
-  timeout: 120_000,
-}, async () => {
+test('an upgrade waits for an older replica at the end of a chain', async () => {
   const sandbox = new Sandbox();
   onTestFinished(() => sandbox.remove());
   const [member, near, far] = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);

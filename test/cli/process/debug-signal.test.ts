@@ -11,7 +11,7 @@ import { startProgram } from '../program.ts';
 // If a debugger opens by mistake, it listens on a free port instead of the default one.
 const NODE_OPTIONS = '--debug-port=0';
 
-test('doozerd ignores SIGUSR1', { timeout: 30_000 }, async () => {
+test('doozerd ignores SIGUSR1', async () => {
   const { child, said } = startProgram(
     ['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'],
     {
@@ -30,7 +30,6 @@ test('doozerd ignores SIGUSR1', { timeout: 30_000 }, async () => {
 
 test.runIf(process.platform === 'linux' && hasPrograms('ps'))(
   'doozer lock and its guard ignore SIGUSR1',
-  { timeout: 30_000 },
   async () => {
     const { address } = await serve(new FakeCluster());
     const env = { NODE_OPTIONS, DOOZER_URI: `doozer:?ca=${address}` };

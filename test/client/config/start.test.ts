@@ -164,4 +164,4 @@ test('without a majority, a program starts from its node, and is current again a
   await nodes.start('1', { listen: second.address, attach: [first.address] });
   await until(() => config.status.isCurrent && running.status.isCurrent);
   expect(config.value).toBe(value);
-}, 60_000);
+});

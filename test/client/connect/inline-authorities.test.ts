@@ -94,7 +94,7 @@ describe('certificates in the URI', () => {
     );
     await expect(library.connect(uriFor(address, 'ca'))).rejects.toThrow('Cannot use "der:');
     expect(seen.connections).toBe(0);
-  }, 60_000);
+  });
 
   it('are rejected wherever they are cut', () => {
     const caFile = inline('ca');

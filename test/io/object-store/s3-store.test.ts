@@ -85,7 +85,7 @@ describe('S3', () => {
     expect((await expectFailure(store.createIfAbsent('b', utf8('mine')))).code).toBe(
       'ERR_OUTCOME_UNKNOWN',
     );
-  }, 30_000);
+  });
 
   test('reports that a claim had no effect if it could not connect', async () => {
     const store = await open();

@@ -105,9 +105,7 @@ describe('a locked directory', () => {
   test('is not granted if another contender replaces the lock file during the takeover', async () => {
     writeFileSync(path, remoteHolder());
     const locking = lockFile(path, { ...fastTimes, takeoverWaitMs: 2000 });
-    await expect
-      .poll(() => readFileSync(path, 'utf8'), { timeout: 60_000 })
-      .not.toBe(remoteHolder());
+    await expect.poll(() => readFileSync(path, 'utf8')).not.toBe(remoteHolder());
     writeFileSync(path, remoteHolder());
     await expect(locking).rejects.toMatchObject(held);
   });

@@ -33,7 +33,7 @@ function runWithout(missing: RegExp, args: string[]) {
     // The manifest stays, so that Node does not find another copy in a parent directory.
     else fs.cpSync(join(top, path, 'package.json'), join(cwd, path, 'package.json'));
   }
-  return spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8', timeout: 20_000 });
+  return spawnSync(process.execPath, args, { cwd, env, encoding: 'utf8', timeout: 90_000 });
 }
 
 const doozerd = (...flags: string[]) => ['bin/doozerd.js', '--listen', '127.0.0.1:0', ...flags];

@@ -27,9 +27,7 @@ test("a cluster can be rolled back from its backup, and the rollback can be undo
     const node = await nodes.start(name, { backup, minVoters: 1 });
     const client = await nodes.client(node);
     const result = await use(client);
-    await expect
-      .poll(async () => (await client.health()).backup.state, { timeout: 20_000 })
-      .toBe('copying');
+    await expect.poll(async () => (await client.health()).backup.state).toBe('copying');
     await client.close();
     await node.stop();
     return result;
@@ -72,4 +70,4 @@ test("a cluster can be rolled back from its backup, and the rollback can be undo
     expect(decodeUtf8((await client.get('/colour')).body)).toBe('bad');
   });
   expect((await backupCommand('init', url)).output).toContain(`a backup of cluster ${clusterId}`);
-}, 60_000);
+});

@@ -53,7 +53,6 @@ const cases = [1, 3].flatMap((size, sizeIndex) =>
 
 test.concurrent.for(cases)(
   '$names $fault while $state, with $size voters',
-  { timeout: 90_000 },
   async ({ size, fault, state, kinds }, { onTestFinished }) => {
     const nodes = new TestNodes();
     onTestFinished(() => nodes.end());

@@ -12,7 +12,7 @@ const value = 'x'.repeat(200_000);
 const jsonPut = (key: string, body = value) =>
   JSON.stringify({ key: btoa(key), value: btoa(body) });
 const transaction = (operation: object) => JSON.stringify({ ifTrue: [operation] });
-const poll = <T>(read: () => T) => expect.poll(read, { interval: 5, timeout: 20_000 });
+const poll = <T>(read: () => T) => expect.poll(read, { interval: 5 });
 
 /** Checks for stalled clients every `ms`. */
 const checkingEvery = (ms: number): typeof realClock => ({

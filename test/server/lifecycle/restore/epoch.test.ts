@@ -172,7 +172,7 @@ test('a power cut at any operation leaves the old epoch or the new one, and the 
     }
   }
   expect([...seen].sort()).toEqual([1, 2]);
-}, 60_000);
+});
 
 test('new-epoch reports that the survivor of two voters has every acknowledged write but the survivor of three may not, and also works on a spare', async () => {
   const third = 'NODECCCCCCCCCCCC' as typeof me;

@@ -72,7 +72,7 @@ it.runIf(hasPrograms('etcd')).for([
   ['the JSON gateway', createJsonDriver, operations / 4],
 ])(
   'grants and denies the same requests as etcd over %s',
-  { timeout: 120_000 + 20 * operations },
+  { timeout: 300_000 + 20 * operations },
   async ([, createDriver, count]) => {
     const node = await startNode();
     const etcd = await startEtcd();

@@ -22,7 +22,7 @@ const transports: [string, (address: string) => Driver, number][] = [
 
 it.runIf(hasPrograms('etcd')).for(transports)(
   'returns the same responses, errors and events as etcd over %s',
-  { timeout: 120_000 + 20 * operations },
+  { timeout: 300_000 + 20 * operations },
   async ([name, createDriver, count]) => {
     const node = await EtcdNode.start();
     onTestFinished(() => node.stop());

@@ -46,7 +46,7 @@ it('without a secret, serves pages and streams only under known host names', asy
     expect(await statuses(host, streams), host).toEqual([101]);
   }
   await expect
-    .poll(() => statuses('rebound.example', ['/metrics', '/livez', '/readyz']), { timeout: 30_000 })
+    .poll(() => statuses('rebound.example', ['/metrics', '/livez', '/readyz']))
     .toEqual([200]);
 });
 
