@@ -1,8 +1,10 @@
 import { ClusterError, createPrng, must } from '../../src/base/index.ts';
+import { connectOptionNames } from '../../src/client/connect/options.ts';
 import { Client, type ClientDeps, type ClientOptions } from '../../src/client/index.ts';
 import type { Dial, Socket } from '../../src/io/interfaces/index.ts';
 import type { NativeRequest } from '../../src/protocol/native/index.ts';
 import { FakeClock } from '../support/fake-clock.ts';
+import { rejectUnknownOptions } from '../support/options.ts';
 import { FakeCluster } from './fake-cluster.ts';
 import type { FakeNode, Fate } from './fake-node.ts';
 
@@ -45,6 +47,7 @@ export class World {
   }
 
   client(options: Partial<ClientOptions> = {}, seed = 1, more: Partial<ClientDeps> = {}): Client {
+    rejectUnknownOptions(options, connectOptionNames);
     const { clock } = this;
     const parts = { clock, dial: this.dial, prng: createPrng(seed), ...more };
     return new Client(parts, { addresses: ['n1:1'], ...options });

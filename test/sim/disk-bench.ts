@@ -6,6 +6,7 @@ import { SimDisk } from '../../src/sim/disk/disk.ts';
 import { FileImage } from '../../src/sim/disk/image.ts';
 import { MountedDisk } from '../../src/sim/disk/mounted.ts';
 import type { SimProcess } from '../../src/sim/process.ts';
+import { rejectUnknownOptions } from '../support/options.ts';
 import { Stage } from './stage.ts';
 
 export const sector = 512;
@@ -15,7 +16,8 @@ export class DiskBench extends Stage {
   user: SimProcess;
   disk: Disk;
 
-  constructor(seed: number, { slowMs = 0, tailMs = 0 } = {}) {
+  constructor(seed: number, { slowMs = 0, tailMs = 0, ...unknown } = {}) {
+    rejectUnknownOptions(unknown);
     super(seed);
     this.sim = new SimDisk(this.world, 'n1', { slowMs, tailMs });
     this.#restartProcess();

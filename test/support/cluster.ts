@@ -40,6 +40,7 @@ import {
 import { FakeClock, settled } from './fake-clock.ts';
 import { FakeNodeStore } from './fake-node-store.ts';
 import { lineLogger } from './line-logger.ts';
+import { rejectUnknownOptions, splitNames } from './options.ts';
 import { Switchboard } from './switchboard.ts';
 
 export type ClusterOptions = {
@@ -49,6 +50,12 @@ export type ClusterOptions = {
   /** `null` disables the membership controller, so that only the test changes the membership. */
   readonly controller?: Partial<ControllerOptions> | null;
 };
+
+const nodeOptionNames = splitNames(`
+  id clusterName program historyRevisions historySeconds eventSeconds snapshotEveryBytes
+  catchUpLogBytes prefersLogToSnapshot applyStepDelayMs packedEntries requestTimeoutMs memory
+  seedCount wasStartedWithPeers isLogCommitted hasCaughtUpBefore timing`);
+const controllerOptionNames = ['silenceMs', 'minVoters', 'promoteAfterMs', 'seedCount', 'timing'];
 
 /** The result of a request. `value` and `error` are `null` while it is pending. */
 export type Outcome<T> = { value: T | null; error: ClusterError | null; calls: number };
@@ -132,6 +139,9 @@ export class Cluster {
   #seed = 7;
 
   constructor(options: ClusterOptions = {}) {
+    rejectUnknownOptions(options, ['node', 'copiers', 'controller']);
+    rejectUnknownOptions(options.node ?? {}, nodeOptionNames);
+    rejectUnknownOptions(options.controller ?? {}, controllerOptionNames);
     this.options = options;
   }
 

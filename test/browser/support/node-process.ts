@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Doozerd, freePorts, Scratch } from '../../../firedrills/support/processes.ts';
 import { type Client, connect } from '../../../src/client/connect/index.ts';
+import { rejectUnknownOptions } from '../../support/options.ts';
 import { until } from '../../support/until.ts';
 
 export type NodeOptions = {
@@ -35,6 +36,7 @@ export class NodeProcess {
   }
 
   static async create(options: NodeOptions = {}): Promise<NodeProcess> {
+    rejectUnknownOptions(options, ['secrets', 'servesEtcd']);
     return new NodeProcess(await freePorts(3), options);
   }
 

@@ -15,7 +15,7 @@ let operator;
 beforeAll(async () => {
   daemons = await nodes.voters(3, { secrets });
   daemons.push(
-    await nodes.start('replica', { secrets, replica: true, attach: [daemons[1].address] }),
+    await nodes.start('replica', { secrets, isReplica: true, attach: [daemons[1].address] }),
   );
   operator = await nodes.clientWith({ addresses: [daemons[0].address], secret: secrets.rw });
 });

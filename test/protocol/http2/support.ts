@@ -1,6 +1,7 @@
 // A raw HTTP/2 client for a `GrpcConnection`, which can also send what no real client would.
 import { HpackDecoder } from '../../../src/protocol/http2/hpack.ts';
 import { GrpcConnection } from '../../../src/protocol/http2/index.ts';
+import { rejectUnknownOptions } from '../../support/options.ts';
 
 export const [DATA, HEADERS, PRIORITY, RST, SETTINGS, PUSH, PING, GOAWAY, WINDOW, CONTINUATION] =
   Array(10).keys();
@@ -95,7 +96,15 @@ export function summarise({ type, flags, id, payload }) {
 }
 
 /** Records each call's events. `onMessage(call, bytes)` and `onOpen(call)` are optional. */
-export function connect({ handshake = true, streamsMax, onMessage, onOpen, admit } = {}) {
+export function connect({
+  handshake = true,
+  streamsMax,
+  onMessage,
+  onOpen,
+  admit,
+  ...unknown
+} = {}) {
+  rejectUnknownOptions(unknown);
   const client = {
     calls: [],
     wakes: 0,

@@ -11,6 +11,7 @@ import { nextEpoch } from '../../../src/server/lifecycle/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
+import { rejectUnknownOptions } from '../../support/options.ts';
 import { silentLogger } from '../api/rpc/support/silent.ts';
 import { FakeLogCluster } from './fake-log-cluster.ts';
 
@@ -18,7 +19,8 @@ export const hourMs = 3_600_000;
 export const dayMs = 24 * hourMs;
 
 /** Creates a fake cluster and a store, with helpers that start copiers and restore. */
-export async function createBackupFixture({ key = null } = {}) {
+export async function createBackupFixture({ key = null, ...unknown } = {}) {
+  rejectUnknownOptions(unknown);
   const clock = new FakeClock();
   const fakeCluster = new FakeLogCluster(clock);
   const store = memoryStore(() => fakeCluster.wallFrom + clock.now());

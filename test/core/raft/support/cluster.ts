@@ -28,6 +28,7 @@ import type {
   SnapshotMeta,
 } from '../../../../src/core/raft/index.ts';
 import { Raft } from '../../../../src/core/raft/index.ts';
+import { rejectUnknownOptions } from '../../../support/options.ts';
 
 export const id = (name: number | string): NodeId => String(name) as NodeId;
 export const at = (index: number, ofTerm: number): Position => ({
@@ -274,7 +275,9 @@ export class TestCluster {
     tuning = {},
     watcher = {},
     seed = 0,
+    ...unknown
   }: { tuning?: Tuning; watcher?: ClusterObserver; seed?: number } = {}) {
+    rejectUnknownOptions(unknown);
     this.#tuning = tuning;
     this.#watcher = watcher;
     this.#seed = seed;

@@ -13,6 +13,7 @@ import type {
   RaftView,
 } from '../../../../src/core/raft/index.ts';
 import { Raft } from '../../../../src/core/raft/index.ts';
+import { rejectUnknownOptions } from '../../../support/options.ts';
 import { outputOf } from '../../../support/output.ts';
 import {
   at,
@@ -88,6 +89,7 @@ export class Core {
   readonly raft: Raft;
 
   constructor({ voters = [1, 2, 3], learners = [], terms = [], ...start }: CoreSetup = {}) {
+    rejectUnknownOptions(start, ['membership', 'term', 'votedFor', 'more']);
     this.raft = new Raft(
       createRaftOptions(1, {
         snapshot: createSnapshotMeta(start.membership ?? createMembership(voters, learners)),

@@ -21,6 +21,7 @@ import {
 import { Server, type ServerDeps } from '../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
+import { rejectUnknownOptions, splitNames } from '../../../support/options.ts';
 import { accessFile, type Patterns, sha256 } from '../rpc/support/accounts.ts';
 import { FakeNode } from '../rpc/support/fake-node.ts';
 
@@ -28,6 +29,11 @@ type CallOptions = Partial<MessageStream> & {
   readonly connection?: CallDispatcher;
   readonly capacity?: number;
 };
+
+const depNames = splitNames(`
+  node secrets hasPeerCa ignoresUserCertificates isMemberMachine isLinkedFrom seeds clock random
+  logger sha256 passwordHasher etcdTokenTtlMs nodeInfo auditedGlobs etcdProgressMs
+  reportedEtcdVersion limits clientBudget shouldRethrow`);
 
 const roundTrip = (type: Method['request'], message: unknown) =>
   decodeProtobuf(type, encodeProtobuf(type, message as never));
@@ -48,6 +54,7 @@ export class FakeEtcd {
   readonly connection: CallDispatcher;
 
   constructor(deps: Partial<ServerDeps> = {}, node = createEnabledNode()) {
+    rejectUnknownOptions(deps, depNames);
     this.node = node;
     this.server = new Server({
       node,

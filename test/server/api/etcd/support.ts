@@ -10,7 +10,9 @@ import {
 import type { StartNodeOptions } from '../../../../src/server/embed/index.ts';
 import { resolveNodeConfig } from '../../../../src/server/embed/options.ts';
 import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
+import { rejectUnknownOptions } from '../../../support/options.ts';
 import { until } from '../../../support/until.ts';
+import { daemonOptionNames } from '../../daemon/support/option-names.ts';
 
 export {
   bytes,
@@ -42,6 +44,7 @@ export class EtcdNode {
     options: StartNodeOptions = {},
     overrides: Partial<DaemonOptions> = {},
   ): Promise<EtcdNode> {
+    rejectUnknownOptions(overrides, daemonOptionNames);
     const log: string[] = [];
     const daemon = await startDaemon({
       ...resolveNodeConfig({ etcd: '127.0.0.1:0', ...options }),

@@ -5,6 +5,7 @@ import { doozer } from '../../../../src/cli/doozer.ts';
 import { openStore } from '../../../../src/io/object-store/index.ts';
 import { initStore } from '../../../../src/server/backup/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
+import { rejectUnknownOptions } from '../../../support/options.ts';
 import { eventually } from '../../../support/until.ts';
 import { GrpcClient } from '../../api/etcd/support.ts';
 import { damage, padUntilCompacted, sampleValue, shortLog, tinyValueCache } from './disk-values.ts';
@@ -25,8 +26,9 @@ export class DamagedCluster {
   static async start(
     { onTestFinished },
     size,
-    { keepsLog = false, hasBackup = false, savesHistory = false } = {},
+    { keepsLog = false, hasBackup = false, savesHistory = false, ...unknown } = {},
   ) {
+    rejectUnknownOptions(unknown);
     const cluster = new DamagedCluster();
     onTestFinished(() => cluster.#end());
     cluster.options = {

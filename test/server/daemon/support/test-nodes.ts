@@ -5,6 +5,7 @@ import { onTestFailed } from 'vitest';
 import { freePorts } from '../../../../firedrills/support/processes.ts';
 import { doozerd } from '../../../../src/cli/doozerd/main.ts';
 import { type Client, type ConnectOptions, connect } from '../../../../src/client/connect/index.ts';
+import { connectOptionNames } from '../../../../src/client/connect/options.ts';
 import {
   type Daemon,
   type DaemonOptions,
@@ -12,7 +13,9 @@ import {
 } from '../../../../src/server/daemon/index.ts';
 import { FakeTerminal } from '../../../cli/fake-terminal.ts';
 import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
+import { rejectUnknownOptions } from '../../../support/options.ts';
 import { until } from '../../../support/until.ts';
+import { daemonOptionNames } from './option-names.ts';
 
 /** For tests whose nodes can keep a busy machine from responding within the default timeouts. */
 export const longTimeouts = { openTimeoutMs: 60_000, requestTimeoutMs: 60_000 };
@@ -33,6 +36,7 @@ export class TestNodes {
 
   /** Starts a node on a free port, with its data in the directory `name`. */
   async start(name: string, options: Partial<DaemonOptions> = {}): Promise<Daemon> {
+    rejectUnknownOptions(options, daemonOptionNames);
     const daemon = await startDaemon({
       clusterName: 'test',
       listen: '127.0.0.1:0',
@@ -85,6 +89,7 @@ export class TestNodes {
   }
 
   async clientWith(options: ConnectOptions): Promise<Client> {
+    rejectUnknownOptions(options, connectOptionNames);
     const client = await connect({ ...this.#clientDefaults, ...options });
     this.#clients.add(client);
     return client;

@@ -16,6 +16,7 @@ import type { PeerFrame } from '../../../../src/protocol/index.ts';
 import { rejectSocket } from '../../../../src/server/api/listeners/http-server.ts';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { PeerTransport, peerUrlPath } from '../../../../src/server/peer/websocket/index.ts';
+import { rejectUnknownOptions, splitNames } from '../../../support/options.ts';
 
 export const nodeA = nodeId('NODEAAAAAAAAAAAA');
 export const nodeB = nodeId('NODEBBBBBBBBBBBB');
@@ -69,6 +70,11 @@ export type ReceivedFrame = {
   readonly frame: PeerFrame;
 };
 
+const optionNames = splitNames(`
+  nodeId boot address getExtraAddresses clusterName lineage behaviourVersion secret oldSecret
+  acceptsAnonymous acceptsPlaintext tls listRoutes clock prng logger peerHelloTimeoutMs
+  peerIdleMs unsentPeerBytesMax`);
+
 /** One node's links with their own HTTP server, wired as in the daemon. */
 export class TestPeer {
   readonly id: NodeId;
@@ -88,6 +94,7 @@ export class TestPeer {
     options: Partial<PeerTransportOptions> = {},
     serverOf: (answer: RequestListener) => Server = createServer,
   ) {
+    rejectUnknownOptions(options, optionNames);
     this.id = id;
     this.#server = serverOf((_, response) => response.writeHead(404).end());
     this.#server.on('connection', (socket) => {

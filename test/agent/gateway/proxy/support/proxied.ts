@@ -16,9 +16,11 @@ import {
 } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { HttpProxy, type ProxyDeps } from '../../../../../src/agent/gateway/proxy/proxy.ts';
+import { proxyTimeouts } from '../../../../../src/agent/gateway/proxy/times.ts';
 import { limits } from '../../../../../src/base/index.ts';
 import { systemClock } from '../../../../../src/io/system/index.ts';
 import { silentLogger } from '../../../../server/api/rpc/support/silent.ts';
+import { rejectUnknownOptions, splitNames } from '../../../../support/options.ts';
 import { FakeServiceDirectory } from './directory.ts';
 
 export type Proxied = {
@@ -27,8 +29,14 @@ export type Proxied = {
   readonly port: number;
 };
 
+const depNames = splitNames(`
+  directory clock logger errors isTrustedProxy allowsImplicitRoute accessLog cookieKey timeouts
+  random probePort`);
+
 /** Starts a proxy on a free port, with a service directory that the test fills. */
 export async function startProxy(parts: Partial<ProxyDeps> = {}): Promise<Proxied> {
+  rejectUnknownOptions(parts, depNames);
+  rejectUnknownOptions(parts.timeouts ?? {}, Object.keys(proxyTimeouts()));
   const directory = new FakeServiceDirectory();
   const defaults = { clock: systemClock(), logger: silentLogger };
   // Tests of reused connections must not depend on the speed of the machine.
@@ -102,7 +110,8 @@ export async function sendRequest(
   host: string,
   options: TestRequest = {},
 ): Promise<TestResponse> {
-  const { agent = new Agent(), body, headers, method = 'GET', path = '/' } = options;
+  const { agent = new Agent(), body, headers, method = 'GET', path = '/', ...unknown } = options;
+  rejectUnknownOptions(unknown);
   const sent = request({
     ...{ port, method, path, agent, host: '127.0.0.1' },
     headers: { host, ...headers },

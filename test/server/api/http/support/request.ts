@@ -7,6 +7,7 @@ import {
 import { connect } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { onTestFinished } from 'vitest';
+import { rejectUnknownOptions } from '../../../../support/options.ts';
 import { until } from '../../../../support/until.ts';
 
 export type TestResponse = {
@@ -33,8 +34,9 @@ type RequestOptions = {
 export function sendRequest(
   { port }: Endpoint,
   requestLine: string,
-  { headers = {}, body }: RequestOptions = {},
+  { headers = {}, body, ...unknown }: RequestOptions = {},
 ): Promise<TestResponse> {
+  rejectUnknownOptions(unknown);
   const [method = '', path = ''] = requestLine.split(' ');
   return new Promise((resolve, reject) => {
     const outgoing = request({

@@ -12,6 +12,7 @@ import {
   type ClientListenerDeps,
 } from '../../../../../src/server/api/listeners/index.ts';
 import { Server, type ServerDeps } from '../../../../../src/server/api/rpc/index.ts';
+import { rejectUnknownOptions, splitNames } from '../../../../support/options.ts';
 import { sha256 } from '../../rpc/support/accounts.ts';
 import { describe } from '../../rpc/support/doozer.ts';
 import { FakeNode } from '../../rpc/support/fake-node.ts';
@@ -34,7 +35,7 @@ export const frozenClock: Clock = { ...realClock, now: () => 0 };
 export type ServedNodeOptions = Partial<
   Pick<
     ClientListenerDeps,
-    'browserRules' | 'handlePeerUpgrade' | 'places' | 'partialMessageTimeoutMs' | 'metricSources'
+    'browserRules' | 'handlePeerUpgrade' | 'limiter' | 'partialMessageTimeoutMs' | 'metricSources'
   >
 > &
   Partial<
@@ -49,6 +50,10 @@ export type ServedNodeOptions = Partial<
     readonly nodeAddress?: () => string;
   };
 
+const optionNames = splitNames(`
+  browserRules handlePeerUpgrade limiter partialMessageTimeoutMs metricSources secrets limits
+  shouldRethrow clientBudget isMemberMachine isLinkedFrom host clock nodeAddress`);
+
 /** A fake node behind a real listener on a free loopback port. */
 export class ServedNode {
   readonly node = new FakeNode();
@@ -56,6 +61,7 @@ export class ServedNode {
   readonly listener: ClientListener;
 
   constructor(options: ServedNodeOptions = {}) {
+    rejectUnknownOptions(options, optionNames);
     const { clock = realClock } = options;
     this.server = new Server({
       node: this.node,

@@ -13,6 +13,7 @@ import {
   type ServerLimits,
 } from '../../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { rejectUnknownOptions } from '../../../../support/options.ts';
 import { sha256 } from './accounts.ts';
 import { FakeNode } from './fake-node.ts';
 import { silentLogger } from './silent.ts';
@@ -65,6 +66,7 @@ export class LegacyConversation {
   capacityEvents = 0;
 
   constructor(options: { rw?: string; ro?: string; limits?: Partial<ServerLimits> } = {}) {
+    rejectUnknownOptions(options, ['rw', 'ro', 'limits']);
     this.server = new Server({
       node: this.node,
       clock: this.clock,

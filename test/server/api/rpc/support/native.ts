@@ -13,6 +13,7 @@ import {
   type ServerLimits,
 } from '../../../../../src/server/api/rpc/index.ts';
 import { FakeClock } from '../../../../support/fake-clock.ts';
+import { rejectUnknownOptions, splitNames } from '../../../../support/options.ts';
 import { sha256 } from './accounts.ts';
 import { FakeNode } from './fake-node.ts';
 import { silentLogger } from './silent.ts';
@@ -146,6 +147,10 @@ export const inSession = (session: number, seq: number, ackedBelow = 1) => ({
   ackedBelow,
 });
 
+const optionNames = splitNames(
+  'rw ro oldRw oldRo secret limits host node clock logger address audit rethrows',
+);
+
 /** A native session on a fake node that records its replies. */
 export class NativeConversation {
   readonly node: FakeNode;
@@ -173,6 +178,7 @@ export class NativeConversation {
       rethrows?: boolean;
     } = {},
   ) {
+    rejectUnknownOptions(options, optionNames);
     this.node = options.node ?? new FakeNode();
     this.clock = options.clock ?? new FakeClock();
     this.server = new Server({
