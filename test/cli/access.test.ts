@@ -188,7 +188,7 @@ describe('doozer access renew and drop-old', () => {
     };
     seen(300_000);
     expect((await access('drop-old', 'deploy')).errors).toMatch(
-      /was used 5m\ds ago from 10.0.0.7; /,
+      /was used [56]m\d+s ago from 10.0.0.7; /,
     );
     expect(secretsOf('deploy')).toHaveLength(2);
     expect(await access('drop-old', 'deploy', '-force')).toMatchObject({ status: 0 });

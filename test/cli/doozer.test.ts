@@ -3,6 +3,7 @@ import { utf8 } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
+import { withEnoughTime } from '../support/enough-time.ts';
 import { until } from '../support/until.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
@@ -217,8 +218,10 @@ describe('doozer wait', () => {
   });
 
   it('gives up after -t', async () => {
-    const errors = 'Error: wait timeout: nothing changed within 1 s\n';
-    expect(await run(['wait', '-t', '1s', '/a'])).toMatchObject(result(2, '', errors));
+    await withEnoughTime(1000, async (ms) => {
+      const errors = `Error: wait timeout: nothing changed within ${ms / 1000} s\n`;
+      expect(await run(['wait', '-t', `${ms}ms`, '/a'])).toMatchObject(result(2, '', errors));
+    });
     const env = { DOOZER_URI: `doozer:?ca=${(await silentPort()).address}` };
     const silence = 'Error: wait timeout: the cluster did not respond within 100 ms\n';
     expect(await run(['wait', '-t', '100ms', '/a'], '', env)).toMatchObject(result(2, '', silence));

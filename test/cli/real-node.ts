@@ -1,7 +1,6 @@
 // Runs `doozer` in this process against a real node, which all tests of a file share.
 import { afterAll, beforeAll } from 'vitest';
 import { doozer } from '../../src/cli/doozer.ts';
-import { connect } from '../../src/client/connect/index.ts';
 import type { Client } from '../../src/client/index.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
@@ -12,12 +11,9 @@ export function useRealNode() {
   let address = '';
   beforeAll(async () => {
     ({ address } = await nodes.start('node', { dataDirectory: null }));
-    client = await connect(address);
+    client = await nodes.clientWith({ uri: address });
   });
-  afterAll(async () => {
-    await client.close();
-    await nodes.end();
-  });
+  afterAll(() => nodes.end());
   const terminal = (input: string | Uint8Array = '') =>
     new FakeTerminal(input, { DOOZER_URI: address, EDITOR: 'editor' });
   return {

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { put } from '../../src/client/index.ts';
+import { withEnoughTime } from '../support/enough-time.ts';
 import { until } from '../support/until.ts';
 import { useRealNode } from './real-node.ts';
 
@@ -36,14 +37,17 @@ it.each([
 });
 
 it('runs once for a burst, and again for a change during that run', async () => {
-  const { started, stopDuring } = startWatch('/burst/* --debounce 300ms');
-  const initial = await started(0);
-  for (let i = 1; i <= 40; i++) await client().set(`/burst/${i}`, '');
-  initial.end(0);
-  const second = await started(1);
-  await client().delete('/burst/1');
-  second.end(0);
-  expect(await stopDuring(2)).toEqual(['initial undefined', 'set /burst/40', 'del /burst/1']);
+  await withEnoughTime(300, async (ms) => {
+    const burst = `/burst-${ms}`;
+    const { started, stopDuring } = startWatch(`${burst}/* --debounce ${ms}ms`);
+    const initial = await started(0);
+    for (let i = 1; i <= 40; i++) await client().set(`${burst}/${i}`, '');
+    initial.end(0);
+    const second = await started(1);
+    await client().delete(`${burst}/1`);
+    second.end(0);
+    expect(await stopDuring(2)).toEqual(['initial undefined', `set ${burst}/40`, `del ${burst}/1`]);
+  });
 });
 
 it.each([
@@ -70,5 +74,7 @@ it.each([
 
 it('warns that a directory itself never changes', async () => {
   await client().set('/dir/a', '');
-  expect((await run('wait /dir --timeout 1s')).errors).toContain("did you mean '/dir/**'?");
+  await withEnoughTime(250, async (ms) => {
+    expect((await run(`wait /dir --timeout ${ms}ms`)).errors).toContain("did you mean '/dir/**'?");
+  });
 });

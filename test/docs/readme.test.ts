@@ -73,5 +73,4 @@ it.runIf(hasPrograms('bash'))(
     expect(await run(`node bin/doozer.js cat /shop/currency --address ${spare}`)).toBe('EUR\n');
     await run('kill $(jobs -pr); wait');
   },
-  180_000,
 );

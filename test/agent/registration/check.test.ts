@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { type AddressInfo, createServer as createTcpServer } from 'node:net';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { monitorHealth, parseCheck, runCheck } from '../../../src/agent/registration/index.ts';
 import {
   formatHostPort,
@@ -51,6 +51,10 @@ async function httpService(answer: RequestListener): Promise<string> {
 }
 
 describe('runCheck()', () => {
+  // A check times out only when the test says so.
+  beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
+  afterEach(() => vi.useRealTimers());
+
   it.each([
     [200, null],
     [204, null],
@@ -92,6 +96,7 @@ describe('runCheck()', () => {
     const given = runCheck({ kind: 'http', path: '/' }, address, { signal: gone.signal });
     gone.abort();
     expect(await given).toMatch(/^GET \/: /);
+    vi.advanceTimersByTime(2000);
     expect(await silent).toBe('GET /: no response within 2 s');
     await close();
     expect(await runCheck({ kind: 'tcp' }, address)).toBe(`${address}: connection refused`);

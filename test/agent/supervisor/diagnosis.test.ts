@@ -108,7 +108,7 @@ it.runIf(process.getuid() === 0 && process.platform === 'linux' && hasPrograms('
     const { exit, said } = createTestRun().start(
       [...drop, 'sh', '-c', `${script}; exit 78`],
       '-watchdog',
-      '9s',
+      '5m',
     );
     await exit;
     expect(said.errors).toMatch(/^\/\S+\n$/);

@@ -37,8 +37,8 @@ describe('a program that hangs', () => {
     const script = 'for i in 1 2 3 4 5; do touch "$DOOZER_ALIVE"; sleep 0.1; done; exec sleep 1000';
     run.start(['sh', '-c', script], '-watchdog', '300ms', '-grace', '100ms');
     await until(() => Boolean(run.now()?.record?.lastDeath) && run.pid() > 0, 'a restart');
-    expect(run.now()?.record?.lastDeath?.why).toContain(
-      'hung: it did not touch $DOOZER_ALIVE for 0.',
+    expect(run.now()?.record?.lastDeath?.why).toMatch(
+      /hung: it did not touch \$DOOZER_ALIVE for \d/,
     );
   });
 });

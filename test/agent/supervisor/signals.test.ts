@@ -8,6 +8,7 @@ import { sendOrder } from '../../../src/agent/supervisor/index.ts';
 import { allProcesses } from '../../../src/agent/supervisor/processes.ts';
 import { toShellLine } from '../../../src/agent/supervisor/watchdog.ts';
 import { launcher } from '../../cli/program.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { canRun } from '../../support/programs.ts';
 import { createTestRun, isRunning, until } from './runs.ts';
 
@@ -41,13 +42,15 @@ describe('stopping a supervised program', () => {
   });
 
   it('signals the child of a script that does not forward the signal before -grace ends', async () => {
-    const run = runWithEvents();
-    const main = 'trap : TERM; sh -c "$1" "$0"; exit';
-    const { child: doozer, exit } = run.start(run.program(main, child), '-grace', '3s');
-    await run.untilEvent('ready');
-    doozer.kill('SIGTERM');
-    await exit;
-    expect(run.events()).toEqual(['ready', 'child TERM']);
+    await withEnoughTime(2000, async (ms) => {
+      const run = runWithEvents();
+      const main = 'trap : TERM; sh -c "$1" "$0"; exit';
+      const { child: doozer, exit } = run.start(run.program(main, child), '-grace', `${ms}ms`);
+      await run.untilEvent('ready');
+      doozer.kill('SIGTERM');
+      await exit;
+      expect(run.events()).toEqual(['ready', 'child TERM']);
+    });
   });
 
   it('sends -stop-signal, also when no supervisor is left', async () => {

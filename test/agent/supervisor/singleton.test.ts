@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../../client/fake-server.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { createTestRun, isRunning, until } from './runs.ts';
 
 let cluster: FakeCluster;
@@ -83,19 +84,23 @@ describe('a program that one of several machines runs', () => {
   });
 
   it('resumes under its old lock after an outage longer than the lease', async () => {
-    const one = machine();
-    const { said } = start(one, program, '-one', '-length', '1s');
-    // While it starts the program, the supervisor itself can be reported as the program.
-    await until(() => said.output.includes('token') && one.pid() > 0, 'the program');
-    const pid = one.pid();
-    const { path, token } = readStoredLock(one);
-    server.node.die();
-    await until(() => !isRunning(pid), 'the program to stop');
-    await until(() => one.now()?.record?.state === 'standby', 'the standby state');
-    expect((await one.doozer('shop').exit).code).toBe(1);
-    server.node.mood = 'up';
-    await until(() => one.pid() > 0, 'a restart');
-    expect(readStoredLock(one)).toMatchObject({ path, token });
+    await withEnoughTime(1000, async (ms) => {
+      cluster = new FakeCluster();
+      server = await serve(cluster);
+      const one = machine();
+      const { said } = start(one, program, '-one', '-length', `${ms}ms`);
+      // While it starts the program, the supervisor itself can be reported as the program.
+      await until(() => said.output.includes('token') && one.pid() > 0, 'the program');
+      const pid = one.pid();
+      const { path, token } = readStoredLock(one);
+      server.node.die();
+      await until(() => !isRunning(pid), 'the program to stop');
+      await until(() => one.now()?.record?.state === 'standby', 'the standby state');
+      expect((await one.doozer('shop').exit).code).toBe(1);
+      server.node.mood = 'up';
+      await until(() => one.pid() > 0, 'a restart');
+      expect(readStoredLock(one)).toMatchObject({ path, token });
+    });
   });
 
   it('is killed immediately when its lock is lost, and acquires it again', async () => {

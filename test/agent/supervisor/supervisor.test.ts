@@ -78,7 +78,7 @@ describe('a supervised program', () => {
     expect(isRunning(first)).toBe(false);
     for (const one of run.now()?.keepers ?? []) process.kill(one, 'SIGKILL');
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
-    expect(await sendOrder(run.folder, 'stop', { graceMs: 0, stopMs: 10_000 })).toBe(null);
+    expect(await sendOrder(run.folder, 'stop', { graceMs: 0, stopMs: 90_000 })).toBe(null);
     expect(run.now()).toMatchObject({ program: null, record: { state: 'ended' } });
   });
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
@@ -36,7 +37,7 @@ const listPrograms = async (path) =>
       files: [{ path, body: null }],
       isOffer: false,
       revision: 0,
-      waitMs: 5000,
+      waitMs: 60_000,
     })
   ).programs;
 
@@ -57,6 +58,22 @@ async function follow(path, schema, { node = 0, name = 'shop', secret = secrets.
   await until(async () => (await listPrograms(path)).length > count);
   return Object.assign(config, { client });
 }
+
+test('the fourth node is a replica, and no member', async () => {
+  const { membership } = await operator.members();
+  expect([...membership.addresses.values()].sort()).toEqual(
+    daemons
+      .slice(0, 3)
+      .map(({ address }) => address)
+      .sort(),
+  );
+  const client = await nodes.clientWith({
+    addresses: [daemons[3].address],
+    onlyThese: true,
+    secret: secrets.rw,
+  });
+  expect((await client.admin.health()).replica).not.toBeNull();
+});
 
 test.each([
   ['document', '/shop.yaml', '/shop.yaml', 'workers: 4'],
@@ -122,16 +139,21 @@ test('silence is not consent', async () => {
     workers: z.number().refine((count) => count === 4 || new Promise(() => {})),
   });
   await follow('/slow.json', never, { node: 2 });
-  const refused = await run('config set /slow.json workers 5 --wait 200ms');
-  expect(refused.errors).toContain(
-    'not written: 1 of 1 program did not respond\n  no response in time (shop on',
-  );
-  const forced = await run('config set /slow.json workers 5 --wait 200ms --ignore-silent');
-  expect([refused.status, forced.status, forced.output]).toEqual([
-    1,
-    3,
-    expect.stringContaining('in use by 0 of 1 program'),
-  ]);
+  await withEnoughTime(200, async (ms) => {
+    const refused = await run(`config set /slow.json workers 5 --wait ${ms}ms`);
+    expect(refused.errors).toContain(
+      'not written: 1 of 1 program did not respond\n  no response in time (shop on',
+    );
+    expect(refused.status).toBe(1);
+  });
+  let count = 5;
+  await withEnoughTime(200, async (ms) => {
+    const line = `config set /slow.json workers ${count++} --wait ${ms}ms --ignore-silent`;
+    expect(await run(line)).toMatchObject({
+      status: 3,
+      output: expect.stringContaining('in use by 0 of 1 program'),
+    });
+  });
 });
 
 test('--ignore-silent does not override a rejection', async () => {
@@ -141,8 +163,14 @@ test('--ignore-silent does not override a rejection', async () => {
     z.any().refine((value) => value.workers === 4 || new Promise(() => {})),
   );
   await follow('/both.json', workers);
-  const { errors, status } = await run('config set /both.json workers x --wait 1s --ignore-silent');
-  expect([status, errors]).toEqual([1, expect.stringContaining('1 of 2 programs rejects it')]);
+  await withEnoughTime(250, async (ms) => {
+    // An attempt in which both programs were silent has written the value.
+    await operator.set('/both.json', '{"workers": 4}');
+    const { errors, status } = await run(
+      `config set /both.json workers x --wait ${ms}ms --ignore-silent`,
+    );
+    expect([status, errors]).toEqual([1, expect.stringContaining('1 of 2 programs rejects it')]);
+  });
 });
 
 test('a program that disconnects between the offer and the write is not counted as using it', async () => {

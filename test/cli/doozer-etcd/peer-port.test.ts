@@ -25,7 +25,7 @@ const [userCertificate, user] = ['chained', 'doozer test chained'];
 async function tryWrite({ address }, name: string, client = 'test') {
   const options = { addresses: [address], onlyThese: true, sessionLengthMs: null, client };
   return nodes
-    .clientWith({ ...options, ...longTimeouts, tls: pemFiles(name, 'ca') })
+    .clientWith({ ...options, tls: pemFiles(name, 'ca') })
     .then((connected) => connected.set('/a', '', -1))
     .then(
       () => 'written',

@@ -7,6 +7,7 @@ import { ImportCommands } from '../../../src/cli/etcd/import-commands.ts';
 import { bytes } from '../../server/api/etcd/support.ts';
 import { enableAuth, startNode } from '../../server/api/etcd/users/support.ts';
 import { nodeTls, pemFile } from '../../support/certificates.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { startProgram } from '../program.ts';
 import {
@@ -77,24 +78,26 @@ needsEtcd(
 );
 
 test('expires no lease until --take-over opens the mirror', async () => {
-  const source = await startSourceNode();
-  const { client, follow, node, run } = await startMirror(source);
-  await (await follow()).stop();
-  const commands = new ImportCommands(await node.native());
-  const { importId } = (await commands.propose({ kind: 'mirrorClaim' })).outcome;
-  await commands.propose({ kind: 'mirrorLease', importId, id: 8n, ttlSeconds: 2 });
-  await source.client.call('leaseGrant', { id: 7n, ttl: 3 });
-  await until(async () => (await source.client.call('leaseLeases')).leases.length === 0);
-  expect((await client.call('leaseTimeToLive', { id: 8n })).ttl).toBeGreaterThanOrEqual(1);
+  await withEnoughTime(2000, async (ms) => {
+    const source = await startSourceNode();
+    const { client, follow, node, run } = await startMirror(source);
+    await (await follow()).stop();
+    const commands = new ImportCommands(await node.native());
+    const { importId } = (await commands.propose({ kind: 'mirrorClaim' })).outcome;
+    await commands.propose({ kind: 'mirrorLease', importId, id: 8n, ttlSeconds: ms / 1000 });
+    await source.client.call('leaseGrant', { id: 7n, ttl: ms / 1000 + 1 });
+    await until(async () => (await source.client.call('leaseLeases')).leases.length === 0);
+    expect((await client.call('leaseTimeToLive', { id: 8n })).ttl).toBeGreaterThanOrEqual(1);
 
-  expect((await run('--take-over --yes')).errors).toContain('still accepts connections');
-  await source.node.stop();
-  expect((await run('--take-over')).errors).toContain('add --yes');
-  expect(await acceptsWrites(client)).toBe(false);
-  const { output } = await run('--take-over --yes --json');
-  expect(JSON.parse(output)).toEqual({ revision: 1 + limits.etcdRevisionJump });
-  await client.put('/a', '', 8n);
-  await until(async () => (await client.get('/a')) === null);
+    expect((await run('--take-over --yes')).errors).toContain('still accepts connections');
+    await source.node.stop();
+    expect((await run('--take-over')).errors).toContain('add --yes');
+    expect(await acceptsWrites(client)).toBe(false);
+    const { output } = await run('--take-over --yes --json');
+    expect(JSON.parse(output)).toEqual({ revision: 1 + limits.etcdRevisionJump });
+    await client.put('/a', '', 8n);
+    await until(async () => (await client.get('/a')) === null);
+  });
 });
 
 test('copies users before keys, follows their changes, and needs a secret for that', async () => {

@@ -13,6 +13,7 @@ import { wrapText } from '../../../src/cli/operators/wrap-text.ts';
 import type { Health } from '../../../src/client/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { clocks, createSurvey, health, idA, idB, idC, idD, member, three } from '../fake-survey.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
@@ -465,11 +466,13 @@ describe('on a real cluster', () => {
   test('promote, transfer, demote and kick each take effect before they return', async () => {
     const [own] = await json('members');
     expect(own).toMatchObject({ part: 'leader', slot: '0' });
-    const typo = await run('-t', '2s', 'promote', '127.0.0.1:1');
-    expect(typo).toMatchObject({ status: 2, output: '' });
-    expect(typo.errors).toMatch(
-      /^doozer: waiting for 127.0.0.1:1 to join .*\nError: no member "127/,
-    );
+    await withEnoughTime(2000, async (ms) => {
+      const typo = await run('-t', `${ms}ms`, 'promote', '127.0.0.1:1');
+      expect(typo).toMatchObject({ status: 2, output: '' });
+      expect(typo.errors).toMatch(
+        /^doozer: waiting for 127.0.0.1:1 to join .*\nError: no member "127/,
+      );
+    });
     expect((await run('promote', addressOf(1), '--', '--force')).errors).toContain(
       'must not begin with a dash',
     );

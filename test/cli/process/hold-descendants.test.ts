@@ -8,6 +8,7 @@ import { isRunning } from '../../agent/supervisor/runs.ts';
 import { canHideProc, startWithoutProc } from '../../agent/supervisor/without-proc.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../../client/fake-server.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { untilGuarded } from '../guard.ts';
 import { startProgram } from '../program.ts';
@@ -69,12 +70,14 @@ for (const { isAvailable, launch, name } of systems) {
       // This stand-in for the inner doozer forwards nothing. Its second child is an ordinary descendant.
       const inner = `DOOZER_HOLD_ID="$DOOZER_HOLD_ID doozer-hold-inner" setsid sh -c 'trap "echo TERM nested" TERM; ${loop}'`;
       const script = `trap : TERM; ${inner} & setsid sh -c "$0" & while :; do wait; sleep 0.05; done 2>/dev/null`;
-      const options = ['lock', '-length', '60s', '-grace', '1s'];
-      const { child, pids, said } = await start(options, script, stubborn, 2);
-      child.kill('SIGTERM');
-      await once(child, 'close');
-      expect(said.output.match(/TERM.*/g)).toEqual(['TERM']);
-      expect(pids.filter(isRunning)).toEqual([]);
+      await withEnoughTime(1000, async (ms) => {
+        const options = ['lock', '-length', '60s', '-grace', `${ms}ms`];
+        const { child, pids, said } = await start(options, script, stubborn, 2);
+        child.kill('SIGTERM');
+        await once(child, 'close');
+        expect(said.output.match(/TERM.*/g)).toEqual(['TERM']);
+        expect(pids.filter(isRunning)).toEqual([]);
+      });
     });
 
     it('kills the program and its descendants after --grace', async () => {

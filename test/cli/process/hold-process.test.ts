@@ -95,7 +95,7 @@ describe('doozer lock, as a process', () => {
     const txn = '"created $DOOZER_LOCK_PATH = $DOOZER_LOCK_TOKEN" then \'set /result "late"\'';
     const late = `printf '%s\\n' ${txn} | ${process.execPath} ${launcher} doozer txn`;
     const script = `echo in; read line; ${late}; echo "status $?"`;
-    const { child, exit, input, said } = start('-length', '1s', 'a', '--', 'sh', '-c', script);
+    const { child, exit, input, said } = start('a', '--', 'sh', '-c', script);
     await until(() => said.output.includes('in'), 'the program');
     child.kill('SIGSTOP');
     for await (const { lease } of client.walk('/lock/a/*')) await client.revoke(lease);

@@ -7,17 +7,19 @@ import { CliError } from '../../../src/cli/output/cli-error.ts';
 import type { Client } from '../../../src/client/connect/index.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../../client/fake-server.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { type FakeChild, FakeTerminal } from '../fake-terminal.ts';
 
 let server: FakeServer;
 let address: string;
 let client: Client;
-beforeEach(async () => {
+async function startCluster() {
   server = await serve(new FakeCluster());
   address = server.address;
   client = await connected({ addresses: [address] });
-});
+}
+beforeEach(startCluster);
 
 const uri = (): string => `doozer:?ca=${address}`;
 
@@ -207,19 +209,31 @@ describe('doozer lock', () => {
   });
 
   it('terminates the program before the lease expires if the cluster is unreachable', async () => {
-    const { child, ended, terminal } = startCommand('lock', '-length', '4s', 'a', '--', 'work');
-    const program = await child();
-    program.onSignal = (name) => {
-      if (name === 'SIGKILL') program.end(137);
-    };
-    await client.close();
-    await server.stop();
-    expect(await ended).toBe(123);
-    expect(program.signals[0]).toBe('SIGTERM');
-    expect(terminal.errors).toMatch(
-      /expires in [1-9][0-9.]* m?s because the cluster does not respond/,
-    );
-    expect(terminal.errors).toMatch(/could not be released .* it will expire within 4 s\n$/);
+    await withEnoughTime(4000, async (ms) => {
+      await startCluster();
+      const { child, ended, terminal } = startCommand(
+        'lock',
+        '-length',
+        `${ms}ms`,
+        'a',
+        '--',
+        'work',
+      );
+      const program = await child();
+      program.onSignal = (name) => {
+        if (name === 'SIGKILL') program.end(137);
+      };
+      await client.close();
+      await server.stop();
+      expect(await ended).toBe(123);
+      expect(program.signals[0]).toBe('SIGTERM');
+      expect(terminal.errors).toMatch(
+        /expires in [1-9][0-9.]* m?s because the cluster does not respond/,
+      );
+      expect(terminal.errors).toMatch(
+        new RegExp(`could not be released .* it will expire within ${ms / 1000} s\n$`),
+      );
+    });
   });
 
   it('releases the lock if the program cannot be started', async () => {
@@ -327,13 +341,13 @@ describe('doozer lease', () => {
   };
 
   it('grants, shows and revokes a lease, which deletes its files', async () => {
-    const granted = await runCommand('lease', 'grant', '30s');
+    const granted = await runCommand('lease', 'grant', '1h');
     const id = granted.output.trim();
     expect(granted).toEqual({ status: 0, output: `${id}\n`, errors: '' });
     expect((await runCommand('add', '-lease', id, '/a')).status).toBe(0);
     expect((await runCommand('-lease', id, 'set', '/b', '-1')).status).toBe(0);
     const shown = await runCommand('lease', 'show', id);
-    expect(shown.output).toMatch(/^length 30000ms\nleft (2[0-9]{4}|30000)ms\n\/a\n\/b\n$/);
+    expect(shown.output).toMatch(/^length 3600000ms\nleft 3[3-6][0-9]{5}ms\n\/a\n\/b\n$/);
     expect(await runCommand('lease', 'revoke', id)).toEqual({ status: 0, output: '', errors: '' });
     expect(await client.get('/a')).toBeNull();
     for (const act of ['show', 'revoke', 'keep']) {
@@ -349,20 +363,25 @@ describe('doozer lease', () => {
   });
 
   it('keeps a lease alive until interrupted, and does not revoke it', async () => {
-    const id = (await runCommand('lease', 'grant', '1s')).output.trim();
-    const kept = startCommand('lease', 'keep', id);
-    const renewed = () => server.node.of('keepAlive').filter(({ renew }) => renew).length;
-    await until(() => renewed() >= 3, 'three keep-alives');
-    kept.terminal.receive('SIGINT');
-    expect(await kept.ended).toBe(130);
-    expect(await client.lease(Number(id))).not.toBeNull();
+    await withEnoughTime(1000, async (ms) => {
+      await startCluster();
+      const id = (await runCommand('lease', 'grant', `${ms}ms`)).output.trim();
+      const kept = startCommand('lease', 'keep', id);
+      const renewed = () => server.node.of('keepAlive').filter(({ renew }) => renew).length;
+      await until(() => renewed() >= 3 || kept.terminal.errors !== '', 'three keep-alives');
+      kept.terminal.receive('SIGINT');
+      expect(await kept.ended).toBe(130);
+      expect(await client.lease(Number(id))).not.toBeNull();
+    });
   });
 
   it('"lease keep" exits with 1 when the lease is revoked', async () => {
-    const id = (await runCommand('lease', 'grant', '1s')).output.trim();
-    const kept = startCommand('lease', 'keep', id);
-    await client.revoke(Number(id));
-    expect(await kept.ended).toBe(1);
+    await withEnoughTime(1000, async (ms) => {
+      const id = (await runCommand('lease', 'grant', `${ms}ms`)).output.trim();
+      const kept = startCommand('lease', 'keep', id);
+      await client.revoke(Number(id));
+      expect(await kept.ended).toBe(1);
+    });
   });
 
   it.each([

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { z } from 'zod';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { collectWarnings } from '../warnings.ts';
 
@@ -75,7 +76,7 @@ test('the cache is private, and serves a start with an invalid, deleted or unrea
   running.close();
 
   const offline = await connectToNothing();
-  using config = await offline.config('/cached.yaml', schema, { cacheFile, timeoutMs: 3000 });
+  using config = await offline.config('/cached.yaml', schema, { cacheFile, timeoutMs: 60_000 });
   expect([config.value, config.error, config.status.isCurrent]).toEqual([
     { workers: 3 },
     null,
@@ -83,12 +84,14 @@ test('the cache is private, and serves a start with an invalid, deleted or unrea
   ]);
   expect(warnings.at(-1)).toContain('The cluster does not respond, so /cached.yaml starts from');
 
-  const stricter = offline.config('/cached.yaml', z.object({ port: z.number() }), {
-    cacheFile,
-    timeoutMs: 600,
+  await withEnoughTime(600, async (ms) => {
+    const stricter = offline.config('/cached.yaml', z.object({ port: z.number() }), {
+      cacheFile,
+      timeoutMs: ms,
+    });
+    await expect(stricter).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
+    expect(warnings.at(-1)).toContain(`Cannot use the cache file ${cacheFile}: Invalid value`);
   });
-  await expect(stricter).rejects.toMatchObject({ code: 'ERR_TIMEOUT' });
-  expect(warnings.at(-1)).toContain(`Cannot use the cache file ${cacheFile}: Invalid value`);
 });
 
 test.each([

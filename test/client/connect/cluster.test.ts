@@ -13,6 +13,7 @@ import {
 } from '../../../src/client/connect/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 
 const testNodes = new TestNodes();
@@ -94,22 +95,25 @@ describe('a client of real nodes', () => {
   });
 
   it('keeps a lease and its files alive beyond the lease length', async () => {
-    const lease = await client.grant(2000);
-    expect(lease.isLost).toBe(false);
-    const revision = await client.set('/mine', 'x', 0, { lease });
-    expect(await client.get('/mine')).toMatchObject({ lease: lease.id, created: revision });
-    await new Promise((resolve) => setTimeout(resolve, 2500));
-    expect(lease.isLost).toBe(false);
-    expect(lease.leftMs()).toBeGreaterThan(0);
-    expect(await client.lease(lease)).toMatchObject({ lengthMs: 2000, paths: ['/mine'] });
-    await lease.release();
-    expect(lease.isLost).toBe(true);
-    expect(await client.get('/mine')).toBe(null);
-    expect(await client.lease(lease.id)).toBe(null);
-    await expect(client.set('/mine', 'x', 0, { lease })).rejects.toMatchObject({
-      code: 'ERR_NO_LEASE',
+    await withEnoughTime(1000, async (ms) => {
+      const path = `/mine-${ms}`;
+      const lease = await client.grant(ms);
+      expect(lease.isLost).toBe(false);
+      const revision = await client.set(path, 'x', 0, { lease });
+      expect(await client.get(path)).toMatchObject({ lease: lease.id, created: revision });
+      await new Promise((resolve) => setTimeout(resolve, 1.5 * ms));
+      expect(lease.isLost).toBe(false);
+      expect(lease.leftMs()).toBeGreaterThan(0);
+      expect(await client.lease(lease)).toMatchObject({ lengthMs: ms, paths: [path] });
+      await lease.release();
+      expect(lease.isLost).toBe(true);
+      expect(await client.get(path)).toBe(null);
+      expect(await client.lease(lease.id)).toBe(null);
+      await expect(client.set(path, 'x', 0, { lease })).rejects.toMatchObject({
+        code: 'ERR_NO_LEASE',
+      });
+      await expect(client.revoke(lease.id)).rejects.toMatchObject({ code: 'ERR_NO_LEASE' });
     });
-    await expect(client.revoke(lease.id)).rejects.toMatchObject({ code: 'ERR_NO_LEASE' });
   });
 
   it('lets a lease with keep: false expire', async () => {
@@ -147,26 +151,29 @@ describe('a client of real nodes', () => {
   });
 
   it('registers an instance that other clients see, with its lease in the events', async () => {
-    const other = await testNodes.client(...nodes);
-    const web = await client.service('web');
-    expect(web.pick()).toBe(null);
-    const watch = client.watch('/service/web/*');
-    const registration = await other.register('web', { address: '10.0.0.5:80', lengthMs: 1000 });
-    const lease = (await client.get(`/service/web/${registration.id}`))?.lease;
-    expect(lease).toBeGreaterThan(0);
-    expect((await watch.next()).value).toMatchObject({ kind: 'set', lease });
-    const seen: string[][] = [];
-    for await (const endpoints of web.changes()) {
-      seen.push(endpoints.map(({ address }) => address));
-      if (seen.at(-1)?.length === 1) {
-        // Wait longer than the lease length.
-        await new Promise((resolve) => setTimeout(resolve, 1500));
-        expect(web.pick()?.address).toBe('10.0.0.5:80');
-        await registration.close();
-      } else if (seen.length > 1) break;
-    }
-    expect(seen.at(-1)).toEqual([]);
-    web.close();
+    await withEnoughTime(1000, async (ms) => {
+      const name = `web-${ms}`;
+      const other = await testNodes.client(...nodes);
+      const web = await client.service(name);
+      expect(web.pick()).toBe(null);
+      const watch = client.watch(`/service/${name}/*`);
+      const registration = await other.register(name, { address: '10.0.0.5:80', lengthMs: ms });
+      const lease = (await client.get(`/service/${name}/${registration.id}`))?.lease;
+      expect(lease).toBeGreaterThan(0);
+      expect((await watch.next()).value).toMatchObject({ kind: 'set', lease });
+      const seen: string[][] = [];
+      for await (const endpoints of web.changes()) {
+        seen.push(endpoints.map(({ address }) => address));
+        if (seen.at(-1)?.length === 1) {
+          // Wait longer than the lease length.
+          await new Promise((resolve) => setTimeout(resolve, 1.5 * ms));
+          expect(web.pick()?.address).toBe('10.0.0.5:80');
+          await registration.close();
+        } else if (seen.length > 1) break;
+      }
+      expect(seen.at(-1)).toEqual([]);
+      web.close();
+    });
   });
 
   it('watches from the current revision, with previous bodies', async () => {

@@ -3,17 +3,20 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../../src/client/connect/index.ts';
 import { setWarningHandler } from '../../../src/client/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 
 const node = useRealNode();
 const leaseOf = async (path: string) => (await node.client().get(path)).lease;
 
 describe('set() with a time to live', () => {
   it('outlives its client, and then expires', async () => {
-    const writer = await connect(node.address());
-    await writer.setJson('/long', 1, { ttl: '1d' });
-    const writing = writer.set('/short', '', { ttlMs: 1000 });
-    await writer.close({ drain: true });
-    expect(await writing).toBeGreaterThan(0);
+    await withEnoughTime(1000, async (ms) => {
+      const writer = await connect(node.address());
+      await writer.setJson('/long', 1, { ttl: '1d' });
+      const writing = writer.set('/short', '', { ttlMs: ms });
+      await writer.close({ drain: true });
+      expect(await writing).toBeGreaterThan(0);
+    });
     await expect.poll(() => node.client().get('/short')).toBeNull();
     expect(await node.client().lease(await leaseOf('/long'))).toMatchObject({
       lengthMs: 86_400_000,

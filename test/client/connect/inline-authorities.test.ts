@@ -11,6 +11,7 @@ import { formatUri } from '../../../src/client/discovery/index.ts';
 import { createClientTlsLoader } from '../../../src/io/tls/index.ts';
 import { installShared } from '../../released/support.ts';
 import { pemFile } from '../../support/certificates.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { FakeCluster } from '../fake-cluster.ts';
 import { connected, serve } from '../fake-server.ts';
 
@@ -40,7 +41,10 @@ async function startRecorder(certificate) {
   return { address: `127.0.0.1:${server.address().port}`, seen };
 }
 
-const failToConnect = (uri) => connect(uri, { openTimeoutMs: 500 }).catch((error) => error);
+const expectFailure = (uri, reason) =>
+  withEnoughTime(250, (openTimeoutMs) =>
+    expect(connect(uri, { openTimeoutMs })).rejects.toThrow(reason),
+  );
 
 describe('certificates in the URI', () => {
   it('verify the nodes of each listed authority', async () => {
@@ -69,20 +73,20 @@ describe('certificates in the URI', () => {
     ['with a certificate for another host', 'elsewhere', 'not for that address'],
   ])('let a server %s receive nothing', async (_, certificate, reason) => {
     const { address, seen } = await startRecorder(certificate);
-    expect((await failToConnect(uriFor(address, 'ca'))).message).toContain(reason);
+    await expectFailure(uriFor(address, 'ca'), reason);
     expect(seen.connections).toBeGreaterThan(0);
     expect(seen.text).toBe('');
   });
 
   it('let a verified server receive the request', async () => {
     const { address, seen } = await startRecorder('node');
-    await failToConnect(uriFor(address, 'ca'));
+    await expectFailure(uriFor(address, 'ca'), 'Bad Request');
     expect(seen.text).toContain('GET /client');
   });
 
   it('let a plaintext server receive only the start of a handshake', async () => {
     const { address, seen } = await startRecorder(null);
-    expect((await failToConnect(uriFor(address, 'ca'))).message).toContain('does not speak TLS');
+    await expectFailure(uriFor(address, 'ca'), 'does not speak TLS');
     expect(seen.text.slice(0, 2)).toBe('\x16\x03');
     expect(seen.text).not.toMatch(/GET \/|shop\./);
   });
@@ -110,7 +114,7 @@ describe('certificates in the URI', () => {
     ['a lost separator', (uri) => uri.replace('&sk=', 'sk=')],
     ['a changed character', (uri) => uri.replace(/.(?=.{9}&sk)/, (c) => (c === 'A' ? 'B' : 'A'))],
   ])('are rejected with %s, without showing the secret', async (_, mangle) => {
-    const error = await failToConnect(mangle(uriFor('127.0.0.1:1', 'ca')));
+    const error = await connect(mangle(uriFor('127.0.0.1:1', 'ca'))).catch((error) => error);
     expect(error.code).toBe('ERR_BAD_ARGUMENT');
     expect(error.message).toContain('truncated or damaged');
     expect(error.message).not.toContain('shop');

@@ -1,18 +1,21 @@
 import { randomBytes } from 'node:crypto';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { openBucket } from '../../../src/io/object-store/open.ts';
 import { ProgressWatchdog, uploadOptions } from '../../../src/io/object-store/s3-transfer.ts';
+import { until } from '../../support/until.ts';
 import { s3Env } from './support/env.ts';
 
+const idleMs = 700;
+const recordProgress = vi.spyOn(ProgressWatchdog.prototype, 'recordProgress');
+
+beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
 afterEach(() => vi.useRealTimers());
 
 async function storeServedBy(
   handle: (request: IncomingMessage, response: ServerResponse) => unknown,
-  idleMs = 10_000,
 ) {
   const server = createServer((request, response) => void handle(request, response));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -42,10 +45,19 @@ function writeHead(range: string | undefined, response: ServerResponse, all: Buf
   return body;
 }
 
-/** Sends at most 100 bytes, and then stalls. */
-function sendStart(response: ServerResponse, body: Buffer) {
-  if (body.length <= 100) response.end(body);
-  else response.write(body.subarray(0, 100));
+/** Calls `send`, and waits until the client has received what it sent. */
+async function deliver(send: () => void) {
+  recordProgress.mockClear();
+  send();
+  await until(() => recordProgress.mock.calls.length > 0);
+}
+
+/** Sends at most 100 bytes, and then stalls until the client times out. */
+async function sendStart(response: ServerResponse, body: Buffer) {
+  if (body.length <= 100) return response.end(body);
+  await deliver(() => response.flushHeaders());
+  await deliver(() => response.write(body.subarray(0, 100)));
+  vi.advanceTimersByTime(idleMs);
 }
 
 const object = randomBytes(800);
@@ -55,12 +67,13 @@ test('completes a download that is slower than the timeout but makes progress', 
   const store = await storeServedBy(async ({ headers }, response) => {
     requests++;
     const body = writeHead(headers.range, response, object);
+    await deliver(() => response.flushHeaders());
     for (let at = 0; at < body.length; at += 40) {
-      response.write(body.subarray(at, at + 40));
-      await delay(50);
+      vi.advanceTimersByTime(idleMs - 1);
+      await deliver(() => response.write(body.subarray(at, at + 40)));
     }
     response.end();
-  }, 700);
+  });
   expect(Buffer.from((await store.read('a'))!)).toEqual(object);
   expect(requests).toBe(1);
 });
@@ -72,8 +85,8 @@ test.each([
   const ranges = new Set<unknown>();
   const store = await storeServedBy(({ headers }, response) => {
     ranges.add(headers.range);
-    sendStart(response, writeHead(headers.range, response, object));
-  }, 80);
+    return sendStart(response, writeHead(headers.range, response, object));
+  });
   expect(Buffer.from((await store.read('a', range))!)).toEqual(expected);
   expect(ranges.size).toBeGreaterThan(limits.storeTriesMax);
 });
@@ -87,7 +100,7 @@ test.each([
   const store = await storeServedBy(({ headers }, response) => {
     if (requests++ === 0) return sendStart(response, writeHead(undefined, response, object));
     return response.end(writeHead(hasRanges ? headers.range : undefined, response, next, etag));
-  }, 150);
+  });
   expect(Buffer.from((await store.read('a'))!)).toEqual(next);
 });
 
@@ -108,7 +121,6 @@ test('streams a large upload with its length, as S3 requires', async () => {
 });
 
 test('aborts an upload only when the socket stops accepting data', async () => {
-  vi.useFakeTimers();
   const watchdog = new ProgressWatchdog(limits.storeTryMs);
   watchdog.start();
   const { body } = uploadOptions(new Uint8Array(16 * 2 ** 20), watchdog);

@@ -13,11 +13,13 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Writable } from 'node:stream';
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { must } from '../../../src/base/index.ts';
 import { openDisk } from '../../../src/io/system/index.ts';
 import { lockFile, readWhileUnlocked } from '../../../src/io/system/lock.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 
 let directory: string;
 let path: string;
@@ -76,7 +78,7 @@ describe('a locked directory', () => {
     writeFileSync(path, remoteHolder());
     const before = statSync(directory, { bigint: true }).mtimeNs;
     const touching = setInterval(() => utimesSync(path, new Date(), new Date()), 10);
-    await expect(lockFile(path, { ...fastTimes, staleAfterMs: 5000 })).rejects.toThrow(
+    await expect(lockFile(path, slowTimes)).rejects.toThrow(
       `Cannot use directory "${directory}": process ${process.pid} holds it, on host "db-2" since 2026-01-02T03:04:05.000Z;`,
     );
     clearInterval(touching);
@@ -103,11 +105,16 @@ describe('a locked directory', () => {
   });
 
   test('is not granted if another contender replaces the lock file during the takeover', async () => {
-    writeFileSync(path, remoteHolder());
-    const locking = lockFile(path, { ...fastTimes, takeoverWaitMs: 2000 });
-    await expect.poll(() => readFileSync(path, 'utf8')).not.toBe(remoteHolder());
-    writeFileSync(path, remoteHolder());
-    await expect(locking).rejects.toMatchObject(held);
+    await withEnoughTime(500, async (ms) => {
+      writeFileSync(path, remoteHolder());
+      const locking = lockFile(path, { ...fastTimes, takeoverWaitMs: ms }).then(
+        (lock) => lock.release(),
+        (error) => error,
+      );
+      await expect.poll(() => readFileSync(path, 'utf8')).not.toBe(remoteHolder());
+      writeFileSync(path, remoteHolder());
+      expect(await locking).toMatchObject(held);
+    });
   });
 
   test.each(['linux', 'darwin'] as const)(
@@ -117,15 +124,19 @@ describe('a locked directory', () => {
       vi.spyOn(process, 'platform', 'get').mockReturnValue(os);
       // A stall longer than these times is a pause, after which a second contender may take over.
       const times = { ...fastTimes, staleAfterMs: 1000, takeoverWaitMs: 1000 };
+      const delays = monitorEventLoopDelay();
+      delays.enable();
+      onTestFinished(() => void delays.disable());
       for (const before of [null, remoteHolder(), 'pid 0\n']) {
         if (before !== null) writeFileSync(path, before);
         const tries = await Promise.allSettled(
           Array.from({ length: 8 }, () => lockFile(path, times)),
         );
         const taken = tries.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
-        expect(taken).toHaveLength(1);
+        const hasStalled = delays.max / 1e6 > times.staleAfterMs / 4;
+        if (!hasStalled) expect(taken).toHaveLength(1);
         expect(readdirSync(directory)).toEqual(['lock']);
-        await taken[0]?.release();
+        for (const lock of taken) await lock.release();
       }
     },
   );

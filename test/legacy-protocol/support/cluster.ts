@@ -2,7 +2,7 @@
 
 import type { Client } from '../../../src/client/connect/index.ts';
 import type { Daemon, DaemonOptions } from '../../../src/server/daemon/index.ts';
-import { longTimeouts, slots, TestNodes } from '../../server/daemon/support/test-nodes.ts';
+import { slots, TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { until } from '../../support/until.ts';
 import { FrameSocket } from './frame-socket.ts';
 import { fill } from './template.ts';
@@ -37,7 +37,7 @@ export class ConformanceCluster {
     connections: number,
     given: Partial<DaemonOptions>,
   ): Promise<ConformanceCluster> {
-    const testNodes = new TestNodes(longTimeouts);
+    const testNodes = new TestNodes();
     const options: Partial<DaemonOptions> = {
       clusterName: 'local',
       dataDirectory: null,

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { until } from '../../support/until.ts';
 import { readMetric, sampleValue } from './support/disk-values.ts';
-import { longTimeouts, TestNodes } from './support/test-nodes.ts';
+import { TestNodes } from './support/test-nodes.ts';
 
-const nodes = new TestNodes(longTimeouts);
+const nodes = new TestNodes();
 afterEach(() => nodes.end());
 
 const options = {

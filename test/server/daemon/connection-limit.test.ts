@@ -4,7 +4,8 @@ import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
-import { eventually, until } from '../../support/until.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
+import { until } from '../../support/until.ts';
 import { slots, TestNodes } from './support/test-nodes.ts';
 
 const nodes = new TestNodes();
@@ -23,8 +24,8 @@ async function startFullNode({ options, uriStart }, limit = 'connectionsMax') {
   const client = await nodes.clientWith({ uri, onlyThese: true });
   for (let i = 1; i < clientsMax + limits.localConnectionsReserve; i++)
     await nodes.clientWith({ uri, onlyThese: true });
-  await eventually(() =>
-    expect(nodes.clientWith({ uri, openTimeoutMs: 500 })).rejects.toThrow('takes no more'),
+  await withEnoughTime(500, (openTimeoutMs) =>
+    expect(nodes.clientWith({ uri, openTimeoutMs })).rejects.toThrow('takes no more'),
   );
   return { address, uri, client };
 }

@@ -15,9 +15,9 @@ import {
   valueFileBytes,
   valueFiles,
 } from './support/disk-values.ts';
-import { longTimeouts, runOfflineCommand, TestNodes } from './support/test-nodes.ts';
+import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 
-const nodes = new TestNodes(longTimeouts);
+const nodes = new TestNodes();
 afterEach(() => nodes.end());
 
 const options = { ...tinyValueCache, snapshotEveryBytes: 50_000, catchUpLogBytes: 0, minVoters: 1 };

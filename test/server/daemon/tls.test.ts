@@ -14,6 +14,7 @@ import {
 import type { Daemon } from '../../../src/server/daemon/index.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
+import { withEnoughTime } from '../../support/enough-time.ts';
 import { until } from '../../support/until.ts';
 import { read, slots, TestNodes } from './support/test-nodes.ts';
 
@@ -36,10 +37,10 @@ beforeAll(async () => {
 });
 afterAll(() => testNodes.end());
 
-const connectError = (options: Parameters<TestNodes['clientWith']>[0]): Promise<string> =>
-  testNodes.clientWith({ openTimeoutMs: 3000, ...options }).then(
-    () => 'it is connected',
-    (error: Error) => error.message,
+/** A client retries until its timeout, and then reports the last error. */
+const expectFailure = (options: Parameters<TestNodes['clientWith']>[0], reason: string | RegExp) =>
+  withEnoughTime(500, (openTimeoutMs) =>
+    expect(testNodes.clientWith({ ...options, openTimeoutMs })).rejects.toThrow(reason),
   );
 
 describe('three nodes with mutual TLS', () => {
@@ -128,7 +129,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   ])('when a client trusts the CA %s', async (ca, reason) => {
     const [node] = nodes as [Daemon];
     const file = ca === null ? '' : `&tlsca=${pemFile(ca)}`;
-    expect(await connectError({ uri: `doozers:?ca=${node.address}${file}` })).toContain(reason);
+    await expectFailure({ uri: `doozers:?ca=${node.address}${file}` }, reason);
   });
 
   it('when a client connects by a name that the certificate does not list', async () => {
@@ -139,10 +140,10 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     const elsewhere = tlsServer(files).listen(0, '127.0.0.1');
     await once(elsewhere, 'listening');
     const { port } = elsewhere.address() as AddressInfo;
-    const text = await connectError({
-      uri: `doozers:?ca=127.0.0.1:${port}&tlsca=${pemFile('ca')}`,
-    });
-    expect(text).toContain(
+    await expectFailure(
+      {
+        uri: `doozers:?ca=127.0.0.1:${port}&tlsca=${pemFile('ca')}`,
+      },
       'its certificate is for IP Address:192.0.2.1, DNS:elsewhere.example, not for that address',
     );
     elsewhere.close();
@@ -155,7 +156,8 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
 
   it('when a client without TLS connects to a node with TLS', async () => {
     const [node] = nodes as [Daemon];
-    expect(await connectError({ uri: `doozer:?ca=${node.address}` })).toContain(
+    await expectFailure(
+      { uri: `doozer:?ca=${node.address}` },
       'This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert',
     );
     const socket = dialTcp(Number(node.address.split(':')[1]), '127.0.0.1');
@@ -165,9 +167,8 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
 
   it('when a client with TLS connects to a node without TLS', async () => {
     const plain = await testNodes.start('plain');
-    expect(
-      await connectError({ uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` }),
-    ).toMatch(
+    await expectFailure(
+      { uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` },
       /it closed the connection during the TLS handshake: does it speak TLS|it does not speak TLS/,
     );
   });
@@ -180,15 +181,15 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
       'This node wants a certificate of its clients',
     ],
     ['an expired certificate', pemFiles('expired'), 'expired at 2021-01-01'],
-    ["a certificate from the node's CA", pemFiles('client'), 'it is connected'],
+    ["a certificate from the node's CA", pemFiles('client'), null],
   ])(
     'when a client with %s connects to a node started with --tls-client-auth',
     async (_, files, reason) => {
       mutualTlsNode ??= testNodes.start('demanding', { tls: nodeTls('node', 'ca', true) });
       const { address } = await mutualTlsNode;
       const where = { addresses: [address], tls: { caFile: pemFile('ca'), ...files } };
-      const openTimeoutMs = reason === 'it is connected' ? 30_000 : 3000;
-      expect(await connectError({ ...where, openTimeoutMs })).toContain(reason);
+      if (reason !== null) await expectFailure(where, reason);
+      else expect(await (await testNodes.clientWith(where)).self()).not.toBe('');
     },
   );
   let mutualTlsNode: Promise<Daemon> | null = null;

@@ -73,7 +73,6 @@ it.each<Row>([
     [closedPort, readingInstance],
     { method: 'PUT', body: 'x' },
     '200 good',
-    { answerMs: 5000 },
   ],
   [
     'responds 504 when an instance accepts but never responds',

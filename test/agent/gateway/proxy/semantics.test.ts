@@ -71,7 +71,7 @@ it('keeps transfer codings, and responds 502 to a client that cannot receive the
 });
 
 it('responds to a client that has closed its sending side', async () => {
-  const { port, upstream } = await proxyFor(null, { times: { halfCloseMs: 600_000 } });
+  const { port, upstream } = await proxyFor(null, { timeouts: { halfCloseMs: 600_000 } });
   const client = openClient(port, head('GET / HTTP/1.1'));
   await once(client.socket.end(), 'finish');
   await eventually(() => expect(upstream.text).not.toBe(''));

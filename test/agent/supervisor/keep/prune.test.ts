@@ -53,7 +53,7 @@ it('does not prune the save that another machine is still loading during a slow 
   const wanted = describeTree(here.root);
   await there.kept.prepare(never, false);
   await saveForLong();
-  await there.kept.recordStart(null);
+  await there.kept.recordStart();
   expect(describeTree(there.root)).toEqual(wanted);
   const next = machines(store).folder('next');
   await next.start();

@@ -13,6 +13,7 @@ import { expectNoBlockingReads } from '../../../support/blocking-reads.ts';
 import { rejectUnknownOptions } from '../../../support/options.ts';
 import { until } from '../../../support/until.ts';
 import { daemonOptionNames } from '../../daemon/support/option-names.ts';
+import { longTimeouts } from '../../daemon/support/test-nodes.ts';
 
 export {
   bytes,
@@ -77,6 +78,7 @@ export class EtcdNode {
     const tls = this.#options.tls === undefined ? false : files;
     const client = await connect({
       addresses: [this.daemon.address],
+      ...longTimeouts,
       onlyThese: true,
       secret,
       tls,

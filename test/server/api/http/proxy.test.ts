@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Clock } from '../../../../src/io/interfaces/index.ts';
+import { withEnoughTime } from '../../../support/enough-time.ts';
 import { until } from '../../../support/until.ts';
 import { realClock, ServedNode } from '../listeners/support/served.ts';
 import { startProxy } from './support/proxy.ts';
@@ -25,15 +26,22 @@ test('clients that share a proxy connection each get the permissions of their ow
 });
 
 test('a watch survives a proxy with a one-minute idle timeout', async () => {
-  /** Runs 50 times faster, so a minute takes 1.2 s. */
-  const clock: Clock = { ...realClock, after: (ms, then) => realClock.after(ms / 50, then) };
-  const served = await ServedNode.open({ clock });
-  const proxy = await startProxy(served, { idleMs: 60_000 / 50 });
-  const watch = new ResponseStream(proxy, '/v1/watch');
-  const beganMs = performance.now();
-  await until(() => watch.isOver || performance.now() - beganMs > 1500);
-  served.node.set('/a', 'x');
-  expect(await watch.has(1)).toMatchObject([{ path: '/a', revision: 1 }]);
+  await withEnoughTime(1200, async (ms) => {
+    // A minute takes `ms`.
+    const speed = 60_000 / ms;
+    const clock: Clock = {
+      ...realClock,
+      after: (delayMs, then) => realClock.after(delayMs / speed, then),
+    };
+    const served = await ServedNode.open({ clock });
+    const proxy = await startProxy(served, { idleMs: ms });
+    const watch = new ResponseStream(proxy, '/v1/watch');
+    const beganMs = performance.now();
+    await until(() => watch.isOver || performance.now() - beganMs > 1.25 * ms);
+    expect(watch.isOver).toBe(false);
+    served.node.set('/a', 'x');
+    expect(await watch.has(1)).toMatchObject([{ path: '/a', revision: 1 }]);
+  });
 });
 
 test('"wait" delivers every change through a proxy that buffers responses', async () => {

@@ -82,7 +82,9 @@ test('returns the author and time of a write', async () => {
   expect(headers['doozer-by']).toBe(`${by.address}, ${by.time}`);
   expect((await sendRequest(served, 'GET /v1/tree/a?recursive')).json.by).toEqual(by);
   await sendRequest(served, 'DELETE /v1/tree/a');
-  const [event = ''] = (await sendRequest(served, 'GET /v1/watch?from=1&wait=1s')).text.split('\n');
+  const [event = ''] = (await sendRequest(served, 'GET /v1/watch?from=1&wait=60s')).text.split(
+    '\n',
+  );
   expect(JSON.parse(event)).toMatchObject({ event: 'del', by });
 });
 

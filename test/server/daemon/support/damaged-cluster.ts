@@ -9,7 +9,7 @@ import { rejectUnknownOptions } from '../../../support/options.ts';
 import { eventually } from '../../../support/until.ts';
 import { GrpcClient } from '../../api/etcd/support.ts';
 import { damage, padUntilCompacted, sampleValue, shortLog, tinyValueCache } from './disk-values.ts';
-import { longTimeouts, TestNodes } from './test-nodes.ts';
+import { TestNodes } from './test-nodes.ts';
 
 const keyCount = 40;
 const numbers = [...Array(keyCount).keys()];
@@ -19,7 +19,7 @@ export const pathOf = (n) => (n % 2 === 0 ? `/data/${n}` : `/etcd/k${n}=`);
 
 /** Real nodes with sample values on disk, for tests that damage them. By default no log has a copy. */
 export class DamagedCluster {
-  nodes = new TestNodes(longTimeouts);
+  nodes = new TestNodes();
   daemons = [];
   #grpcClients = [];
 

@@ -17,7 +17,7 @@ import { rejectUnknownOptions } from '../../../support/options.ts';
 import { until } from '../../../support/until.ts';
 import { daemonOptionNames } from './option-names.ts';
 
-/** For tests whose nodes can keep a busy machine from responding within the default timeouts. */
+/** On a busy machine, a node may not respond within the default timeouts of a client. */
 export const longTimeouts = { openTimeoutMs: 60_000, requestTimeoutMs: 60_000 };
 
 /**
@@ -28,11 +28,6 @@ export class TestNodes {
   #directory: string | null = null;
   readonly #daemons = new Set<Daemon>();
   readonly #clients = new Set<Client>();
-  readonly #clientDefaults: Partial<ConnectOptions>;
-
-  constructor(clientDefaults: Partial<ConnectOptions> = {}) {
-    this.#clientDefaults = clientDefaults;
-  }
 
   /** Starts a node on a free port, with its data in the directory `name`. */
   async start(name: string, options: Partial<DaemonOptions> = {}): Promise<Daemon> {
@@ -90,7 +85,7 @@ export class TestNodes {
 
   async clientWith(options: ConnectOptions): Promise<Client> {
     rejectUnknownOptions(options, connectOptionNames);
-    const client = await connect({ ...this.#clientDefaults, ...options });
+    const client = await connect({ ...longTimeouts, ...options });
     this.#clients.add(client);
     return client;
   }

@@ -3,6 +3,7 @@ import { nodeId } from '../../../../src/base/index.ts';
 import { connect } from '../../../../src/client/connect/index.ts';
 import { systemClock } from '../../../../src/io/system/index.ts';
 import { attach } from '../../../../src/server/lifecycle/join/attach.ts';
+import { withEnoughTime } from '../../../support/enough-time.ts';
 import { FakeClock } from '../../../support/fake-clock.ts';
 import { lineLogger } from '../../../support/line-logger.ts';
 
@@ -10,7 +11,6 @@ const plan = {
   nodeId: nodeId('AAAAAAAAAAAAAAAA'),
   lineage: null,
   listAddresses: () => ['127.0.0.1:1'],
-  retryForMs: 300,
   isDataDirectoryOutdated: () => false,
 };
 const createDeps = (lines: string[], clock = systemClock()) =>
@@ -23,14 +23,17 @@ const createDeps = (lines: string[], clock = systemClock()) =>
 
 describe('attach()', () => {
   it('retries until the timeout, logs at most once, and reports the last error', async () => {
-    const lines: string[] = [];
-    const { signal } = new AbortController();
-    await expect(attach(createDeps(lines), plan, signal)).rejects.toMatchObject({
-      code: 'ERR_UNREACHABLE',
-      message:
-        'Cannot attach to cluster "test" through 127.0.0.1:1 within 0.3 s: Cannot reach 127.0.0.1:1: connection refused',
+    await withEnoughTime(300, async (ms) => {
+      const lines: string[] = [];
+      const { signal } = new AbortController();
+      await expect(
+        attach(createDeps(lines), { ...plan, retryForMs: ms }, signal),
+      ).rejects.toMatchObject({
+        code: 'ERR_UNREACHABLE',
+        message: `Cannot attach to cluster "test" through 127.0.0.1:1 within ${ms / 1000} s: Cannot reach 127.0.0.1:1: connection refused`,
+      });
+      expect(lines.length).toBeLessThanOrEqual(1);
     });
-    expect(lines.length).toBeLessThanOrEqual(1);
   });
 
   it('stops when aborted, without waiting for a timer', async () => {

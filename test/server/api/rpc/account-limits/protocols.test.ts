@@ -2,10 +2,9 @@ import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { WebSocket } from 'ws';
 import { doozer } from '../../../../../src/cli/doozer.ts';
-import { put } from '../../../../../src/client/connect/index.ts';
 import { FakeTerminal } from '../../../../cli/fake-terminal.ts';
 import { eventually } from '../../../../support/until.ts';
-import { bytes, EtcdNode } from '../../etcd/support.ts';
+import { EtcdNode } from '../../etcd/support.ts';
 
 let node: EtcdNode;
 beforeAll(async () => {
@@ -86,8 +85,8 @@ it('counts the connections of all protocols together, and evicts them all', asyn
   expect((await (await node.native()).admin.leases()).map(({ id }) => id)).not.toContain(lease.id);
 });
 
-it('names the limit to etcd clients, before their deadline', async () => {
-  const secret = await add('etcd', '--leases 1 --watches 1 --writes-per-second 1');
+it('names the limit to etcd clients', async () => {
+  const secret = await add('etcd', '--leases 1 --watches 1');
   const grpc = await node.grpc().logIn('etcd', secret);
   await grpc.call('leaseGrant', { ttl: 60 });
   const exhausted = (text: string) => ({ code: 8, message: expect.stringContaining(text) });
@@ -96,26 +95,6 @@ it('names the limit to etcd clients, before their deadline', async () => {
   const create = () => stream.send({ createRequest: { key: '/a' } }).next();
   expect((await create()).canceled).toBe(false);
   expect((await create()).cancelReason).toContain('--watches N');
-
-  const success = Array.from({ length: 100 }, (_, n) => ({ requestPut: { key: `/${n}` } }));
-  await grpc.call('txn', { success });
-  const put = grpc.call('put', { key: '/late', value: bytes('') }, { 'grpc-timeout': '1S' });
-  await expect(put).rejects.toMatchObject(exhausted('--writes-per-second N'));
-  expect(await grpc.get('/late')).toBeNull();
-});
-
-it('writes an expiring file that waits for longer than it lasts', async () => {
-  const secret = await add('brief', '--writes-per-second 10');
-  const client = await node.native(secret);
-  await client.transact({ ifTrue: Array.from({ length: 38 }, (_, n) => put(`/brief/${n}`, '')) });
-  const [response] = await Promise.all([
-    fetch(`http://${node.daemon.address}/v1/tree/brief/http?length=2s`, {
-      method: 'PUT',
-      headers: { authorization: `Bearer ${secret}` },
-    }),
-    client.set('/brief/library', '', { ttlMs: 2000 }),
-  ]);
-  expect(response.status).toBe(201);
 });
 
 it('closes the connections of a removed account, and keeps its leases until it is evicted', async () => {

@@ -4,6 +4,7 @@ import type { Socket } from '../../../../../src/io/interfaces/index.ts';
 import { systemRandom } from '../../../../../src/io/system/index.ts';
 import { NativeConnection, Server, type Wire } from '../../../../../src/server/api/rpc/index.ts';
 import type { Cluster } from '../../../../support/cluster.ts';
+import { sha256 } from './accounts.ts';
 import { silentLogger } from './silent.ts';
 
 /**
@@ -96,6 +97,7 @@ export class ServedNode {
       random: systemRandom(),
       logger: silentLogger,
       secrets,
+      sha256,
       clientBudget,
       nodeInfo: { address: () => 'a:1', version: 'test' },
     });
