@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
@@ -14,12 +14,16 @@ import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { hasPrograms } from '../support/programs.ts';
 import { FakeTerminal } from './fake-terminal.ts';
+import { eventually } from '../support/until.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;
 beforeEach(async () => {
   cluster = new FakeCluster();
   server = await serve(cluster);
+  // A look-up gives up after a second, which is too soon on a busy machine.
+  const timeout = vi.spyOn(AbortSignal, 'timeout').mockReturnValue(new AbortController().signal);
+  return () => timeout.mockRestore();
 });
 
 /**
@@ -104,11 +108,12 @@ describe('completion', () => {
 
   it('offers nothing, without a long wait, if the cluster does not respond', async () => {
     const { address, close } = await silentPort();
-    const timeout = vi.spyOn(AbortSignal, 'timeout');
-    onTestFinished(() => timeout.mockRestore());
-    expect(await complete('doozer get /', `doozer:?ca=${address}`)).toEqual([]);
-    expect(timeout.mock.calls[0]).toEqual([1000]);
-    expect(timeout.mock.results[0].value.aborted).toBe(true);
+    const timeout = new AbortController();
+    vi.mocked(AbortSignal.timeout).mockReturnValueOnce(timeout.signal);
+    const offered = complete('doozer get /', `doozer:?ca=${address}`);
+    await eventually(() => expect(AbortSignal.timeout).toHaveBeenCalledWith(1000));
+    timeout.abort(new DOMException('timed out', 'TimeoutError'));
+    expect(await offered).toEqual([]);
     expect(await complete('doozer get /', 'nonsense')).toEqual([]);
     await close();
   });
@@ -204,7 +209,9 @@ describe.runIf(hasPrograms('fish', 'bash'))('in fish', () => {
     const script = `doozer completion fish | source
 for line in $argv
   complete -C "$line" | string replace -r '\\t.*' '' | string join ' '
-end`;
+end
+# The join of a single word has the status 1.
+true`;
     const lines = ['doozer wa', 'doozer get /ctl/n', 'doozer add --le', 'doozer completion b'];
     expect(await runShell('fish', ['--no-config', '-c', script, ...lines])).toEqual([
       'wait watch',

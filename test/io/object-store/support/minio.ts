@@ -1,7 +1,5 @@
-import { spawnSync } from 'node:child_process';
 import { startMinio as startServer } from '../../../../firedrills/support/minio.ts';
 import { freeAddresses, Scratch } from '../../../../firedrills/support/processes.ts';
-
 
 export const minioKeys = { accessKeyId: 'AKTEST', secretAccessKey: 'SKTESTSKTEST' };
 
