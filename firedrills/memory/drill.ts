@@ -2,7 +2,7 @@ import { ClusterError, formatByteSize } from '../../src/base/index.ts';
 import { type Client, connect } from '../../src/client/connect/index.ts';
 import { DrillCluster } from '../support/cluster.ts';
 import { limitMemory, statusKib } from '../support/health.ts';
-import { UsageError } from '../support/options.ts';
+import { selectShard, UsageError } from '../support/options.ts';
 import { type DrillPlan, minuteMs } from '../support/plan.ts';
 import type { Doozerd, Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
@@ -95,10 +95,11 @@ function selectScenarios(
 ): readonly (Scenario | EtcdScenario | typeof pausedReaders)[] {
   const all = [...scenarios(), ...etcdScenarios, sliceScenario, pausedReaders];
   if (argv.length === 0) return all;
+  if (argv.length === 2 && argv[0] === '--shard') return selectShard(all, argv[1] ?? '');
   const selected = all.filter(({ name }) => name === argv[1]);
   if (argv.length === 2 && argv[0] === '--scenario' && selected.length > 0) return selected;
   const names = all.map(({ name }) => name).join(', ');
-  throw new UsageError(`the only option is --scenario NAME, with one of ${names}`);
+  throw new UsageError(`use --shard K/N, or --scenario NAME with one of ${names}`);
 }
 
 async function run(scratch: Scratch, reporter: Reporter, scenario: Scenario): Promise<void> {

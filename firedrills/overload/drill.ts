@@ -1,6 +1,6 @@
 import { errorMessage, formatByteSize } from '../../src/base/index.ts';
 import { statusKib } from '../support/health.ts';
-import { parseIntegerOptions, UsageError } from '../support/options.ts';
+import { parseIntegerOptions, selectShard, takeOption, UsageError } from '../support/options.ts';
 import { type DrillPlan, minuteMs, readCount } from '../support/plan.ts';
 import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
@@ -34,7 +34,7 @@ export async function drill(
   reporter: Reporter,
   argv: readonly string[],
 ): Promise<void> {
-  const { only, ...size } = parseOptions(argv);
+  const { only, shard, ...size } = parseOptions(argv);
   let target = await Target.start(scratch);
   let calls = listCalls(target.ids);
   const cases = calls
@@ -46,7 +46,8 @@ export async function drill(
   let longestMs = 0;
   try {
     if (cases.length === 0) throw new UsageError(`--only ${only.source}: matches no case`);
-    for (const { name, callIndex, run } of cases) {
+    const selected = selectShard(cases, shard);
+    for (const { name, callIndex, run } of selected) {
       try {
         const call = calls[callIndex] as Call;
         const callCount = Math.ceil(size.callCount / (call.isLargeUpload === true ? 4 : 1));
@@ -64,7 +65,7 @@ export async function drill(
       }
     }
     expect(failures.length === 0, `all cases pass, but these failed:\n${failures.join('\n')}`);
-    reporter.result(`${cases.length} cases; the bystander waited at most ${longestMs} ms`);
+    reporter.result(`${selected.length} cases; the bystander waited at most ${longestMs} ms`);
     reporter.result(`peak resident memory ${formatPeak(target)}`);
   } finally {
     await target.stop();
@@ -91,13 +92,14 @@ const formatPeak = ({ node }: Target): string =>
 
 function parseOptions(
   argv: readonly string[],
-): Pick<Load, 'callCount' | 'durationMs'> & { only: RegExp } {
+): Pick<Load, 'callCount' | 'durationMs'> & { only: RegExp; shard: string } {
   const others = [...argv];
-  const [, pattern = ''] = argv.includes('--only') ? others.splice(argv.indexOf('--only'), 2) : [];
+  const pattern = takeOption(others, '--only') ?? '';
+  const shard = takeOption(others, '--shard') ?? '1/1';
   const { calls, seconds } = parseIntegerOptions(others, { calls: 2000, seconds: 1 });
   if (calls < 1) throw new UsageError('--calls 0: must be at least 1');
   try {
-    return { only: new RegExp(pattern), callCount: calls, durationMs: 1000 * seconds };
+    return { only: new RegExp(pattern), shard, callCount: calls, durationMs: 1000 * seconds };
   } catch (error) {
     throw new UsageError(`--only ${pattern}: ${errorMessage(error)}`);
   }

@@ -1,4 +1,4 @@
-import { parseIntegerOptions, UsageError } from '../support/options.ts';
+import { parseIntegerOptions, takeOption, UsageError } from '../support/options.ts';
 import { scenarios } from './scenarios/index.ts';
 import { parseSteps, type Step } from './sequence.ts';
 
@@ -21,9 +21,7 @@ export function parseOptions(argv: readonly string[]): Options {
   );
   if (unknown !== undefined) throw new UsageError(`unknown option "${unknown}"; ${usage}`);
   const rest = [...argv];
-  const take = (flag: string): string | null =>
-    rest.includes(flag) ? (rest.splice(rest.indexOf(flag), 2)[1] ?? '') : null;
-  const [only, steps] = [take('--only'), take('--steps')];
+  const [only, steps] = [takeOption(rest, '--only'), takeOption(rest, '--steps')];
   const { jobs, rounds, seed } = parseIntegerOptions(rest, { jobs: 3, rounds: 1, seed: 1 });
   const isRandom = rest.includes('--seed') || rest.includes('--rounds');
   const modeCount = [only !== null, steps !== null, isRandom].filter(Boolean).length;

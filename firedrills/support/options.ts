@@ -50,3 +50,19 @@ export function parseDrillOptions(argv: readonly string[]): DrillOptions {
   }
   return { seconds, seed };
 }
+
+/**
+ * Returns the share of `cases` that `--shard K/N` selects: every Nth one, starting with the Kth.
+ *
+ * @throws UsageError
+ */
+export function selectShard<T>(cases: readonly T[], shard: string): T[] {
+  const [, index = 0, count = 0] = /^(\d+)\/(\d+)$/.exec(shard)?.map(Number) ?? [];
+  if (index < 1 || index > count || count > cases.length)
+    throw new UsageError(`--shard ${shard}: must be K/N, with 1 <= K <= N <= ${cases.length}`);
+  return cases.filter((_, i) => i % count === index - 1);
+}
+
+/** Removes `flag` and its value from `argv`, and returns the value, or `null` without the flag. */
+export const takeOption = (argv: string[], flag: string): string | null =>
+  argv.includes(flag) ? (argv.splice(argv.indexOf(flag), 2)[1] ?? '') : null;
