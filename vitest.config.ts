@@ -3,29 +3,50 @@ import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 import { codeCacheEnv, filesUnder } from './tools/lib/files.mjs';
 
-const tier = process.env['TEST_TIER'];
+const tier = process.env['TEST_TIER'] ?? 'full';
 /** `npm run sim:mutants` points this at a copy of the build with a known bug. */
 const build = process.env['TEST_BUILD'] ?? `${import.meta.dirname}/dist`;
 
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
 const nightlyTests = 'test/**/*.nightly.test.ts';
-/** Expensive tests that a plain `npm test` omits. `.ci/run` runs them, with `TEST_TIER=full`. */
+/**
+ * A plain `npm test` omits these files, and skips the tests with `@slow` in their titles. `.ci/run` runs
+ * both, with `TEST_TIER=full`.
+ */
 const slowTests = [
-  'server/api/*/estimates',
-  'server/daemon/{backup,catch-up,disk-values,lost-values}',
-  'server/lifecycle/interrupted',
-  'server/node/waiting-writes',
-  'browser/{data,editing,locks,services}',
-  'agent/supervisor/{diagnosis,keep/memory-maps,streams,without-proc}',
-  'cli/{doozer-etcd/node,doozer-etcd/peer-port,doozer-etcd/recovery,etcd-mirror/follow,files/bulk-changes}',
-  'cli/{process/hold-descendants,undo/interleaving,undo/kubernetes}',
-  'legacy-protocol/conformance',
-  'docs/tutorial',
-  'server/data-directory/damaged-files',
-  'released/{backup-versions,mixed-store}',
-  'sim/{disk-rot,old-copies,run,total-loss}',
+  'agent/supervisor/{diagnosis,faults,streams,without-proc}',
+  'agent/supervisor/keep/{choose,memory-maps,random}',
   'architecture/imports',
+  'browser/{data,editing,locks,services}',
+  'cli/secrets-process',
+  'cli/doozer-etcd/{absent-member,node,peer-port,recovery}',
+  'cli/etcd-mirror/follow',
+  'cli/files/{bulk-changes,import-limits}',
+  'cli/operators/{finish-upgrade,short-history}',
+  'cli/process/{debug-signal,hold-descendants}',
+  'cli/undo/{busy-files,gap-plans,gaps,interleaving,kubernetes}',
+  'docs/tutorial',
+  'io/system/hidden-limit',
+  'io/tls/authorities',
+  'legacy-protocol/conformance',
+  'outage/{access-changes,atomic-changes,library-details}',
+  'package/sbom',
+  'released/{backup-versions,mixed-store}',
+  'server/api/*/estimates',
+  'server/api/etcd/users/recovery',
+  'server/api/http/hidden',
+  'server/backup/scratch',
+  'server/daemon/{backup,backup-keys,catch-up,change-secret,connection-limit}',
+  'server/daemon/{disk-values,largest-user,loading,lost-values,owner}',
+  'server/daemon/{permissions,replay,replica-reload,timers}',
+  'server/data-directory/{daemon-files,damaged-files,earlier-data}',
+  'server/lifecycle/interrupted',
+  'server/lifecycle/bootstrap/moved-seed',
+  'server/lifecycle/replica/{recorder,rollback}',
+  'server/node/waiting-writes',
+  'sim/{disk-rot,old-copies,repair,run,slow-links}',
+  'sim/{total-loss,unlinked-voters}',
 ].map((name) => `test/${name}.test.ts`);
 const omittedTests = [
   ...(tier === 'nightly' ? [] : [nightlyTests]),
@@ -72,9 +93,10 @@ const createProject = (name: string, include: string[], others: string[], test: 
 // Most tests are too short to repay the optimiser's work.
 const quickOptimiser = '--no-turbo-inlining';
 const logicTests = tier === 'unit' ? unitTests : [...unitTests, ...simulatedTests];
-const logic = createProject('logic', logicTests, isolatedTests, {
+const logicOptions = {
   execArgv: [quickOptimiser, '--min-semi-space-size=32', '--max-semi-space-size=64'],
-});
+};
+const logic = createProject('logic', logicTests, isolatedTests, logicOptions);
 // These have their own workers, because starting a process from a large heap is slow.
 const integration = createProject(
   'integration',
@@ -85,6 +107,22 @@ const integration = createProject(
   },
 );
 const alone = createProject('alone', isolatedTests, [], { isolate: true });
+
+// Projects run in the order of their names, so the short logic tests keep all workers busy at the end.
+// Tests with real nodes spend much of their time waiting, though less at their full size.
+const layoutsByTier = {
+  unit: { projects: [logic], maxWorkers: cores },
+  // Each worker spends seconds on loading and optimising the code, so a short run starts few of them.
+  quick: {
+    projects: [alone, createProject('main', ['test/**/*.test.ts'], isolatedTests, logicOptions)],
+    maxWorkers: Math.min(2 * cores, 8),
+    testNamePattern: /^(?!.*@slow)/s,
+  },
+  full: { projects: [alone, integration, logic], maxWorkers: 2 * cores + 2 },
+  nightly: { projects: [alone, integration, logic], maxWorkers: 2 * cores },
+};
+if (!Object.hasOwn(layoutsByTier, tier))
+  throw new Error(`TEST_TIER is "${tier}"; use one of ${Object.keys(layoutsByTier).join(', ')}`);
 
 export default defineConfig({
   // Tests load the build from dist, because transforming the source again takes seconds per file
@@ -102,16 +140,13 @@ export default defineConfig({
     ],
   },
   test: {
-    // Projects run in the order of their names, so the short logic tests keep all workers busy at the end.
-    projects: tier === 'unit' ? [logic] : [alone, integration, logic],
-    server: { deps: { external: [/\/dist\/(src|firedrills)\//] } },
+    ...layoutsByTier[tier as keyof typeof layoutsByTier],
+    server: { deps: { external: [/\/dist\/(src|lib|firedrills)\//] } },
     // Tests trust only their own CAs, and loading others can triple the start-up time of Node.
     env: { ...codeCacheEnv, NODE_EXTRA_CA_CERTS: '' },
     globalSetup: ['test/support/build.ts', 'test/support/programs.ts'],
     setupFiles: ['test/support/setup.ts'],
     pool: 'forks',
-    // Tests with real nodes spend much of their time waiting, though less at their full size.
-    maxWorkers: tier === 'unit' ? cores : 2 * cores + (tier === 'nightly' ? 0 : 2),
     // The timeouts only catch hangs. They are generous because a busy machine can be slow.
     testTimeout: 300_000,
     hookTimeout: 300_000,

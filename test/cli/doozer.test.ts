@@ -330,7 +330,7 @@ describe('connecting to a cluster', () => {
     expect(await run(words)).toMatchObject(result(2, '', `Error: ${line}\n`));
   });
 
-  it('reports an unreachable cluster in one line', async () => {
+  it('reports an unreachable cluster in one line @slow', async () => {
     const { address } = await silentPort();
     const env = { DOOZER_URI: `doozer:?ca=${address}` };
     const { address: refusing, close: closeOther } = await silentPort();

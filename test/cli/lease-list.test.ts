@@ -12,7 +12,7 @@ const parseLines = (text: string): unknown[] =>
 describe('on a real node', () => {
   const { client, run, terminal } = useRealNode();
 
-  it('shows a leak of several pages, and the advised command revokes only the leaked leases', async () => {
+  it('shows a leak of several pages, and the advised command revokes only the leaked leases @slow', async () => {
     const count = limits.keepAliveLeasesMax + 6;
     const grant = () => client().grant(3_600_000, { keep: false });
     const [{ id }] = await Promise.all([grant(), ...Array.from({ length: count - 1 }, grant)]);

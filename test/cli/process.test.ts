@@ -31,7 +31,7 @@ const startWith = (
   });
 
 describe('the doozer process', () => {
-  it('reads a body of the maximum size from standard input', async () => {
+  it('reads a body of the maximum size from standard input @slow', async () => {
     const { exit, input, said } = start('doozer', 'add', '/a');
     input.write('one ');
     await until(() => server.node.hellos === 1, 'the connection');
@@ -121,7 +121,7 @@ describe('the doozer process', () => {
     expect([watch.said.errors, add.said.errors]).toEqual(['', '']);
   });
 
-  it('exits quietly when its output is closed', async () => {
+  it('exits quietly when its output is closed @slow', async () => {
     cluster.set('/a', 'x');
     const { child, exit, said } = start('doozer', 'watch', '/**');
     await until(() => said.output !== '', 'the first record');
@@ -147,7 +147,7 @@ describe('the doozerd process', () => {
     expect(JSON.parse(last)).toMatchObject({ level: 'info', msg: 'stopped' });
   });
 
-  it('reports an invalid option in one line and exits with 1', async () => {
+  it('reports an invalid option in one line and exits with 1 @slow', async () => {
     const { exit, said } = start('doozerd', '--member-timeout', '0.1');
     expect(await exit).toEqual({ code: 1, signal: null });
     const line = 'doozerd: --member-timeout 0.1: must be 0 (never) or from 1s to 365d\n';

@@ -54,7 +54,7 @@ describe('a registration', () => {
     expect(() => registration.move('db')).toThrow('use IP:PORT');
   });
 
-  it('renews its existing lease after an outage of any length', async () => {
+  it('renews its existing lease after an outage of any length @slow', async () => {
     const { cluster, registration, world } = await registered();
     const { revision } = cluster;
     const lease = leaseOf(world);

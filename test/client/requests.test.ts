@@ -81,7 +81,7 @@ describe('a client of one node', () => {
     expect(world.cluster.revision).toBe(100);
   });
 
-  it('queues requests beyond the connection limit until there is capacity', async () => {
+  it('queues requests beyond the connection limit until there is capacity @slow', async () => {
     const { client, node } = await opened();
     const waiting = Array.from({ length: 5000 }, () => client.get('/a'));
     await settle();
@@ -89,7 +89,7 @@ describe('a client of one node', () => {
     expect(node.count('get')).toBe(5000);
   });
 
-  it('sends a queued request when earlier ones are cancelled', async () => {
+  it('sends a queued request when earlier ones are cancelled @slow', async () => {
     const { client, node } = await opened();
     node.mute = ({ kind }) => kind === 'get';
     const abort = new AbortController();
@@ -107,7 +107,7 @@ describe('a client of one node', () => {
     expect(node.count('get')).toBe(max);
   });
 
-  it('rejects requests when its queue is full, without starving the event loop', async () => {
+  it('rejects requests when its queue is full, without starving the event loop @slow', async () => {
     const { client, world } = begin(0);
     for (let i = 0; i < limits.proposalsMax; i++) client.get('/a').catch(() => undefined);
     const late = outcomeOf(client.get('/a'));

@@ -57,7 +57,7 @@ test('follow() resumes an interrupted listing, and its first result is the state
   await follow.return();
 });
 
-test('del -prefix resumes after its listing is interrupted by a compaction', async () => {
+test('del -prefix resumes after its listing is interrupted by a compaction @slow', async () => {
   const { cluster, status, walks } = await run(['del', '-prefix', '-yes', '/d/']);
   expect([status, cluster.paths('/d/')]).toEqual([0, []]);
   // The last listing verifies that no file remains.

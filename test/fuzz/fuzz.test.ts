@@ -2,15 +2,16 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { fuzz, targetNames, targetUrl } from '../../tools/fuzz/supervisor.mjs';
-import { isNightly, pickColumns, scale } from '../support/scale.ts';
+import { isNightly, isQuick, pickColumns, scale } from '../support/scale.ts';
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 /** The full number of cases for each target, chosen to take about a second of CPU time. */
 const casesOf = { native: 1500, commands: 1500, log: 150, snapshot: 400, backup: 300 };
 
 describe('the fuzz target', () => {
-  // Starting a target is costly, so `npm test` runs a quarter of them, which the seed selects.
-  test.each(targetNames.filter((_, i) => isNightly || i % 4 === seed % 4))(
+  // Starting a target is costly, so the seed selects a share of them.
+  const step = isNightly ? 1 : isQuick ? 12 : 4;
+  test.each(targetNames.filter((_, i) => i % step === seed % step))(
     '%s finds no bug, and its parsers accept some of the inputs',
     async (name) => {
       const cases = scale(casesOf[name] ?? 3000);
@@ -61,7 +62,7 @@ describe('npm run fuzz', () => {
   const run = (...words: string[]) =>
     spawnSync(process.execPath, [script, '--no-build', ...words], { encoding: 'utf8' });
 
-  test('prints the input of one case, which depends only on the seed and the number', () => {
+  test('prints the input of one case, which depends only on the seed and the number @slow', () => {
     const inputOf = (ofSeed: string) =>
       run('xml', '--seed', ofSeed, '--case', '7').stdout.split('\n')[0];
     const input = inputOf('3');

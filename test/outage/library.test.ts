@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import * as library from '../../src/client/connect/index.ts';
 import { collectWarnings } from '../client/warnings.ts';
-import { isNightly, pickColumns } from '../support/scale.ts';
+import { isNightly, isQuick, pickColumns } from '../support/scale.ts';
 import { lockRows } from './library/locks.ts';
 import { longLivedRows } from './library/long-lived.ts';
 import { requestRows } from './library/requests.ts';
@@ -69,11 +69,11 @@ async function storeFixtures(cluster: SimulatedCluster) {
   cluster.saveEarlierState();
 }
 
-/** `npm test` runs all rows in one state, and a quarter of them in the others. */
+/** CI runs all rows in one state, and a quarter of them in the others. */
 const selectRows = ({ name }: Column) =>
   Object.fromEntries(
     Object.entries(rows).filter(
-      (_, i) => name === 'one node back' || pickColumns([0, 1, 2, 3], i).includes(0),
+      (_, i) => (name === 'one node back' && !isQuick) || pickColumns([0, 1, 2, 3], i).includes(0),
     ),
   );
 
@@ -115,7 +115,7 @@ const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 
 const findColumn = (name, moment) =>
   columns.find((column) => column.name === name && column.moment === moment);
-/** A column takes seconds, so `npm test` runs the given ones and `extraCount` that the seed selects. */
+/** A column takes seconds, so CI runs the given ones and `extraCount` that the seed selects. */
 const select = (given: Column[], extraCount: number) => [
   ...new Set([
     ...(isNightly ? columns : given),
@@ -123,12 +123,12 @@ const select = (given: Column[], extraCount: number) => [
   ]),
 ];
 
-test.each(select([findColumn('one node back', 'before')], 2))(
+test.each(select([findColumn('one node back', 'before')], isQuick ? 0 : 2))(
   '$name, entered $moment the call',
   async (column) => expect(await runRows(column, seed, {})).toEqual([]),
 );
 
 test.each(select([findColumn('a silent network', 'during')], 0))(
-  '$name, entered $moment a call with failFast',
+  '$name, entered $moment a call with failFast @slow',
   async (column) => expect(await runRows(column, seed, { failFast: true })).toEqual([]),
 );

@@ -32,7 +32,7 @@ const always = columns.filter(
 );
 const others = columns.filter((column) => !always.includes(column));
 
-/** In `npm test`, the seeded column gets a quarter of the rows. */
+/** In CI, the seeded column gets a quarter of the rows. */
 const selectRows = (column: Column): Rows =>
   Object.fromEntries(
     rows.filter((_, i) => always.includes(column) || pickColumns([0, 1, 2, 3], i).includes(0)),
@@ -42,7 +42,7 @@ const selectRows = (column: Column): Rows =>
 vi.setConfig({ maxConcurrency: 2 });
 
 test.concurrent.for([...always, ...pickColumns(others, 1)])(
-  'all rows keep the rules with $name, entered $moment the call',
+  'all rows keep the rules with $name, entered $moment the call @slow',
   { timeout: 400_000 },
   async (column, { expect }) => {
     const cluster = await RealCluster.start();

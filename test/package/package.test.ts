@@ -79,7 +79,7 @@ describe('the package, installed into an empty project', () => {
   it.each([
     ['commander', ['node_modules/doozer/bin/doozer.js', 'help']],
     ['pino', ['embedded-job.mjs']],
-  ])('runs the installed %s', async (name, [file, ...args]) => {
+  ])('runs the installed %s @slow', async (name, [file, ...args]) => {
     const entry = createRequire(`${project.folder}/`).resolve(name);
     const original = readFileSync(entry, 'utf8');
     onTestFinished(() => writeFileSync(entry, original));
@@ -90,7 +90,7 @@ describe('the package, installed into an empty project', () => {
     });
   });
 
-  it("is not affected by the application's msgpackr extensions", async () => {
+  it("is not affected by the application's msgpackr extensions @slow", async () => {
     const program = `
       import { addExtension } from 'msgpackr';
       addExtension({ Class: Uint8Array, type: 1, pack: () => Buffer.alloc(1), unpack: () => null });
@@ -144,7 +144,7 @@ describe('the package, installed into an empty project', () => {
   });
 });
 
-test('the examples in docs/guides/embedding.md run in the project', async () => {
+test('the examples in docs/guides/embedding.md run in the project @slow', async () => {
   expect(embedded).toHaveLength(3);
   const programs = embedded.map(({ code, file }) => {
     const program = file.replace('.ts', '.mjs');

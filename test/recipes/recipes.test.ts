@@ -50,7 +50,7 @@ test('the configuration recipe follows changes, and survives an invalid value', 
   await run('config').prints('{"currency":"USD","discount":0.2}');
 });
 
-test('the feature flag recipe enables a flag for a percentage of the users', async () => {
+test('the feature flag recipe enables a flag for a percentage of the users @slow', async () => {
   const flags = run('flags', 'new-cart', 'ada');
   await flags.prints('off');
   await withBacklog(flags, '/flags/new-cart', '100\n');
@@ -99,7 +99,7 @@ test('a cron job that starts on several machines runs once', async () => {
   expect(results).toEqual([...Array(3).fill(`done already, ${today}\n0`), `done, ${today}\n0`]);
 });
 
-test('a cron job runs despite an invalid record, and again if its machine dies', async () => {
+test('a cron job runs despite an invalid record, and again if its machine dies @slow', async () => {
   await client.set('/done/clean-up', 'never');
   const first = run('cron+endless');
   await first.prints('working');
@@ -108,7 +108,7 @@ test('a cron job runs despite an invalid record, and again if its machine dies',
   expect(await run('cron').ended).toMatch(/^done, /);
 });
 
-test('a job is set aside if it keeps throwing or crashing, or its count is invalid', async () => {
+test('a job is set aside if it keeps throwing or crashing, or its count is invalid @slow', async () => {
   const add = async (text, attempts) => {
     const { path } = await client.createNumbered('/jobs/todo/', text);
     await client.set(path.replace('todo', 'attempts'), `${attempts}`);
@@ -146,7 +146,7 @@ test('a job is set aside if it keeps throwing or crashing, or its count is inval
   ]);
 });
 
-test('a worker runs each queued job', async () => {
+test('a worker runs each queued job @slow', async () => {
   expect(await run('queue', 'add').ended).toMatch(/^usage: .*\n1$/);
   expect(await run('queue', 'add', 'first').ended).toMatch(/^added \/jobs\/todo\/\d{16}\n0$/);
   const worker = run('queue', 'work');
@@ -160,7 +160,7 @@ test.each([
   [1, 2.5],
   [3, 4.5],
 ])(
-  '%i workers run a backlog of jobs once each, in at most %f log entries per job',
+  '%i workers run a backlog of jobs once each, in at most %f log entries per job @slow',
   async (count, entriesPerJob) => {
     const jobs = await addJobs(client, 61);
     const before = await logLength();
@@ -185,7 +185,7 @@ test('a job whose worker died is run by another one', async () => {
   expect(worker.lines()).toEqual(['does free', 'does orphan']);
 });
 
-test('the rate limiter allows only the limit out of a burst, and its counter expires', async () => {
+test('the rate limiter allows only the limit out of a burst, and its counter expires @slow', async () => {
   const request = (max = '3') => run('limit', 'Eve <eve@example.com>', max).ended;
   const results = await Promise.all(Array.from({ length: 5 }, () => request()));
   const denied = expect.stringMatching(/^too many; retry after ([1-5]?[0-9]|60) s\n0$/);

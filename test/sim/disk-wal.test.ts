@@ -54,13 +54,13 @@ describe('D1, D2: a log on the simulated disk', () => {
     600_000,
   );
   test(
-    "keeps a sole voter's acknowledged data across power cuts, and never reports possible data loss",
+    "keeps a sole voter's acknowledged data across power cuts, and never reports possible data loss @slow",
     () => runAll(true, 'power cut'),
     600_000,
   );
   test('keeps acknowledged data across repeated kills', () => runAll(false, 'kill -9'), 600_000);
   test(
-    'keeps what it recovered after a kill across a later power cut',
+    'keeps what it recovered after a kill across a later power cut @slow',
     () => runAll(false, 'either'),
     600_000,
   );

@@ -114,7 +114,7 @@ test('an unconfirmed account withholds even the past from a client without a sec
   await expect(script.done(waited)).rejects.toMatchObject(timeout);
 });
 
-test('a node with an empty disk fails local reads until it has caught up', async () => {
+test('a node with an empty disk fails local reads until it has caught up @slow', async () => {
   const script = await ScriptedCluster.of(3);
   await script.write('a', 50);
   script.cluster.addMachine();

@@ -2,9 +2,12 @@ export const isNightly = process.env['TEST_TIER'] === 'nightly';
 /** True in a plain `npm test`, which runs only the main cases of each area. */
 export const isQuick = process.env['TEST_TIER'] === 'quick';
 
-/** Returns the number of random cases or seeds to run: `full` in the nightly tier, otherwise `quick`. */
-export const scale = (full: number, quick = Math.ceil(full / 5)): number =>
-  isNightly ? full : quick;
+/** Returns the number of random cases or seeds to run: all at night, fewer in CI, and fewest in `npm test`. */
+export const scale = (
+  nightly: number,
+  ci = Math.ceil(nightly / 5),
+  quick = Math.ceil(ci / 4),
+): number => (isNightly ? nightly : isQuick ? quick : ci);
 
 const seed = Number(process.env['RANDOM_SEED'] ?? 1);
 

@@ -17,7 +17,7 @@ const env = {
   pid: 'mine',
 };
 
-it('passes variables of any name to the program, also after the supervisor was replaced', async () => {
+it('passes variables of any name to the program, also after the supervisor was replaced @slow', async () => {
   const run = createTestRun('web', env);
   const { said } = run.start(['env', '-0']);
   const starts = () => said.output.split('doozer: web is started\n').slice(1);

@@ -26,7 +26,7 @@ it('preallocates all state files', () => {
   );
 });
 
-it('starts an existing run even if a state file cannot be preallocated', async () => {
+it('starts an existing run even if a state file cannot be preallocated @slow', async () => {
   const run = createTestRun();
   run.folder.create();
   run.folder.writeFirstLine('keeper', '1 0 end');

@@ -31,7 +31,7 @@ function runWithEvents() {
 describe('stopping a supervised program', () => {
   const child = `trap 'echo child TERM >>"$0"; exit' TERM; echo ready >>"$0"; ${idle}`;
 
-  it('signals the other processes only after the main process has exited', async () => {
+  it('signals the other processes only after the main process has exited @slow', async () => {
     const run = runWithEvents();
     const main = `trap 'sleep 0.3; echo main done >>"$0"; exit' TERM; sh -c "$1" "$0" & ${idle}`;
     const { child: doozer, exit } = run.start(run.program(main, child));
@@ -41,7 +41,7 @@ describe('stopping a supervised program', () => {
     expect(run.events()).toEqual(['ready', 'main done', 'child TERM']);
   });
 
-  it('signals the child of a script that does not forward the signal before -grace ends', async () => {
+  it('signals the child of a script that does not forward the signal before -grace ends @slow', async () => {
     await withEnoughTime(2000, async (ms) => {
       const run = runWithEvents();
       const main = 'trap : TERM; sh -c "$1" "$0"; exit';
@@ -53,7 +53,7 @@ describe('stopping a supervised program', () => {
     });
   });
 
-  it('sends -stop-signal, also when no supervisor is left', async () => {
+  it('sends -stop-signal, also when no supervisor is left @slow', async () => {
     const run = runWithEvents();
     run.start(run.program(`trap 'echo INT >>"$0"; exit' INT; ${child}`), '-stop-signal', 'int');
     await run.untilEvent('ready');
@@ -67,7 +67,7 @@ describe('stopping a supervised program', () => {
   });
 });
 
-it('forwards USR1, USR2, WINCH and HUP to the main process only, and opens no debugger', async () => {
+it('forwards USR1, USR2, WINCH and HUP to the main process only, and opens no debugger @slow', async () => {
   const run = runWithEvents();
   const script = `sleep 1000 & echo $! >>"$0"; ${reporter}; echo ready >>"$0"; ${idle}`;
   const { child, said } = run.start(run.program(script));
@@ -87,7 +87,7 @@ it('forwards USR1, USR2, WINCH and HUP to the main process only, and opens no de
 });
 
 it.runIf(canRun('script', '-qec', 'true', '/dev/null'))(
-  'forwards neither a resize nor the hang-up of its terminal',
+  'forwards neither a resize nor the hang-up of its terminal @slow',
   async () => {
     const run = runWithEvents();
     const terminal = spawn('script', ['-qec', `tty; exec ${toShellLine(run.line)}`, '/dev/null']);
@@ -130,7 +130,7 @@ describe.runIf(canRun('unshare', ...container, 'true'))('as process 1', () => {
       'while doozer prepares the run',
       "process.on('newListener', (name) => name === 'SIGINT' && process.kill(1, 'SIGTERM'))",
     ],
-  ])('exits on a SIGTERM that arrives %s', async (_when, preload) => {
+  ])('exits on a SIGTERM that arrives %s @slow', async (_when, preload) => {
     const { exit, run } = start(`if (process.pid === 1) ${preload}`);
     expect([await exit, run.events()]).toEqual([[143, null], []]);
   });

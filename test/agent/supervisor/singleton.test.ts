@@ -55,7 +55,7 @@ describe('a program that one of several machines runs', () => {
     expect(readStoredLock(other).token).toBeGreaterThan(token);
   });
 
-  it('does not count an earlier stop as a crash when a standby supervisor is replaced', async () => {
+  it('does not count an earlier stop as a crash when a standby supervisor is replaced @slow', async () => {
     const one = machine();
     start(one, program, '-one');
     await until(() => one.pid() > 0, 'the program');
@@ -70,7 +70,7 @@ describe('a program that one of several machines runs', () => {
     expect(one.now()?.record).toMatchObject({ deaths: 0, lastDeath: null });
   });
 
-  it('leaves standby once it has the lock, even if its data is not ready', async () => {
+  it('leaves standby once it has the lock, even if its data is not ready @slow', async () => {
     const one = machine();
     const client = await connected({ addresses: [server.address] });
     const lock = await client.lock('/run/shop/lock');
@@ -83,7 +83,7 @@ describe('a program that one of several machines runs', () => {
     expect(said.output).toContain('DOES NOT RUN: waiting for its data');
   });
 
-  it('resumes under its old lock after an outage longer than the lease', async () => {
+  it('resumes under its old lock after an outage longer than the lease @slow', async () => {
     await withEnoughTime(1000, async (ms) => {
       cluster = new FakeCluster();
       server = await serve(cluster);
@@ -119,7 +119,7 @@ describe('a program that one of several machines runs', () => {
   });
 });
 
-it('registers a program even if the cluster rejects it at first', async () => {
+it('registers a program even if the cluster rejects it at first @slow', async () => {
   const one = machine();
   cluster.secret = 'another';
   const { said } = start(one, program, ...service);
@@ -128,7 +128,7 @@ it('registers a program even if the cluster rejects it at first', async () => {
   await until(() => instance('127-0-0-1-8080') !== null, 'the instance');
 });
 
-it('registers a program that runs on every machine, and drains it before stopping', async () => {
+it('registers a program that runs on every machine, and drains it before stopping @slow', async () => {
   const one = machine();
   const broken = join(one.state, 'broken');
   const version = ['sh', '-c', '[ ! -e "$0" ] && exec sleep 1000', broken];

@@ -45,7 +45,7 @@ describe('a supervised program', () => {
     expect(said.output.match(/here I am/g)).toHaveLength(3);
   });
 
-  it('survives the loss of both supervisor and watchdog, and is adopted by the same command', async () => {
+  it('survives the loss of both supervisor and watchdog, and is adopted by the same command @slow', async () => {
     const run = createTestRun();
     run.start(sleeper);
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
@@ -63,7 +63,7 @@ describe('a supervised program', () => {
     await until(() => said.output.includes('now supervises web'), 'the takeover message');
   });
 
-  it('never runs twice, even with a cleared environment and all its supervisors killed', async () => {
+  it('never runs twice, even with a cleared environment and all its supervisors killed @slow', async () => {
     const run = createTestRun();
     const hidden = ['env', '-i', ...sleeper];
     run.start(hidden);
@@ -98,7 +98,7 @@ describe('a supervised program', () => {
     expect(all.map(isRunning)).toEqual([false, false, false]);
   });
 
-  it('is restarted with backoff, and not at all after a configuration error', async () => {
+  it('is restarted with backoff, and not at all after a configuration error @slow', async () => {
     const run = createTestRun();
     const script = 'echo start >>"$0"; [ $(wc -l <"$0") = 3 ] && exit 78; exit 3';
     const { exit, said } = run.start(['sh', '-c', script, join(run.state, 'starts')]);
@@ -113,7 +113,7 @@ describe('a supervised program', () => {
     ['exit 78', 'its configuration is invalid'],
     ['exit 0', 'must stay in the foreground'],
     ['sleep 0.3; exit 4', 'it exited with status 4'],
-  ])('fails -restart immediately if it dies again: %s', async (end, reason) => {
+  ])('fails -restart immediately if it dies again: %s @slow', async (end, reason) => {
     const run = createTestRun();
     const script = '[ -e "$0" ] || exec sleep 1000; eval "$1"';
     const file = join(run.state, 'new version');

@@ -167,7 +167,7 @@ it('masks header values in a command line, except for hosts and file names', () 
   expect(maskArguments(harmless)).toEqual(harmless);
 });
 
-it('doozer run uses commands as checks of a program without a port', async () => {
+it('doozer run uses commands as checks of a program without a port @slow', async () => {
   const words = ['doozer', 'run', '--local', '--state', join(directory, 'state')];
   const checks = ['--check', 'cmd:touch ready', '--alive', 'cmd:test ! -e hung', '--start', '1ms'];
   const schedule = ['--alive-interval', '50ms', '--alive-failures', '1', '--alive-timeout', '1m'];

@@ -189,7 +189,7 @@ describe('set', () => {
     expect(await read('/date.toml')).toBe('from = 2031-02-03\n');
   });
 
-  test('changes a document of the largest size', async () => {
+  test('changes a document of the largest size @slow', async () => {
     await client().set('/largest.json', '{"a": 1}'.padEnd(limits.valueBytesMax));
     expect((await run('config set /largest.json a 2')).status).toBe(0);
     expect((await run('config set /largest.json a 10')).status).toBe(2);

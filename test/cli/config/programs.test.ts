@@ -113,7 +113,7 @@ test.each([
   },
 );
 
-test('a forced change is reported as rejected until it is repaired', async () => {
+test('a forced change is reported as rejected until it is repaired @slow', async () => {
   await operator.set('/forced.json', '{"workers": 4}');
   await follow('/forced.json', workers, { name: 'old' });
   await follow('/forced.json', z.object({}), { name: 'new', node: 1 });
@@ -156,7 +156,7 @@ test('silence is not consent', async () => {
   });
 });
 
-test('--ignore-silent does not override a rejection', async () => {
+test('--ignore-silent does not override a rejection @slow', async () => {
   await operator.set('/both.json', '{"workers": 4}');
   await follow(
     '/both.json',
@@ -173,7 +173,7 @@ test('--ignore-silent does not override a rejection', async () => {
   });
 });
 
-test('a program that disconnects between the offer and the write is not counted as using it', async () => {
+test('a program that disconnects between the offer and the write is not counted as using it @slow', async () => {
   await operator.set('/gone.json', '{"workers": 4}');
   let seenCount = 0;
   const config = await follow(
@@ -187,7 +187,7 @@ test('a program that disconnects between the offer and the write is not counted 
   ]);
 });
 
-test('apply to a directory is one checked transaction', async () => {
+test('apply to a directory is one checked transaction @slow', async () => {
   const range = z
     .object({ min: z.number(), max: z.number() })
     .refine(({ min, max }) => min < max, 'empty');
@@ -217,7 +217,7 @@ test('a file in the place of an empty directory is rejected', async () => {
   );
 });
 
-test('put, import, undo and rm warn on a terminal only, and keep their results', async () => {
+test('put, import, undo and rm warn on a terminal only, and keep their results @slow', async () => {
   await operator.set('/warned/workers', '4');
   await follow('/warned', workers, { node: 2 });
   const warning = expect.stringMatching(
@@ -247,7 +247,7 @@ describe('permissions', () => {
     },
   });
 
-  test('only writers offer, only readers are offered, and a message needs permission to read everything', async () => {
+  test('only writers offer, only readers are offered, and a message needs permission to read everything @slow', async () => {
     await operator.set('/app/level', 'good');
     await operator.set('/app/password', 'hunter2');
     const reader = await addAccount('reader --read /app/**');
@@ -286,7 +286,7 @@ describe('permissions', () => {
   });
 });
 
-test('a node that cannot be asked is named, and the status says that the result is incomplete', async () => {
+test('a node that cannot be asked is named, and the status says that the result is incomplete @slow', async () => {
   await operator.set('/partial.json', '{"workers": 4}');
   await follow('/partial.json', workers);
   await daemons[2].stop();

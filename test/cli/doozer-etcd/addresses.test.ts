@@ -29,7 +29,7 @@ test.each([
   expect(url.address).toBe(expected);
 });
 
-test('members with old flags or none find each other after all were updated', async () => {
+test('members with old flags or none find each other after all were updated @slow', async () => {
   const pair = await startPair('http', { 'election-timeout': '500' });
   const urls = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   for (const { id, name } of await listMembers(pair[0]))

@@ -30,7 +30,7 @@ test('closes the connection of a certificate that it cannot verify, and logs why
   );
 });
 
-test('an intermediate CA admits its own clients and peers, but not those of its root', async () => {
+test('an intermediate CA admits its own clients and peers, but not those of its root @slow', async () => {
   writeFileSync(
     nodes.data('between'),
     readFileSync(pemFile('chained'), 'utf8').split(/(?=-----BEGIN)/)[1],

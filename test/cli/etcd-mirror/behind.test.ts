@@ -21,7 +21,7 @@ function writeAndCompact(address: string) {
   etcdctl(address, `compact ${header.revision}`);
 }
 
-test('--compare waits for a running command, and fails without one', async () => {
+test('--compare waits for a running command, and fails without one @slow', async () => {
   const source = await startSourceNode();
   const { follow, run } = await startMirror(source);
   const follower = await follow();

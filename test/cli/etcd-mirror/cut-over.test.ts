@@ -148,7 +148,7 @@ needsEtcd.for([
   expect(`${type} ${kv.key} ${kv.modRevision} after ${prevKv?.modRevision ?? 0}`).toBe(first);
 });
 
-test('warns of jobs that disarm alarms, and of a value that the nodes would reject', async () => {
+test('warns of jobs that disarm alarms, and of a value that the nodes would reject @slow', async () => {
   const raised = { server: { limits: { etcdRequestBytesMax: 3_000_000 } } };
   const source = await startSourceNode({}, raised);
   const warning = /Warning: the key "\/large" has .*--etcd-max-request-size/;

@@ -15,7 +15,7 @@ async function listen(onSocket: (socket: Socket) => void): Promise<string> {
   return `127.0.0.1:${server.address().port}`;
 }
 
-test('keeps its keys and its watch while the quota is full, and continues afterwards', async () => {
+test('keeps its keys and its watch while the quota is full, and continues afterwards @slow', async () => {
   const source = await startSourceNode();
   const sockets: Socket[] = [];
   let isCut = false;

@@ -32,7 +32,7 @@ it.each([
   expect(lines.map((line) => JSON.parse(line).path)).toEqual(paths);
 });
 
-it('adds up the entries of several pages', async () => {
+it('adds up the entries of several pages @slow', async () => {
   const count = limits.pageEntriesMax + 100;
   await fill('/many', numbered(count));
   const [total, ...below] = await client().admin.usage('/many', 2);

@@ -133,7 +133,7 @@ describe('doozer init', () => {
     });
   });
 
-  it('keeps the files if S3 fails after its test, and prints the command that finishes', async () => {
+  it('keeps the files if S3 fails after its test, and prints the command that finishes @slow', async () => {
     const server = await s3Server();
     onTestFinished(server.close);
     const [env, url] = [s3Env(server.endpoint), 's3://backups/prod'];

@@ -97,14 +97,14 @@ test('a program that never finishes does not exit with status 0', async () => {
   await expect(setUp().launch('await new Promise(() => {})')).rejects.toMatchObject({ code: 13 });
 });
 
-test('concurrent first starts of doozer all succeed and leave one file', async () => {
+test('concurrent first starts of doozer all succeed and leave one file @slow', async () => {
   const { node, listWrites } = setUp();
   const results = await Promise.all([1, 2, 3].map(() => node([doozer, '-v'])));
   for (const { stdout, stderr } of results) expect(stdout + stderr).toMatch(/^doozer [\d.]+\n$/);
   expect(listWrites()).toHaveLength(1);
 });
 
-test('doozer get loads neither TLS nor any package', async () => {
+test('doozer get loads neither TLS nor any package @slow', async () => {
   const { scratch, node } = setUp();
   const { address } = await serve(new FakeCluster());
   const probe = join(scratch, 'probe.cjs');

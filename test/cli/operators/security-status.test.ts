@@ -66,7 +66,7 @@ describe('a node with other settings', () => {
     [{ secrets }, 'doozer:?sk=wrong', /secret/],
     [{ tls: nodeTls() }, 'doozer:?', /only TLS/],
     [{ tls: nodeTls() }, `doozers:?tlsca=${pemFile('ca2')}`, /trusted CA/],
-  ])('is named although another address is down: %#', async (options, start, reason) => {
+  ])('is named although another address is down: %# @slow', async (options, start, reason) => {
     const own = new TestNodes();
     try {
       const { address } = await own.start('0', options);
@@ -151,7 +151,7 @@ describe('a missing replica', () => {
     return { first, listen, options, replica };
   }
 
-  test('is named after a rollout that left it out, until it returns', async () => {
+  test('is named after a rollout that left it out, until it returns @slow', async () => {
     const { first, listen, options, replica } = await startWithReplica();
     const secure = { secrets, tls: nodeTls() };
     await first.stop();

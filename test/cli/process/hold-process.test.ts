@@ -62,7 +62,7 @@ describe('doozer lock, as a process', () => {
     expect(await isFree()).toBe(true);
   });
 
-  it('forwards every terminating signal', async () => {
+  it('forwards every terminating signal @slow', async () => {
     const traps = ['INT', 'TERM', 'HUP'].map((name) => `trap 'echo ${name}' ${name}`).join('; ');
     const script = `${traps}; trap 'exit 5' QUIT; echo ready; while :; do sleep 0.02; done`;
     const { child, exit, said } = start('a', '--', 'sh', '-c', script);
@@ -76,7 +76,7 @@ describe('doozer lock, as a process', () => {
     expect(await isFree()).toBe(true);
   });
 
-  it('kills the program when doozer is killed, but leaves descendants after a normal exit', async () => {
+  it('kills the program when doozer is killed, but leaves descendants after a normal exit @slow', async () => {
     const stubborn = 'trap "" TERM; echo $$; while :; do sleep 0.02; done';
     const killed = start('-grace', '1s', 'a', '--', 'sh', '-c', stubborn);
     await until(() => killed.said.output.endsWith('\n'), 'the program');
@@ -91,7 +91,7 @@ describe('doozer lock, as a process', () => {
     process.kill(left, 'SIGKILL');
   });
 
-  it('the token blocks a late write after doozer was paused and lost the lock', async () => {
+  it('the token blocks a late write after doozer was paused and lost the lock @slow', async () => {
     const txn = '"created $DOOZER_LOCK_PATH = $DOOZER_LOCK_TOKEN" then \'set /result "late"\'';
     const late = `printf '%s\\n' ${txn} | ${process.execPath} ${launcher} doozer txn`;
     const script = `echo in; read line; ${late}; echo "status $?"`;

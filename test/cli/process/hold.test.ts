@@ -208,7 +208,7 @@ describe('doozer lock', () => {
     expect(program.signals).toEqual(['SIGTERM', 'SIGCONT', 'SIGKILL']);
   });
 
-  it('terminates the program before the lease expires if the cluster is unreachable', async () => {
+  it('terminates the program before the lease expires if the cluster is unreachable @slow', async () => {
     await withEnoughTime(4000, async (ms) => {
       await startCluster();
       const { child, ended, terminal } = startCommand(

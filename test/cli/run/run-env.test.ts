@@ -36,7 +36,7 @@ it('restarts once for a burst, and neither for an invalid nor for an ineffective
   expect([said.output, said.errors, ...stored].join()).not.toContain('hunter2');
 });
 
-it('applies a transaction to several directories at once', async () => {
+it('applies a transaction to several directories at once @slow', async () => {
   await node.fill('/two', { 'a/A': '1', 'b/db/host': 'x' });
   const { events, see } = start('/two/a', node.address(), '--env-from', '/two/b');
   await see('got 1 x');
@@ -45,7 +45,7 @@ it('applies a transaction to several directories at once', async () => {
   expect(events()).toEqual(['got 1 x', 'stopping', 'got 2 y']);
 });
 
-it('waits for an empty directory to be filled, and for a change after exit status 78', async () => {
+it('waits for an empty directory to be filled, and for a change after exit status 78 @slow', async () => {
   const { events, now, see } = start('/b');
   await see('waiting for the variables: there are no files below /b');
   await node.fill('/b', { A: 'wrong' });
@@ -55,7 +55,7 @@ it('waits for an empty directory to be filled, and for a change after exit statu
   expect([events(), now().record.envProblem]).toEqual([['got right '], null]);
 });
 
-it('does not start the program without the cluster, and can be stopped meanwhile', async () => {
+it('does not start the program without the cluster, and can be stopped meanwhile @slow', async () => {
   const { address, close } = await silentPort();
   await close();
   const { doozer, events, now } = start('/c', address);
@@ -64,7 +64,7 @@ it('does not start the program without the cluster, and can be stopped meanwhile
   expect(events()).toBeNull();
 });
 
-it('adopts a program without restarting it, and then applies the next change', async () => {
+it('adopts a program without restarting it, and then applies the next change @slow', async () => {
   await node.fill('/d', { A: '1', PATH: '/nowhere' });
   const { again, now, see } = start('/d');
   await see('got 1');
@@ -91,7 +91,7 @@ it('keeps the restart lock if the stop time exceeds the longest delay of a timer
   await until(async () => (await countHolders()) === 0, 'the lock is released');
 });
 
-it('gives --env precedence over --env-from, and warns about NODE_OPTIONS of the supervisor', async () => {
+it('gives --env precedence over --env-from, and warns about NODE_OPTIONS of the supervisor @slow', async () => {
   await node.fill('/own', { A: 'cluster', 'db/host': 'x' });
   const NODE_OPTIONS = '--no-warnings -r node:os';
   const run = createTestRun('web', { DOOZER_URI: node.address(), NODE_OPTIONS });

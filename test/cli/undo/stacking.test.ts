@@ -16,7 +16,7 @@ const runHint = ({ errors }, start = 'to undo this') =>
   run(`${new RegExp(`${start}.*run: doozer (.*)`).exec(errors)?.[1]} --yes`);
 const importAll = (value: string) => run(`import ${dir}`, JSON.stringify({ a: value, b: value }));
 
-it('ignores a later change while it is undone', async () => {
+it('ignores a later change while it is undone @slow', async () => {
   const [first, second] = [await importAll('wrong'), await importAll('worse')];
   const redone = await runHint(await runHint(second));
   expect((await runHint(first)).status).toBe(1);

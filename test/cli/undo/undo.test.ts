@@ -149,7 +149,7 @@ describe('doozer undo --to', () => {
     expect(await read(dir)).toEqual({ a: '1', b: '2', c: '2', d: '2' });
   });
 
-  it('never plans a change in /ctl', async () => {
+  it('never plans a change in /ctl @slow', async () => {
     await start({ a: '1' });
     const { output } = await run(['undo', '/', '--to', '1 hour ago', '--dry-run']);
     expect([output.includes(`delete ${dir}/a`), output.includes('/ctl')]).toEqual([true, false]);
@@ -177,7 +177,7 @@ const list = async (path: string) =>
     .map((line) => JSON.parse(line));
 
 describe('changes', () => {
-  it('lists a command as one change, whatever else its machine writes', async () => {
+  it('lists a command as one change, whatever else its machine writes @slow', async () => {
     await run(`put ${dir}/mode wrong`);
     await run(`import ${dir}/conf`, '{"a": 1, "b": 2}');
     const { errors } = await run(`import ${dir}/conf --prune`, '{"a": 3, "c": 4}');

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { readDocument } from '../../../src/cli/formats/document.ts';
-import { scale } from '../../support/scale.ts';
+import { isQuick, scale } from '../../support/scale.ts';
 import { libraries, parse } from './libraries.ts';
 
 // A type is `{ build, values }`: a function from a library to a schema, and an arbitrary of its
@@ -104,23 +104,26 @@ function listTypes(depth, hasUnions) {
   return fc.oneof(scalars, below.map(toList), below.map(toRecord), fields.map(toObject), ...unions);
 }
 
-test.each(Object.keys(libraries))('an import reaches a program with %s unchanged', async (name) => {
-  // Without declared types, the files of a union of objects are guessed, which may fail.
-  const hasUnions = 'jsonSchema' in libraries[name].string()['~standard'];
-  const cases = listFields(listTypes(3, hasUnions))
-    .map(toObject)
-    .chain((type) => fc.tuple(fc.constant(type), type.values));
-  const property = fc.asyncProperty(cases, async ([type, value]) => {
-    const schema = type.build(libraries[name]);
-    const text = JSON.stringify(value);
-    const { files } = await readDocument(
-      { bytes: Buffer.from(text), format: 'json', sourceName: 'a.json' },
-      { pathPrefix: '/', escapesKeys: true },
-    );
-    const stored = Object.fromEntries([...files].map(([path, body]) => [path.slice(1), body]));
-    expect({ value: await parse(schema, stored) }).toEqual({
-      value: schema['~standard'].validate(JSON.parse(text)).value,
+test.each(isQuick ? ['zod'] : Object.keys(libraries))(
+  'an import reaches a program with %s unchanged',
+  async (name) => {
+    // Without declared types, the files of a union of objects are guessed, which may fail.
+    const hasUnions = 'jsonSchema' in libraries[name].string()['~standard'];
+    const cases = listFields(listTypes(3, hasUnions))
+      .map(toObject)
+      .chain((type) => fc.tuple(fc.constant(type), type.values));
+    const property = fc.asyncProperty(cases, async ([type, value]) => {
+      const schema = type.build(libraries[name]);
+      const text = JSON.stringify(value);
+      const { files } = await readDocument(
+        { bytes: Buffer.from(text), format: 'json', sourceName: 'a.json' },
+        { pathPrefix: '/', escapesKeys: true },
+      );
+      const stored = Object.fromEntries([...files].map(([path, body]) => [path.slice(1), body]));
+      expect({ value: await parse(schema, stored) }).toEqual({
+        value: schema['~standard'].validate(JSON.parse(text)).value,
+      });
     });
-  });
-  await fc.assert(property, { numRuns: scale(500) });
-});
+    await fc.assert(property, { numRuns: scale(500) });
+  },
+);

@@ -260,7 +260,7 @@ test('deeply nested unions are converted without trying each path through them',
   expect(JSON.stringify(await parse(node, files))).toContain('{"n":59}');
 });
 
-test('the event loop runs while the largest directory is converted', async () => {
+test('the event loop runs while the largest directory is converted @slow', async () => {
   const item = z.union([z.object({ path: z.string() }), z.object({ port: z.number() })]);
   const files = Array.from({ length: limits.configFilesMax }, (_, i) => [`${2 * i}/port`, `${i}`]);
   const schema = z.array(item);

@@ -150,7 +150,7 @@ test('a schema that throws an unprintable value fails only its update', async ()
   ).rejects.toThrow('unprintable');
 });
 
-test('without a majority, a program starts from its node, and is current again afterwards', async () => {
+test('without a majority, a program starts from its node, and is current again afterwards @slow', async () => {
   const [first, second] = await nodes.voters(2);
   const own = await nodes.clientWith({ addresses: [first.address], onlyThese: true });
   const revision = await own.set('/local.json', '{"workers": 2}');

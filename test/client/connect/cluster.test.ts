@@ -94,7 +94,7 @@ describe('a client of real nodes', () => {
     expect(new Set(taken.flat()).size).toBe(600);
   });
 
-  it('keeps a lease and its files alive beyond the lease length', async () => {
+  it('keeps a lease and its files alive beyond the lease length @slow', async () => {
     await withEnoughTime(1000, async (ms) => {
       const path = `/mine-${ms}`;
       const lease = await client.grant(ms);
@@ -150,7 +150,7 @@ describe('a client of real nodes', () => {
     expect(listing.at).toBeGreaterThanOrEqual(next);
   });
 
-  it('registers an instance that other clients see, with its lease in the events', async () => {
+  it('registers an instance that other clients see, with its lease in the events @slow', async () => {
     await withEnoughTime(1000, async (ms) => {
       const name = `web-${ms}`;
       const other = await testNodes.client(...nodes);

@@ -32,7 +32,7 @@ it('close ends a connection attempt that gets no response', async () => {
   await until(async () => socket.destroyed, 'the socket is closed');
 });
 
-it('says how to give a secret only to a client that has none', async () => {
+it('says how to give a secret only to a client that has none @slow', async () => {
   const node = await startNode({ secret: 'the write secret', readOnlySecret: 'the read secret' });
   onTestFinished(() => node.stop());
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -44,7 +44,7 @@ it('says how to give a secret only to a client that has none', async () => {
   expect(await deny({ secret: 'the read secret' })).not.toMatch(/has no secret/);
 });
 
-it('warns of a registration that another cluster has ended, unless its signal has a listener', async () => {
+it('warns of a registration that another cluster has ended, unless its signal has a listener @slow', async () => {
   const warnings = collectWarnings();
   const first = await startNode();
   const client = await connected(first.address);

@@ -143,7 +143,7 @@ test('increases the index for every different result, and keeps it for the same'
   expect(toBlockingIndex(1, Number.MAX_SAFE_INTEGER)).toBe(2 ** 32 + 1);
 });
 
-test('renders 10,000 instances in steps, and only once for queued requests', () => {
+test('renders 10,000 instances in steps, and only once for queued requests @slow', () => {
   const files: Record<string, unknown> = {};
   for (let i = 1; i <= 10_000; i++) files[`/service/web/i${i}`] = { address: `10.0.0.1:${i}` };
   const { catalog, evaluate, set } = open(files);

@@ -116,7 +116,7 @@ test('marks the secrets that changed between two versions', () => {
 });
 
 // Quadratic time would exceed the test's timeout.
-test('masks long repetitions of the parts that start a search', () => {
+test('masks long repetitions of the parts that start a search @slow', () => {
   const parts = [
     'a',
     ' ',

@@ -69,7 +69,7 @@ test('a packed map equals one built by writes', () => {
   }
 });
 
-test('packed maps support overwrites, deletes and inserts without changing old versions', () => {
+test('packed maps support overwrites, deletes and inserts without changing old versions @slow', () => {
   const step = fc.record({ at: fc.nat({ max: 1800 }), isGone: fc.boolean(), keeps: fc.boolean() });
   fc.assert(
     fc.property(fc.nat({ max: 1500 }), fc.array(step, { maxLength: 60 }), (size, steps) => {
@@ -95,7 +95,7 @@ test('packed maps support overwrites, deletes and inserts without changing old v
   );
 });
 
-test('finds paths whose hashes collide', () => {
+test('finds paths whose hashes collide @slow', () => {
   const paths = [];
   for (let i = 0; paths.length < 700; i++) {
     const each = path(`/${i}`);

@@ -42,7 +42,7 @@ describe('a sharded map', () => {
     expect(all.filter(([at, value]) => model.get(at) !== value)).toEqual([]);
   });
 
-  test('loses no entries during or after the move into shards', () => {
+  test('loses no entries during or after the move into shards @slow', () => {
     for (const count of [unshardedMax + 1000, 2 * unshardedMax + 1000]) {
       const map = filled(count);
       for (let i = 0; i < count; i += 2) map.delete(numbered(i));
@@ -54,7 +54,7 @@ describe('a sharded map', () => {
     }
   });
 
-  test('writes only to small Maps once it is large', () => {
+  test('writes only to small Maps once it is large @slow', () => {
     const map = filled(unshardedMax + 1);
     const set = vi.spyOn(Map.prototype, 'set');
     for (let i = 1; i <= 10_000; i++) map.set(numbered(unshardedMax + i + 1), i);
@@ -64,7 +64,7 @@ describe('a sharded map', () => {
     expect(Math.max(...sizes)).toBeLessThan(400);
   });
 
-  test('preserves and restores an old version of a large PathMap', () => {
+  test('preserves and restores an old version of a large PathMap @slow', () => {
     const count = unshardedMax + 2000;
     let old = PathMap.empty<number>();
     for (let i = 0; i < count; i++) old = old.with(numbered(i), i);

@@ -236,7 +236,7 @@ describe.each([1, 2, 3])('a corrupt snapshot of behaviour version %d', (version)
     }
   };
 
-  test('is detected after a bit flip in any byte', () => {
+  test('is detected after a bit flip in any byte @slow', () => {
     for (let at = 0; at < whole.length; at++) {
       for (const bit of [1, 16, 128]) {
         const damaged = whole.slice();

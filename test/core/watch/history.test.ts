@@ -112,7 +112,7 @@ describe('history', () => {
     expect(history.viewAt(10)).toMatchObject({ revision: 10 });
   });
 
-  test('stays consistent over thousands of revisions and sweeps', () => {
+  test('stays consistent over thousands of revisions and sweeps @slow', () => {
     const { history, write } = setUp({ ...generousOptions, revisionsMax: 50 });
     for (let i = 0; i < 150; i++) {
       write(40);

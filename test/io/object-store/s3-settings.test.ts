@@ -71,7 +71,7 @@ describe('addressing style', () => {
 });
 
 describe('CA bundle', () => {
-  test('comes from the environment, or else from the profile', async () => {
+  test('comes from the environment, or else from the profile @slow', async () => {
     const endpoint = `https://127.0.0.1:${await tlsFront(server.endpoint)}`;
     const utf16 = Buffer.from(
       `\ufeff${readFileSync(pemFile('both-cas'), 'utf8').replaceAll('\n', '\r\n')}`,

@@ -76,7 +76,7 @@ describe('S3', () => {
     expect(server.objects.size).toBe(0);
   });
 
-  test('determines the outcome of a claim whose responses were all lost', async () => {
+  test('determines the outcome of a claim whose responses were all lost @slow', async () => {
     const store = await open();
     failFirst(100, 'PUT', 'lost');
     expect(await store.createIfAbsent('a', utf8('mine'))).toBe(true);

@@ -68,7 +68,7 @@ test.runIf(hasEarlyScavenges)('short-lived buffers start hardly any full collect
   expect(count('Mark-Compact')).toBeLessThan(8);
 });
 
-test.runIf(isTuned)('a restore tunes the collector', () => {
+test.runIf(isTuned)('a restore tunes the collector @slow', () => {
   // The tag is derived from V8's flags.
   const probe = `import { cachedDataVersionTag as tag } from 'node:v8';
     const before = tag();

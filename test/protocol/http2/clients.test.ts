@@ -115,7 +115,7 @@ test('node:http2 can send every valid header byte, Huffman-coded and through the
   expect(responses.map(({ body }) => body.toString('latin1', 5))).toEqual(sent);
 });
 
-test('node:http2 keeps its connection after an oversized message and 4,000 cancelled streams', async () => {
+test('node:http2 keeps its connection after an oversized message and 4,000 cancelled streams @slow', async () => {
   const { open, connection } = await start();
   const oversized = open().end(message(Buffer.alloc(3_000_000)));
   expect((await response(oversized)).status).toBe('8');

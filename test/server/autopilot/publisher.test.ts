@@ -55,7 +55,7 @@ test('a voter publishes its applied revision at each interval while clients writ
   expect(cluster.body('A', file('A', 'applied'))).toBe(`${before + 9}`);
 });
 
-test('three idle voters stay at the same revision and log index', async () => {
+test('three idle voters stay at the same revision and log index @slow', async () => {
   const cluster = await Cluster.of('ABC');
   // Run all background work of the nodes, with publishing intervals that sometimes coincide.
   for (const letter of 'ABC') startPublisher(cluster, letter, letter === 'C' ? 70 : 50);

@@ -28,7 +28,7 @@ test('stores committed entries within a second and restores any revision', async
   }
 });
 
-test('detects a corrupt, truncated, missing or swapped object, and restores only up to it', async () => {
+test('detects a corrupt, truncated, missing or swapped object, and restores only up to it @slow', async () => {
   const { fakeCluster: cluster, store, copier, restored, busy } = await createBackupFixture();
   copier();
   await busy(60);

@@ -65,7 +65,7 @@ test('a running cluster rejects a claim to the next epoch in time, however many 
   expect(fullCopyNames(store)).toEqual([]);
 });
 
-test('a copier rejects a claim to the next epoch in time right after it starts with many abandoned epochs, and with a long backup interval', async () => {
+test('a copier rejects a claim to the next epoch in time right after it starts with many abandoned epochs, and with a long backup interval @slow', async () => {
   const { clock, fakeCluster, store, backupStore, copier, copied, beginEpoch } =
     await createBackupFixture();
   await copied(1);
@@ -150,7 +150,7 @@ test('after a cluster is rolled back, the states that followed the rollback poin
   expect(await revisionAt({ kind: 'newest' })).toBe(next.revision);
 });
 
-test('a clock that temporarily ran ahead does not affect times after its correction', async () => {
+test('a clock that temporarily ran ahead does not affect times after its correction @slow', async () => {
   const { clock, fakeCluster, store, copier, upkeep, restored, busy } = await createBackupFixture();
   copier();
   const moments = [];

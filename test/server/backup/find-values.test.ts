@@ -122,7 +122,7 @@ test('rejects if it is cancelled, or the store is unreachable or not mounted', a
 const failToRead = () => Promise.reject(new ClusterError('ERR_DISK_CORRUPT', 'a value is damaged'));
 
 test.each(['a gap in the log', 'a new epoch'])(
-  'retains the last good data while the full copy after %s fails',
+  'retains the last good data while the full copy after %s fails @slow',
   async (cause) => {
     const { all, backupStore, clock, copied, fakeCluster, find, upkeep, values } =
       await createFixture();

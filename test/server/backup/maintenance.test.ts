@@ -14,7 +14,7 @@ const flip = (store, name) => {
   });
 };
 
-test('merges an hour of increments into one that restores the same states', async () => {
+test('merges an hour of increments into one that restores the same states @slow', async () => {
   const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(40);
   const small = incrementNames(store);
@@ -257,7 +257,7 @@ test('a restore continues while its increments are merged and deleted', async ()
   ]);
 });
 
-test('does not rely on a full copy that the store corrupted', async () => {
+test('does not rely on a full copy that the store corrupted @slow', async () => {
   const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(5);
   const { create } = store;

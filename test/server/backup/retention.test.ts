@@ -4,7 +4,7 @@ import { formatStateDigest } from '../../../src/core/tree/index.ts';
 import { findPrunable } from '../../../src/server/backup/retention.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
-test('after pruning, any time in the last week and one state for each of 30 days can be restored', async () => {
+test('after pruning, any time in the last week and one state for each of 30 days can be restored @slow', async () => {
   const { clock, fakeCluster, store, copier, upkeep, restored } = await createBackupFixture();
   const prng = prngOf(11);
   const times = [0, 0];

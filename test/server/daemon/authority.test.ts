@@ -97,7 +97,7 @@ test.runIf(hasPrograms('openssl')).each([
       return readFileSync(file, 'latin1') + key;
     },
   ],
-])('OpenSSL strictly verifies a certificate from %s authority', async (_, getText) => {
+])('OpenSSL strictly verifies a certificate from %s authority @slow', async (_, getText) => {
   const tls = issuing(getText());
   const ca = String(tls.authority.certificate);
   const node = await nodes.start('0', { tls });
@@ -109,7 +109,7 @@ test.runIf(hasPrograms('openssl')).each([
   }
 });
 
-test('a node from another authority is rejected, and logs why', async () => {
+test('a node from another authority is rejected, and logs why @slow', async () => {
   const [, second] = await startPair(issuing(oldText), old.cert);
   await second.stop();
   const log = captureLog();
@@ -118,7 +118,7 @@ test('a node from another authority is rejected, and logs why', async () => {
   expect(log.text()).toMatch(/not signed by a trusted CA.*the same tls-authority/);
 });
 
-test('a running cluster replaces its authority', async () => {
+test('a running cluster replaces its authority @slow', async () => {
   const pair = await startPair(issuing(oldText), old.cert);
   await roll(pair, issuing(oldText + nextText), old.cert);
   await roll(pair, issuing(nextText + oldText), next.cert);
@@ -126,7 +126,7 @@ test('a running cluster replaces its authority', async () => {
   await expect(fetchCertificate(pair[0].address, old.cert)).rejects.toThrow(/self-signed/);
 });
 
-test('a running cluster moves from its own certificates to an authority', async () => {
+test('a running cluster moves from its own certificates to an authority @slow', async () => {
   const ca = readFileSync(pemFile('ca'), 'latin1');
   const caFile = save('ca', ca + next.cert);
   const pair = await startPair({ ...nodeTls('node', 'ca'), caFile }, ca);

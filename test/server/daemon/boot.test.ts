@@ -76,7 +76,7 @@ describe('nodes started with one boot URI', () => {
     expect(await getClusterId(again[0] as Daemon)).toBe(cluster);
   });
 
-  test('form a new cluster after all of them lose their data directories', async () => {
+  test('form a new cluster after all of them lose their data directories @slow', async () => {
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
     const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
@@ -87,7 +87,7 @@ describe('nodes started with one boot URI', () => {
     expect(kept.sort()).toEqual([...addresses].sort());
   });
 
-  test('form a new cluster after a full restart if all are in-memory', async () => {
+  test('form a new cluster after a full restart if all are in-memory @slow', async () => {
     const dataDirectory = null;
     const all = await Promise.all(
       [0, 1, 2].map((position) => startAt(position, { dataDirectory })),
@@ -102,7 +102,7 @@ describe('nodes started with one boot URI', () => {
     expect(await formCluster(again)).not.toBe(cluster);
   });
 
-  test('wait after losing a data directory while the nodes with data are down', async () => {
+  test('wait after losing a data directory while the nodes with data are down @slow', async () => {
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
     const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
@@ -115,7 +115,7 @@ describe('nodes started with one boot URI', () => {
     expect(await boot.get('/ctl/boot/test')).toBe(null);
   });
 
-  test('report a wrong secret for the boot cluster', async () => {
+  test('report a wrong secret for the boot cluster @slow', async () => {
     const guarded = await nodes.start('guarded', { secrets: { rw: 'hush', ro: 'ssh' } });
     const uri = `doozer:?ca=${guarded.address}`;
     await expect(

@@ -208,7 +208,7 @@ describe('startup errors', () => {
 describe('stopping a node', () => {
   // Node 0 is the leader.
   test.each([0, 1, 2].slice(0, scale(3, 2)))(
-    'does not disturb the clients of a three-node cluster: node %i',
+    'does not disturb the clients of a three-node cluster: node %i @slow',
     async (which) => {
       const daemons = await nodes.voters(3);
       const writers = await Promise.all(
@@ -280,7 +280,7 @@ test('a removed node sets its data aside and rejoins as a spare under a new id',
   }, 'the node responds under its new id');
 });
 
-test('a removed node that cannot reach its cluster can still be stopped', async () => {
+test('a removed node that cannot reach its cluster can still be stopped @slow', async () => {
   const [first] = await nodes.voters(1);
   const second = await nodes.start('b', { attach: [first.address] });
   const client = await nodes.client(first);

@@ -42,7 +42,7 @@ const lastRecord = (path: string): number =>
   readFileSync(path).findLastIndex((byte) => byte !== 0) - 4;
 
 describe('a node that lost its vote and term', () => {
-  test('rejoins under a new id through the members listed in its log', async () => {
+  test('rejoins under a new id through the members listed in its log @slow', async () => {
     const daemons = await nodes.voters(3, { silenceMs: 1000 });
     const [first, , last] = daemons;
     const client = await nodes.client(first);
@@ -149,7 +149,7 @@ describe('doozerd check', () => {
     expect(digestDirectory(nodes.data('0'))).toBe(before);
   });
 
-  test('reports damage with the file, offset, expected and actual contents, and advice', async () => {
+  test('reports damage with the file, offset, expected and actual contents, and advice @slow', async () => {
     await (await nodes.start('0')).stop();
     flip(join(nodes.data('0'), 'state'), stateSlots[0]);
     // Simulate a failing disk, on which the lock cannot be read.

@@ -27,7 +27,7 @@ async function startWithEtcd(name, options = {}) {
   return { daemon, etcd };
 }
 
-test('a replica enables the API, relays writes, and sees grants and compactions made elsewhere', async () => {
+test('a replica enables the API, relays writes, and sees grants and compactions made elsewhere @slow', async () => {
   const member = await nodes.start('m', { minVoters: 1 });
   const replicaOptions = { attach: [member.address], isReplica: true };
   const { etcd: first } = await startWithEtcd('r1', replicaOptions);
@@ -39,7 +39,7 @@ test('a replica enables the API, relays writes, and sees grants and compactions 
   await expect(second.call('range', { key: '/a', revision: 2 })).rejects.toThrow('compacted');
 });
 
-test('files under /etcd may be as large as an etcd request, in every protocol', async () => {
+test('files under /etcd may be as large as an etcd request, in every protocol @slow', async () => {
   const { daemon, etcd } = await startWithEtcd('m');
   const client = await nodes.client(daemon);
   const body = new Uint8Array(limits.etcdRequestBytesCeiling).fill(120);
@@ -67,7 +67,7 @@ test('a node applies its own request limits, in gRPC and JSON', async () => {
   expect(response.status).toBe(200);
 });
 
-test('a new epoch keeps the keys, jumps the revision and compacts there', async () => {
+test('a new epoch keeps the keys, jumps the revision and compacts there @slow', async () => {
   const { daemon, etcd } = await startWithEtcd('m');
   await etcd.put('/a', 'one');
   etcd.close();
@@ -79,7 +79,7 @@ test('a new epoch keeps the keys, jumps the revision and compacts there', async 
   await expect(after.call('range', { key: '/a', revision: 2 })).rejects.toThrow('compacted');
 });
 
-test('a restore jumps beyond the last etcd revision in the backup, even to a point before the API was enabled', async () => {
+test('a restore jumps beyond the last etcd revision in the backup, even to a point before the API was enabled @slow', async () => {
   const url = nodes.data('store');
   mkdirSync(url);
   await initStore({ store: await openStore(url, {}), key: null }, true);

@@ -48,7 +48,7 @@ const cases = [
 ];
 
 test.each(pickColumns(cases, 0))(
-  'a node does not start without all of %s',
+  'a node does not start without all of %s @slow',
   (what, missing, args) => {
     const { status, stderr } = runWithout(missing, args);
     expect(stderr).toContain(`Cannot load ${what} (`);

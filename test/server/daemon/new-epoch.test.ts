@@ -80,7 +80,7 @@ test('reports that the survivor of two voters has every acknowledged write', asy
   );
 });
 
-test('a new epoch never reuses a revision, and a watch from the old epoch cannot resume in it', async () => {
+test('a new epoch never reuses a revision, and a watch from the old epoch cannot resume in it @slow', async () => {
   const daemons = await nodes.voters(3);
   const client = await nodes.client(...daemons);
   const seen = await client.set('/lock', 'a', 0);
@@ -98,7 +98,7 @@ test('a new epoch never reuses a revision, and a watch from the old epoch cannot
   expect(await read(await nodes.client(await nodes.start('2')), '/lock')).toBe('c');
 });
 
-test('a replica follows its cluster into the new epoch and never returns to the old one', async () => {
+test('a replica follows its cluster into the new epoch and never returns to the old one @slow', async () => {
   const daemons = await nodes.voters(2);
   const [first, second] = daemons;
   const attach = daemons.map(({ address }) => address);
@@ -129,7 +129,7 @@ test('a replica follows its cluster into the new epoch and never returns to the 
   expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
 });
 
-test('two survivors that use the same backup store start different epochs', async () => {
+test('two survivors that use the same backup store start different epochs @slow', async () => {
   await stopAll(await nodes.voters(2));
   const directory = nodes.data('the store');
   mkdirSync(directory);
@@ -168,7 +168,7 @@ test('if the backup is ahead of the directory, suggests restoring the end of the
   expect(errors).toContain(`--cluster test --replace --at ${revision}`);
 });
 
-test('changes nothing while another member responds or a node is using the directory', async () => {
+test('changes nothing while another member responds or a node is using the directory @slow', async () => {
   const [first, second, third] = await nodes.voters(3);
   const running = await newEpoch('--yes', nodes.data('0'));
   expect(running).toMatchObject({ status: 2, output: '' });

@@ -22,7 +22,7 @@ function isFree(address: string): Promise<boolean> {
     .finally(() => server.close());
 }
 
-test('a node holds the ports that the system chose from its start, through a rejoin, until it stops', async () => {
+test('a node holds the ports that the system chose from its start, through a rejoin, until it stops @slow', async () => {
   const first = await nodes.start('a');
   const opened: string[] = [];
   const exposed: string[] = [];

@@ -48,7 +48,7 @@ test('the smallest member sets the quota, and every interface reports it', async
   await until(async () => !(await hasAlarm(client, 'memory-full')()), 'no alarm');
 });
 
-test('the disk quota has its own alarms and metrics, and keeps out a member that is too small', async () => {
+test('the disk quota has its own alarms and metrics, and keeps out a member that is too small @slow', async () => {
   const node = await nodes.start('first', { quotaBytes: mib, diskQuotaBytes: 3 * mib });
   const client = await only(node);
   await write(client, 0, 5);
@@ -74,7 +74,7 @@ test('a member or replica that is too small for the data does not start', async 
   expect((await client.health()).members).toHaveLength(1);
 });
 
-test('a replica stops reading when the data outgrows it, and reloads once the data fits', async () => {
+test('a replica stops reading when the data outgrows it, and reloads once the data fits @slow', async () => {
   const large = await nodes.start('large');
   const client = await only(large);
   const replica = await nodes.start('replica', {
@@ -99,7 +99,7 @@ test('a replica stops reading when the data outgrows it, and reloads once the da
   expect(await read(local, '/after')).toBe('deleted');
 });
 
-test('the total number of watches across all connections is limited', async () => {
+test('the total number of watches across all connections is limited @slow', async () => {
   const node = await nodes.start('small', small);
   // One connection gets at most half of the memory.
   const [first, second, third] = [await only(node), await only(node), await only(node)];

@@ -11,7 +11,7 @@ import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
 
-test("a cluster can be rolled back from its backup, and the rollback can be undone even after the store's marker object and epoch claims have expired", async () => {
+test("a cluster can be rolled back from its backup, and the rollback can be undone even after the store's marker object and epoch claims have expired @slow", async () => {
   const [url, keyFile] = [nodes.data('store'), nodes.data('backup.key')];
   mkdirSync(url);
   writeFileSync(keyFile, randomBytes(32).toString('base64'));

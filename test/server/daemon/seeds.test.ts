@@ -51,7 +51,7 @@ describe('nodes started with the same seed list', () => {
     });
   });
 
-  test('do not form a cluster while one of them is missing', async () => {
+  test('do not form a cluster while one of them is missing @slow', async () => {
     const two = [startAt(0), startAt(1)];
     for (const address of seeds.slice(0, 2)) {
       const client = await nodes.clientWith({ addresses: [address] });
@@ -61,7 +61,7 @@ describe('nodes started with the same seed list', () => {
     await expectAllVoters(all);
   });
 
-  test('add the node with the lowest address as a new member after it loses its data directory', async () => {
+  test('add the node with the lowest address as a new member after it loses its data directory @slow', async () => {
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
     const cluster = await expectAllVoters(all);
     const [lowest] = all;
@@ -72,7 +72,7 @@ describe('nodes started with the same seed list', () => {
     expect((await client.members()).lineage?.clusterId).toBe(cluster);
   });
 
-  test('accept no write until a majority of them are voters, also after a restart', async () => {
+  test('accept no write until a majority of them are voters, also after a restart @slow', async () => {
     const options = { promoteAfterMs: 3_600_000, minVoters: 1 };
     const [first, second] = await Promise.all([0, 1, 2].map((at) => startAt(at, options)));
     await first.stop();
@@ -103,7 +103,7 @@ describe('nodes started with the same seed list', () => {
     await client.set('/alone-again', 'x', 0);
   });
 
-  test('also form a cluster in memory and with a secret', async () => {
+  test('also form a cluster in memory and with a secret @slow', async () => {
     const options = { secrets: { rw: 'hush', ro: '' }, dataDirectory: null };
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position, options)));
     await expectAllVoters(all, 'hush');

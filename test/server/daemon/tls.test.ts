@@ -126,13 +126,13 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   it.each([
     ['ca2', 'its certificate is not signed by a trusted CA: check the CA file'],
     [null, 'its certificate is not signed by a trusted CA: check the CA file'],
-  ])('when a client trusts the CA %s', async (ca, reason) => {
+  ])('when a client trusts the CA %s @slow', async (ca, reason) => {
     const [node] = nodes as [Daemon];
     const file = ca === null ? '' : `&tlsca=${pemFile(ca)}`;
     await expectFailure({ uri: `doozers:?ca=${node.address}${file}` }, reason);
   });
 
-  it('when a client connects by a name that the certificate does not list', async () => {
+  it('when a client connects by a name that the certificate does not list @slow', async () => {
     const files = {
       cert: readFileSync(pemFile('elsewhere')),
       key: readFileSync(pemFile('elsewhere-key')),
@@ -165,7 +165,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     await once(socket.resume(), 'close');
   });
 
-  it('when a client with TLS connects to a node without TLS', async () => {
+  it('when a client with TLS connects to a node without TLS @slow', async () => {
     const plain = await testNodes.start('plain');
     await expectFailure(
       { uri: `doozers:?ca=${plain.address}&tlsca=${pemFile('ca')}` },
@@ -194,7 +194,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
   );
   let mutualTlsNode: Promise<Daemon> | null = null;
 
-  it('when an attaching node uses another CA or no TLS', async () => {
+  it('when an attaching node uses another CA or no TLS @slow', async () => {
     const [node] = nodes as [Daemon];
     const cases = [
       ['another CA', { tls: nodeTls('node2', 'ca2') }, 'not signed by a trusted CA'],

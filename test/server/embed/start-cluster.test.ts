@@ -20,7 +20,7 @@ test('an in-memory cluster starts with all its voters and survives the loss of i
   await client.close();
 });
 
-test('a removed node rejoins with a new id and does not bootstrap a cluster', async () => {
+test('a removed node rejoins with a new id and does not bootstrap a cluster @slow', async () => {
   await using cluster = await startCluster(3);
   const [, node] = cluster.nodes;
   const client = await cluster.connect();
@@ -45,7 +45,7 @@ test('rejects an invalid node count, and options that apply only to a single nod
   await expect(startCluster(3, options)).rejects.toThrow('startCluster() has no option "data"');
 });
 
-test('crashed nodes cause an outage, and restart with their ids and data', async () => {
+test('crashed nodes cause an outage, and restart with their ids and data @slow', async () => {
   await using cluster = await startCluster(3);
   const ids = cluster.nodes.map(({ id }) => id);
   const client = await cluster.connect();
@@ -58,7 +58,7 @@ test('crashed nodes cause an outage, and restart with their ids and data', async
   expect((await client.get('/a', { timeoutMs: 30_000 }))?.body).toHaveLength(300_000);
 });
 
-test.each([1, 3])('%i stopped nodes start again and become voters', async (count) => {
+test.each([1, 3])('%i stopped nodes start again and become voters @slow', async (count) => {
   await using cluster = await startCluster(count);
   const client = await cluster.connect();
   await client.set('/a', 'kept');

@@ -11,7 +11,7 @@ const directory = mkdtempSync(join(tmpdir(), 'doozer-embed-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
 describe('an embedded node', () => {
-  test('with an authority has a URI that verifies it without a file', async () => {
+  test('with an authority has a URI that verifies it without a file @slow', async () => {
     const { cert, key } = createAuthority('embedded');
     const node = await startNode({ tlsAuthority: cert + key });
     expect(node.uri).toMatch(/^doozers:/);
@@ -57,7 +57,7 @@ describe('an embedded node', () => {
   });
 
   test.each([{ seed: ['127.0.0.1:1', '127.0.0.1:2'] }, { attach: ['127.0.0.1:1'] }])(
-    'reports what it was waiting for when its start is cancelled: %o',
+    'reports what it was waiting for when its start is cancelled: %o @slow',
     async (others) => {
       let isWaiting = () => {};
       const waiting = new Promise<void>((resolve) => {
@@ -78,7 +78,7 @@ describe('an embedded node', () => {
     },
   );
 
-  test('also reports what it was waiting for when it logs to standard error', async () => {
+  test('also reports what it was waiting for when it logs to standard error @slow', async () => {
     // Unlike `attach`, a seed is awaited for longer than any of the timeouts.
     const options = { seed: ['127.0.0.1:1', '127.0.0.1:2'], logLevel: 'info' } as const;
     // A busy machine may need a longer timeout to get as far as the wait.

@@ -59,7 +59,7 @@ test.each([
   ['a kill', allKept],
   ['a power cut', allLost],
 ])(
-  '%s at any step of a second removal leaves only the later copy, with its mark',
+  '%s at any step of a second removal leaves only the later copy, with its mark @slow',
   async (_, survival) => {
     const setAside = (store, id, lastIndex) =>
       store.setAsideForRejoin(

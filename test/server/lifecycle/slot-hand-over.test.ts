@@ -10,7 +10,7 @@ async function stop(script, machines) {
 }
 
 test.each([1, 2, 3, 5])(
-  'all of %i voters hand over when they are stopped at once',
+  'all of %i voters hand over when they are stopped at once @slow',
   async (count) => {
     const script = await ScriptedFleet.of(count, count, options);
     const { spares, voters } = script.fleet;
@@ -38,7 +38,7 @@ test.each([
   ['there is no spare', 0, () => {}, /the cluster has no spare/],
   ['the spare has just died', 1, ({ spares }) => spares[0].cutPower(), /no spare is ready/],
   ['the spare is stopping', 1, ({ spares }) => spares[0].node.drain(), /no spare is ready/],
-])('a voter keeps its slot if %s', async (_, spares, prepare, reason) => {
+])('a voter keeps its slot if %s @slow', async (_, spares, prepare, reason) => {
   const script = await ScriptedFleet.of(3, spares, options);
   const { voters } = script.fleet.checkers.membership;
   prepare(script.fleet);

@@ -236,7 +236,7 @@ test('no node is marked as diverged while only two of five voters agree and two 
   expect(digestsOf('A').dispute).toBeNull();
 });
 
-test('a lagging learner is not marked as diverged, but a corrupt one is', async () => {
+test('a lagging learner is not marked as diverged, but a corrupt one is @slow', async () => {
   await make('ABC');
   await cluster.attach('D');
   cluster.isolate('D');
@@ -250,7 +250,7 @@ test('a lagging learner is not marked as diverged, but a corrupt one is', async 
   expect(cluster.learners()).toBe('D');
 });
 
-test('divergence is detected under load, and the node misses no concurrent writes', async () => {
+test('divergence is detected under load, and the node misses no concurrent writes @slow', async () => {
   await make('ABC', { node: { snapshotEveryBytes: 6000, catchUpLogBytes: 500 } });
   await corrupt('B');
   for (let round = 0; round < 60; round++) {

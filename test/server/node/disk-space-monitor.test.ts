@@ -44,7 +44,7 @@ async function clusterWithFakeDisks(
   return { cluster, gauges: disks };
 }
 
-test('a leader with a full disk transfers leadership to a voter with space, and writes continue', async () => {
+test('a leader with a full disk transfers leadership to a voter with space, and writes continue @slow', async () => {
   const { cluster, gauges: disks } = await clusterWithFakeDisks('ABC');
   expect(cluster.leader()).toBe('A');
   disks.get('A')?.fill();
@@ -67,7 +67,7 @@ test('a write that reaches a leader with a full disk waits for the new leader', 
   expect(cluster.leader()).not.toBe('A');
 });
 
-test('when all disks are full, every node rejects sets but accepts deletes and changes to voter slots until space is freed', async () => {
+test('when all disks are full, every node rejects sets but accepts deletes and changes to voter slots until space is freed @slow', async () => {
   const { cluster, gauges: disks } = await clusterWithFakeDisks('ABC');
   await cluster.write('A', '/old', 'x');
   await cluster.write('A', '/older', 'x');

@@ -31,7 +31,7 @@ test.each([
   ['a range delete', txn(del('/big/', '/big0'))],
   ['a revocation', { kind: 'revoke', id: 1n }],
   ['an expiry', null],
-])('%s that takes many seconds is atomic, and nodes stay ready', async (_, action) => {
+])('%s that takes many seconds is atomic, and nodes stay ready @slow', async (_, action) => {
   const cluster = await startFilled('ABC');
   const { term } = cluster.status('A').raft;
   const { revision } = cluster.node('C').view().etcd;

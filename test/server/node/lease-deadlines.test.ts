@@ -111,7 +111,7 @@ describe('a long lease', () => {
     expect(await leftAt(cluster, 'A', lease)).toBeGreaterThan(1500);
   });
 
-  test('shares the log entries for its deadline with thousands of other leases', async () => {
+  test('shares the log entries for its deadline with thousands of other leases @slow', async () => {
     const cluster = await start('A');
     const grants = Array.from({ length: 5000 }, () => askGrant(cluster));
     await cluster.until(() => grants.every(({ calls }) => calls > 0), 'all are granted');

@@ -69,7 +69,7 @@ test('overwrites, sessions, changes to voter slots and deletes work at the quota
   expect(await outcomeOf(cluster, 'B', set('/new', 1))).toBe('applied');
 });
 
-test('concurrent writes through all nodes overshoot the quota by a bounded amount', async () => {
+test('concurrent writes through all nodes overshoot the quota by a bounded amount @slow', async () => {
   const cluster = await Cluster.of('ABC', withQuota(4 * mib));
   for (let round = 0; round < 5; round++) {
     const outcomes = [...'ABC'].flatMap((letter) =>
@@ -250,7 +250,7 @@ test.each([
   ['disk', withQuotas(100 * mib, 2 * mib), 100 * kib, 30, 8, 11],
   ['memory', withQuotas(2 * mib, 100 * mib), 2 * kib, 1500, 900, 1100],
 ])(
-  'the leader compacts the etcd history to half of the %s quota',
+  'the leader compacts the etcd history to half of the %s quota @slow',
   async (_, options, length, count, min, max) => {
     const cluster = await Cluster.of('A', options);
     await outcomeOf(cluster, 'A', { kind: 'raiseVersion', behaviourVersion: newestVersion });

@@ -72,7 +72,7 @@ function delaySnapshots(cluster: Cluster, letter: string, ms: number): void {
   });
 }
 
-test('a joining node catches up while more than four snapshot intervals are written', async () => {
+test('a joining node catches up while more than four snapshot intervals are written @slow', async () => {
   const cluster = await Cluster.of('AB', smallLogs);
   await fill(cluster, 500);
   const leader = await cluster.newLeader();

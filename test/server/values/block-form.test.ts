@@ -69,7 +69,7 @@ test.each([
   expect(await receiver.isIntact()).toBe(true);
 });
 
-test('a large snapshot arrives intact, and its records are spread between the values', async () => {
+test('a large snapshot arrives intact, and its records are spread between the values @slow', async () => {
   const options = { valueFileBytesMin: 2 ** 21, treeLimits: { valueBytesMax: 2 ** 16 } };
   const sender = await StoreBench.create(1, options);
   for (let i = 0; i < 100; i++) sender.set(`/large/${i}`, String(i).padEnd(50_000, '.'));

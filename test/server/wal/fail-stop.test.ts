@@ -144,7 +144,7 @@ test('does not retry a snapshot after a failed write or sync, and retains the pr
   expect(operations).toBeGreaterThan(5);
 });
 
-test('fails to start after a disk error during recovery, and still detects the lost entries on the next start', async () => {
+test('fails to start after a disk error during recovery, and still detects the lost entries on the next start @slow', async () => {
   let operations = 0;
   for (let at = 0; ; at++) {
     const disk = memoryDisk();

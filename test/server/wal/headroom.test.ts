@@ -205,7 +205,7 @@ describe('a full copy-on-write disk', () => {
     expect(node.headroomCount).toBe(20);
   });
 
-  test('starts a new node after the old one has used the headroom and moved its data aside', async () => {
+  test('starts a new node after the old one has used the headroom and moved its data aside @slow', async () => {
     const node = await CopyOnWriteNode.create();
     node.fill();
     await expect(node.append(2000)).rejects.toSatisfy(isDiskFull);

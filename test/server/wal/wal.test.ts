@@ -199,7 +199,7 @@ describe('the log', () => {
     expect(recovered.entries.map(textIn)).toEqual(['a', large, 'b', large, 'c']);
   });
 
-  test('stores a batch that is too large for one sync, with entries of varied sizes', async () => {
+  test('stores a batch that is too large for one sync, with entries of varied sizes @slow', async () => {
     const disk = memoryDisk();
     const sizes = { segmentBytes: 32 * 1024 * 1024, firstSegmentBytes: 1024 * 1024 };
     const wal = await createWal(disk, sizes);

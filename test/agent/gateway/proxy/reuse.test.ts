@@ -63,7 +63,7 @@ it.each([
   expect(sockets).toHaveLength(2);
 });
 
-it('keeps concurrent large responses apart', async () => {
+it('keeps concurrent large responses apart @slow', async () => {
   const { directory, port } = await startProxy();
   const hash = (text: string) => createHash('sha1').update(text).digest('hex');
   const { port: own } = await instance((_, response) => {

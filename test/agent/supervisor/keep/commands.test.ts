@@ -16,7 +16,7 @@ function copyCommands(data: string, store: string) {
   return { save: line('save', data, saved), load: line('load', saved, data) };
 }
 
-it('loads the data that another machine saved', async () => {
+it('loads the data that another machine saved @slow', async () => {
   const { address } = await serve(new FakeCluster());
   const machine = () => createTestRun('shop', { DOOZER_URI: `doozer:?ca=${address}` });
   const [one, other] = [machine(), machine()];

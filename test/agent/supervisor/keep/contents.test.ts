@@ -34,7 +34,7 @@ it('restores the mode and owner of the directory itself', async () => {
     expect(readPermissions(root)).toEqual(readPermissions(here.root));
 });
 
-it('moves read-only directories and ignores lost+found without root', async () => {
+it('moves read-only directories and ignores lost+found without root @slow', async () => {
   const top = dirname(machines().folder('a').root);
   chmodSync(top, 0o777);
   const built = (file: string) => new URL(`../../../../dist/src/${file}`, import.meta.url);
@@ -77,7 +77,7 @@ it('saves an ordinary directory named lost+found, but no excluded path', async (
   expect(existsSync(join(there.root, '.doozer/replaced/live'))).toBe(true);
 });
 
-it('loads a file list above 64 MiB', async () => {
+it('loads a file list above 64 MiB @slow', async () => {
   const { folder, store } = machines();
   const [here, there] = [folder('here'), folder('there')];
   await here.start();

@@ -130,7 +130,7 @@ describe('transactions', () => {
     expect(tree.act(txn(...touches.slice(1))).kind).toBe('decided');
   });
 
-  it('deletes and leases fewer keys at once if they are long', () => {
+  it('deletes and leases fewer keys at once if they are long @slow', () => {
     const tree = new EtcdDriver({ checked: false });
     const prefix = `/${'k'.repeat(3987)}`;
     const count = Math.floor(limits.etcdDeleteKeyBytesMax / 4000);
@@ -142,7 +142,7 @@ describe('transactions', () => {
     expect(tree.act(txn(del('/k', `${prefix}z`))).deleted).toEqual([count]);
   });
 
-  it('bounds the work on a large range, and reads it in slices at one revision', () => {
+  it('bounds the work on a large range, and reads it in slices at one revision @slow', () => {
     const tree = new EtcdDriver({ checked: false });
     const count = limits.etcdDeleteKeysMax;
     tree.act({ kind: 'grant', id: 1n, ttlSeconds: 5 });
@@ -287,7 +287,7 @@ describe('imports', () => {
     expect([keysOf(tree), tree.etcd.revision]).toEqual([['b'], revision + 1]);
   });
 
-  it('remove an unfinished import in bounded steps', () => {
+  it('remove an unfinished import in bounded steps @slow', () => {
     const tree = new EtcdDriver();
     const { importId } = tree.act({ kind: 'importBegin' });
     tree.act({ kind: 'importLease', importId, id: 1n, ttlSeconds: 60 });

@@ -49,7 +49,7 @@ it.each([
   ['byte order', 'abc/-0 \xff', null, compareText],
   ['a walk order close to byte order', 'abcdefghijklm0', createEtcdPathComparer, compareWalk],
   ['a walk order far from byte order', 'abc/-0 \xff', createEtcdPathComparer, compareWalk],
-])('writes batches in %s without changing earlier trees', (_, alphabet, order, compare) => {
+])('writes batches in %s without changing earlier trees @slow', (_, alphabet, order, compare) => {
   const { below } = createPrng(Number(process.env['RANDOM_SEED'] ?? 1));
   const randomKey = () =>
     Array.from({ length: 1 + below(5) }, () => alphabet[below(alphabet.length)]).join('');

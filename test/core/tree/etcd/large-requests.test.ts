@@ -8,7 +8,7 @@ import {
 } from '../../../../src/core/tree/index.ts';
 import { del, EtcdDriver, put, txn } from './support.ts';
 
-it('leases and deletes more than behaviour version 4 allows, and returns the previous values', () => {
+it('leases and deletes more than behaviour version 4 allows, and returns the previous values @slow', () => {
   const tree = new EtcdDriver({ checked: false, version });
   const count = Math.floor(limits.etcdDeleteKeyBytesMax / 3900);
   tree.act({ kind: 'grant', id: 1n, ttlSeconds: 5 });

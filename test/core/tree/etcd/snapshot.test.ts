@@ -78,7 +78,7 @@ test('a live value is stored once, and is shared with its file after loading', (
   for (const kv of etcd.keys) expect(kv.file).toBe(files.get(etcdKeyToPath(kv.key)));
 });
 
-test('the encoder yields small chunks, and later entries do not affect it', () => {
+test('the encoder yields small chunks, and later entries do not affect it @slow', () => {
   const driver = new EtcdDriver({ checked: false });
   for (let round = 0; round < 3; round++) driver.fill('/k', 3000);
   const expected = encode(driver.state);
@@ -103,7 +103,7 @@ test('an unfinished import survives a snapshot', () => {
   expect(plainKv(decode(encode(driver.state)).etcd.keys.get('/k'))).toMatchObject({ mod: 90 });
 });
 
-test('every truncation and every flipped bit is rejected as corruption', () => {
+test('every truncation and every flipped bit is rejected as corruption @slow', () => {
   const bytes = encode(createSample().state);
   const corrupt = expect.objectContaining({ code: 'ERR_DISK_CORRUPT' });
   for (let at = 0; at < bytes.length; at++) {

@@ -118,7 +118,7 @@ describe('long reads', () => {
     expect(read.responses).toMatchObject([{ succeeded: true, header: { revision: 21 } }]);
   });
 
-  test('are rejected beyond the size limit, as an unknown outcome if they also write', () => {
+  test('are rejected beyond the size limit, as an unknown outcome if they also write @slow', () => {
     const fake = createFilled(32);
     const success = Array(64).fill({ requestRange: all });
     const read = fake.call('txn', { success });
@@ -128,7 +128,7 @@ describe('long reads', () => {
     expect(fake.call('txn', { success: success.slice(1) }, { capacity: 1 }).partCount).toBe(1);
   });
 
-  test('have the same encoding as short ones, over both transports', async () => {
+  test('have the same encoding as short ones, over both transports @slow', async () => {
     const node = await EtcdNode.start();
     onTestFinished(() => node.stop());
     const client = node.grpc();

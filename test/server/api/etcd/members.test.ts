@@ -95,7 +95,7 @@ describe('a single member', () => {
     fails(node.grpc().call(name), etcdErrors.userNameEmpty),
   );
 
-  test('limits the reservations, also over JSON', async () => {
+  test('limits the reservations, also over JSON @slow', async () => {
     const add = (port) =>
       node
         .post(
@@ -181,7 +181,7 @@ describe('a reservation that is removed while its node joins', () => {
   });
 });
 
-test('a removed leader exits, and its address stays out until it is added again', async () => {
+test('a removed leader exits, and its address stays out until it is added again @slow', async () => {
   const first = await start();
   const firstId = await ownId(first.grpc());
   const { client, id, node } = await addNode(first, false);

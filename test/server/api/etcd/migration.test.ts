@@ -160,7 +160,7 @@ needsEtcd("encodes responses exactly as etcd's JSON gateway does", async () => {
   }
 });
 
-test('warns of a value that the default request limit would reject', async () => {
+test('warns of a value that the default request limit would reject @slow', async () => {
   const value = new Uint8Array(limits.etcdRequestBytesMax + 1);
   const database = writeDatabase({ revision: 10, keys: [{ ...createKeys(1)[0], value }] });
   expect(await runImport(await startNode(), withHash(database))).toMatchObject({
@@ -199,7 +199,7 @@ test('replaces an interrupted import, and then rejects a further one', async () 
   expect((await runImport(node, withHash(database))).errors).toContain('already has etcd keys');
 });
 
-test('writes nothing if the file is damaged, exceeds a limit, or the client is no operator', async () => {
+test('writes nothing if the file is damaged, exceeds a limit, or the client is no operator @slow', async () => {
   const node = await startNode({ secret: 'a secret of the operator' });
   const [key] = createKeys(1);
   const valid = writeDatabase({ revision: 2, keys: [key] });
@@ -219,7 +219,7 @@ test('writes nothing if the file is damaged, exceeds a limit, or the client is n
   await expect(download(node.grpc())).rejects.toThrow('user name is empty');
 });
 
-test('streams the state at the start of the call, and limits the number of readers', async () => {
+test('streams the state at the start of the call, and limits the number of readers @slow', async () => {
   const node = await startNode();
   const writer = node.grpc();
   const value = new Uint8Array(1_000_000).fill(1);
@@ -251,7 +251,7 @@ test('streams the state at the start of the call, and limits the number of reade
   expect(readDatabase(file)).toMatchObject({ revision: 7, keyCount: 6 });
 });
 
-test('a snapshot includes the values on disk, without blocking on them', async () => {
+test('a snapshot includes the values on disk, without blocking on them @slow', async () => {
   const node = await EtcdNode.start(
     {},
     { ...tinyValueCache, dataDirectory: join(directory, 'evicted') },

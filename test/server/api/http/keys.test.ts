@@ -26,7 +26,7 @@ test('returns keys one per line, or as JSON', async () => {
   );
 });
 
-test('returns a large batch of keys in full', async () => {
+test('returns a large batch of keys in full @slow', async () => {
   const served = await open();
   const headers = { accept: 'application/json' };
   const { json } = await sendRequest(served, 'POST /v1/keys/tickets?form=number&n=25001', {

@@ -147,7 +147,7 @@ test('applies backpressure to a client that does not read, without losing events
   expect(revisions).toEqual(Array.from({ length: count }, (_, i) => i + 1));
 });
 
-test('keeps a slow reader, and disconnects a client that reads nothing for three heartbeats', async () => {
+test('keeps a slow reader, and disconnects a client that reads nothing for three heartbeats @slow', async () => {
   let beat = () => {};
   const clock = {
     ...realClock,

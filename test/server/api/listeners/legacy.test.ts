@@ -149,7 +149,7 @@ test('stops reading from a connection at the in-flight limit, until responses ar
   expect(tags).toEqual(Array.from({ length: count }, (_, tag) => tag));
 });
 
-test('sends all responses to a client that reads late, with bounded memory', async () => {
+test('sends all responses to a client that reads late, with bounded memory @slow', async () => {
   const served = await ServedNode.open({ clientBudget: { responses: 512 * 1024 } });
   const size = 100_000;
   served.node.set('/big', 'x'.repeat(size));
@@ -172,7 +172,7 @@ test('sends all responses to a client that reads late, with bounded memory', asy
   expect(client.bytes.length).toBeGreaterThan(count * size);
 });
 
-test('keeps only the revisions of the events that a client does not read', async () => {
+test('keeps only the revisions of the events that a client does not read @slow', async () => {
   const responses = 1024 * 1024;
   const served = await ServedNode.open({ clientBudget: { responses } });
   const client = await served.dial();

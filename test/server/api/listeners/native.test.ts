@@ -266,7 +266,7 @@ test('stop() accepts no new requests, and confirms this to the client', async ()
   expect(served.node.proposed).toEqual([]);
 });
 
-test('stop() does not report an outcome for a write that it abandoned', async () => {
+test('stop() does not report an outcome for a write that it abandoned @slow', async () => {
   const served = await ServedNode.open();
   const client = await Client.greet(served);
   served.node.holdsWrites = true;

@@ -95,7 +95,7 @@ test('sends the first names of a large directory with the remaining count, and m
   expect(page.last('listing').rows).toHaveLength(2 * rows);
 });
 
-test('a filter lists the matching files in all directories and tracks their changes', async () => {
+test('a filter lists the matching files in all directories and tracks their changes @slow', async () => {
   const served = new LiveViewFixture();
   for (let i = 0; i < 3 * limits.webScanFiles; i++) served.node.set(`/many/${i}`, '');
   served.node.set('/z/found/1', 'x');

@@ -13,7 +13,7 @@ async function expectWait(script, reason, forMs = 10_000) {
 }
 
 describe('without a count', () => {
-  test.each(kinds)('three nodes behind a %s name wait, and ask for it', async (kind) => {
+  test.each(kinds)('three nodes behind a %s name wait, and ask for it @slow', async (kind) => {
     const script = new ScriptedFleet(kind);
     script.start(3);
     await expectWait(script, /operator action required.*set --seed-count/);
@@ -41,7 +41,7 @@ describe('without a count', () => {
     },
   );
 
-  test('a node does not trust a first answer that lists only itself', async () => {
+  test('a node does not trust a first answer that lists only itself @slow', async () => {
     const script = new ScriptedFleet('complete');
     script.fleet.isListed = ({ address }, caller) =>
       address === caller || script.world.nowMs > 1000;
@@ -52,7 +52,7 @@ describe('without a count', () => {
 
 describe('with a count', () => {
   test.each(kinds)(
-    'nodes behind a %s name form one cluster, which others join without it',
+    'nodes behind a %s name form one cluster, which others join without it @slow',
     async (kind) => {
       const script = new ScriptedFleet(kind, { seedCount: 3 });
       script.start(4);
@@ -71,7 +71,7 @@ describe('with a count', () => {
   });
 
   test.each(['complete', 'dualStack'])(
-    'enough nodes wait while a %s name lists a silent one',
+    'enough nodes wait while a %s name lists a silent one @slow',
     async (kind) => {
       const script = new ScriptedFleet(kind, { seedCount: 2 });
       const silent = script.fleet.add();
@@ -83,7 +83,7 @@ describe('with a count', () => {
   );
 
   test.each([3, undefined])(
-    'nodes with the counts 2 and %s report that they differ',
+    'nodes with the counts 2 and %s report that they differ @slow',
     async (seedCount) => {
       const script = new ScriptedFleet('complete', { seedCount: 2 });
       script.start(2);
@@ -93,7 +93,7 @@ describe('with a count', () => {
     },
   );
 
-  test('two groups whose answers share one node form one cluster', async () => {
+  test('two groups whose answers share one node form one cluster @slow', async () => {
     const script = new ScriptedFleet('complete', { seedCount: 2 });
     script.fleet.isListed = ({ address }, caller) =>
       [address, caller].includes('c:1') || address < 'c' === caller < 'c';
@@ -102,7 +102,7 @@ describe('with a count', () => {
     expect(script.log.match(/cluster bootstrapped/g)).toHaveLength(1);
   });
 
-  test('restarted nodes wait for the node that they chose, although the name has dropped it', async () => {
+  test('restarted nodes wait for the node that they chose, although the name has dropped it @slow', async () => {
     const script = new ScriptedFleet('complete', { seedCount: 3 });
     const { fleet } = script;
     fleet.isListed = isRunning;
@@ -117,7 +117,7 @@ describe('with a count', () => {
     await script.untilMembers(3, 1);
   });
 
-  test('nodes that have seen a member wait for it, although the name has dropped it', async () => {
+  test('nodes that have seen a member wait for it, although the name has dropped it @slow', async () => {
     const script = await ScriptedFleet.of(2);
     const [first, second] = script.fleet.machines;
     script.fleet.isListed = isRunning;

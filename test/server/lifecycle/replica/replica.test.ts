@@ -73,7 +73,7 @@ describe('a replica', () => {
     expect(scripted.cluster.findLeader()?.node?.status().peers).toHaveLength(2);
   });
 
-  test('fails linearizable reads while its source has no quorum', async () => {
+  test('fails linearizable reads while its source has no quorum @slow', async () => {
     const { scripted, client } = await withReplica();
     await scripted.write('w');
     scripted.cut('B', 'AC');
@@ -83,7 +83,7 @@ describe('a replica', () => {
     await expect(asked).rejects.toMatchObject({ code });
   });
 
-  test('cannot serve while its cluster is superseded, even through another replica', async () => {
+  test('cannot serve while its cluster is superseded, even through another replica @slow', async () => {
     const { scripted, replica } = await withReplica();
     const chained = createReplica(scripted.cluster, 'Y');
     chained.start(['x:1']);
@@ -116,7 +116,7 @@ describe('a replica', () => {
     expect(scripted.world.nowMs - beganMs).toBeLessThan(45_000);
   });
 
-  test('switches to another source if its source is partitioned from the other members', async () => {
+  test('switches to another source if its source is partitioned from the other members @slow', async () => {
     const { scripted, replica } = await withReplica();
     await scripted.until(() => sourceOf(replica) === 'b:1');
     scripted.cut('B', 'AC');
@@ -135,7 +135,7 @@ describe('a replica', () => {
     expect(await scripted.done(scripted.client.tryLock('/lock'))).not.toBe(null);
   });
 
-  test('applies a granted lease before responding, although a grant consumes no revision', async () => {
+  test('applies a granted lease before responding, although a grant consumes no revision @slow', async () => {
     const { scripted, replica, client } = await withReplica();
     for (let i = 0; i < 30; i++) {
       const { id } = await scripted.done(client.grant(5000));
@@ -156,7 +156,7 @@ describe('a replica', () => {
     await scripted.until(isCaughtUp(scripted, replica));
   });
 
-  test('keeps reading while it probes its configured source, and returns to it', async () => {
+  test('keeps reading while it probes its configured source, and returns to it @slow', async () => {
     const { scripted, replica } = await withReplica();
     const heal = scripted.cluster.net.partition([['b:1', 'x:1']]);
     await scripted.until(() => !['b:1', null].includes(sourceOf(replica)));
@@ -218,7 +218,7 @@ describe('a replica', () => {
     }
   });
 
-  test('is used by a client that prefers it, also after a restart', async () => {
+  test('is used by a client that prefers it, also after a restart @slow', async () => {
     const { scripted, replica } = await withReplica();
     const client = clientAt(scripted, 'a:1', { prefer: ['x:1'], onlyThese: false });
     expect(await scripted.done(client.self())).toBe(replica.nodeId);
@@ -275,7 +275,7 @@ describe('a replica', () => {
     },
   );
 
-  test("reloads its data if its state differs from the majority's", async () => {
+  test("reloads its data if its state differs from the majority's @slow", async () => {
     const { scripted, replica, client } = await withReplica();
     await scripted.write('w', 10);
     await scripted.until(isCaughtUp(scripted, replica));
@@ -296,7 +296,7 @@ describe('a replica', () => {
     );
   });
 
-  test('recovers from corrupt data fed by a faulty source', async () => {
+  test('recovers from corrupt data fed by a faulty source @slow', async () => {
     const { scripted, replica } = await withReplica();
     const next = createReplica(scripted.cluster, 'Y');
     next.start(['x:1']);

@@ -134,7 +134,7 @@ const readKeptFiles = (state: TreeState): string[] =>
   );
 const allKept = Array.from({ length: files }, (_, i) => `${i}`);
 
-test('a power cut at any operation leaves the old epoch or the new one, and the command can be repeated', async () => {
+test('a power cut at any operation leaves the old epoch or the new one, and the command can be repeated @slow', async () => {
   const two = membership([me, other]);
   const counted = await createDataDirectory(two);
   let operations = 0;

@@ -405,7 +405,7 @@ describe('hellos', () => {
     tap.close();
   });
 
-  test('with wrong proofs are rejected after a delay, without blocking a peer at the same address', async () => {
+  test('with wrong proofs are rejected after a delay, without blocking a peer at the same address @slow', async () => {
     const a = await startPeer(nodeA, { secret: 's' });
     const guess = async () => {
       const socket = new WebSocket(`ws://${a.address}${peerUrlPath}`);

@@ -170,7 +170,7 @@ test('with TLS, it negotiates both protocols, requires a certificate and reloads
 });
 
 test.runIf(hasPrograms('openssl'))(
-  'the common name of a certificate identifies a client only with -tlsclients',
+  'the common name of a certificate identifies a client only with -tlsclients @slow',
   async () => {
     const authority = new Authority(temporaryDirectory(), 'ca');
     const files = authority.create('node', '/CN=node', '127.0.0.1');
@@ -195,7 +195,7 @@ test.runIf(hasPrograms('openssl'))(
   },
 );
 
-test('a node of startCluster serves the API again after it rejoins under a new id', async () => {
+test('a node of startCluster serves the API again after it rejoins under a new id @slow', async () => {
   await using cluster = await startCluster(3, { etcd: true });
   const [, node] = cluster.nodes;
   const id = node?.id ?? '';

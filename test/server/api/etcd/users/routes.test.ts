@@ -183,7 +183,7 @@ describe.for([
     );
   });
 
-  it('sees no other data in the pages of the web view', async () => {
+  it('sees no other data in the pages of the web view @slow', async () => {
     const changes = ['change', 'changes', 'undo', 'replaced'].flatMap((route) =>
       Array.from({ length: revision }, (_, i) => [
         `GET /$${route}?path=/&min=1&max=${i + 1}&revision=${i + 1}`,

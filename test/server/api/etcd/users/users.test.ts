@@ -11,7 +11,7 @@ import { addUsers, appKeys, enableAuth, startNode } from './support.ts';
 
 const denied = { code: 'ERR_ACCESS_DENIED' };
 
-it('ends the streams of a client that stops being an operator, before they see the change', async () => {
+it('ends the streams of a client that stops being an operator, before they see the change @slow', async () => {
   const node = await startNode();
   const root = node.grpc();
   await addUsers(root);
@@ -119,7 +119,7 @@ it('keeps secrets working, hides users from readers, and stays closed after auth
   await expect(node.grpc().get('/app/a')).rejects.toThrow('user name is empty');
 });
 
-it('identifies users by certificate, and tells them from nodes with the same CA', async () => {
+it('identifies users by certificate, and tells them from nodes with the same CA @slow', async () => {
   const node = await startNode({ tls: nodeTls('node', 'ca', true) });
   const root = await enableAuth(node.grpc());
   const user = 'doozer test node-b';
@@ -143,7 +143,7 @@ it('identifies users by certificate, and tells them from nodes with the same CA'
   }
 });
 
-it('admits a node without a secret only at an address that root has added', async () => {
+it('admits a node without a secret only at an address that root has added @slow', async () => {
   const node = await startNode();
   const root = await enableAuth(node.grpc());
   const attach = [node.daemon.address];
@@ -169,7 +169,7 @@ it('admits a node without a secret only at an address that root has added', asyn
   ]);
 });
 
-it('closes the peer link that a non-member has opened before auth enable', async () => {
+it('closes the peer link that a non-member has opened before auth enable @slow', async () => {
   const node = await startNode();
   const outsider = await new TestPeer(nodeB, { clusterName: 'local' }).start();
   const client = await connect({ addresses: [node.daemon.address] });
@@ -188,7 +188,7 @@ it('closes the peer link that a non-member has opened before auth enable', async
   expect(outsider.links.connectedPeers()).toEqual([]);
 });
 
-it('enables authentication with a replica only if the nodes have a peer secret', async () => {
+it('enables authentication with a replica only if the nodes have a peer secret @slow', async () => {
   const startReplica = async (overrides: object) => {
     const { daemon } = await startNode({}, overrides);
     return startNode({}, { ...overrides, attach: [daemon.address], isReplica: true });
