@@ -58,7 +58,7 @@ export class WatchedLoad {
     this.#isStopping = true;
     await this.#writing;
     await this.#waitForReports(this.#expected.length);
-    this.#kubectl.kill();
+    this.#kubectl.signal('SIGTERM');
     const at = this.#reported.findIndex((line, i) => line !== this.#expected[i]);
     expect(at < 0, `event ${at} is "${this.#expected[at]}", not "${this.#reported[at]}"`);
     return this.#reported.length;
