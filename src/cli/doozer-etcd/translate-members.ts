@@ -86,7 +86,7 @@ export function translateMembers(
   const addresses = isSoleMember ? [] : members.map(toDialAddress);
   if (new Set(addresses).size < addresses.length)
     throw t.invalidFlagError('initial-cluster', 'a different URL for each member');
-  if (t.settings.has('seed-count'))
+  if (t.settings.has('seed-count') && !t.settings.has('seed'))
     throw t.unsupportedFlagError(
       'initial-cluster',
       'it lists each member, so remove DOOZERD_SEED_COUNT',

@@ -149,6 +149,13 @@ test('reads variables, reports what it ignores, and lets DOOZERD_ variables over
   );
 });
 
+test('accepts DOOZERD_SEED_COUNT only with DOOZERD_SEED, for which a waiting node advises it', async () => {
+  const count = { DOOZERD_SEED_COUNT: '1' };
+  expect((await run('', count)).errors).toContain('remove DOOZERD_SEED_COUNT');
+  const { options } = await run('', { ...count, DOOZERD_SEED: '127.0.0.1:2390' });
+  expect(options).toMatchObject({ seeds: ['127.0.0.1:2390'], seedCount: 1 });
+});
+
 test('a configuration file replaces the flags, in any encoding', async () => {
   const text = `name: 007
 wal-dir:

@@ -41,12 +41,23 @@ describe('without a count', () => {
     },
   );
 
+  test('a sole node behind a balancer waits, and starts with the count that it advises', async () => {
+    const script = new ScriptedFleet('balancer');
+    const [machine] = script.start(1);
+    await expectWait(script, /use --seed-count 1 only if this node is meant to be the whole/);
+    machine.kill();
+    script.fleet.options = { ...script.fleet.options, seedCount: 1 };
+    machine.start([]);
+    await script.untilMembers(1);
+  });
+
   test('a node does not trust a first answer that lists only itself @slow', async () => {
     const script = new ScriptedFleet('complete');
     script.fleet.isListed = ({ address }, caller) =>
       address === caller || script.world.nowMs > 1000;
     script.start(2);
     await expectWait(script, /leads to several nodes/);
+    expect(script.log).not.toContain('--seed-count 1');
   });
 });
 

@@ -23,6 +23,9 @@ export type SeedListRound = {
   readonly doubt: DiscoveryDecision | null;
 };
 
+/** The evidence that a sole node behind NAT or a Service shares with the first one behind a balancer. */
+const indirectSeed = 'may lead to other nodes';
+
 /** Queries all addresses of each seed. */
 export class SeedList {
   readonly #context: DiscoveryContext;
@@ -107,15 +110,18 @@ export class SeedList {
     // With --advertise, the operator has stated that the seed is this node.
     if (network === undefined || resolved.length === 0 || seed === this.#advertised) return null;
     if (!resolved.includes(this.#advertised) && !resolved.some(network.isListenAddress))
-      return `may lead to other nodes, because ${resolved[0]} is not the address of this node`;
+      return `${indirectSeed}, because ${resolved[0]} is not the address of this node`;
     const other = resolved.find((at) => at !== this.#advertised && !network.isOnThisMachine(at));
     return other === undefined ? null : `also resolves to ${other}`;
   }
 
   #askForCount(seed: string, evidence: string): DiscoveryDecision {
     const flag = getAdvice(this.#context.deps.options.program).option('seed-count');
+    const alone = evidence.startsWith(indirectSeed)
+      ? `; use ${flag} 1 only if this node is meant to be the whole cluster`
+      : '';
     return waitDecision(
-      `the seed ${seed} ${evidence}, and no member of a cluster responds there; to bootstrap one, set ${flag} on every node to the number of initial voters`,
+      `the seed ${seed} ${evidence}, and no member of a cluster responds there; to bootstrap one, set ${flag} on every node to the number of initial voters${alone}`,
       true,
     );
   }
