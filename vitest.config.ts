@@ -32,7 +32,7 @@ const slowTests = [
   'legacy-protocol/conformance',
   'outage/{access-changes,atomic-changes,library-details}',
   'package/sbom',
-  'released/{backup-versions,mixed-store}',
+  'released/{backup-versions,locks,mixed-store,quota,run,undo}',
   'server/api/*/estimates',
   'server/api/etcd/users/recovery',
   'server/api/http/hidden',

@@ -20,6 +20,7 @@ export const releases: readonly Release[] = [
   { version: '0.4.0', commit: 'b92d714', behaviourVersion: 5 },
   { version: '0.5.0', commit: 'f467700', behaviourVersion: 6 },
   { version: '0.6.0', commit: 'ab558d5', behaviourVersion: 7 },
+  { version: '0.7.0', commit: 'e07c41b', behaviourVersion: 8 },
 ];
 
 /**

@@ -20,14 +20,14 @@ it('0.2.0 and 0.3.0 refuse a cluster that skipped a release, but not its neighbo
     await node.expectRefusedBy(version);
     expect(await neighbour.get(version, '/file')).toMatchObject({ code: 0, out: 'other' });
   }
-}, 600_000);
+});
 
 it('0.4.0 refuses a backup that it began, once the upgrade is finished', async () => {
   const node = await BackedUpNode.create();
   await write(node, '0.4.0', 'old');
   await write(node, 'current', 'new', { finishes: true });
   await node.expectRefusedBy('0.4.0');
-}, 600_000);
+});
 
 it.each(['0.2.0', '0.3.0'])(
   'a backup that %s began and 0.4.0 raised is protected once this release has run',
@@ -40,7 +40,6 @@ it.each(['0.2.0', '0.3.0'])(
     await node.stop();
     for (const version of ['0.2.0', '0.3.0']) await node.expectRefusedBy(version);
   },
-  600_000,
 );
 
 it.each(['0.3.0', '0.4.0'])(
@@ -55,5 +54,4 @@ it.each(['0.3.0', '0.4.0'])(
     for (const version of ['0.4.0', 'current'])
       expect(await node.get(version, '/file')).toMatchObject({ code: 0, out: 'downgraded' });
   },
-  600_000,
 );

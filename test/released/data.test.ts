@@ -1,3 +1,87 @@
-import { describeSamples } from './sample-runner.ts';
+// Every stored sample opens completely. The samples record their ports, so all are in this one file.
+import { execFileSync } from 'node:child_process';
+import { readdirSync } from 'node:fs';
+import { afterAll, beforeAll, describe, it, onTestFinished } from 'vitest';
+import { releases } from '../../firedrills/support/released.ts';
+import { rejectUnknownOptions } from '../support/options.ts';
+import { hasPrograms } from '../support/programs.ts';
+import { isNightly, isQuick } from '../support/scale.ts';
+import { SampleSandbox } from './sample-support.ts';
+import { checks as earlierChecks } from './samples.ts';
+import { checks as checksOf040 } from './samples-0.4.ts';
+import { checks as checksOf050 } from './samples-0.5.ts';
+import { checks as etcdChecksOf050 } from './samples-0.5-etcd.ts';
+import { checks as checksOf060 } from './samples-0.6.ts';
+import { checks as checksOf070 } from './samples-0.7.ts';
+import { checks as runChecksOf070 } from './samples-0.7-runs.ts';
+import { latest, pickReleases } from './selection.ts';
+import { Sandbox } from './support.ts';
 
-describeSamples('quick');
+const allChecks = [
+  ...earlierChecks,
+  ...checksOf040,
+  ...checksOf050,
+  ...etcdChecksOf050,
+  ...checksOf060,
+  ...checksOf070,
+  ...runChecksOf070,
+];
+const checkOptions = ['title', 'since', 'needs', 'programs', 'env', 'isMain', 'isSlow', 'run'];
+for (const check of allChecks) rejectUnknownOptions(check, checkOptions);
+
+/** From 0.4.0, these are in `large-folders.tgz`. */
+const large = [
+  ...['full', 'lone', 'upgraded', 'large', 'changes', 'rejoined', 'lost', 'gaps', 'quotas'],
+  ...['mirror', 'mirror-source', 'cut-over-source', 'expected-large-etcd.json'],
+  ...['first.etcd', 'second.etcd', 'restored.etcd', 'importing.etcd'],
+];
+
+const isSince = (release, since = '0.1.0') =>
+  releases.indexOf(release) >= releases.findIndex(({ version }) => version === since);
+const isLarge = (release, { needs }) =>
+  isSince(release, '0.4.0') && needs.some((name) => large.includes(name));
+
+function isSelected(release, check) {
+  if (isNightly && pickReleases(latest).includes(release)) return true;
+  if (isQuick) return release === latest && check.isMain;
+  if (check.isSlow || isLarge(release, check)) return false;
+  // Only the earliest releases have a small sample with a snapshot and a log after it.
+  return release === latest || check.needs.includes('lone');
+}
+
+function unpack(release, checks) {
+  const samples = new Sandbox();
+  if (checks.every(({ needs }) => needs.includes('lone')))
+    return samples.unpack(release.version, 'folders.tgz', ['*lone*']);
+  samples.unpack(release.version);
+  if (checks.some((check) => isLarge(release, check)))
+    samples.unpack(release.version, 'large-folders.tgz');
+  return samples;
+}
+
+for (const release of releases) {
+  const checks = allChecks.filter(
+    (check) => isSince(release, check.since) && isSelected(release, check),
+  );
+  if (checks.length === 0) continue;
+  describe(`the data of ${release.version}`, () => {
+    let samples;
+    beforeAll(() => {
+      samples = unpack(release, checks);
+    });
+    afterAll(() => samples.remove());
+
+    for (const { title, needs, programs = [], env = {}, run } of checks) {
+      it.runIf(hasPrograms(...programs))(title, async () => {
+        const sandbox = new SampleSandbox(release.version);
+        onTestFinished(() => sandbox.remove());
+        sandbox.env = { ...env };
+        const names = readdirSync(samples.folder, { withFileTypes: true })
+          .filter((entry) => entry.isFile() || needs.includes(entry.name))
+          .map(({ name }) => samples.path(name));
+        execFileSync('cp', ['-Rp', ...names, sandbox.folder]);
+        await run(sandbox);
+      });
+    }
+  });
+}

@@ -10,11 +10,14 @@ import { releases } from '../../firedrills/support/released.ts';
 import { Admin } from '../../src/client/admin.ts';
 import { Client } from '../../src/client/client.ts';
 import { Namespace } from '../../src/client/namespace.ts';
-import { isNightly } from '../support/scale.ts';
+import { isNightly, isQuick } from '../support/scale.ts';
+import { latest, pickReleases } from './selection.ts';
 import { Sandbox, top } from './support.ts';
 
 const success = { code: 0, out: '', err: '' };
-const versions = releases.map(({ version }) => version);
+const toVersion = ({ version }) => version;
+const versions = releases.map(toVersion);
+const running = (isQuick ? [latest] : pickReleases(releases[0], latest)).map(toVersion);
 const sandbox = new Sandbox();
 
 function listSources(version) {
@@ -25,7 +28,7 @@ const listCopies = (project, version) =>
   listSources(version).map((name) => `${project}/${version}-${name}`);
 
 beforeAll(() => {
-  for (const project of [...versions, 'current']) {
+  for (const project of [...running, 'current']) {
     sandbox.install(project);
     writeFileSync(sandbox.path(project, 'package.json'), '{ "type": "module" }');
   }
@@ -35,7 +38,7 @@ beforeAll(() => {
       loader: 'ts',
       target: 'es2022',
     });
-    for (const project of [version, 'current']) {
+    for (const project of running.includes(version) ? [version, 'current'] : ['current']) {
       for (const name of listSources(version))
         copyFileSync(join(directory, name), sandbox.path(project, `${version}-${name}`));
       writeFileSync(sandbox.path(project, `${version}.mjs`), code);
@@ -59,7 +62,7 @@ describe('the sample programs compile', () => {
   const programs = versions.flatMap((version) => listCopies('current', version));
 
   // Only a new sample can fail this.
-  it.each(isNightly ? versions : versions.slice(-1))(
+  it.each(isQuick ? [] : running.filter((version) => isNightly || version === latest.version))(
     'against the types of their own release: %s',
     async (version) => {
       const files = listCopies(version, version);
@@ -67,7 +70,8 @@ describe('the sample programs compile', () => {
     },
   );
 
-  it.each(['typescript', 'typescript-7'])('against the current types: %s', async (compiler) => {
+  const compilers = isQuick ? ['typescript-7'] : ['typescript', 'typescript-7'];
+  it.each(compilers)('against the current types: %s', async (compiler) => {
     expect(await compile(compiler, programs, ...strictest)).toEqual(success);
   });
 
@@ -89,7 +93,7 @@ describe('the sample programs compile', () => {
 });
 
 describe.each(
-  (isNightly ? versions : [versions[0], versions.at(-1)]).flatMap((version) => [
+  running.flatMap((version) => [
     { version, client: version, node: 'current' },
     { version, client: 'current', node: version },
   ]),

@@ -1,7 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { releasedLibrary } from '../../firedrills/support/released.ts';
-import { Sandbox } from './support.ts';
+import { connectReleased, Sandbox } from './support.ts';
 
 test('a 0.2.0 client treats the quota as a full disk, and registers once space is freed', async () => {
   const sandbox = new Sandbox();
@@ -10,8 +9,7 @@ test('a 0.2.0 client treats the quota as a full disk, and registers once space i
   sandbox.start('current', `doozerd -l ${address} -w false -data none -quota 1M`);
   const client = await sandbox.client(address);
   await client.set('/large', new Uint8Array(1024 * 1024));
-  const { connect } = await releasedLibrary(sandbox.install('0.2.0'));
-  const old = await connect({ addresses: [address] });
+  const old = await connectReleased(sandbox.install('0.2.0'), [address]);
   onTestFinished(() => old.close());
 
   const registering = old.register('web', { address: '127.0.0.1:80', id: 'a' });
@@ -23,4 +21,4 @@ test('a 0.2.0 client treats the quota as a full disk, and registers once space i
   });
   await client.delete('/large', -1);
   expect((await registering).lost.aborted).toBe(false);
-}, 60_000);
+});

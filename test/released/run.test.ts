@@ -1,9 +1,11 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { releases } from '../../firedrills/support/released.ts';
 import { createPair, createSite, dataKinds, dataOptions } from '../agent/supervisor/site.ts';
 import { isNightly, pickColumns } from '../support/scale.ts';
 import { eventually } from '../support/until.ts';
+import { latest, pickNightly } from './selection.ts';
 import { Sandbox } from './support.ts';
 
 it('adopts a program that 0.2.0 started, and prints its output', async () => {
@@ -39,7 +41,10 @@ it('adopts a program that 0.2.0 started, and prints its output', async () => {
 
 describe.runIf(existsSync('/proc/self/stat')).concurrent('a run of an earlier release', () => {
   const stopped = { name: 'shop', stopped: true };
-  const columns = ['0.6.0', '0.5.0'].flatMap((old) => dataKinds.map((kind) => ({ old, kind })));
+  const since050 = releases.slice(releases.findIndex(({ version }) => version === '0.5.0'));
+  const columns = (isNightly ? pickNightly(since050) : [latest]).flatMap(({ version }) =>
+    dataKinds.map((kind) => ({ old: version, kind })),
+  );
   const upgrades = ['its watchdog', 'a new command', 'a stop'].flatMap((way) =>
     columns.map((column) => ({ way, ...column })),
   );
@@ -49,7 +54,7 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run of an earlier re
     { kind, from: 'current', to: old },
   ]);
 
-  it.for(pickColumns(upgrades, 0))(
+  it.for(isNightly ? upgrades : pickColumns(upgrades, 0))(
     'is upgraded from $old with $kind by $way',
     async ({ kind, old, way }, context) => {
       const site = await createSite(context, ...dataOptions[kind]);

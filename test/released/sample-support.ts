@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { basename, dirname } from 'node:path';
 import { expect } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
+import { releases } from '../../firedrills/support/released.ts';
 import { EtcdReader } from './etcd-data.ts';
 import { Sandbox } from './support.ts';
 
@@ -53,7 +54,13 @@ export class SampleSandbox extends Sandbox {
   constructor(version) {
     super();
     this.version = version;
-    this.hasEtcd = !['0.1.0', '0.2.0'].includes(version);
+    this.hasEtcd = this.isSince('0.3.0');
+  }
+
+  /** Returns true if the samples are of the release `version` or a later one. */
+  isSince(version) {
+    const position = (wanted) => releases.findIndex((release) => release.version === wanted);
+    return position(this.version) >= position(version);
   }
 
   openEtcd(port, ...credentials) {

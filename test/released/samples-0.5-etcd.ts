@@ -4,7 +4,6 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { expect, onTestFinished } from 'vitest';
-import { etcdVersion } from '../support/etcd-process.ts';
 import { eventually } from '../support/until.ts';
 import { EtcdReader } from './etcd-data.ts';
 import { expectUsers } from './etcd-users.ts';
@@ -13,7 +12,7 @@ export const checks = [];
 const sample = (title, options, run) => checks.push({ title, since: '0.5.0', ...options, run });
 
 const put = (etcd, key) => etcd.call('kv/put', { key: btoa(key), value: btoa('x') });
-const withEtcd = { isSkipped: etcdVersion === null };
+const withEtcd = { programs: ['etcd'] };
 
 /** Starts the real etcd with the flags in `NAME.flags`. */
 function startSource(sandbox, name, port) {
@@ -125,6 +124,12 @@ sample(
       const root = await expectUsers(sandbox, port);
       await root.expectAll('majority');
       await root.expectMembers('majority');
+    }
+    if (sandbox.isSince('0.7.0')) {
+      const client = await sandbox.client('127.0.0.1:15176', 'root:released-root');
+      expect((await client.get('/ctl/etcd-seeds')).text().match(/127.0.0.1:\d+/g)).toEqual(
+        [15176, 15177, 15178].map((port) => `127.0.0.1:${port}`),
+      );
     }
     sandbox.startMember('majority-3');
     await (await expectUsers(sandbox, 15178)).expectKeys('majority');

@@ -3,7 +3,6 @@
 import { execFileSync } from 'node:child_process';
 import { expect } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { etcdVersion } from '../support/etcd-process.ts';
 import { eventually } from '../support/until.ts';
 import { EtcdReader } from './etcd-data.ts';
 import { parseLines, readChanges, setClock, survivesRestore } from './sample-support.ts';
@@ -75,12 +74,14 @@ sample(
     const client = await sandbox.connect('127.0.0.1:29146');
     const file = await eventually(() => client.get('/config/key-1', { local: true }));
     expect(file.text()).toBe('value 1');
+    const commitIndex = { '0.6.0': 1347, '0.7.0': 1344 }[sandbox.version];
+    expect(await client.admin.status()).toMatchObject({ commitIndex });
   },
 );
 
 sample(
   'a member that starts from a snapshot has the deletions of its last revision',
-  { needs: [], isSkipped: etcdVersion === null },
+  { needs: [], programs: ['etcdctl'] },
   async (sandbox) => {
     const [address, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
     const member = `--name a --data-dir a.etcd --initial-cluster a=http://${peer} --initial-advertise-peer-urls http://${peer}`;

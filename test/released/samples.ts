@@ -19,11 +19,17 @@ const withSecret = { since: '0.2.0', env: { DOOZER_RWSECRET: secret } };
 const key = '-backup-key store-encrypted.key';
 const doozer = (sandbox, line) =>
   sandbox.run('current', `doozer -a doozer:?ca=127.0.0.1:15150&sk=${secret} ${line}`);
+/** An encrypted store has the objects of a plain one inside, and other samples restore plain backups. */
+const tierByStore = {
+  'store-plain': { isSlow: true },
+  'store-encrypted': { isMain: true },
+  'keep-plain': { isSlow: true },
+};
 const recordsWriters = ({ version }) => version !== '0.1.0';
 
 sample(
   'three nodes have every file at its revision, and finish the upgrade',
-  { needs: ['29146', '29147', '29148'] },
+  { needs: ['29146', '29147', '29148'], isMain: true },
   async (sandbox) => {
     const ports = [29146, 29147, 29148];
     const clients = await Promise.all(ports.map((port) => sandbox.open('released', port, port)));
@@ -123,6 +129,10 @@ sample(
   async (sandbox) => {
     const client = await openFull(sandbox);
     await sandbox.expectFiles(client, 'full');
+    if (sandbox.isSince('0.7.0')) {
+      const { recordedReplicas } = await client.admin.health();
+      expect(recordedReplicas).toMatchObject([{ address: '127.0.0.1:15151' }]);
+    }
     if (existsSync(sandbox.path('expected-full-leases.jsonl'))) {
       const leases = (await client.admin.leases()).filter(
         ({ lengthMs }) => lengthMs === 86_400_000,
@@ -223,16 +233,20 @@ for (const [store, expected, flags] of [
   ['store-encrypted', 'full', ` ${key}`],
   ['store-two-epochs', 'successor', ` ${key}`],
 ])
-  sample(`${store} is restored`, { ...withSecret, needs: [store] }, async (sandbox) => {
-    const { client, port } = await sandbox.restore('full', store, flags);
-    await sandbox.expectFiles(client, expected, survivesRestore);
-    if (sandbox.hasEtcd) {
-      const [revision, stored] = await (await sandbox.openEtcd(port)).expectKeys(expected);
-      expect(revision).toBeGreaterThan(stored);
-    }
-    const spaces = sandbox.lines('expected-full-keys.txt').map((line) => JSON.parse(line).space);
-    expect(await client.list('/ctl/keys').toArray()).toEqual(['HELD', ...spaces]);
-  });
+  sample(
+    `${store} is restored`,
+    { ...withSecret, needs: [store], ...tierByStore[store] },
+    async (sandbox) => {
+      const { client, port } = await sandbox.restore('full', store, flags);
+      await sandbox.expectFiles(client, expected, survivesRestore);
+      if (sandbox.hasEtcd) {
+        const [revision, stored] = await (await sandbox.openEtcd(port)).expectKeys(expected);
+        expect(revision).toBeGreaterThan(stored);
+      }
+      const spaces = sandbox.lines('expected-full-keys.txt').map((line) => JSON.parse(line).space);
+      expect(await client.list('/ctl/keys').toArray()).toEqual(['HELD', ...spaces]);
+    },
+  );
 
 for (const [store, flags] of [
   ['store-plain', ''],
@@ -240,7 +254,7 @@ for (const [store, flags] of [
 ])
   sample(
     `an earlier revision of a file can be read from ${store}`,
-    { ...withSecret, needs: [store] },
+    { ...withSecret, needs: [store], isSlow: store === 'store-plain' },
     async (sandbox) => {
       const early = sandbox.read(`expected-${store}-early.rev`).trim();
       const read = async (at) =>
@@ -269,7 +283,7 @@ for (const [store, flags] of [
 ])
   sample(
     `the saved directory in ${store} is loaded with its file modes, times and links`,
-    { ...withSecret, needs: [store] },
+    { ...withSecret, needs: [store], ...tierByStore[store] },
     async (sandbox) => {
       const line = `doozer run -local -state state -keep kept=${store}${flags} shop --`.split(' ');
       const program = 'console.log("program started"); setInterval(() => {}, 1000)';

@@ -12,11 +12,20 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { installRelease, releases } from '../../firedrills/support/released.ts';
+import { installRelease, releasedLibrary, releases } from '../../firedrills/support/released.ts';
 import { connect } from '../../src/client/connect/index.ts';
 import { eventually } from '../support/until.ts';
 
+/** As long as a test may take, so that a slow machine fails no request. */
+export const patienceMs = 300_000;
+
 export const top = fileURLToPath(new URL('../../', import.meta.url));
+
+/** Connects with the library of a release, and with timeouts that a slow machine does not reach. */
+export async function connectReleased(installed, addresses) {
+  const { connect } = await releasedLibrary(installed);
+  return connect({ addresses, openTimeoutMs: patienceMs, requestTimeoutMs: patienceMs });
+}
 
 /** Installs a release once for all tests. At a fixed path, it can also reuse its code cache. */
 export function installShared(release) {
@@ -110,7 +119,8 @@ export class Sandbox {
   /** Connects to one node, once it listens. */
   connect(address, secret = this.env.DOOZER_RWSECRET ?? '', options = {}) {
     return eventually(async () => {
-      const client = await connect({ addresses: [address], onlyThese: true, secret, ...options });
+      const own = { addresses: [address], onlyThese: true, requestTimeoutMs: patienceMs };
+      const client = await connect({ ...own, secret, ...options });
       this.#clients.push(client);
       return client;
     });

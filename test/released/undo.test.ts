@@ -42,4 +42,4 @@ test('the commands of 0.6.0 and of this release undo each other, before and afte
     { undone: 'all', client: 'command' },
     { undone: 'all', command: 'put', message: 'why' },
   ]);
-}, 120_000);
+});

@@ -1,14 +1,8 @@
-import { it, vi } from 'vitest';
+import { it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
-import { releases } from '../../firedrills/support/released.ts';
-import { describeUpgrades } from './rolling-upgrade.ts';
 import { Sandbox } from './support.ts';
 
-// More clusters at once make the requests of the released libraries time out on two cores.
-vi.setConfig({ maxConcurrency: 2 });
-describeUpgrades(releases.slice(0, -1));
-
-it('a replica that is upgraded before the members deletes a subtree', { timeout: 120_000 }, async ({
+it('a replica that is upgraded before the members deletes a subtree', async ({
   expect,
   onTestFinished,
 }) => {

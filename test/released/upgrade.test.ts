@@ -1,4 +1,143 @@
-import { releases } from '../../firedrills/support/released.ts';
-import { describeUpgrades } from './rolling-upgrade.ts';
+// A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
 
-describeUpgrades(releases.slice(-1));
+import { setTimeout as delay } from 'node:timers/promises';
+import { describe, it } from 'vitest';
+import { freePorts } from '../../firedrills/support/processes.ts';
+import { newestVersion } from '../../src/core/tree/index.ts';
+import { isQuick } from '../support/scale.ts';
+import { eventually } from '../support/until.ts';
+import { latest, latestToFinish, pickReleases } from './selection.ts';
+import { connectReleased, patienceMs, Sandbox } from './support.ts';
+
+/** Uses the released library until `stop`: holds a lock, increments a counter and watches it. */
+async function startProgram(installed, addresses) {
+  const client = await connectReleased(installed, addresses);
+  const lock = await client.lock('/lock', { lengthMs: patienceMs });
+  const from = (await client.rev()) + 1;
+  const [written, watched] = [[], []];
+  let isStopping = false;
+  const write = async () => {
+    while (!isStopping) {
+      written.push((await client.count('/counter', 1)).value);
+      await delay(isQuick ? 100 : 20);
+    }
+    await client.delete('/counter', -1);
+  };
+  const watch = async () => {
+    for await (const { kind, body } of client.watch('/counter', { from })) {
+      if (kind === 'delete') return;
+      watched.push(Number(Buffer.from(body)));
+    }
+  };
+  const running = Promise.all([write(), watch()]);
+  let failure = null;
+  running.catch((error) => {
+    failure = error;
+  });
+  const stop = async () => {
+    isStopping = true;
+    await running;
+    return { written, watched, isLockLost: lock.isLost };
+  };
+  return { written, stop, getFailure: () => failure, close: () => client.close() };
+}
+
+describe.each(pickReleases(latest))('a cluster of $version', ({ version, behaviourVersion }) => {
+  it('is upgraded node by node without a failed request', async ({ expect, onTestFinished }) => {
+    const sandbox = new Sandbox();
+    onTestFinished(() => sandbox.remove());
+    const [outsider, ...addresses] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
+    const line = (i) => `doozerd -l ${addresses[i]} -w false -timeout 600 -data data-${i}`;
+    const doozer = (words) => sandbox.run('current', `doozer -a ${addresses.join(',')} ${words}`);
+    const healthy = (versions) =>
+      eventually(async () => {
+        // Each attempt starts a process.
+        await delay(500);
+        const { code, out } = await doozer('-json status');
+        const { members, problems, upgradeWaits } = JSON.parse(out);
+        const voters = addresses.map((address) => members.find((it) => it.address === address));
+        expect(voters).toMatchObject(
+          versions.map((version) => ({ part: expect.stringMatching(/voter|leader/), version })),
+        );
+        // A busy test machine does have a slow disk.
+        expect(problems.filter(({ name }) => name !== 'disk-slow')).toEqual([]);
+        expect(code, out).toBe(problems.length === 0 ? 0 : 1);
+        return upgradeWaits;
+      });
+
+    // A cluster that this release has founded might leave `finish-upgrade` nothing to do.
+    const hasNewRules = behaviourVersion < newestVersion;
+    const founder = hasNewRules ? version : latestToFinish.version;
+    if (!hasNewRules) {
+      const first = sandbox.start(founder, line(0));
+      await sandbox.client(addresses[0]);
+      await first.stop();
+    }
+    const nodes = [sandbox.start(version, line(0))];
+    const client = await sandbox.client(addresses[0]);
+    for (const i of [1, 2]) {
+      nodes.push(sandbox.start(version, `${line(i)} -a ${addresses[0]}`));
+      await client.set(`/ctl/cal/${i}`, '', 0);
+    }
+    const running = [version, version, version];
+    await Promise.all(addresses.map((address) => sandbox.client(address)));
+    await healthy(running);
+    const program = await startProgram(sandbox.install(version), addresses);
+    onTestFinished(program.close);
+    const progress = async () => {
+      // Write more than 64 entries, the interval at which the nodes compare the digests of their
+      // states.
+      await Promise.all(Array.from({ length: 70 }, (_, i) => client.set(`/files/${i}`, 'x')));
+      // Whichever release serves it, a new counter gets its lease.
+      const counter = `/hits/${await client.rev()}`;
+      await client.count(counter, 1, { ttl: '1h' });
+      expect((await client.get(counter)).lease).toBeGreaterThan(0);
+      const count = program.written.length;
+      await eventually(() => {
+        if (program.getFailure() === null) expect(program.written.length).toBeGreaterThan(count);
+      });
+      expect(program.getFailure()).toBe(null);
+    };
+
+    const current = (await sandbox.run('current', 'doozer -v')).out.match(/\d\S+/)[0];
+    const restart = async (i, to) => {
+      await nodes[i].stop();
+      nodes[i] = sandbox.start(to, line(i));
+      running[i] = to === 'current' ? current : to;
+      await sandbox.client(addresses[i]);
+      await progress();
+      await healthy(running);
+    };
+
+    // The leader is upgraded last, and one node is rolled back as late as that is possible.
+    for (const i of [1, 2]) await restart(i, 'current');
+    if (hasNewRules) {
+      for (const to of isQuick ? [] : [version, 'current']) await restart(1, to);
+      const early = await sandbox.run('current', `doozer -a ${addresses[0]} finish-upgrade`);
+      expect(early.code).toBe(2);
+    }
+    await restart(0, 'current');
+    await eventually(async () => expect(await healthy(running)).toBe(true));
+    expect(await doozer('finish-upgrade')).toMatchObject({ code: 0 });
+    await progress();
+    expect(await healthy(running)).toBe(false);
+    if (!hasNewRules && !isQuick) await restart(1, version);
+
+    const { written, watched, isLockLost } = await program.stop();
+    expect(written).toEqual(written.map((_, i) => i + 1));
+    expect(watched).toEqual(written);
+    expect(isLockLost).toBe(false);
+    if (isQuick) return;
+
+    // The founder's release can now neither join nor open a data directory.
+    const joining = `doozerd -l ${outsider} -w false -data none -a ${addresses[0]}`;
+    const joiner = sandbox.start(founder, joining);
+    await eventually(() =>
+      expect(joiner.output).toMatch(/release does not support this cluster's behaviour version/),
+    );
+    await nodes[2].stop();
+    const reopened = sandbox.start(founder, line(2));
+    await reopened.exited;
+    expect(reopened.output).toMatch(/format version \d+, .*run the release that wrote it/);
+  });
+});

@@ -1,4 +1,6 @@
+import { releases } from '../../../firedrills/support/released.ts';
 import type * as library from '../../../src/client/connect/index.ts';
+import { newestVersion } from '../../../src/core/tree/index.ts';
 
 export type Aspect = 'status' | 'output' | 'tree';
 
@@ -17,6 +19,8 @@ export type Row = {
   readonly since: string;
   /** A part of the first cell of each upgrade note that the row covers. */
   readonly notes?: readonly string[];
+  /** Also runs in a plain `npm test`. */
+  readonly isMain?: true;
   /** Runs only nightly, because it starts servers of its own, waits for seconds, or covers a rare case. */
   readonly isSlow?: true;
   /** The files in the cluster at the start. */
@@ -39,6 +43,23 @@ export type Row = {
   readonly omitsClients?: Row['refusesNodes'];
 };
 
+export const rowFields: readonly (keyof Row)[] = [
+  'name',
+  'since',
+  'notes',
+  'isMain',
+  'isSlow',
+  'given',
+  'sh',
+  'program',
+  'varies',
+  'comparesOnlyTypes',
+  'warns',
+  'differs',
+  'refusesNodes',
+  'omitsClients',
+];
+
 /** Leaves the backslashes of a script alone. */
 export const sh = String.raw;
 
@@ -51,6 +72,8 @@ export const unknownHistory = {
 };
 
 export const laterBackup = {
-  versions: ['0.2.0', '0.3.0', '0.4.0', '0.5.0', '0.6.0'],
+  versions: releases
+    .filter(({ behaviourVersion }) => behaviourVersion < newestVersion)
+    .map(({ version }) => version),
   because: 'they lack the behaviour version of the backup, as the backup-versions tests check',
 };

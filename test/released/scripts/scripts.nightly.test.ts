@@ -1,7 +1,17 @@
-// Runs the table on every release, and with the client of one release and the node of another.
+// Runs every row on the releases, and with the client of one release and the node of another.
 import { describe } from 'vitest';
-import { testMixed, versions } from './table.ts';
+import { pickNightly } from '../selection.ts';
+import { findReleases, rows, testAgainst, testMixed, versions } from './table.ts';
 
-describe.each(versions)('as on %s, also with only its client or its node', (version) =>
-  testMixed(version),
+for (const version of versions) {
+  const selected = rows.filter((row, i) => pickNightly(findReleases(row), i).includes(version));
+  if (selected.length > 0)
+    describe(`as on ${version}, also with only its client or its node`, () =>
+      testMixed(selected, version));
+}
+
+// `scripts.test.ts` omits these, and no release can run them yet.
+testAgainst(
+  rows.filter(({ isSlow, since }) => isSlow && since === 'next'),
+  () => [],
 );

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { doozerdCommands } from '../../../src/cli/doozerd/commands.ts';
 import { allSubcommands } from '../../../src/cli/subcommands.ts';
+import { isQuick } from '../../support/scale.ts';
 import { top } from '../support.ts';
 import { notesTestedElsewhere, operatorNotes, readNotes } from './notes.ts';
 import { findReleases, rows, testAgainst, versions } from './table.ts';
@@ -18,9 +19,7 @@ describe('the table', () => {
       ...allSubcommands.map(({ name }) => `doozer ${name}`),
       ...doozerdCommands.map(({ name }) => `doozerd ${name}`),
     ];
-    // No release has these yet. Each needs a row once one does.
-    const unreleased = ['doozer config', 'doozer init', 'doozer quota'];
-    expect(commands.filter((name) => !used.has(name))).toEqual(unreleased);
+    expect(commands.filter((name) => !used.has(name))).toEqual([]);
   });
 
   it('covers every upgrade note, and names only notes and tests that exist', () => {
@@ -63,6 +62,6 @@ function pickLatest(row) {
 
 describe('as on the latest release', () =>
   testAgainst(
-    rows.filter(({ isSlow }) => !isSlow),
+    rows.filter(({ isMain, isSlow }) => (isQuick ? isMain : !isSlow)),
     pickLatest,
   ));

@@ -9,14 +9,11 @@ import { freePorts } from '../../../firedrills/support/processes.ts';
 import { releases } from '../../../firedrills/support/released.ts';
 import { connect } from '../../../src/client/connect/index.ts';
 import { until } from '../../support/until.ts';
-import { installShared } from '../support.ts';
+import { installShared, patienceMs } from '../support.ts';
 import type { Outcome } from './compare.ts';
 import type { Row } from './row.ts';
 
 const top = fileURLToPath(new URL('../../../', import.meta.url));
-
-/** Only ends a script that hangs. */
-export const scriptTimeoutMs = 120_000;
 
 const prelude = `
 eventually() { until "$@" >/dev/null 2>&1; do sleep 0.2; done; }
@@ -40,7 +37,7 @@ stop() { kill "$1"; wait "$1"; }
 
 const wrapProgram = (program) => `
 import * as doozer from 'doozer';
-const client = await doozer.connect({ uri: process.env.DOOZER_URI, openTimeoutMs: 45000 });
+const client = await doozer.connect({ uri: process.env.DOOZER_URI, openTimeoutMs: ${patienceMs}, requestTimeoutMs: ${patienceMs} });
 console.log(JSON.stringify(await (${program})(client, doozer)));
 await client.close();
 `;
@@ -83,7 +80,7 @@ export class Stage {
     const child = spawn('doozerd', args, { cwd: this.#folder, env: this.#env, stdio: 'ignore' });
     this.#node = { child, exited: once(child, 'exit') };
     const tryToWrite = async () => {
-      this.#client ??= await connect({ addresses: [address], requestTimeoutMs: 45_000 });
+      this.#client ??= await connect({ addresses: [address], requestTimeoutMs: patienceMs });
       return (await this.#client.nop()) > 0;
     };
     await until(() => tryToWrite().catch(() => false), `a node of ${nodeVersion}`);
@@ -96,8 +93,8 @@ export class Stage {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  /** Runs `row` in an empty directory, on a tree that has only the row's files. */
-  async run(row: Row): Promise<Outcome> {
+  /** Runs `row` in an empty directory, on a tree that has only the row's files. `signal` kills it. */
+  async run(row: Row, signal: AbortSignal): Promise<Outcome> {
     const client = this.#client;
     await Promise.all((await this.#readFiles()).map(({ path }) => client.delete(path, -1)));
     for (const [path, body] of Object.entries(row.given ?? {})) await client.set(path, body, -1);
@@ -112,10 +109,13 @@ export class Stage {
       env: { ...this.#env, ...variables, HOME: cwd },
       stdio: 'ignore',
       detached: true,
-      timeout: scriptTimeoutMs,
     });
-    const [code, signal] = await once(child, 'exit');
-    killGroup(child.pid);
+    const [code, signalName] = await once(child, 'exit', { signal })
+      .catch((error) => {
+        console.error(`${row.name} hangs after:\n${readFileSync(join(cwd, '.errors'), 'utf8')}`);
+        throw error;
+      })
+      .finally(() => killGroup(child.pid));
 
     const names = { ...variables, PORT: new URL(this.#env.URL).port };
     const normalise = (text: string): string =>
@@ -128,7 +128,7 @@ export class Stage {
         `${path}${lease ? ' (leased)' : ''} = ${JSON.stringify(Buffer.from(body).toString('latin1'))}\n`,
     );
     return {
-      status: code ?? signal,
+      status: code ?? signalName,
       output: normalise(readFileSync(join(cwd, '.output'), 'latin1')),
       errors: readFileSync(join(cwd, '.errors'), 'utf8'),
       // A program that crashes leaves the entry of its lock, which is named after a revision.

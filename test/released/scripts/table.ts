@@ -1,8 +1,11 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, type TestContext } from 'vitest';
 import { releases } from '../../../firedrills/support/released.ts';
+import { rejectUnknownOptions } from '../../support/options.ts';
+import { hasPrograms } from '../../support/programs.ts';
 import { checkAgainst, checkOutcome, findDifferences, formatOutcomes } from './compare.ts';
-import type { Row } from './row.ts';
+import { type Row, rowFields } from './row.ts';
 import { clusterRows } from './rows/cluster.ts';
+import { configRows } from './rows/config.ts';
 import { coordinationRows } from './rows/coordination.ts';
 import { doozerEtcdRows } from './rows/doozer-etcd.ts';
 import { fileRows } from './rows/files.ts';
@@ -14,11 +17,12 @@ import { outputRows } from './rows/output.ts';
 import { serviceRows } from './rows/services.ts';
 import { supervisionRows } from './rows/supervision.ts';
 import { undoRows } from './rows/undo.ts';
-import { Stage, scriptTimeoutMs } from './stage.ts';
+import { Stage } from './stage.ts';
 
 export const rows: readonly Row[] = [
   ...fileRows,
   ...importRows,
+  ...configRows,
   ...undoRows,
   ...outputRows,
   ...coordinationRows,
@@ -30,6 +34,7 @@ export const rows: readonly Row[] = [
   ...httpRows,
   ...libraryRows,
 ];
+for (const row of rows) rejectUnknownOptions(row, rowFields);
 
 export const versions = releases.map(({ version }) => version);
 
@@ -39,7 +44,13 @@ export const findReleases = (row: Row): string[] =>
 
 /** Another release can take the place of this build, to see what the table reports about it. */
 const build = process.env.SCRIPTS_BUILD ?? 'current';
-const timeoutMs = scriptTimeoutMs + 60_000;
+
+/** Declares the test of a row, which is skipped if its script needs a program that is missing. */
+function testRow(row: Row, test: (context: TestContext) => Promise<void>): void {
+  const script = (row.sh ?? '').replaceAll('try_node', 'curl');
+  const programs = script.match(/\b(curl|openssl|ps)(?= )/g) ?? [];
+  it.runIf(hasPrograms('bash', ...programs))(row.name, test);
+}
 
 /** Starts a node for each `[client, node]`, and returns a function that runs a row on some of them. */
 function useStages(pairs: Record<string, string[]>) {
@@ -48,9 +59,9 @@ function useStages(pairs: Record<string, string[]>) {
     await Promise.all([...stages].map(([name, stage]) => stage.start(...pairs[name])));
   });
   afterAll(() => Promise.all([...stages.values()].map((stage) => stage.stop())));
-  return async (row: Row, names = [...stages.keys()]) =>
+  return async (row: Row, signal: AbortSignal, names: string[]) =>
     Object.fromEntries(
-      await Promise.all(names.map(async (name) => [name, await stages.get(name).run(row)])),
+      await Promise.all(names.map(async (name) => [name, await stages.get(name).run(row, signal)])),
     );
 }
 
@@ -62,8 +73,8 @@ export function testAgainst(selected: readonly Row[], pick: (row: Row) => string
   });
   for (const row of selected) {
     const oracles = pick(row);
-    it(row.name, { timeout: timeoutMs }, async () => {
-      const outcomes = await run(row, ['build', ...oracles]);
+    testRow(row, async ({ signal }) => {
+      const outcomes = await run(row, signal, ['build', ...oracles]);
       const problems = [
         ...checkOutcome(row, outcomes.build),
         ...oracles.flatMap((name) => checkAgainst(row, name, outcomes[name], outcomes.build)),
@@ -74,20 +85,20 @@ export function testAgainst(selected: readonly Row[], pick: (row: Row) => string
 }
 
 /**
- * Declares a test for each row, which also runs the client of `version` with a node of this build, and the reverse.
+ * Declares a test for each of `selected`, which also runs the client of `version` with a node of this build, and the reverse.
  * Each must behave like the release or like this build, because an allowed difference may come from either side.
  */
-export function testMixed(version: string): void {
+export function testMixed(selected: readonly Row[], version: string): void {
   const run = useStages({
     build: [build],
     release: [version],
     'old client': [version, build],
     'old node': [build, version],
   });
-  for (const row of rows.filter((row) => findReleases(row).includes(version))) {
-    it(row.name, { timeout: timeoutMs }, async () => {
+  for (const row of selected) {
+    testRow(row, async ({ signal }) => {
       const oldClient = row.omitsClients?.versions.includes(version) ? [] : ['old client'];
-      const outcomes = await run(row, ['build', 'release', 'old node', ...oldClient]);
+      const outcomes = await run(row, signal, ['build', 'release', 'old node', ...oldClient]);
       const problems = [
         ...checkOutcome(row, outcomes.build),
         ...checkAgainst(row, version, outcomes.release, outcomes.build),

@@ -6,6 +6,7 @@ export const clusterRows: Row[] = [
   {
     name: 'the fields of the status',
     since: '0.1.0',
+    isMain: true,
     sh: sh`doozer -json status || test $? = 1`,
     comparesOnlyTypes: true,
   },
@@ -66,6 +67,33 @@ export const clusterRows: Row[] = [
         curl -sS -o /dev/null -w '%{http_code}\n' -u "any:$secret" -X PUT -d x "http://127.0.0.1:$PORT1/v1/tree/$path"
       done
       doozer -json access remove deploy`,
+  },
+  {
+    name: 'prepare a secure cluster, and give an application its URI and limits',
+    since: '0.7.0',
+    isSlow: true,
+    sh: sh`
+      doozer init shop --seed "127.0.0.1:$PORT1,127.0.0.1:$PORT2,127.0.0.1:$PORT3" --backup none >/dev/null
+      ls shop.*
+      for port in $PORT1 $PORT2 $PORT3; do doozerd --config shop.yaml --listen "127.0.0.1:$port" -w false 2>/dev/null & done
+      . ./shop.env
+      eventually doozer put /app/a one
+      uri=$(doozer access add app --write '/app/**' --uri)
+      doozer access ca | sed -n 1p
+      doozer --json access limit app --connections 20 --leases 2
+      doozer -a "$uri" cat /app/a
+      doozer -a "$uri" put /other x || echo "status $?"
+      doozer --json access evict app >/dev/null`,
+  },
+  {
+    name: 'set a quota, and write until it is full',
+    since: '0.7.0',
+    given: { '/limited/a': '1' },
+    sh: sh`
+      doozer quota /limited --files 1 --json
+      doozer put /limited/b 2 || echo "status $?"
+      doozer --json quota
+      doozer --json quota /limited --remove`,
   },
   {
     name: 'back up a cluster, check its directory, and restore it',

@@ -28,6 +28,7 @@ export const coordinationRows: Row[] = [
   {
     name: 'a lock passes on the status of its program, and fences its writes',
     since: '0.1.0',
+    isMain: true,
     sh: sh`
       cat >deploy.sh <<'END'
         printf 'created %s = %s\nthen\nset /deployed "v2"\n' "$DOOZER_LOCK_PATH" "$DOOZER_LOCK_TOKEN" | doozer txn >/dev/null

@@ -1,4 +1,5 @@
 import { type Row, sh } from '../row.ts';
+import { startProxy } from './nodes.ts';
 
 /** `start_member URL OPTIONS` starts a member whose clients connect to URL, and sets `$member`. */
 const prelude = sh`
@@ -61,6 +62,18 @@ const rows: Row[] = [
       start_member "http://127.0.0.1:$PORT2" --name a --initial-cluster "$cluster"
       eventually call kv/put '{"key":"YQ=="}'
       call cluster/member/list '{}' | grep -o '"name":"[ab]"' | sort`,
+  },
+  {
+    name: 'doozer-etcd: follow the advice of a sole member whose DOOZERD_SEED is a proxy for it',
+    since: 'next',
+    sh: sh`${prelude}${startProxy}
+      export DOOZERD_SEED="127.0.0.1:$PORT2"
+      start_member "http://127.0.0.1:$PORT3"
+      eventually grep 'DOOZERD_SEED_COUNT 1 only if' member.log
+      stop $member || true
+      DOOZERD_SEED_COUNT=1 start_member "http://127.0.0.1:$PORT3"
+      eventually call kv/put '{"key":"YQ=="}'
+      call kv/range '{"key":"YQ=="}' | grep -c kvs`,
   },
   {
     name: 'doozer-etcd: connect with a certificate of an intermediate CA',

@@ -7,6 +7,7 @@ export const fileRows: Row[] = [
   {
     name: 'create a file once, and update it at its revision',
     since: '0.1.0',
+    isMain: true,
     sh: sh`
       rev=$(printf one | doozer add /a/b)
       printf two | doozer add /a/b 2>&1 || echo "status $?"
@@ -106,6 +107,7 @@ END
   {
     name: 'rm -rf of a directory with a trailing slash',
     since: '0.3.0',
+    isSlow: true,
     given: old,
     sh: sh`doozer rm -rf /old/ /missing/`,
     differs: refusedSlash,

@@ -4,6 +4,7 @@ export const httpRows: Row[] = [
   {
     name: 'HTTP: write, update conditionally, list and delete',
     since: '0.2.0',
+    isMain: true,
     sh: sh`
       code() { curl -sS -o /dev/null -w '%{http_code}\n' "$@"; }
       echo hello | curl -fsST- "$URL/v1/tree/dir/a"

@@ -66,6 +66,7 @@ export const importRows: Row[] = [
   {
     name: 'import an empty list over a list whose first item is empty',
     since: '0.6.0',
+    isSlow: true,
     sh: sh`
       echo '{"servers": [{}, {"host": "a"}], "region": "eu"}' | doozer import /app
       echo '{"servers": []}' | doozer import /app`,
@@ -74,6 +75,7 @@ export const importRows: Row[] = [
     name: 'import an empty list over records that have overwritten a list',
     since: '0.3.0',
     notes: ['keeps all surplus items'],
+    isSlow: true,
     sh: sh`
       echo '{"users": ["x", "y", "z"]}' | doozer import /app
       echo '{"users": {"1": "ada", "2": "bob", "7": "eve"}}' | doozer import /app
@@ -87,6 +89,7 @@ export const importRows: Row[] = [
   {
     name: 'import a shorter list below a numbered directory',
     since: '0.6.0',
+    isSlow: true,
     sh: sh`
       echo '{"s": [{}, {"h": "a"}, {"h": "b"}]}' | doozer import /tenant/42
       echo '{"s": [{}, {"h": "a"}]}' | doozer import /tenant/42`,
@@ -94,6 +97,7 @@ export const importRows: Row[] = [
   {
     name: 'import a shorter list beside a map of status codes',
     since: '0.6.0',
+    isSlow: true,
     sh: sh`
       for items in '{"a": 1}, {"b": 1}' '{"z": 1}, {"b": 1}' '{"z": 1}'; do
         echo '{"err": {"404": "x"}, "s": ['"$items"']}' | doozer import /app
@@ -102,6 +106,7 @@ export const importRows: Row[] = [
   {
     name: 'import a shorter list whose items are maps of ports',
     since: '0.6.0',
+    isSlow: true,
     sh: sh`
       echo '{"s": [{"p": {"80": "a"}}, {"p": {"81": "b"}}]}' | doozer import /app
       echo '{"s": [{"p": {"8080": "a"}}, {"p": {"81": "b"}}]}' | doozer import /app
@@ -156,6 +161,7 @@ export const importRows: Row[] = [
   {
     name: 'import a .env export above 32 KiB',
     since: '0.3.0',
+    isSlow: true,
     given: large,
     sh: sh`doozer export /large --format env | doozer import /copy --format env`,
   },
@@ -200,6 +206,7 @@ export const importRows: Row[] = [
   {
     name: 'import a .toml file that means the same as .env',
     since: '0.3.0',
+    isSlow: true,
     sh: sh`
       printf 'name = "shop"\nport = 80 # http\n' >app.toml
       doozer import /app app.toml`,

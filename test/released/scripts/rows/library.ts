@@ -7,6 +7,7 @@ export const libraryRows: Row[] = [
   {
     name: 'library: write, read, transact and lock',
     since: '0.1.0',
+    isMain: true,
     program: async (client, { put }) => {
       const revision = await client.set('/a', 'one', 0);
       const conflict = await client.set('/a', 'two', 0).catch(({ code }) => code);
@@ -61,7 +62,7 @@ export const libraryRows: Row[] = [
     isSlow: true,
     program: (client) =>
       client
-        .withLock('/lock', () => client.withLock('/lock', () => 'acquired', { timeoutMs: 5000 }))
+        .withLock('/lock', () => client.withLock('/lock', () => 'acquired', { timeoutMs: 30_000 }))
         .catch(({ code }) => code),
     differs: {
       '0.3.0': { in: ['output'], corrects: 'the call waited for itself, by default for ever' },
@@ -92,7 +93,7 @@ export const libraryRows: Row[] = [
       });
       await client.lead('/election', 'me', async () => {
         await client.set('/migrated', 'yes');
-        await client.close({ drain: true, timeoutMs: 3000 });
+        await client.close({ drain: true, timeoutMs: 30_000 });
       });
       return { hasTimedOut };
     },
@@ -114,7 +115,7 @@ export const libraryRows: Row[] = [
           await client.set('/saved', 'yes').catch(() => {});
         });
       });
-      await client.close({ drain: true, timeoutMs: 45_000 });
+      await client.close({ drain: true, timeoutMs: 300_000 });
       await leading;
       return 'closed';
     },

@@ -3,6 +3,23 @@ import { fromEach, laterBackup, type Row, sh } from '../row.ts';
 const code = sh`code() { curl -sS -o /dev/null -w '%{http_code}\n' "$@"; }`;
 const useFirst = sh`export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1"`;
 
+/** Forwards $PORT2 to $PORT1, as NAT or a Service does. */
+export const startProxy = sh`
+  node -e '
+    net.createServer((client) => {
+      stream.pipeline(client, net.connect(process.env.PORT1, "127.0.0.1"), client, () => {});
+    }).listen(process.env.PORT2, "127.0.0.1", () => fs.writeFileSync("listening", ""))' &
+  eventually test -e listening`;
+
+/** `seed_by_proxy OPTIONS` starts an empty node whose seed is a proxy for itself. */
+const seedByProxy = sh`${startProxy}
+  has_decided() { grep -q 'operator action required' node.log || curl -f "http://127.0.0.1:$PORT1/readyz"; }
+  seed_by_proxy() {
+    doozerd -l "127.0.0.1:$PORT1" -w false -data data --seed "127.0.0.1:$PORT2" "$@" >node.log 2>&1 &
+    eventually has_decided
+    grep 'operator action required' node.log >&2 && echo waits || echo started
+  }`;
+
 const rows: Row[] = [
   {
     name: 'start a node after a restore that found its store damaged',
@@ -93,6 +110,30 @@ const rows: Row[] = [
       done
       ${useFirst}
       eventually doozer put /a one
+      doozer cat /a`,
+  },
+  {
+    name: 'start a sole node whose seed is a proxy for it',
+    since: '0.3.0',
+    notes: ['A sole empty node whose seed is a Service'],
+    sh: sh`${seedByProxy}
+      seed_by_proxy`,
+    warns: /--seed-count 1 only if this node is meant to be the whole cluster/,
+    differs: fromEach(['0.3.0', '0.4.0', '0.5.0', '0.6.0'], {
+      in: ['output'],
+      conflicts: '0.7.0 waits, because the first node behind a load balancer sees the same',
+    }),
+  },
+  {
+    name: 'follow the advice of a sole node whose seed is a proxy for it',
+    since: '0.7.0',
+    sh: sh`${seedByProxy}
+      seed_by_proxy
+      stop $! || true
+      rm node.log
+      seed_by_proxy --seed-count 1
+      ${useFirst}
+      doozer put /a one >/dev/null
       doozer cat /a`,
   },
   {

@@ -30,6 +30,7 @@ export const serviceRows: Row[] = [
   {
     name: 'a route with options',
     since: '0.3.0',
+    isMain: true,
     sh: sh`doozer route --strip --sticky '*.example/api' api`,
   },
   {

@@ -130,6 +130,15 @@ export const undoRows: Row[] = [
       for round in 1 2; do doozer undo --last --yes --json; done`,
   },
   {
+    name: 'read the command and the message of a change',
+    since: '0.7.0',
+    isSlow: true,
+    sh: sh`
+      doozer put /noted/a 1 --message 'the reason' >/dev/null
+      doozer undo /noted --json`,
+    varies: /^\d+(-\d+|:\w+)?$/g,
+  },
+  {
     name: 'undo the last command after the undo of an earlier one',
     since: '0.6.0',
     isSlow: true,

@@ -1,3 +1,0 @@
-import { describeSamples } from './sample-runner.ts';
-
-describeSamples('nightly');
