@@ -8,6 +8,7 @@ import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
 import { FakeTerminal } from './fake-terminal.ts';
+import { disableCompletionTimeout } from './completion-timeout.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;
@@ -248,6 +249,7 @@ web     /config/**  /services/web     2h5m ago   10.0.0.7
   });
 
   it('completes actions, options, paths and client names', async () => {
+    disableCompletionTimeout();
     await access('add', 'deploy', '-read', '/**');
     cluster.set('/config/a');
     const complete = async (...words: string[]) =>

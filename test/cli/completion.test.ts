@@ -15,15 +15,14 @@ import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { hasPrograms } from '../support/programs.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 import { eventually } from '../support/until.ts';
+import { disableCompletionTimeout } from './completion-timeout.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;
 beforeEach(async () => {
   cluster = new FakeCluster();
   server = await serve(cluster);
-  // A look-up gives up after a second, which is too soon on a busy machine.
-  const timeout = vi.spyOn(AbortSignal, 'timeout').mockReturnValue(new AbortController().signal);
-  return () => timeout.mockRestore();
+  disableCompletionTimeout();
 });
 
 /**

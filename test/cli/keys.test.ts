@@ -4,6 +4,7 @@ import { keysInNextEpoch } from '../../src/core/tree/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { FakeTerminal } from './fake-terminal.ts';
+import { disableCompletionTimeout } from './completion-timeout.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;
@@ -83,6 +84,7 @@ orders    uuid   1     -     no end
   });
 
   it('completes space names and formats', async () => {
+    disableCompletionTimeout();
     await run('keys orders');
     const words = (line: string) => output(`completion candidates doozer keys ${line}`);
     expect(await words('--form s')).toBe('short\n');

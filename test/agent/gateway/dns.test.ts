@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { connect } from 'node:net';
-import { afterEach, expect, test } from 'vitest';
+import { connect, Socket } from 'node:net';
+import { afterEach, expect, test, onTestFinished, vi } from 'vitest';
 import { DnsServer } from '../../../src/agent/gateway/dns.ts';
 import { limits } from '../../../src/base/index.ts';
 import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
@@ -73,6 +73,9 @@ test('answers pipelined, fragmented TCP queries, with backpressure for a slow re
 });
 
 test('closes the longest-idle connection at the connection limit', async () => {
+  // Otherwise the idle timeout could close the connections first.
+  const setIdleTimeout = vi.spyOn(Socket.prototype, 'setTimeout').mockReturnThis();
+  onTestFinished(() => setIdleTimeout.mockRestore());
   const { port } = await startDnsServer({});
   const sockets = [];
   for (let i = 0; i <= limits.dnsConnectionsMax; i++) {
