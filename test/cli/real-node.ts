@@ -27,9 +27,11 @@ export function useRealNode() {
       return { status, output, errors: used.errors };
     },
     async fill(directory: string, files: Record<string, string | Uint8Array>) {
-      await Promise.all(
-        Object.entries(files).map(([name, body]) => client.set(`${directory}/${name}`, body)),
-      );
+      // In batches, so that no write waits for long behind the others.
+      for (const rest = Object.entries(files); rest.length > 0; ) {
+        const batch = rest.splice(0, 200);
+        await Promise.all(batch.map(([name, body]) => client.set(`${directory}/${name}`, body)));
+      }
     },
     /** Returns the files below `directory` by their relative paths. */
     async read(directory: string, encoding: BufferEncoding = 'utf8') {

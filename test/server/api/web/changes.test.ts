@@ -107,6 +107,7 @@ test('the history describes each change, and marks one whose undo follows the re
   const min = await setBoth('right');
   writer.admin.beginChange({ purpose: { client: 'command', action: 'import', message: 'why' } });
   const max = await setBoth('wrong');
+  const { revision } = await writer.get('/log/a');
   const undoes = writer.admin.getChangeId();
   writer.admin.beginChange({ purpose: { client: 'command', action: 'undo', undoes } });
   const last = await writer.set('/log/a', 'right');
@@ -115,7 +116,7 @@ test('the history describes each change, and marks one whose undo follows the re
     notes: [],
   });
   // The page has loaded only the file that is undone.
-  expect((await get(`/$changes?path=/log&min=${max - 1}&max=${max - 1}`)).notes).toMatchObject([
+  expect((await get(`/$changes?path=/log&min=${revision}&max=${revision}`)).notes).toMatchObject([
     { undone: 'some' },
   ]);
   expect(await get(`/$changes?path=/log/a&min=${min + 1}&max=${last}`)).toMatchObject({
