@@ -10,44 +10,12 @@ const build = process.env['TEST_BUILD'] ?? `${import.meta.dirname}/dist`;
 const inDirectories = (pattern: string) => `test/${pattern}/**/*.test.ts`;
 /** Tests whose point is their size. */
 const nightlyTests = 'test/**/*.nightly.test.ts';
-/**
- * A plain `npm test` omits these files, and skips the tests with `@slow` in their titles. `.ci/run` runs
- * both, with `TEST_TIER=full`.
- */
-const slowTests = [
-  'agent/supervisor/{diagnosis,faults,streams,without-proc}',
-  'agent/supervisor/keep/{choose,memory-maps,random}',
-  'architecture/imports',
-  'browser/{data,editing,locks,services}',
-  'cli/secrets-process',
-  'cli/doozer-etcd/{absent-member,node,peer-port,recovery}',
-  'cli/etcd-mirror/follow',
-  'cli/files/{bulk-changes,import-limits}',
-  'cli/operators/{finish-upgrade,short-history}',
-  'cli/process/{debug-signal,hold-descendants}',
-  'cli/undo/{busy-files,gap-plans,gaps,interleaving,kubernetes}',
-  'docs/tutorial',
-  'io/system/hidden-limit',
-  'io/tls/authorities',
-  'legacy-protocol/conformance',
-  'outage/{access-changes,atomic-changes,library-details}',
-  'package/sbom',
-  'released/{backup-versions,locks,mixed-store,quota,run,undo}',
-  'server/api/*/estimates',
-  'server/api/etcd/users/recovery',
-  'server/api/http/hidden',
-  'server/backup/scratch',
-  'server/daemon/{backup,backup-keys,catch-up,change-secret,connection-limit}',
-  'server/daemon/{disk-values,largest-user,loading,lost-values,owner}',
-  'server/daemon/{permissions,replay,replica-reload,timers}',
-  'server/data-directory/{daemon-files,damaged-files,earlier-data}',
-  'server/lifecycle/interrupted',
-  'server/lifecycle/bootstrap/moved-seed',
-  'server/lifecycle/replica/{recorder,rollback}',
-  'server/node/waiting-writes',
-  'sim/{disk-rot,old-copies,repair,run,slow-links}',
-  'sim/{total-loss,unlinked-voters}',
-].map((name) => `test/${name}.test.ts`);
+const findTests = (matches: (source: string, file: string) => boolean): string[] =>
+  filesUnder('test', '.test.ts').filter((file) =>
+    matches(readFileSync(`${import.meta.dirname}/${file}`, 'utf8'), file),
+  );
+/** A plain `npm test` omits these files, and skips the tests with `@slow` in their titles. */
+const slowTests = findTests((source) => /^\/\/ @slow\r?$/m.test(source));
 const omittedTests = [
   ...(tier === 'nightly' ? [] : [nightlyTests]),
   ...(tier === 'quick' ? slowTests : []),
@@ -58,10 +26,9 @@ const omittedTests = [
  * Each of these needs a process without the remains of other tests, which would count in a measurement
  * of the heap or of system calls, or schedule their work on a fake clock.
  */
-const isolatedTests = filesUnder('test', '.test.ts').filter(
-  (file) =>
-    /\/(estimates|range-reader)\.test\.ts$/.test(file) ||
-    readFileSync(`${import.meta.dirname}/${file}`, 'utf8').includes('useFakeTimers'),
+const isolatedTests = findTests(
+  (source, file) =>
+    /\/(estimates|range-reader)\.test\.ts$/.test(file) || source.includes('useFakeTimers'),
 );
 /** These start no processes or real clusters, and do not need the bundles. */
 const unitTests = [

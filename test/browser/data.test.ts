@@ -1,3 +1,4 @@
+// @slow
 // Finding, reading and changing data in the web view. The tests share one page, because loading it
 // costs more than most of them.
 import { readFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @slow
 // Editing and history in the web view, in a real browser and against a real node.
 import { readFileSync } from 'node:fs';
 import type { Page } from 'playwright-core';

@@ -1,3 +1,4 @@
+// @slow
 // The keys of the etcd API in the web view, in a real browser.
 import { describe, expect, test } from 'vitest';
 import { etcdKeyToPath } from '../../src/core/paths/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // The Locks, Leases and Cluster pages of the web view, in a real browser.
 import type { Page } from 'playwright-core';
 import { beforeAll, describe, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 // Provokes many errors with known secrets, then searches all output and files for those secrets.
 
 import type { ChildProcess } from 'node:child_process';

@@ -1,3 +1,4 @@
+// @slow
 // The rules that the command line and the web view share. Each case runs through both.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { summariseBackup } from '../../src/cli/backup/status.ts';

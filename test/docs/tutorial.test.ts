@@ -1,3 +1,4 @@
+// @slow
 // Runs the commands of the first two pages of the manual in a shell, against real nodes on free ports.
 import { mkdirSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,3 +1,4 @@
+// @slow
 // Runs every conformance case against real nodes over TCP and compares the raw bytes. Only the nightly
 // tier runs each file against every kind of node.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 // Changes a client's permissions while it follows files. It must end up with what a new call returns.
 import { expect, test } from 'vitest';
 import { z } from 'zod';

@@ -1,3 +1,4 @@
+// @slow
 // Runs transactions through failovers and compactions. A reader must see only states that the cluster had.
 import { expect, test } from 'vitest';
 import { z } from 'zod';

@@ -1,3 +1,4 @@
+// @slow
 // The library's errors, events and warnings during an outage, beyond the rules of the table.
 import { expect, test } from 'vitest';
 import { ClusterError } from '../../src/base/index.ts';

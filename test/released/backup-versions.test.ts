@@ -1,3 +1,4 @@
+// @slow
 // A release refuses a backup exactly if it lacks its behaviour version.
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 // The locks of this release and of each earlier one exclude each other, on the nodes of both.
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';

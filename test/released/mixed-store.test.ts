@@ -1,3 +1,4 @@
+// @slow
 // 0.2.0 accepted unencrypted objects in an encrypted store. They are now rejected until an operator encrypts them.
 
 import { rmSync, writeFileSync } from 'node:fs';

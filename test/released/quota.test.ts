@@ -1,3 +1,4 @@
+// @slow
 import { expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { connectReleased, Sandbox } from './support.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Tests that the simulator destroys no more durable data than the other machines can repair.
 import { expect, test } from 'vitest';
 import { slotPath } from '../../src/core/paths/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { describe, expect, test } from 'vitest';
 import { must } from '../../src/base/index.ts';
 import { flipBit, loseDirectoryEntry, truncateSnapshot } from '../../src/sim/disk/damage.ts';

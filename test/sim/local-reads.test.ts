@@ -1,3 +1,4 @@
+// @slow
 // Reads without a barrier on nodes that have restarted, or have no data yet.
 
 import { expect, test, vi } from 'vitest';
@@ -114,7 +115,7 @@ test('an unconfirmed account withholds even the past from a client without a sec
   await expect(script.done(waited)).rejects.toMatchObject(timeout);
 });
 
-test('a node with an empty disk fails local reads until it has caught up @slow', async () => {
+test('a node with an empty disk fails local reads until it has caught up', async () => {
   const script = await ScriptedCluster.of(3);
   await script.write('a', 50);
   script.cluster.addMachine();

@@ -1,3 +1,4 @@
+// @slow
 // Scripted clusters whose machines restart at different addresses.
 import { expect, test } from 'vitest';
 import { decodeUtf8 } from '../../src/base/index.ts';
@@ -41,7 +42,7 @@ test.each(pickColumns(orders, 0))(
 );
 
 test.each(pickColumns(orders, 1))(
-  '%s: recovers when the first node was down while the others moved @slow',
+  '%s: recovers when the first node was down while the others moved',
   async (order) => {
     const script = await ScriptedCluster.of(3);
     const [off, ...others] = order;
@@ -59,7 +60,7 @@ test.each(pickColumns(orders, 1))(
   },
 );
 
-test('a node that moved after a power cut keeps its id through an outage of its peers @slow', async () => {
+test('a node that moved after a power cut keeps its id through an outage of its peers', async () => {
   const script = await ScriptedCluster.of(3);
   const id = script.id('A');
   script.cutPower('A');
@@ -74,7 +75,7 @@ test('a node that moved after a power cut keeps its id through an outage of its 
   expect(script.id('A')).toBe(id);
 });
 
-test('a moved node rejoins after all the members that it knew were replaced @slow', async () => {
+test('a moved node rejoins after all the members that it knew were replaced', async () => {
   const script = await ScriptedCluster.of(3);
   const id = script.id('C');
   script.stop('C');
@@ -91,7 +92,7 @@ test('a moved node rejoins after all the members that it knew were replaced @slo
 });
 
 test.each(pickColumns(orders, 2))(
-  '%s: recovers when the first two nodes swap addresses while the third is down @slow',
+  '%s: recovers when the first two nodes swap addresses while the third is down',
   async (order) => {
     const script = await ScriptedCluster.of(3);
     const [a, b, off] = order;
@@ -123,7 +124,7 @@ test('a spare that was removed before receiving any data finds the sole voter at
   await script.until(() => members()?.has(script.id('B')) === true && script.haveCaughtUp());
 });
 
-test('a removed voter rejoins under a new id after all the members that it knew were replaced @slow', async () => {
+test('a removed voter rejoins under a new id after all the members that it knew were replaced', async () => {
   const script = await ScriptedCluster.of(3);
   const id = script.id('C');
   script.stop('C');

@@ -1,3 +1,4 @@
+// @slow
 // Tests members that are rolled back to an outdated copy of their data directory.
 import { describe, expect, test, vi } from 'vitest';
 import type { NodeId } from '../../src/base/index.ts';

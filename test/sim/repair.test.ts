@@ -1,3 +1,4 @@
+// @slow
 // `npm run sim -- --repair` runs thousands more.
 import { expect, test } from 'vitest';
 import { RepairRun } from '../../src/sim/index.ts';

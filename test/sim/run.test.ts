@@ -1,3 +1,4 @@
+// @slow
 // Complete runs: the same seed gives the same run, and the first seeds pass. `npm run sim` runs
 // thousands more.
 

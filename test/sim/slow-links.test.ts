@@ -1,3 +1,4 @@
+// @slow
 // Members and clients behind links with little bandwidth.
 import { expect, test } from 'vitest';
 import { limits } from '../../src/base/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Clusters that lose all machines at once and are restored from backup. `npm run sim -- --backup`
 // runs hundreds more.
 

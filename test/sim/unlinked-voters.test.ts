@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { summariseCluster } from '../../src/cli/operators/cluster-status.ts';
 import { ScriptedFleet } from './scripted-fleet.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Tests how `doozer run` reports a program's health and the cause of its exit.
 import { once } from 'node:events';
 import { appendFileSync, existsSync } from 'node:fs';

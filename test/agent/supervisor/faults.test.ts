@@ -1,3 +1,4 @@
+// @slow
 // `doozer run --one` under faults, with real processes. `faults.nightly.test.ts` has the slow cases.
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,7 +33,7 @@ describe('a program that hangs', () => {
     expect(run.now()?.record?.lastDeath?.why).toBe('hung: GET /livez: status 500');
   });
 
-  it('is detected when it stops touching the $DOOZER_ALIVE file @slow', async () => {
+  it('is detected when it stops touching the $DOOZER_ALIVE file', async () => {
     const run = createTestRun();
     const script = 'for i in 1 2 3 4 5; do touch "$DOOZER_ALIVE"; sleep 0.1; done; exec sleep 1000';
     run.start(['sh', '-c', script], '-watchdog', '300ms', '-grace', '100ms');

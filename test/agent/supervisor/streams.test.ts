@@ -1,3 +1,4 @@
+// @slow
 // The output of `doozer run`, with real processes.
 
 import { execFile } from 'node:child_process';

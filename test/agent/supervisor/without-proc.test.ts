@@ -1,3 +1,4 @@
+// @slow
 // `doozer run` end to end on a system without /proc.
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingHttpHeaders } from 'node:http';
@@ -167,7 +168,7 @@ it('masks header values in a command line, except for hosts and file names', () 
   expect(maskArguments(harmless)).toEqual(harmless);
 });
 
-it('doozer run uses commands as checks of a program without a port @slow', async () => {
+it('doozer run uses commands as checks of a program without a port', async () => {
   const words = ['doozer', 'run', '--local', '--state', join(directory, 'state')];
   const checks = ['--check', 'cmd:touch ready', '--alive', 'cmd:test ! -e hung', '--start', '1ms'];
   const schedule = ['--alive-interval', '50ms', '--alive-failures', '1', '--alive-timeout', '1m'];

@@ -1,3 +1,4 @@
+// @slow
 import { expect, it } from 'vitest';
 import { useRealNode } from '../real-node.ts';
 

@@ -1,3 +1,4 @@
+// @slow
 import fc from 'fast-check';
 import { parse as parseJson } from 'jsonc-parser';
 import { getStaticTOMLValue, parseTOML } from 'toml-eslint-parser';

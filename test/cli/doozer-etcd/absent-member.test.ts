@@ -1,3 +1,4 @@
+// @slow
 import { rmSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { readCredentials } from '../../../firedrills/support/authority.ts';
@@ -30,7 +31,7 @@ test('closes the connection of a certificate that it cannot verify, and logs why
   );
 });
 
-test('an intermediate CA admits its own clients and peers, but not those of its root @slow', async () => {
+test('an intermediate CA admits its own clients and peers, but not those of its root', async () => {
   writeFileSync(
     nodes.data('between'),
     readFileSync(pemFile('chained'), 'utf8').split(/(?=-----BEGIN)/)[1],

@@ -1,3 +1,4 @@
+// @slow
 import { execFile, execFileSync } from 'node:child_process';
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';

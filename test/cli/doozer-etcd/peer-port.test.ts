@@ -1,3 +1,4 @@
+// @slow
 import { writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 import { execFile, execSync } from 'node:child_process';
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';

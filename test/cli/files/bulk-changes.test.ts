@@ -1,3 +1,4 @@
+// @slow
 // Accidents with the commands that delete or overwrite many files.
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @slow
 // Deletions of a path that an empty variable may have produced, through every interface.
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { findUndoObstacle } from '../../../src/client/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { afterAll, expect, test } from 'vitest';
 import { z } from 'zod';
 import { doozer } from '../../../src/cli/doozer.ts';

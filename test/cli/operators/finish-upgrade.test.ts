@@ -1,3 +1,4 @@
+// @slow
 // `doozer status` and `doozer finish-upgrade` with a replica of a real release.
 
 import { expect, onTestFinished, test } from 'vitest';

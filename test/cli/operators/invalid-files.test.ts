@@ -1,3 +1,4 @@
+// @slow
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
@@ -72,14 +73,14 @@ it('reports invalid route files', async () => {
   expect(await invalidFiles()).toEqual(['/route/Other.example', '/route/shop.example']);
 });
 
-it('ignores unrelated data under /route until a service is registered @slow', async () => {
+it('ignores unrelated data under /route until a service is registered', async () => {
   await run('set /route/66 -1', { input: 'Chicago' });
   expect(await invalidFiles()).toEqual([]);
   await run('set /service/web/a -1', { input: '{"address":"127.0.0.1:1","static":true}' });
   expect(await invalidFiles()).toEqual(['/route/66']);
 });
 
-it('reports more hosts than a gateway loads, even if every route file is valid @slow', async () => {
+it('reports more hosts than a gateway loads, even if every route file is valid', async () => {
   const client = await connect(`${uri}w`);
   try {
     for (let first = 0; first < limits.routeHostsMax; first += 100) {

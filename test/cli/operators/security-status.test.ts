@@ -1,3 +1,4 @@
+// @slow
 // What `doozer status` says about open access, differing secrets and TLS settings, and missing replicas.
 import { afterEach, describe, expect, test } from 'vitest';
 import { doozer } from '../../../src/cli/doozer.ts';
@@ -66,7 +67,7 @@ describe('a node with other settings', () => {
     [{ secrets }, 'doozer:?sk=wrong', /secret/],
     [{ tls: nodeTls() }, 'doozer:?', /only TLS/],
     [{ tls: nodeTls() }, `doozers:?tlsca=${pemFile('ca2')}`, /trusted CA/],
-  ])('is named although another address is down: %# @slow', async (options, start, reason) => {
+  ])('is named although another address is down: %#', async (options, start, reason) => {
     const own = new TestNodes();
     try {
       const { address } = await own.start('0', options);
@@ -151,7 +152,7 @@ describe('a missing replica', () => {
     return { first, listen, options, replica };
   }
 
-  test('is named after a rollout that left it out, until it returns @slow', async () => {
+  test('is named after a rollout that left it out, until it returns', async () => {
     const { first, listen, options, replica } = await startWithReplica();
     const secure = { secrets, tls: nodeTls() };
     await first.stop();

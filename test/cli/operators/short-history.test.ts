@@ -1,3 +1,4 @@
+// @slow
 import { expect, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';

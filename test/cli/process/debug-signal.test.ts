@@ -1,3 +1,4 @@
+// @slow
 // SIGUSR1 neither opens Node's debugger nor ends one of our processes.
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @slow
 // `doozer lock` and `elect` with programs whose descendants outlive them.
 
 import { once } from 'node:events';

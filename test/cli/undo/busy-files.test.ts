@@ -1,3 +1,4 @@
+// @slow
 // An undo beside a file that is rewritten until the history drops its versions, on a real node.
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Plans from the part of the history that omits counters.
 import { afterEach, expect, it, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';

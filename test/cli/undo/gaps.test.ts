@@ -1,3 +1,4 @@
+// @slow
 // A deletion that a busy counter has pushed out of the contiguous history, on a real node.
 import { readFileSync } from 'node:fs';
 import { afterEach, expect, it, vi } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 // Interleaves commands, web edits, undos and undos of undos with other clients, and compares them with a model.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 // What a change records about itself, and what the list and `--last` make of it.
 import { beforeEach, describe, expect, it } from 'vitest';
 import { useRealNode } from '../real-node.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
@@ -69,7 +70,7 @@ async function start(options = {}) {
   };
 }
 
-it('keeps the history across a snapshot and a restart, and starts without a damaged one @slow', async () => {
+it('keeps the history across a snapshot and a restart, and starts without a damaged one', async () => {
   let node = await start();
   for (let n = 0; n < 10; n++) await node.client.set(`/config/${n}`, sampleValue(n));
   const undo = `undo /config --to ${await node.client.revision()} --yes`;
@@ -100,7 +101,7 @@ it('keeps the history across a snapshot and a restart, and starts without a dama
   });
 });
 
-it('refuses a change whose start is lost, and offers the range that remains @slow', async () => {
+it('refuses a change whose start is lost, and offers the range that remains', async () => {
   const node = await start({ historyRevisions: 200, eventSeconds: 0 });
   await Promise.all(Array.from({ length: 300 }, (_, n) => node.client.set(`/a/${n}`, '')));
   const id = /--change (\S+)/.exec((await node.run('rm -r /a')).errors)?.[1];
@@ -111,7 +112,7 @@ it('refuses a change whose start is lost, and offers the range that remains @slo
   expect([status, await node.client.stat('/a')]).toEqual([2, null]);
 });
 
-it("uses another member's history if the connected node has just joined @slow", async () => {
+it("uses another member's history if the connected node has just joined", async () => {
   const node = await start();
   const revision = await node.client.set('/a', 'old');
   await node.client.set('/a', 'new');
@@ -125,7 +126,7 @@ it("uses another member's history if the connected node has just joined @slow", 
   expect(await read(node.client, '/a')).toBe('old');
 });
 
-it('refuses to undo only the target of a move on a node that has just joined @slow', async () => {
+it('refuses to undo only the target of a move on a node that has just joined', async () => {
   const node = await start();
   await node.client.set('/source', 'only copy');
   await node.run('mv /source /target');
@@ -137,7 +138,7 @@ it('refuses to undo only the target of a move on a node that has just joined @sl
   expect(await read(node.client, '/target')).toBe('only copy');
 });
 
-it('warns if only the backup has the move whose target it undoes @slow', async () => {
+it('warns if only the backup has the move whose target it undoes', async () => {
   const url = nodes.data('store');
   mkdirSync(url);
   await doozer(['backup', 'init', url], new FakeTerminal());
@@ -168,7 +169,7 @@ async function deleteManyKeys({ etcd }) {
   return header.revision - 1;
 }
 
-it('undoes a huge etcd deletion from the etcd history, also after a restart @slow', async () => {
+it('undoes a huge etcd deletion from the etcd history, also after a restart', async () => {
   let node = await start();
   const revision = await deleteManyKeys(node);
   await node.forceSnapshot();
@@ -189,7 +190,7 @@ it('undoes a huge etcd deletion from the etcd history, also after a restart @slo
   expect(await blockingReads(node.daemon)).toBe(0);
 });
 
-it('knows the leases and the order of keys in the etcd history after a restart @slow', async () => {
+it('knows the leases and the order of keys in the etcd history after a restart', async () => {
   let node = await start();
   for (const key of ['/my/z', '/my/a']) await node.etcd.put(key, '');
   await node.etcd.call('leaseGrant', { id: 7n, ttl: 600 });

@@ -1,3 +1,4 @@
+// @slow
 // Several mistakes in a row, and `--last`. `interleaving.test.ts` has the random cases.
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Admin } from '../../../src/client/admin.ts';
@@ -16,7 +17,7 @@ const runHint = ({ errors }, start = 'to undo this') =>
   run(`${new RegExp(`${start}.*run: doozer (.*)`).exec(errors)?.[1]} --yes`);
 const importAll = (value: string) => run(`import ${dir}`, JSON.stringify({ a: value, b: value }));
 
-it('ignores a later change while it is undone @slow', async () => {
+it('ignores a later change while it is undone', async () => {
   const [first, second] = [await importAll('wrong'), await importAll('worse')];
   const redone = await runHint(await runHint(second));
   expect((await runHint(first)).status).toBe(1);

@@ -1,3 +1,4 @@
+// @slow
 import { expect, it } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { outcomeOf, World } from '../world.ts';

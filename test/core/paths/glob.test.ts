@@ -105,7 +105,7 @@ describe('matches()', () => {
         if (compiled.matches(checked)) matched++;
         expect(compiled.matches(checked)).toBe(referenceMatch(compiled.text, checked));
       }),
-      { numRuns: scale(2000) },
+      { numRuns: scale(2000, 400, 400) },
     );
     expect(matched).toBeGreaterThan(50);
   });

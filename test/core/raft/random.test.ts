@@ -427,7 +427,7 @@ function runSeed(seed: number, steps: number): void {
   run.checker.compareDisks(run.cluster.nodes.values());
 }
 
-const seeds = Number(process.env['RAFT_SEEDS'] ?? scale(60, 20));
+const seeds = Number(process.env['RAFT_SEEDS'] ?? scale(60, 20, 20));
 const first = Number(process.env['RAFT_SEED'] ?? 1);
 const steps = Number(process.env['RAFT_STEPS'] ?? 2000);
 

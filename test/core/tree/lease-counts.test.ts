@@ -1,3 +1,4 @@
+// @slow
 import { describe, expect, test } from 'vitest';
 import { fileLeaseWindow, leaseId, noBytes } from '../../../src/base/index.ts';
 import {

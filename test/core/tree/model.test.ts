@@ -107,7 +107,7 @@ test('the tree matches a naive model, and old views do not change', () => {
       expect(new Map(seen(driver.state) as never)).toEqual(model.files);
       for (const [state, then] of old) expect(seen(state)).toEqual(then);
     }),
-    { numRuns: scale(150) },
+    { numRuns: scale(150, 30, 30) },
   );
   // Check that the generator produces every outcome, so that the test is not vacuous.
   for (const note of [null, 'not a directory', 'rev mismatch', 'is a directory']) {
@@ -156,7 +156,7 @@ test('the steps of deleteTree together delete what the model deletes at once', (
       totals.deleted += sum.count;
       totals.kept += sum.kept;
     }),
-    { numRuns: scale(300) },
+    { numRuns: scale(300, 60, 60) },
   );
   for (const total of Object.values(totals)) expect(total).toBeGreaterThan(20);
 });

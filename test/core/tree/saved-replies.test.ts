@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { createPrng } from '../../../src/base/index.ts';
 import { SavedReplies, type SavedReply } from '../../../src/core/tree/saved-replies.ts';

@@ -1,3 +1,4 @@
+// @slow
 // The history drops the versions of busy files before the only versions of others, and says so.
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { createPrng, limits } from '../../../src/base/index.ts';

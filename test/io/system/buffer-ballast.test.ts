@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { BufferBallast } from '../../../src/io/system/buffer-ballast.ts';
 

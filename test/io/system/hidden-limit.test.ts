@@ -1,3 +1,4 @@
+// @slow
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 import { knowsFlags } from '../../../src/io/system/garbage-collection.ts';

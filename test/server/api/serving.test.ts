@@ -1,3 +1,4 @@
+// @slow
 // Puts a node into every state in which it cannot serve, and checks everything that reports on it.
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 // Enumerates the views of the removal policy for up to seven voters.
 import { expect, test } from 'vitest';
 import { decideMembershipStep } from '../../../src/server/autopilot/index.ts';

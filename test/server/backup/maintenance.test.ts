@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { noBytes, createPrng as prngOf } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
@@ -14,7 +15,7 @@ const flip = (store, name) => {
   });
 };
 
-test('merges an hour of increments into one that restores the same states @slow', async () => {
+test('merges an hour of increments into one that restores the same states', async () => {
   const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(40);
   const small = incrementNames(store);
@@ -257,7 +258,7 @@ test('a restore continues while its increments are merged and deleted', async ()
   ]);
 });
 
-test('does not rely on a full copy that the store corrupted @slow', async () => {
+test('does not rely on a full copy that the store corrupted', async () => {
   const { clock, fakeCluster, store, copied, upkeep, restored } = await createBackupFixture();
   await copied(5);
   const { create } = store;

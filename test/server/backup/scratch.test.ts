@@ -1,3 +1,4 @@
+// @slow
 // Backups of states whose values do not fit into memory, with a real node and real temporary files.
 import { mkdirSync, readdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 // Runs real copier processes against a directory store. Objects are backdated to make maintenance
 // due.
 

@@ -1,3 +1,4 @@
+// @slow
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Client } from '../../../src/client/connect/index.ts';

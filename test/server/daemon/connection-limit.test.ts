@@ -1,3 +1,4 @@
+// @slow
 // A client on the nodes' own machine has leaked connections up to the limit.
 import { afterEach, describe, expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';

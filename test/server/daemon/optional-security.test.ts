@@ -1,3 +1,4 @@
+// @slow
 // The `secure-rollout` drill runs the whole procedure.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Server } from '../../../src/server/api/rpc/index.ts';
@@ -27,7 +28,7 @@ async function startPair(options = {}) {
   return { testNodes, nodes, restart };
 }
 
-test('links with a peer that has neither TLS nor the secret, only while both are optional @slow', async () => {
+test('links with a peer that has neither TLS nor the secret, only while both are optional', async () => {
   const { nodes, restart, testNodes } = await startPair();
   const tls = nodeTls('node', 'ca');
   await restart(0, { tls: { ...tls, isOptional: true }, secrets: optionalSecret });
@@ -53,7 +54,7 @@ test('links with a peer that has neither TLS nor the secret, only while both are
   await (await restart(1, {}))('accepts only TLS');
 });
 
-test("accepts no peer without the secret while etcd's authentication is enabled @slow", async () => {
+test("accepts no peer without the secret while etcd's authentication is enabled", async () => {
   const { nodes, restart } = await startPair({ etcd: '127.0.0.1:0', etcdBcryptCost: 4 });
   await nodes[0].waitForEtcd();
   const client = new GrpcClient(nodes[0].etcdAddress);
@@ -101,7 +102,7 @@ test('a replica reports that TLS and the secret are optional, although its sourc
   });
 });
 
-test('nodes with different optional secrets link without one, and report that @slow', async () => {
+test('nodes with different optional secrets link without one, and report that', async () => {
   const { nodes, restart, testNodes } = await startPair();
   await restart(0, { secrets: optionalSecret });
   await restart(1, { secrets: { ...optionalSecret, rw: 'mistyped' } });

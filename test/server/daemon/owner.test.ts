@@ -1,3 +1,4 @@
+// @slow
 // Commands that an operator runs must leave a service's directories usable by the service's user.
 import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { accessFile } from '../api/rpc/support/accounts.ts';
 import { TestNodes, textOf } from './support/test-nodes.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { afterEach, expect, test } from 'vitest';
 import { eventually } from '../../support/until.ts';
 import { sampleValue } from './support/disk-values.ts';

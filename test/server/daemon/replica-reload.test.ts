@@ -1,3 +1,4 @@
+// @slow
 // A replica sets its data aside and starts again within its process.
 import { cpSync } from 'node:fs';
 import { createServer } from 'node:net';

@@ -1,3 +1,4 @@
+// @slow
 // Rolling a cluster back (docs/operations/recovery.md), and a store whose oldest objects expired.
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -11,7 +12,7 @@ import { runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
 
-test("a cluster can be rolled back from its backup, and the rollback can be undone even after the store's marker object and epoch claims have expired @slow", async () => {
+test("a cluster can be rolled back from its backup, and the rollback can be undone even after the store's marker object and epoch claims have expired", async () => {
   const [url, keyFile] = [nodes.data('store'), nodes.data('backup.key')];
   mkdirSync(url);
   writeFileSync(keyFile, randomBytes(32).toString('base64'));

@@ -1,3 +1,4 @@
+// @slow
 import { afterEach, expect, test, vi } from 'vitest';
 import { TestNodes } from './support/test-nodes.ts';
 

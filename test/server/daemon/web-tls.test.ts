@@ -1,3 +1,4 @@
+// @slow
 // The web view of real nodes with TLS. Its page and its stream admit only authorised clients.
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

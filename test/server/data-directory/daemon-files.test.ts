@@ -1,3 +1,4 @@
+// @slow
 // The rows of the table of damaged files that only a real daemon has. The cases mostly wait for timers.
 import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

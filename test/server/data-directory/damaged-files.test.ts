@@ -1,3 +1,4 @@
+// @slow
 // Damages every kind of file in a data directory, on simulated machines.
 
 import { describe, expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @slow
 import { existsSync, renameSync } from 'node:fs';
 import { test } from 'vitest';
 import { TestNodes } from '../daemon/support/test-nodes.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { ScriptedCluster } from '../../sim/by-hand.ts';
 

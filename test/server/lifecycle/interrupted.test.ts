@@ -1,3 +1,4 @@
+// @slow
 // Kills each operation that writes a data directory or a backup store before each of its disk writes
 // and store requests, with and without a power failure.
 import { expect, test } from 'vitest';

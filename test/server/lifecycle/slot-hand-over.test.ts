@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { ScriptedFleet } from '../../sim/scripted-fleet.ts';
 
@@ -10,7 +11,7 @@ async function stop(script, machines) {
 }
 
 test.each([1, 2, 3, 5])(
-  'all of %i voters hand over when they are stopped at once @slow',
+  'all of %i voters hand over when they are stopped at once',
   async (count) => {
     const script = await ScriptedFleet.of(count, count, options);
     const { spares, voters } = script.fleet;
@@ -38,7 +39,7 @@ test.each([
   ['there is no spare', 0, () => {}, /the cluster has no spare/],
   ['the spare has just died', 1, ({ spares }) => spares[0].cutPower(), /no spare is ready/],
   ['the spare is stopping', 1, ({ spares }) => spares[0].node.drain(), /no spare is ready/],
-])('a voter keeps its slot if %s @slow', async (_, spares, prepare, reason) => {
+])('a voter keeps its slot if %s', async (_, spares, prepare, reason) => {
   const script = await ScriptedFleet.of(3, spares, options);
   const { voters } = script.fleet.checkers.membership;
   prepare(script.fleet);

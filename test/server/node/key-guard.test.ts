@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { newestVersion } from '../../../src/core/tree/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
 import { Glob } from '../../../src/core/paths/glob.ts';
@@ -31,7 +32,7 @@ test.each([
   ['a range delete', txn(del('/big/', '/big0'))],
   ['a revocation', { kind: 'revoke', id: 1n }],
   ['an expiry', null],
-])('%s that takes many seconds is atomic, and nodes stay ready @slow', async (_, action) => {
+])('%s that takes many seconds is atomic, and nodes stay ready', async (_, action) => {
   const cluster = await startFilled('ABC');
   const { term } = cluster.status('A').raft;
   const { revision } = cluster.node('C').view().etcd;

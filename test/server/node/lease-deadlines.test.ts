@@ -1,3 +1,4 @@
+// @slow
 // Long leases keep their remaining time when the leader changes, and never expire earlier than was
 // reported to a client.
 import { describe, expect, test } from 'vitest';
@@ -111,7 +112,7 @@ describe('a long lease', () => {
     expect(await leftAt(cluster, 'A', lease)).toBeGreaterThan(1500);
   });
 
-  test('shares the log entries for its deadline with thousands of other leases @slow', async () => {
+  test('shares the log entries for its deadline with thousands of other leases', async () => {
     const cluster = await start('A');
     const grants = Array.from({ length: 5000 }, () => askGrant(cluster));
     await cluster.until(() => grants.every(({ calls }) => calls > 0), 'all are granted');

@@ -1,3 +1,4 @@
+// @slow
 // Tests that a busy node makes writes wait instead of rejecting them.
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget } from '../../../src/base/index.ts';

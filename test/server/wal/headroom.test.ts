@@ -1,3 +1,4 @@
+// @slow
 // A full copy-on-write disk, on which overwriting a preallocated file needs free space.
 import { describe, expect, test } from 'vitest';
 import { isDiskFull, limits, utf8 } from '../../../src/base/index.ts';
@@ -205,7 +206,7 @@ describe('a full copy-on-write disk', () => {
     expect(node.headroomCount).toBe(20);
   });
 
-  test('starts a new node after the old one has used the headroom and moved its data aside @slow', async () => {
+  test('starts a new node after the old one has used the headroom and moved its data aside', async () => {
     const node = await CopyOnWriteNode.create();
     node.fill();
     await expect(node.append(2000)).rejects.toSatisfy(isDiskFull);

@@ -1,3 +1,4 @@
+// @slow
 import { expect, it } from 'vitest';
 import { ProxiedService } from '../../../../src/agent/gateway/proxy/services.ts';
 import { proxyTimeouts } from '../../../../src/agent/gateway/proxy/times.ts';

@@ -1,3 +1,4 @@
+// @slow
 // `doozer run -choose` and the exit status, with real processes.
 import { existsSync, mkdirSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 // The files in `.doozer` cannot be written. A restart and the final save must still work.
 import fs from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';

@@ -1,3 +1,4 @@
+// @slow
 // Saves that were taken while the program kept writing.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

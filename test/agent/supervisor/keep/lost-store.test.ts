@@ -1,3 +1,4 @@
+// @slow
 // A store that is unmounted, emptied, replaced or damaged must never count as having the data.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

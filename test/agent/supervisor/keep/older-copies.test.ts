@@ -1,3 +1,4 @@
+// @slow
 // A directory, a disk or a store returns to an earlier state. The later data must win.
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,3 +1,4 @@
+// @slow
 // Random changes, saves and moves to other machines, with store failures injected in between.
 import {
   appendFileSync,

@@ -1,3 +1,4 @@
+// @slow
 // The previous machine saves again while the next one loads.
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

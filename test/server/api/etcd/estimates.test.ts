@@ -1,3 +1,4 @@
+// @slow
 // Compares the account with the heap, for each kind of thing that a gRPC client can make a node hold.
 import { test } from 'vitest';
 import { expectEstimate } from '../../../support/heap.ts';

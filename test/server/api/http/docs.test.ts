@@ -1,3 +1,4 @@
+// @slow
 // Runs the shell and Python examples of the HTTP guide in order against a real node.
 import { spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,4 @@
+// @slow
 import { Worker } from 'node:worker_threads';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { memoryBudget } from '../../../../src/base/index.ts';

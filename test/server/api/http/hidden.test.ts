@@ -1,3 +1,4 @@
+// @slow
 // The checks of test/server/api/rpc/hidden.test.ts, for the HTTP API and the plain HTML pages.
 import { expect, onTestFinished, test } from 'vitest';
 import { createPrng } from '../../../../src/base/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';

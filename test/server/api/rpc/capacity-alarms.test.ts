@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { limits, nodeId } from '../../../../src/base/index.ts';
 import { Alarms } from '../../../../src/core/health/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Compares the memory that the account counts for native and legacy clients with the real heap.
 
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { InternalErrors, limits } from '../../../../src/base/index.ts';
 import { Alarms, isWarning } from '../../../../src/core/health/index.ts';

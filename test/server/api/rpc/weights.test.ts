@@ -1,3 +1,4 @@
+// @slow
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { doozer } from '../../../../src/cli/doozer.ts';
 import { del, put } from '../../../../src/client/connect/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // The web view's undo beside a file that is rewritten until the history drops its versions.
 import { afterEach, expect, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { describe, expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import type { InstanceOptions } from '../../../../src/server/lifecycle/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Nodes whose only seed stands for all of them. The simulator's checkers reject a second cluster.
 import { describe, expect, test } from 'vitest';
 import { evaluateVotes } from '../../../../src/server/lifecycle/bootstrap/seeds/counted.ts';
@@ -13,7 +14,7 @@ async function expectWait(script, reason, forMs = 10_000) {
 }
 
 describe('without a count', () => {
-  test.each(kinds)('three nodes behind a %s name wait, and ask for it @slow', async (kind) => {
+  test.each(kinds)('three nodes behind a %s name wait, and ask for it', async (kind) => {
     const script = new ScriptedFleet(kind);
     script.start(3);
     await expectWait(script, /operator action required.*set --seed-count/);
@@ -51,7 +52,7 @@ describe('without a count', () => {
     await script.untilMembers(1);
   });
 
-  test('a node does not trust a first answer that lists only itself @slow', async () => {
+  test('a node does not trust a first answer that lists only itself', async () => {
     const script = new ScriptedFleet('complete');
     script.fleet.isListed = ({ address }, caller) =>
       address === caller || script.world.nowMs > 1000;
@@ -63,7 +64,7 @@ describe('without a count', () => {
 
 describe('with a count', () => {
   test.each(kinds)(
-    'nodes behind a %s name form one cluster, which others join without it @slow',
+    'nodes behind a %s name form one cluster, which others join without it',
     async (kind) => {
       const script = new ScriptedFleet(kind, { seedCount: 3 });
       script.start(4);
@@ -82,7 +83,7 @@ describe('with a count', () => {
   });
 
   test.each(['complete', 'dualStack'])(
-    'enough nodes wait while a %s name lists a silent one @slow',
+    'enough nodes wait while a %s name lists a silent one',
     async (kind) => {
       const script = new ScriptedFleet(kind, { seedCount: 2 });
       const silent = script.fleet.add();
@@ -94,7 +95,7 @@ describe('with a count', () => {
   );
 
   test.each([3, undefined])(
-    'nodes with the counts 2 and %s report that they differ @slow',
+    'nodes with the counts 2 and %s report that they differ',
     async (seedCount) => {
       const script = new ScriptedFleet('complete', { seedCount: 2 });
       script.start(2);
@@ -104,7 +105,7 @@ describe('with a count', () => {
     },
   );
 
-  test('two groups whose answers share one node form one cluster @slow', async () => {
+  test('two groups whose answers share one node form one cluster', async () => {
     const script = new ScriptedFleet('complete', { seedCount: 2 });
     script.fleet.isListed = ({ address }, caller) =>
       [address, caller].includes('c:1') || address < 'c' === caller < 'c';
@@ -113,7 +114,7 @@ describe('with a count', () => {
     expect(script.log.match(/cluster bootstrapped/g)).toHaveLength(1);
   });
 
-  test('restarted nodes wait for the node that they chose, although the name has dropped it @slow', async () => {
+  test('restarted nodes wait for the node that they chose, although the name has dropped it', async () => {
     const script = new ScriptedFleet('complete', { seedCount: 3 });
     const { fleet } = script;
     fleet.isListed = isRunning;
@@ -128,7 +129,7 @@ describe('with a count', () => {
     await script.untilMembers(3, 1);
   });
 
-  test('nodes that have seen a member wait for it, although the name has dropped it @slow', async () => {
+  test('nodes that have seen a member wait for it, although the name has dropped it', async () => {
     const script = await ScriptedFleet.of(2);
     const [first, second] = script.fleet.machines;
     script.fleet.isListed = isRunning;

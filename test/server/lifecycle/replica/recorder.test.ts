@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';
 import { readReplicaRecords } from '../../../../src/server/api/rpc/index.ts';

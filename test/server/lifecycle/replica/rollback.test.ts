@@ -1,3 +1,4 @@
+// @slow
 // A running replica whose voters are all put back from older copies of their data directories.
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Client } from '../../../../src/client/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 import { expect, test, vi } from 'vitest';
 import type { PeerTransportOptions } from '../../../../src/server/peer/websocket/index.ts';
 import { until } from '../../../support/until.ts';

@@ -1,3 +1,4 @@
+// @slow
 // Runs client libraries that were written for etcd against a three-node cluster.
 import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';

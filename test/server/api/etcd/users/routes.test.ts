@@ -1,3 +1,4 @@
+// @slow
 // Sends every request of the overload drill, none of which names a key that `alice` may access. Each
 // test lists the requests that are not denied.
 import { on, once } from 'node:events';
@@ -183,7 +184,7 @@ describe.for([
     );
   });
 
-  it('sees no other data in the pages of the web view @slow', async () => {
+  it('sees no other data in the pages of the web view', async () => {
     const changes = ['change', 'changes', 'undo', 'replaced'].flatMap((route) =>
       Array.from({ length: revision }, (_, i) => [
         `GET /$${route}?path=/&min=1&max=${i + 1}&revision=${i + 1}`,

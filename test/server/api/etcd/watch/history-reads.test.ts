@@ -1,3 +1,4 @@
+// @slow
 // Compares the reads of a long history with a list of all changes.
 import { expect, test } from 'vitest';
 import { createPrng, limits } from '../../../../../src/base/index.ts';
