@@ -154,7 +154,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(item('/config'));
   });
 
-  test('the filter keeps every keystroke when the page redraws during typing', async () => {
+  test('the filter keeps every keystroke when the page redraws during typing @slow', async () => {
     const { node, page, at } = await openPage();
     await page.keyboard.press('/');
     let typed = '';
@@ -177,7 +177,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect([await page.inputValue('#filter'), page.url()]).toEqual(['', `${at}/`]);
   });
 
-  test('pages through a large directory and renders only the visible rows', async () => {
+  test('pages through a large directory and renders only the visible rows @slow', async () => {
     const { node, page } = await openPage();
     for (let i = 0; i < 1000; i++) node.set(`/many/${String(i).padStart(4, '0')}`, '');
     await page.waitForSelector(item('/many'));
@@ -314,7 +314,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.waitForSelector(item('/ctl'));
   });
 
-  test('shows a banner when the node is killed, and resumes when it restarts', async () => {
+  test('shows a banner when the node is killed, and resumes when it restarts @slow', async () => {
     const node = await NodeProcess.create();
     onTestFinished(() => node.end());
     const before = await node.start();
@@ -343,7 +343,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     expect(await pathsShown(page)).toEqual(expect.not.arrayContaining(['/f/deleted']));
   });
 
-  test('the tree, cluster and banner have no serious axe-core findings in light or dark mode', async () => {
+  test('the tree, cluster and banner have no serious axe-core findings in light or dark mode @slow', async () => {
     for (const colorScheme of ['light', 'dark'] as const) {
       // Dark mode differs only in its colours.
       const rules = colorScheme === 'dark' ? ['color-contrast'] : null;

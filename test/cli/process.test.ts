@@ -49,14 +49,14 @@ describe('the doozer process', () => {
     expect(cluster.events.map(({ body }) => body.length)).toEqual([0]);
   });
 
-  it('prints a large body completely', async () => {
+  it('prints a large body completely @slow', async () => {
     cluster.set('/a', new Uint8Array(1_000_000).fill(97));
     const { exit, said } = start('doozer', 'get', '/a');
     expect(await exit).toEqual({ code: 0, signal: null });
     expect(said.output.length).toBe(1_000_000);
   });
 
-  it('rejects an oversized body without waiting for its end or sending it', async () => {
+  it('rejects an oversized body without waiting for its end or sending it @slow', async () => {
     const { exit, input, said } = start('doozer', 'add', '/a');
     input.on('error', () => {});
     input.write(new Uint8Array(limits.valueBytesMax + 1));
@@ -87,16 +87,19 @@ describe('the doozer process', () => {
     expect(said).toEqual({ output: '', errors: '' });
   });
 
-  it.runIf(process.platform === 'linux')('reports a failure to write its output', async () => {
-    cluster.set('/a', 'x');
-    const full = openSync('/dev/full', 'w');
-    const { exit, said } = startWith(full, ['doozer', 'get', '/a']);
-    expect(await exit).toEqual({ code: 2, signal: null });
-    expect(said.errors).toMatch(/^Error: Cannot write to standard output: ENOSPC.*\n$/);
-    closeSync(full);
-  });
+  it.runIf(process.platform === 'linux')(
+    'reports a failure to write its output @slow',
+    async () => {
+      cluster.set('/a', 'x');
+      const full = openSync('/dev/full', 'w');
+      const { exit, said } = startWith(full, ['doozer', 'get', '/a']);
+      expect(await exit).toEqual({ code: 2, signal: null });
+      expect(said.errors).toMatch(/^Error: Cannot write to standard output: ENOSPC.*\n$/);
+      closeSync(full);
+    },
+  );
 
-  it('reports an output file that accepts only a part of the last write', async () => {
+  it('reports an output file that accepts only a part of the last write @slow', async () => {
     cluster.set('/a', 'x'.repeat(5000));
     const directory = mkdtempSync(join(tmpdir(), 'doozer-output-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));

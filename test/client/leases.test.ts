@@ -24,7 +24,7 @@ describe('a lease', () => {
     expect(world.of('set')).toEqual([]);
   });
 
-  it('is renewed with others in as few requests as the limit allows', async () => {
+  it('is renewed with others in as few requests as the limit allows @slow', async () => {
     const { client, world } = begin(2);
     await Promise.all(Array.from({ length: 1500 }, () => client.grant(9000)));
     await world.clock.advance(3000);

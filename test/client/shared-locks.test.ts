@@ -33,7 +33,7 @@ async function checkRandomSteps(seed, kinds, acquire, mayHold) {
 }
 
 describe('a semaphore', () => {
-  it.each([1, 2, 3, 12])('with %i permits is held by exactly the first entries', (permits) =>
+  it.each([1, 2, 3, 12])('with %i permits is held by exactly the first entries @slow', (permits) =>
     checkRandomSteps(
       permits,
       ['permit'],
@@ -75,7 +75,7 @@ describe('a semaphore', () => {
     expect(waiter.of()).toMatchObject({ isLost: false });
   });
 
-  it('serves a long queue in order without polling', async () => {
+  it('serves a long queue in order without polling @slow', async () => {
     const { client, world } = begin();
     const order = [];
     const use = async (_, i) => {

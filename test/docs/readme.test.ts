@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { hasPrograms } from '../support/programs.ts';
+import { isQuick } from '../support/scale.ts';
 import { startShell } from './shell.ts';
 
 const writtenPorts = ['8046', '8047', '8048', '8045', '8000', '8001', '8002', '8003', '2379'];
@@ -34,7 +35,8 @@ it.runIf(hasPrograms('bash'))(
     );
     const clone = createClone(withFreePorts);
     const run = startShell(clone);
-    const eventually = (command: string) => expect.poll(() => run(command), { interval: 500 });
+    const eventually = (command: string, interval = 250) =>
+      expect.poll(() => run(command), { interval });
     const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
 
     await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
@@ -64,9 +66,11 @@ it.runIf(hasPrograms('bash'))(
 
     await eventually('cat second.log').toContain(`bonjour from process ${waiter}`);
     const members = replace.trimEnd().split('\n').at(-1);
-    await eventually(members).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
+    // Each poll starts a program, and the replacement takes ten seconds.
+    await eventually(members, 2000).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
     expect(await run(members)).not.toContain(killed);
     await run('kill $(jobs -pr); wait');
+    if (isQuick) return;
 
     await run('node tools/start.mjs >restart.log 2>&1 &');
     await eventually('cat restart.log').toContain('with 3 voters');

@@ -104,7 +104,7 @@ describe('the package, installed into an empty project', () => {
     expect(JSON.parse(readFileSync(path, 'utf8')).metadata.component.name).toBe('doozer');
   });
 
-  it('has types that accept valid code and reject mistakes, for Node and for bundlers', async () => {
+  it('has types that accept valid code and reject mistakes, for Node and for bundlers @slow', async () => {
     // Compilation fails unless each of the marked lines is a type error.
     const consumer = `
       import { type Client, connect } from 'doozer';

@@ -86,7 +86,7 @@ test('the second candidate takes over when the leader dies', async () => {
   await until(async () => (await client.get('/report'))?.text().startsWith('by two'), 'two works');
 });
 
-test('a cron job that starts on several machines runs once', async () => {
+test('a cron job that starts on several machines runs once @slow', async () => {
   const today = new Date().toISOString().slice(0, 10);
   const lock = await client.lock('/locks/clean-up');
   const machines = Array.from({ length: 4 }, () => run('cron').ended);

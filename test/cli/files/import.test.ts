@@ -328,7 +328,7 @@ describe('doozer export and import', () => {
       [a],
       false,
     ],
-  ])('after the imports %j, leaves only %j', async (earlier, servers, needsNoHistory) => {
+  ])('after the imports %j, leaves only %j @slow', async (earlier, servers, needsNoHistory) => {
     await client().deleteTree('/shorter');
     for (const list of earlier) await importList(list);
     if (needsNoHistory) hideHistory();
@@ -356,7 +356,7 @@ describe('doozer export and import', () => {
       [{ host: 'record' }, {}],
       ['0/host', '2/host', '3/host'],
     ],
-  ])('keeps the records when %j is imported repeatedly over %j', async (servers, names) => {
+  ])('keeps the records when %j is imported repeatedly over %j @slow', async (servers, names) => {
     await client().deleteTree('/shorter');
     for (const name of names) await run(`put /shorter/servers/${name} record`);
     for (const _ of [1, 2]) expect((await importList(servers)).errors).toContain('may be ids');
@@ -392,7 +392,7 @@ describe('doozer export and import', () => {
     ['mv', ['mv /ids /shorter']],
     ['cp', ['cp -r /ids /shorter']],
     ['undo', ['mv /ids /shorter', 'rm -rf /shorter', 'undo /shorter --to REV --yes']],
-  ])('keeps ids that %s has created beside imported items', async (_, lines) => {
+  ])('keeps ids that %s has created beside imported items @slow', async (_, lines) => {
     for (const [ids, servers] of [
       [[1001, 1002], [c]],
       [
@@ -412,7 +412,7 @@ describe('doozer export and import', () => {
     }
   });
 
-  it('keeps the ids of an imported object, and a record that follows an imported list', async () => {
+  it('keeps the ids of an imported object, and a record that follows an imported list @slow', async () => {
     await client().deleteTree('/shorter');
     await run('import /shorter', JSON.stringify({ servers: { 0: a, 404: b }, tags: ['x'] }));
     await importList([a]);
@@ -430,7 +430,7 @@ describe('doozer export and import', () => {
     ['', { tags: [], 'servers/3': 'ada' }],
     ['', { servers: [], 'servers/3': 'ada' }],
     ['/servers/7', { tags: ['a'] }],
-  ])('keeps the ids that an import into "%s" of %j has created', async (path, document) => {
+  ])('keeps the ids that an import into "%s" of %j has created @slow', async (path, document) => {
     await client().deleteTree('/shorter');
     await run(`import /shorter${path}`, JSON.stringify(document));
     const records = await read('/shorter');
@@ -553,7 +553,7 @@ describe('doozer export and import', () => {
     expect(errors).toMatch(/dotenv.*: A, B, C, D\n.*base64.*: E\n$/);
   });
 
-  it('prints a large .env export that is read by line, by word or as a script', async () => {
+  it('prints a large .env export that is read by line, by word or as a script @slow', async () => {
     const values = { A: '1', B: 'x'.repeat(40_000), C: 'two' };
     await fill('/words', values);
     const { output } = await run('export /words --format env');

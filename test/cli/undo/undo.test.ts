@@ -59,7 +59,7 @@ describe('doozer undo --to', () => {
     expect(await read(dir)).toEqual(after);
   });
 
-  it('restores files in the order of their creation, also from a temporary file', async () => {
+  it('restores files in the order of their creation, also from a temporary file @slow', async () => {
     const spy = vi.spyOn(limits, 'undoMemoryBytes', 'get').mockReturnValue(1000);
     onTestFinished(() => spy.mockRestore());
     const files = {
@@ -128,7 +128,7 @@ describe('doozer undo --to', () => {
     expect([status, await read(dir)]).toEqual([1, { 'a/x': '3', b: '2' }]);
   });
 
-  it('is not the only command that continues then', async () => {
+  it('is not the only command that continues then @slow', async () => {
     const files = numbered(limits.transactionOperationsMax + 1);
     await start(files);
     const closed = (input = '') => Object.assign(terminal(input), { closed: true });
@@ -229,7 +229,7 @@ describe('changes', () => {
     ['import DIR --prune', { 'a/x': '1', 'a/y': '2', new: '3' }],
     ['mv DIR/a DIR/b', { 'a/x': '1', 'a/y': '2', 'b/x': '1', 'b/y': '2' }],
   ])(
-    'lists the deletions of "%s" too, and undoes only them by their range',
+    'lists the deletions of "%s" too, and undoes only them by their range @slow',
     async (line, files) => {
       await fill(dir, { 'a/x': '1', 'a/y': '2' });
       await run(line.replaceAll('DIR', dir), 'new: 3');
@@ -374,7 +374,7 @@ describe('mistakes', () => {
     }
   });
 
-  it('keeps the target of a move whose source cannot return', async () => {
+  it('keeps the target of a move whose source cannot return @slow', async () => {
     for (const path of ['to/b', 'from/a', 'from/b', 'from/c', 'from/d'])
       await client().set(`${dir}/${path}`, path);
     const hint = hintIn((await run(`mv -T ${dir}/from ${dir}/to`)).errors);

@@ -124,7 +124,7 @@ describe('a node that attaches', () => {
     ['', 'no secret'],
     ['wrong', 'a wrong secret'],
     ['to read', 'the read-only secret'],
-  ])('fails with a message that the secrets must match if its secret is "%s"', async (rw) => {
+  ])('fails with a message that the secrets must match if its secret is "%s" @slow', async (rw) => {
     const first = await nodes.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
     const attach = [first.address];
     const secrets = { rw, ro: '' };

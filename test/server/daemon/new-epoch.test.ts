@@ -143,7 +143,7 @@ test('two survivors that use the same backup store start different epochs @slow'
   expect((await begin('1')).output).toMatch(/^becomes {3}epoch 3 /m);
 });
 
-test('if the backup is ahead of the directory, suggests restoring the end of the same epoch, not a successor', async () => {
+test('if the backup is ahead of the directory, suggests restoring the end of the same epoch, not a successor @slow', async () => {
   const [node] = await nodes.voters(1);
   const { lineage } = await (await nodes.client(node!)).members();
   await stopAll([node!]);

@@ -183,7 +183,7 @@ describe('a TLS mismatch is explained promptly', { concurrent: true }, () => {
     ['an expired certificate', pemFiles('expired'), 'expired at 2021-01-01'],
     ["a certificate from the node's CA", pemFiles('client'), null],
   ])(
-    'when a client with %s connects to a node started with --tls-client-auth',
+    'when a client with %s connects to a node started with --tls-client-auth @slow',
     async (_, files, reason) => {
       mutualTlsNode ??= testNodes.start('demanding', { tls: nodeTls('node', 'ca', true) });
       const { address } = await mutualTlsNode;

@@ -147,7 +147,7 @@ describe('a lease', () => {
     await cluster.until(() => !fileExists(cluster, 'A'), 'it expires on time', lengthMs);
   });
 
-  test('expires together with a thousand others, in several batched entries', async () => {
+  test('expires together with a thousand others, in several batched entries @slow', async () => {
     const cluster = await Cluster.of('ABC');
     const granted = Array.from({ length: 1000 }, () =>
       cluster.propose('A', { kind: 'grant', lengthMs, window: 0 }),

@@ -52,7 +52,7 @@ function drawAction({ below }, etcd) {
   return choice < 11 ? { kind: 'grant', id, ttlSeconds: 5 } : { kind: 'revoke', id };
 }
 
-test('a node that restarts from a snapshot after every entry has the same state, history and bytes as one that never does', () => {
+test('a node that restarts from a snapshot after every entry has the same state, history and bytes as one that never does @slow', () => {
   const prng = createPrng(1);
   const [steady, restarted] = [1, 2].map(() => new EtcdDriver({ historyBytesMax: 20_000 }));
   for (let i = 0; i < 400; i++) {

@@ -171,7 +171,7 @@ describe('a replica', () => {
     await scripted.until(() => sourceOf(replica) === 'b:1');
   });
 
-  test('does not treat a response queued during a pause as fresh', async () => {
+  test('does not treat a response queued during a pause as fresh @slow', async () => {
     const { scripted, replica } = await withReplica();
     const ageMs = () => replica.node?.stateAgeMs() ?? Number.POSITIVE_INFINITY;
     await scripted.until(() => ageMs() < 1000);
@@ -186,7 +186,7 @@ describe('a replica', () => {
     expect(ageMs()).toBeGreaterThan(10_000);
   });
 
-  test('can be the source of another replica, whose reported staleness includes its own', async () => {
+  test('can be the source of another replica, whose reported staleness includes its own @slow', async () => {
     const { scripted, replica } = await withReplica();
     const next = createReplica(scripted.cluster, 'Y');
     next.start(['x:1']);
@@ -258,7 +258,7 @@ describe('a replica', () => {
   });
 
   test.each(['kill', 'cutPower'] as const)(
-    'serves all the data in its log after %s, even while the cluster is down',
+    'serves all the data in its log after %s, even while the cluster is down @slow',
     async (end) => {
       const { scripted, replica } = await withReplica();
       await scripted.write('w', 20);

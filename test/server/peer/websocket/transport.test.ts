@@ -265,7 +265,7 @@ describe('links', () => {
     expect(a.log.length).toBe(1);
   });
 
-  test('rejects connections beyond the limit before the handshake', async () => {
+  test('rejects connections beyond the limit before the handshake @slow', async () => {
     // The first sockets must not time out while the last ones connect.
     const a = await startPeer(nodeA, { peerHelloTimeoutMs: 600_000 });
     const sockets = Array.from({ length: limits.peerLinksMax }, () => {

@@ -53,7 +53,7 @@ it('cancels a watch that loses its permission, and invalidates tokens with the p
   expect(node.log.join('')).not.toMatch(/-pw|\$2b\$/);
 });
 
-it('accepts a token with the prefix Bearer, in gRPC and JSON', async () => {
+it('accepts a token with the prefix Bearer, in gRPC and JSON @slow', async () => {
   const node = await startNode();
   const { token } = (await enableAuth(node.grpc())).headers;
   for (const [credential, isValid] of [
