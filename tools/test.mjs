@@ -12,3 +12,5 @@ await ensureBuilt(...(process.env.TEST_TIER === 'unit' ? ['--no-bundles'] : []))
 process.env.BUILT = '1';
 const vitest = join('node_modules', 'vitest', 'vitest.mjs');
 process.exitCode = await runNode(vitest, 'run', ...args);
+if (process.env.TEST_TIER === 'quick')
+  console.log('The tests marked @slow were skipped. `TEST_TIER=full npm test` includes them.');

@@ -87,6 +87,9 @@ const isDown = (member: string, steps: readonly ComparedStep[]): boolean =>
     )?.action ?? 'start',
   );
 
+const isAbsence = ({ kind, subject }: Defect, members: readonly string[]): boolean =>
+  (kind === 'not serving' || kind === 'dead voter') && members.includes(subject);
+
 const repairs: readonly Action[] = ['remove', 'restore', 'add', 'add-learner'];
 
 const findVoteAfterWipe: FindCause = ({ member, etcd }, later, earlier) => {
@@ -106,8 +109,7 @@ const findVoteAfterWipe: FindCause = ({ member, etcd }, later, earlier) => {
   if (removal === undefined) return null;
   return {
     name: `only etcd removed ${removal.member}, with the vote of ${member}, which had been wiped`,
-    explains: ({ kind, subject }) =>
-      (kind === 'not serving' || kind === 'dead voter') && subject === member,
+    explains: (defect) => isAbsence(defect, [member]),
     keepsQuorum: true,
   };
 };
@@ -157,6 +159,53 @@ function findEarlyMove(steps: readonly ComparedStep[], defects: readonly Defect[
   return { name: `${moved.member} moved before the restored cluster had served` };
 }
 
+const isRestore = ({ action, doozer }: ComparedStep): boolean =>
+  action === 'restore' && doozer.summary === 'ok';
+
+/** Returns the steps from the last snapshot that doozer saved, or none if a repair followed it. */
+function findStepsSinceSave(steps: readonly ComparedStep[]): readonly ComparedStep[] {
+  const at = steps.findLastIndex(
+    ({ action, doozer }) => action === 'save' && doozer.summary === 'ok',
+  );
+  const since = at < 0 ? [] : steps.slice(at);
+  return since.some(({ action }) => ['force', 'add', 'add-learner'].includes(action)) ? [] : since;
+}
+
+/** Finds the members that ran on a restored snapshot, and were then restored from it again. */
+function findRepeatedRestore(steps: readonly ComparedStep[]): Cause | null {
+  const since = findStepsSinceSave(steps);
+  const repeated = [...new Set(since.map(({ member }) => member))].filter((name) => {
+    const own = since.filter(({ member }) => member === name);
+    const between = own.slice(
+      own.findIndex(isRestore) + 1,
+      Math.max(0, own.findLastIndex(isRestore)),
+    );
+    return between.some(({ action }) => action === 'start');
+  });
+  if (repeated.length === 0) return null;
+  return {
+    name: `the same snapshot was restored again on ${repeated.join(' and ')}`,
+    explains: (defect) => isAbsence(defect, repeated),
+    // Two members are a majority of the drill's cluster.
+    keepsQuorum: repeated.length < 2,
+  };
+}
+
+/** Finds a member that was left out of a restore which etcd could not attempt. */
+function findPartialRestore(steps: readonly ComparedStep[]): Cause | null {
+  const restores = findStepsSinceSave(steps).filter(isRestore);
+  const skipped = [...'abc'].filter((name) => !restores.some(({ member }) => member === name));
+  if (skipped.length !== 1 || restores.some(({ etcd }) => !etcd.summary.includes('no snapshot')))
+    return null;
+  return {
+    name: `only doozer had a snapshot, and it was not restored on ${skipped.join()}`,
+    explains: (defect) =>
+      isAbsence(defect, skipped) ||
+      (defect.stage === 'after a further loss' && ['outage', 'not serving'].includes(defect.kind)),
+    keepsQuorum: true,
+  };
+}
+
 /** Returns the known differences in `steps`, or `null` unless they explain all that is worse in doozer. */
 export function explainWorse(
   steps: readonly ComparedStep[],
@@ -169,7 +218,11 @@ export function explainWorse(
         (find) => find(step, steps.slice(i + 1), steps.slice(0, i)) ?? [],
       ),
     )
-    .concat(findEarlyMove(steps, doozer) ?? []);
+    .concat(
+      findEarlyMove(steps, doozer) ?? [],
+      findRepeatedRestore(steps) ?? [],
+      findPartialRestore(steps) ?? [],
+    );
   if (causes.length === 0) return null;
   const isPartOfOutage = ({ kind, stage }: Defect): boolean =>
     causes.some(({ keepsQuorum }) => !keepsQuorum) &&

@@ -205,3 +205,40 @@ it.each<[string, Defect[], boolean]>([
 ])('after "%s", expects the defects %j: %s', (list, defects, isExpected) => {
   expect(explainWorse(parseOutcomes(list), [], defects) !== null).toBe(isExpected);
 });
+
+const twice = (name: string) => `restore ${name}, start ${name}, wipe ${name}, restore ${name}`;
+
+it.each<[string, Defect[], boolean]>([
+  [`save b, ${twice('a')}`, deadVoter, true],
+  [`save b, ${twice('c')}`, deadVoter, false],
+  [`save b, ${twice('a')}`, [outage], false],
+  [`save b, ${twice('a')}, ${twice('c')}`, [outage, defect('not serving', 'b')], true],
+  [`save b, ${twice('a')}, ${twice('c')}`, [outage, lost], false],
+  [`save b, ${twice('a')}, wipe a, add a`, deadVoter, false],
+  [`save b, ${twice('a')}: failed`, deadVoter, false],
+  ['save b, restore a, wipe a, restore a, start a', deadVoter, false],
+  ['save b, start a, stop a, restore a', deadVoter, false],
+  ['save b, start a, stop a', deadVoter, false],
+  ['save b, restore a, start a, save b, restore a', deadVoter, false],
+  ['save b, restore a, start a, save b: failed, restore a', deadVoter, true],
+])('after the restores "%s", expects the defects %j: %s', (list, defects, isExpected) => {
+  expect(explainWorse(parseOutcomes(list), [], defects) !== null).toBe(isExpected);
+});
+
+const noSnapshot = 'failed: no snapshot was saved';
+
+it.each<[string, string, Defect[], boolean]>([
+  [noSnapshot, 'restore b, restore c, restore a: failed', [...deadVoter, fragile], true],
+  ['ok', 'restore b, restore c', deadVoter, false],
+  [noSnapshot, 'restore b, restore c', [outage], false],
+  [noSnapshot, 'restore b, restore c', [...deadVoter, lost], false],
+  [noSnapshot, 'restore a, restore c', deadVoter, false],
+  [noSnapshot, 'restore a, restore b, restore c', deadVoter, false],
+  [noSnapshot, 'restore b', deadVoter, false],
+])(
+  "if etcd's restores end with %j, after %j, expects %j: %s",
+  (summary, list, defects, isExpected) => {
+    const steps = parseOutcomes(`save a, ${list}`).map((step) => ({ ...step, etcd: { summary } }));
+    expect(explainWorse(steps, [], defects) !== null).toBe(isExpected);
+  },
+);
