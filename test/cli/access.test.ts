@@ -7,8 +7,8 @@ import { nameInSecret, parseAccess } from '../../src/protocol/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
 import { TestNodes } from '../server/daemon/support/test-nodes.ts';
-import { FakeTerminal } from './fake-terminal.ts';
 import { disableCompletionTimeout } from './completion-timeout.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;

@@ -13,9 +13,9 @@ import { allSubcommands } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { hasPrograms } from '../support/programs.ts';
-import { FakeTerminal } from './fake-terminal.ts';
 import { eventually } from '../support/until.ts';
 import { disableCompletionTimeout } from './completion-timeout.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;

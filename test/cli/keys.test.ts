@@ -3,8 +3,8 @@ import { doozer } from '../../src/cli/doozer.ts';
 import { keysInNextEpoch } from '../../src/core/tree/index.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve } from '../client/fake-server.ts';
-import { FakeTerminal } from './fake-terminal.ts';
 import { disableCompletionTimeout } from './completion-timeout.ts';
+import { FakeTerminal } from './fake-terminal.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;

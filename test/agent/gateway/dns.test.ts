@@ -1,7 +1,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect, Socket } from 'node:net';
-import { afterEach, expect, test, onTestFinished, vi } from 'vitest';
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { DnsServer } from '../../../src/agent/gateway/dns.ts';
 import { limits } from '../../../src/base/index.ts';
 import { encodeQuery, formatAnswers, readMessage } from '../../support/dns.ts';
