@@ -1,3 +1,4 @@
+// @slow
 import { X509Certificate } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { rootCertificates } from 'node:tls';
@@ -56,7 +57,7 @@ describe('doozer access --uri', () => {
     expect(await run({ DOOZER_URI: renewed.uri }, 'cat /shop/a')).toMatchObject({ output: '1' });
   });
 
-  it('lists every voter but no spare, and warns if there is no TLS @slow', async () => {
+  it('lists every voter but no spare, and warns if there is no TLS', async () => {
     const voters = (await nodes.voters(3, { secrets })).map(({ address }) => address);
     await nodes.start('spare', { secrets, attach: voters });
     const operator = { DOOZER_URI: `doozer:?ca=${voters[0]}&sk=${secrets.rw}` };

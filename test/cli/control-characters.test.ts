@@ -1,3 +1,4 @@
+// @slow
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { quote, unquote } from '../../src/cli/arguments/quoted.ts';
 import { doozer } from '../../src/cli/doozer.ts';

@@ -43,7 +43,7 @@ describe('the doozer process', () => {
     expect([...body.slice(0, 5)]).toEqual([...Buffer.from('one '), 255]);
   });
 
-  it('treats closed input as an empty body', async () => {
+  it('treats closed input as an empty body @slow', async () => {
     const { exit } = startWith('pipe', ['doozer', 'add', '/empty'], 'ignore');
     expect(await exit).toEqual({ code: 0, signal: null });
     expect(cluster.events.map(({ body }) => body.length)).toEqual([0]);
@@ -138,7 +138,7 @@ describe('the doozer process', () => {
 
 describe('the doozerd process', () => {
   // SIGTERM is covered by secrets-process.test.ts.
-  it('ignores SIGHUP, and exits with 0 on SIGINT', async () => {
+  it('ignores SIGHUP, and exits with 0 on SIGINT @slow', async () => {
     const words = ['--listen', '127.0.0.1:0', '--web', 'false', '--data-dir', 'none'];
     const { child, exit, said } = start('doozerd', ...words);
     await until(() => said.errors.includes('listening'), 'the node');

@@ -373,7 +373,7 @@ describe('a long queue', () => {
     expect(held().isLost).toBe(false);
   });
 
-  it('is joined by at most 64 lock() calls of one client at a time, in call order', async () => {
+  it('is joined by at most 64 lock() calls of one client at a time, in call order @slow', async () => {
     const client = world.client();
     await client.nop();
     const held: (() => void)[] = [];

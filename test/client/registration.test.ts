@@ -280,7 +280,7 @@ describe('a registration', () => {
     expect(leases).not.toContain(lengthMs);
   });
 
-  it('shares keep-alive requests with the other registrations of its client', async () => {
+  it('shares keep-alive requests with the other registrations of its client @slow', async () => {
     const world = new World();
     const client = world.client();
     const registrations = Array.from({ length: 200 }, (_, i) =>

@@ -159,7 +159,7 @@ describe('withLock', () => {
     async function recurse(client, depth = 50) {
       await (depth === 0 ? client.lock('/app/l') : recurse(client, depth - 1));
     },
-  ])('fails if its function awaits the same lock: %#', async (inner) => {
+  ])('fails if its function awaits the same lock: %# @slow', async (inner) => {
     const { client, world } = beginWithContext();
     const outer = outcomeOf(client.withLock('/app/l', () => inner(client)));
     await world.clock.runUntil(() => outer.of() !== 'pending', 5000);

@@ -160,7 +160,7 @@ describe("the library's documentation", () => {
     expect(examples.length).toBeGreaterThan(10);
   });
 
-  it('runs each example against a separate node', async () => {
+  it('runs each example against a separate node @slow', async () => {
     const write = async ({ name, code, i }: (typeof examples)[number]) => {
       expect(code, name).toContain(writtenAddress);
       const { address } = await testNodes.start(`example-${i}`, { dataDirectory: null });

@@ -35,7 +35,7 @@ test('recipes.md links to every recipe', () => {
   for (const name of readdirSync(directory)) expect(page).toContain(`(recipes/${name})`);
 });
 
-test('the configuration recipe follows changes, and survives an invalid value', async () => {
+test('the configuration recipe follows changes, and survives an invalid value @slow', async () => {
   const path = '/config/shop.yaml';
   await client.set(path, 'currency: EUR');
   const config = run('config');

@@ -171,7 +171,7 @@ test('sends a larger datagram only if the option and the client both allow it', 
   expect(ask('_web._tcp.service.doozer', 'SRV', 1232).bytes.length).toBeLessThanOrEqual(1232);
 });
 
-test.each(['A', 'SRV'])('truncates %s records to a stable subset for each client', (type) => {
+test.each(['A', 'SRV'])('truncates %s records to a stable subset for each client @slow', (type) => {
   let draws = 0;
   const { remove, zone } = createZone(createInstances(100), () => (draws++ % 7) / 7);
   const ask = (client: string) =>

@@ -1,3 +1,4 @@
+// @slow
 import { spawn } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -26,7 +27,7 @@ it('preallocates all state files', () => {
   );
 });
 
-it('starts an existing run even if a state file cannot be preallocated @slow', async () => {
+it('starts an existing run even if a state file cannot be preallocated', async () => {
   const run = createTestRun();
   run.folder.create();
   run.folder.writeFirstLine('keeper', '1 0 end');

@@ -1,3 +1,4 @@
+// @slow
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { Supervisor } from '../../../src/agent/supervisor/supervisor.ts';
 import { createPlan } from './plan.ts';

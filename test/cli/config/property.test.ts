@@ -1,3 +1,4 @@
+// @slow
 // A random value passes through `config apply` and `config set` to a program, in each format.
 import { isDeepStrictEqual } from 'node:util';
 import { type } from 'arktype';

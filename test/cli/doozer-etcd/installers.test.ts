@@ -1,3 +1,4 @@
+// @slow
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -78,7 +79,7 @@ test('creates member/wal, except where release 0.4.0 may have to start again', a
   expect(await hasWalAfterRun()).toBe(true);
 });
 
-test('each member logs a connected peer, and reports its program @slow', async () => {
+test('each member logs a connected peer, and reports its program', async () => {
   const log = nodes.data('log');
   const [node] = await startPair('http', { 'log-level': 'info', 'log-outputs': log });
   expect(

@@ -1,3 +1,4 @@
+// @slow
 // Commands that read standard input, when it is empty or a terminal.
 
 import { spawn } from 'node:child_process';

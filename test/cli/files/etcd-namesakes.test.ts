@@ -1,3 +1,4 @@
+// @slow
 import { beforeAll, expect, it } from 'vitest';
 import { until } from '../../support/until.ts';
 import { useRealNode } from '../real-node.ts';

@@ -108,7 +108,7 @@ describe('doozer cp and mv', () => {
     });
   });
 
-  it('warn when they need several transactions', async () => {
+  it('warn when they need several transactions @slow', async () => {
     const files = { ...numbered(150), big: 'x'.repeat(limits.valueBytesMax) };
     await fill('/big/a', files);
     expect(await run('cp -r /big/a /big/b')).toMatchObject(failure(0, 'not atomic'));

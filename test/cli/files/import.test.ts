@@ -247,7 +247,7 @@ describe('doozer export and import', () => {
     ['a: []', ['a/0', 'a/1', 'a/default'], [], 'a'],
     ['a: [{ids: []}]', ['a/0/ids/7', 'a/1/ids/8'], ['a/1/ids/8'], 'a/0/ids'],
     ['a: [[x]]', ['a/0/0', 'a/0/1', 'a/5/0'], ['a/0/1'], 'a'],
-  ])('for %s, deletes only an unbroken run of %j', async (input, names, deleted, merged) => {
+  ])('for %s, deletes only an unbroken run of %j @slow', async (input, names, deleted, merged) => {
     await client().deleteTree('/ids');
     await fill('/ids', Object.fromEntries(names.map((name) => [name, 'x'])));
     for (const [line, output] of [
@@ -267,7 +267,7 @@ describe('doozer export and import', () => {
     ['a: [x]', ['a/1', 'a/2']],
     ['a: [{name: x}]', ['a/1/name', 'a/2/name']],
     ['a: [x, y]', ['a/2', 'a/3']],
-  ])('keeps the ids when %s is imported repeatedly over %j', async (input, names) => {
+  ])('keeps the ids when %s is imported repeatedly over %j @slow', async (input, names) => {
     await client().deleteTree('/ids');
     const records = Object.fromEntries(names.map((name) => [name, 'record']));
     await fill('/ids', records);
@@ -448,15 +448,18 @@ describe('doozer export and import', () => {
     ['42 as the target beside 1 to 41', createRecords(1, 41), '/servers/42', {}, 42],
     ['16', {}, '', { servers: { 16: 'record' } }, 0],
     ['17, which a list then approaches', {}, '', { servers: { 17: 'record' } }, 10],
-  ])('keeps the ids of an import with a list: %s', async (_, stored, path, document, length) => {
-    await client().deleteTree('/shorter');
-    for (const id of Object.keys(stored)) await client().set(`/shorter/servers/${id}`, 'record');
-    await run(`import /shorter${path}`, JSON.stringify({ ...document, tags: ['a'] }));
-    const records = await read('/shorter');
-    for (const _ of [1, 2])
-      expect((await importList(Array(length).fill('record'))).errors).toContain('may be ids');
-    expect(await read('/shorter')).toMatchObject(records);
-  });
+  ])(
+    'keeps the ids of an import with a list: %s @slow',
+    async (_, stored, path, document, length) => {
+      await client().deleteTree('/shorter');
+      for (const id of Object.keys(stored)) await client().set(`/shorter/servers/${id}`, 'record');
+      await run(`import /shorter${path}`, JSON.stringify({ ...document, tags: ['a'] }));
+      const records = await read('/shorter');
+      for (const _ of [1, 2])
+        expect((await importList(Array(length).fill('record'))).errors).toContain('may be ids');
+      expect(await read('/shorter')).toMatchObject(records);
+    },
+  );
 
   it('keeps the ids of a target whose parent the client may not read', async () => {
     await client().deleteTree('/shorter');

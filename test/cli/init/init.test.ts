@@ -109,7 +109,7 @@ describe('doozer init', () => {
     expect(await run(withFile, readVariables('other.env'))).toMatchObject({ status: 0 });
   });
 
-  it('gives a node that denies anonymous reads, and a backup that its file alone restores', async () => {
+  it('gives a node that denies anonymous reads, and a backup that its file alone restores @slow', async () => {
     const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
     await init('prod', '--seed', addresses.join(), '--backup', store);
     const alone = ['--seed', addresses[0], '--min-voters', '1', '--web', 'false'];

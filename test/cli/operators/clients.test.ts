@@ -1,3 +1,4 @@
+// @slow
 // `doozer clients` against two real nodes.
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';

@@ -1,3 +1,4 @@
+// @slow
 // `doozer run --logs`, `--signal` and `--forget`.
 import { existsSync } from 'node:fs';
 import { expect, it } from 'vitest';

@@ -102,7 +102,7 @@ describe('doozer undo --to', () => {
     expect(await read(dir)).toEqual({ a: '3', c: '1', d: '3', 'e/x': '3', f: '3' });
   });
 
-  it('finishes with the printed command after it stopped halfway', async () => {
+  it('finishes with the printed command after it stopped halfway @slow', async () => {
     const files = numbered(limits.transactionOperationsMax + 5);
     const undo = await start(files);
     await client().deleteTree(dir);
@@ -194,7 +194,7 @@ describe('changes', () => {
     expect(await read(`${dir}/conf`)).toEqual({ a: '1', b: '2' });
   });
 
-  it('warns about undoing a part, and prints the whole in the last hint', async () => {
+  it('warns about undoing a part, and prints the whole in the last hint @slow', async () => {
     const files = { 'a/x': '1', 'b/x': '2' };
     await fill(dir, files);
     const hints = (await run(`rm -r ${dir}/a ${dir}/b`)).errors.match(/(?<=run: doozer ).*/g);
@@ -212,7 +212,7 @@ describe('changes', () => {
     expect(await read(dir)).toEqual({ 'a/x': '1' });
   });
 
-  it('prints a hint for a move that needs no confirmation, also for files with a lease', async () => {
+  it('prints a hint for a move that needs no confirmation, also for files with a lease @slow', async () => {
     await fill(dir, { 'a/x': '1' });
     const moveAndReturn = async () => {
       const { errors } = await run(`mv ${dir}/a ${dir}/b`);

@@ -211,7 +211,7 @@ describe('a client of real nodes', () => {
     expect(await client.stat('/lock')).toBeNull();
   });
 
-  it('applies every count exactly once while a node stops', async () => {
+  it('applies every count exactly once while a node stops @slow', async () => {
     const [victim] = nodes.slice(2);
     const longTimeoutClient = await testNodes.clientWith({
       addresses: [victim?.address ?? '', nodes[0]?.address ?? ''],

@@ -55,7 +55,7 @@ test.each([
   expect(await parseDocument('yaml', text)).toStrictEqual(expected);
 });
 
-test('YAML may have many aliases', async () => {
+test('YAML may have many aliases @slow', async () => {
   const value = await parseDocument('yaml', `a: &a {b: 1}\nall: [${'*a,'.repeat(5000)}]`);
   expect(value.all).toEqual(Array(5000).fill({ b: 1 }));
 });
@@ -136,7 +136,7 @@ test.each([
   ['toml', `${'a.'.repeat(100_000)}a = 1`, 'nested more than'],
   ['yaml', `a0: &a0 x\n${laughs}`, 'more than 100000 values'],
   ['yaml', `a0: &a0 ${'x'.repeat(1000)}\n${laughs}`, 'the aliases expand to more than'],
-])('a large document of %s is rejected (%#)', async (format, text, message) => {
+])('a large document of %s is rejected (%#) @slow', async (format, text, message) => {
   await expect(parseDocument(format, text)).rejects.toThrow(message);
 });
 

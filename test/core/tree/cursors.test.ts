@@ -1,3 +1,4 @@
+// @slow
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { must } from '../../../src/base/index.ts';
@@ -95,7 +96,7 @@ describe('listing and walking by offset', () => {
         ? childAt(view, directory, offset, cursors).kind === 'name'
         : matchAt(view, glob('/d/**'), offset, cursors) !== null;
 
-    test(`takes constant steps per item through ${what} of 100,000 names @slow`, () => {
+    test(`takes constant steps per item through ${what} of 100,000 names`, () => {
       const count = 100_000;
       const { view, steps } = counted(buildTree(count));
       const cursors = new CursorCache(10_000);
@@ -139,7 +140,7 @@ describe('listing and walking by offset', () => {
     expect(cursors.positionCount).toBeLessThanOrEqual(100);
   });
 
-  test('bounds the positions of one listing and stays correct after dropping checkpoints @slow', () => {
+  test('bounds the positions of one listing and stays correct after dropping checkpoints', () => {
     const view = buildTree(140_000);
     const cursors = new CursorCache(1_000_000);
     const names = [...children(view, directory)];

@@ -1,3 +1,4 @@
+// @slow
 // Snapshot files stay packed until nearby files are written. Readers must not see any difference.
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
@@ -69,7 +70,7 @@ test('a packed map equals one built by writes', () => {
   }
 });
 
-test('packed maps support overwrites, deletes and inserts without changing old versions @slow', () => {
+test('packed maps support overwrites, deletes and inserts without changing old versions', () => {
   const step = fc.record({ at: fc.nat({ max: 1800 }), isGone: fc.boolean(), keeps: fc.boolean() });
   fc.assert(
     fc.property(fc.nat({ max: 1500 }), fc.array(step, { maxLength: 60 }), (size, steps) => {
@@ -95,7 +96,7 @@ test('packed maps support overwrites, deletes and inserts without changing old v
   );
 });
 
-test('finds paths whose hashes collide @slow', () => {
+test('finds paths whose hashes collide', () => {
   const paths = [];
   for (let i = 0; paths.length < 700; i++) {
     const each = path(`/${i}`);

@@ -178,7 +178,7 @@ describe('history', () => {
     expect(goneAt()).toEqual([0, 0, 0, 0]);
   });
 
-  test('applies a long retention time to within 0.1 %', () => {
+  test('applies a long retention time to within 0.1 % @slow', () => {
     const { history, write } = setUp({
       ...generousOptions,
       revisionsMax: 1e6,

@@ -286,7 +286,7 @@ describe('many watches', () => {
     ['/**/worker-N', '/jobs/a/worker-77'],
     ['/jobs/worker-N-*', '/jobs/worker-77-x'],
     ['/jobs/*-N', '/jobs/a-77'],
-  ])('like %s are not tested against an unrelated write', (shape, related) => {
+  ])('like %s are not tested against an unrelated write @slow', (shape, related) => {
     const { driver, hub, heard, publish, iterate } = setUp();
     const counter = { matches: 0 };
     for (let i = 0; i < 10_000; i++) {

@@ -93,7 +93,7 @@ describe('CA bundle', () => {
 });
 
 describe('proxy', () => {
-  test('tunnels HTTPS with a login, and the client verifies the name of a virtual host', async () => {
+  test('tunnels HTTPS with a login, and the client verifies the name of a virtual host @slow', async () => {
     const port = await tlsFront(server.endpoint, 'wildcard');
     const { address, seen } = await forwardProxy('me:p@ss');
     const env = { HTTPS_PROXY: `http://me:p%40ss@${address}`, AWS_CA_BUNDLE: pemFile('wildcard') };

@@ -118,7 +118,7 @@ describe('a locked directory', () => {
   });
 
   test.each(['linux', 'darwin'] as const)(
-    'is granted to exactly one of many concurrent contenders (%s)',
+    'is granted to exactly one of many concurrent contenders (%s) @slow',
     async (os) => {
       // Without Linux's abstract sockets, contenders behave as if they were on different machines.
       vi.spyOn(process, 'platform', 'get').mockReturnValue(os);

@@ -227,7 +227,7 @@ describe('floods', () => {
   test.each([
     ['PING', ping],
     ['SETTINGS', frame(SETTINGS, 0, 0)],
-  ])('%s is unlimited only while the client reads', (_, bytes) => {
+  ])('%s is unlimited only while the client reads @slow', (_, bytes) => {
     const { connection } = connect();
     const burst = Buffer.alloc(bytes.length * 10_000, bytes);
     const count = Math.ceil(limits.http2ControlBytesMax / burst.length);

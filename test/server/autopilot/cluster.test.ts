@@ -35,7 +35,7 @@ test('removes an unresponsive voter, empties its slot, deletes its files, and no
   expect(cluster.voters()).toBe('AB');
 });
 
-test('removes a failed voter, but only marks a second failed voter as down once the cluster is at -min-voters', async () => {
+test('removes a failed voter, but only marks a second failed voter as down once the cluster is at -min-voters @slow', async () => {
   const cluster = await Cluster.of('ABCDE', { controller: { minVoters: 4 } });
   const leader = await cluster.newLeader();
   const [one = '', two = ''] = 'ABCDE'.replace(leader, '').split('');

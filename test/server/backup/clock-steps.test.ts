@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { createBackupFixture, fullCopyNames, hourMs } from './fixture.ts';
 

@@ -133,7 +133,7 @@ test('a running cluster moves from its own certificates to an authority @slow', 
   await roll(pair, issuing(nextText, { caFile }), next.cert);
 });
 
-test('new-epoch identifies a running member through the authority', async () => {
+test('new-epoch identifies a running member through the authority @slow', async () => {
   const caFile = pemFile('ca');
   const pair = await startPair(issuing(oldText), old.cert);
   await Promise.all(pair.map((node) => node.stop()));

@@ -1,3 +1,4 @@
+// @slow
 // Real in-process nodes that find their cluster by name in a boot cluster.
 
 import { rmSync } from 'node:fs';
@@ -76,7 +77,7 @@ describe('nodes started with one boot URI', () => {
     expect(await getClusterId(again[0] as Daemon)).toBe(cluster);
   });
 
-  test('form a new cluster after all of them lose their data directories @slow', async () => {
+  test('form a new cluster after all of them lose their data directories', async () => {
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
     const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
@@ -87,7 +88,7 @@ describe('nodes started with one boot URI', () => {
     expect(kept.sort()).toEqual([...addresses].sort());
   });
 
-  test('form a new cluster after a full restart if all are in-memory @slow', async () => {
+  test('form a new cluster after a full restart if all are in-memory', async () => {
     const dataDirectory = null;
     const all = await Promise.all(
       [0, 1, 2].map((position) => startAt(position, { dataDirectory })),
@@ -102,7 +103,7 @@ describe('nodes started with one boot URI', () => {
     expect(await formCluster(again)).not.toBe(cluster);
   });
 
-  test('wait after losing a data directory while the nodes with data are down @slow', async () => {
+  test('wait after losing a data directory while the nodes with data are down', async () => {
     const all = await Promise.all([0, 1, 2].map((position) => startAt(position)));
     const cluster = await formCluster(all);
     await Promise.all(all.map((daemon) => daemon.stop()));
@@ -115,7 +116,7 @@ describe('nodes started with one boot URI', () => {
     expect(await boot.get('/ctl/boot/test')).toBe(null);
   });
 
-  test('report a wrong secret for the boot cluster @slow', async () => {
+  test('report a wrong secret for the boot cluster', async () => {
     const guarded = await nodes.start('guarded', { secrets: { rw: 'hush', ro: 'ssh' } });
     const uri = `doozer:?ca=${guarded.address}`;
     await expect(

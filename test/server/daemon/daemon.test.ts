@@ -99,7 +99,7 @@ describe('a node that attaches', () => {
     expect(await (await nodes.client(again)).self()).toBe(self);
   });
 
-  test('fails if it bootstrapped its own cluster in an earlier start without --join', async () => {
+  test('fails if it bootstrapped its own cluster in an earlier start without --join @slow', async () => {
     const { address } = await nodes.start('a');
     await (await nodes.start('b')).stop();
     const again = await nodes.start('b', { attach: [address] });

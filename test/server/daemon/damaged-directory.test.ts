@@ -85,7 +85,7 @@ describe('a node that lost its vote and term', () => {
     expect(existsSync(join(nodes.data('0'), 'aside'))).toBe(false);
   });
 
-  test('does not set its data aside if the nodes that respond are in an earlier epoch', async () => {
+  test('does not set its data aside if the nodes that respond are in an earlier epoch @slow', async () => {
     await (await nodes.start('0')).stop();
     cpSync(nodes.data('0'), nodes.data('earlier'), { recursive: true });
     expect((await runOfflineCommand('new-epoch', '--yes', nodes.data('0'))).status).toBe(0);

@@ -1,3 +1,4 @@
+// @slow
 import { afterEach, expect, test } from 'vitest';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';

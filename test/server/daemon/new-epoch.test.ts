@@ -70,7 +70,7 @@ test('one of three nodes continues with all its data, and new members can join',
   expect(await read(await nodes.client(survivor), '/kept/7')).toBe('7');
 });
 
-test('reports that the survivor of two voters has every acknowledged write', async () => {
+test('reports that the survivor of two voters has every acknowledged write @slow', async () => {
   const daemons = await nodes.voters(2);
   const client = await nodes.client(...daemons);
   await client.set('/x', 'y', 0);

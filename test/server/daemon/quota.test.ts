@@ -62,7 +62,7 @@ test('the disk quota has its own alarms and metrics, and keeps out a member that
   await expect(joining).rejects.toThrow("this node's disk quota is 2.0 MiB");
 });
 
-test('a member or replica that is too small for the data does not start', async () => {
+test('a member or replica that is too small for the data does not start @slow', async () => {
   const large = await nodes.start('large');
   const client = await only(large);
   await write(client, 0, 14);

@@ -126,7 +126,7 @@ test('a node restarts on data above its quota, and a new member catches up by sn
   expect(await outcomeOf(cluster, 'B', set('/new', 1))).toBe('ERR_QUOTA_EXCEEDED');
 });
 
-test('a member rejects a snapshot that does not fit, and catches up once the data has shrunk', async () => {
+test('a member rejects a snapshot that does not fit, and catches up once the data has shrunk @slow', async () => {
   const options = withQuota(100 * mib);
   Object.assign(options.node, { snapshotEveryBytes: 2 * mib, catchUpLogBytes: 0 });
   const cluster = await Cluster.of('A', options);
@@ -197,7 +197,7 @@ test('responses that a session retains count towards the quota, and cannot grow 
   expect(treeUsage(driver.state) - empty).toBeLessThan(kib);
 });
 
-test('a registered service instance can enlarge its file at the quota, up to a limit', async () => {
+test('a registered service instance can enlarge its file at the quota, up to a limit @slow', async () => {
   const cluster = await Cluster.of('ABC', withQuota(100 * kib));
   await outcomeOf(cluster, 'A', set('/service/web/a', 30));
   await fill(cluster, 'A');

@@ -38,7 +38,7 @@ test.each([1, 2, 3, 4].slice(0, scale(4)))(
   },
 );
 
-test('random overwrites leave less than twice the live bytes, and move each byte at most once', async () => {
+test('random overwrites leave less than twice the live bytes, and move each byte at most once @slow', async () => {
   const { below } = createPrng(1);
   const bench = await StoreBench.create();
   for (let i = 0; i < 300; i++) bench.set(`/f/${i}`, text(i));

@@ -1,3 +1,4 @@
+// @slow
 import { expect, test } from 'vitest';
 import { allLost, memoryDisk } from '../../support/memory-disk.ts';
 import { createWal, entry, makeHardState, open, persist, textIn } from './support.ts';

@@ -405,7 +405,7 @@ it('succeeds when a dying instance closes a pooled connection and then a new one
 });
 
 it.each(['has left', 'fails its checks'])(
-  'retries the requests of an instance whose host is dead, once it %s',
+  'retries the requests of an instance whose host is dead, once it %s @slow',
   async (how) => {
     const { directory, port } = await startProxy({ timeouts: { connectMs: 500 } });
     // The server freezes on its first request, so it accepts no more connections.

@@ -1,3 +1,4 @@
+// @slow
 // Pruning of old saves in a kept directory's store.
 import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';

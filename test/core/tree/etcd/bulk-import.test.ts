@@ -1,3 +1,4 @@
+// @slow
 import { expect, it } from 'vitest';
 import { createPrng, limits } from '../../../../src/base/index.ts';
 import {

@@ -120,7 +120,7 @@ describe('transactions', () => {
     expect(new EtcdDriver().run({ ...txn(), compares: [compare] }).succeeded).toBe(true);
   });
 
-  it('bounds the values that ignoreValue rewrites', () => {
+  it('bounds the values that ignoreValue rewrites @slow', () => {
     const tree = new EtcdDriver({ checked: false });
     const count = limits.etcdReusedBytesMax / 2 ** 20 + 1;
     for (let i = 0; i < count; i++)
@@ -321,7 +321,7 @@ it('encodes and decodes every kind of reply', () => {
 });
 
 it.each([1, 1024])(
-  'frees a rejected change that follows %i others in the history',
+  'frees a rejected change that follows %i others in the history @slow',
   async (count) => {
     const change = (n: number) =>
       withChange(etcd, { ...createTombstone('a', n + 1), version: n }, etcd.keys.get('a') ?? null);

@@ -1,3 +1,4 @@
+// @slow
 // The index also serves the files under /etcd. These tests compare them with a sorted list.
 import { deepStrictEqual } from 'node:assert';
 import { expect, test } from 'vitest';

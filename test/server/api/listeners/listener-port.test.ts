@@ -1,3 +1,4 @@
+// @slow
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { connect, createServer as createNetServer } from 'node:net';

@@ -1,3 +1,4 @@
+// @slow
 // Tests that native and legacy clients wait for memory, and that only stalled ones are disconnected.
 import { expect, test, vi } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';

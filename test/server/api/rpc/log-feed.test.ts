@@ -1,3 +1,4 @@
+// @slow
 // The log feed as external readers see it, using a real node, server and client with simulated
 // time.
 import { expect, test } from 'vitest';

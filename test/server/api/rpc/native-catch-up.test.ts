@@ -1,3 +1,4 @@
+// @slow
 // Watches read history in slices, interleaved with apply, no matter how many catch up at once.
 import { expect, test } from 'vitest';
 import { limits } from '../../../../src/base/index.ts';

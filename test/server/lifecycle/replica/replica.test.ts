@@ -102,7 +102,7 @@ describe('a replica', () => {
     expect(chained.node?.status().replica?.relayChain).toHaveLength(1);
   });
 
-  test('quickly finds the one live address among many, even after all have failed', async () => {
+  test('quickly finds the one live address among many, even after all have failed @slow', async () => {
     const scripted = await ScriptedCluster.of(1);
     const replica = createReplica(scripted.cluster, 'X');
     const beganMs = scripted.world.nowMs;
@@ -125,7 +125,7 @@ describe('a replica', () => {
     expect(sourceOf(replica)).not.toBe('b:1');
   });
 
-  test('holds locks and leases for its clients', async () => {
+  test('holds locks and leases for its clients @slow', async () => {
     const { scripted, client } = await withReplica();
     const lock = await scripted.done(client.lock('/lock', { lengthMs: 2000 }));
     await scripted.pass(6000);

@@ -349,7 +349,7 @@ describe('hellos', () => {
   ];
 
   test.each(refusals)(
-    'with %s are rejected and logged once at each end',
+    'with %s are rejected and logged once at each end @slow',
     async (_, forA, forB, reason) => {
       const [a, b] = [await startPeer(nodeA, forA), await startPeer(nodeB, forB)];
       a.links.setPeers(peersOf(b));

@@ -81,7 +81,7 @@ it('reports that the role root may read and write all keys', async () => {
   ]);
 });
 
-it('expires a token that is not used', async () => {
+it('expires a token that is not used @slow', async () => {
   vi.useFakeTimers({ toFake: ['Date'] });
   onTestFinished(() => void vi.useRealTimers());
   const node = await startNode({}, { server: { etcdTokenTtlMs: 60_000 } });
@@ -95,7 +95,7 @@ it('expires a token that is not used', async () => {
   await expect(useAfter(61_000)).rejects.toThrow('invalid auth token');
 });
 
-it('keeps secrets working, hides users from readers, and stays closed after auth disable', async () => {
+it('keeps secrets working, hides users from readers, and stays closed after auth disable @slow', async () => {
   const node = await startNode({ secret: 'the-secret', readOnlySecret: 'the-reader' });
   const operator = await node.grpc().logIn('root', 'the-secret');
   await addUsers(operator);

@@ -175,7 +175,7 @@ describe('events', () => {
     ]);
   });
 
-  test('sends a revision of many batches whole, live and from the history', () => {
+  test('sends a revision of many batches whole, live and from the history @slow', () => {
     const { etcd, call, create } = openStream();
     const keys = Array.from({ length: 2000 }, (_, i) => `k${1000 + i}`);
     for (let at = 0; at < keys.length; at += 100)
@@ -189,7 +189,7 @@ describe('events', () => {
     expect(received).toEqual([[], keys, [], keys]);
   });
 
-  test('encodes a very large revision in slices, and keeps later responses behind it', () => {
+  test('encodes a very large revision in slices, and keeps later responses behind it @slow', () => {
     const { etcd, call, create } = openStream();
     const keys = [...'abcdef'];
     for (const key of keys) etcd.write({ [key]: 'x'.repeat(1_000_000) });

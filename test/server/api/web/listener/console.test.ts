@@ -144,7 +144,7 @@ test("the programs' answers follow the user's permissions", async () => {
   expect((await send('GET', list, fromConsole)).status).toBe(401);
 });
 
-test('the history is paged, says where it ends, and omits unreadable files', async () => {
+test('the history is paged, says where it ends, and omits unreadable files @slow', async () => {
   const { client, send, get } = await start({ secrets });
   await client.set('/ctl/access/app', accessFile({ read: ['/d/open'] }, 'app.one'), -1);
   const hidden = await client.set('/d/hidden', 'private', -1);
@@ -173,7 +173,7 @@ test('the history is paged, says where it ends, and omits unreadable files', asy
     expect((await send('GET', bad, app)).status, bad).toBe(400);
 });
 
-test('the routes for many values need a secret, and omit unreadable files', async () => {
+test('the routes for many values need a secret, and omit unreadable files @slow', async () => {
   const { client, get, send } = await start({ secrets });
   await client.set('/ctl/access/app', accessFile({ read: ['/d/*n-open'] }, 'app.one'), -1);
   const expectFiltered = async (url: string) => {

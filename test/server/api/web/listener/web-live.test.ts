@@ -1,3 +1,4 @@
+// @slow
 // The web port as browsers and legacy dashboards see it, without running any page scripts.
 
 import { connect } from 'node:net';
