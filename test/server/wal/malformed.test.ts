@@ -97,3 +97,13 @@ test('a check reports a malformed segment in a directory without an identity', a
     problems: [{ file: segment }],
   });
 });
+
+test('a check reports a malformed entry in a directory without a state, and advises no rebuild', async () => {
+  const disk = await damaged(segment, 'record', 1, 56);
+  for (const name of ['rejoin', 'state']) await disk.remove(name);
+  expect(await checkDataDir(disk)).toMatchObject({
+    verdict: 'unusable',
+    problems: [{ file: 'state' }, { file: 'log' }],
+    remedy: null,
+  });
+});

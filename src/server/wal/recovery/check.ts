@@ -134,6 +134,9 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
   const loadEntries = async () =>
     examined && identity && state ? (await examineDataDir(asAtStart, identity, state)).entries : [];
   if (latest !== undefined) problems.push(...(await checkValues(disk, latest.path, loadEntries)));
+  // The search for a remedy reads files that an earlier problem has hidden.
+  const remedy =
+    worstVerdict(problems) === 'unusable' ? await attempt(() => findRemedy(disk, problems)) : null;
   return {
     folder: disk.name,
     verdict: worstVerdict(problems),
@@ -150,7 +153,7 @@ export async function checkDataDir(disk: Disk): Promise<DataDirReport> {
       (name) => `${dataDirNames.damaged}/${name}`,
     ),
     problems: deduplicate(problems),
-    remedy: worstVerdict(problems) === 'unusable' ? await findRemedy(disk, problems) : null,
+    remedy,
   };
 }
 
