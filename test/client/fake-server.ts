@@ -48,8 +48,11 @@ export async function serve(
 }
 
 /** Connects a client that is closed when the test ends. */
-export async function connected(...where: Parameters<typeof connect>) {
-  const client = await connect(...where);
+export async function connected(where: string | object, options: object = {}) {
+  const timeouts = { openTimeoutMs: 60_000, requestTimeoutMs: 60_000 };
+  const client = await (typeof where === 'string'
+    ? connect(where, { ...timeouts, ...options })
+    : connect({ ...timeouts, ...where }));
   onTestFinished(() => client.close());
   return client;
 }

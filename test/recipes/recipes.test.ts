@@ -87,9 +87,9 @@ test('the second candidate takes over when the leader dies', async () => {
 });
 
 test('a cron job that starts on several machines runs once @slow', async () => {
-  const today = new Date().toISOString().slice(0, 10);
+  const today = '2028-02-29';
   const lock = await client.lock('/locks/clean-up');
-  const machines = Array.from({ length: 4 }, () => run('cron').ended);
+  const machines = Array.from({ length: 4 }, () => run('cron+onLeapDay').ended);
   await until(
     async () => (await client.list('/locks/clean-up').toArray()).length === 5,
     'all machines are waiting',

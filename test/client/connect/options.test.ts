@@ -40,7 +40,7 @@ describe('the options of connect()', () => {
   it('cause a process warning if a timeout is misnamed', async () => {
     const { address } = await serve(new FakeCluster());
     const warned = once(process, 'warning');
-    await connected({ uri: address, timeout: 1 });
+    await (await connect({ uri: address, timeout: 1 })).close();
     expect((await warned)[0]).toMatchObject({
       name: 'DoozerWarning',
       message: 'There is no option "timeout", so it is ignored; did you mean "requestTimeoutMs"?',
