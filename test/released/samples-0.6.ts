@@ -46,13 +46,13 @@ sample(
       await sandbox.output(`${doozer} undo --change ${id} --yes`);
       expect((await client.get(path)).text()).toBe('first');
     }
-    // 0.6.0 also marked imports of numbered records as lists, so its mark does not permit a deletion.
     const input = '{"list": [{}, {"host": "c"}]}';
-    expect(await sandbox.run('current', `${doozer} import /marked-2`, input)).toMatchObject({
-      out: 'changed /marked-2/list/1/host\n',
-      err: expect.stringContaining('only --prune deletes the other files there'),
-    });
-    expect(await client.get('/marked-2/list/2/host')).not.toBe(null);
+    const imported = await sandbox.run('current', `${doozer} import /marked-2`, input);
+    expect(imported.out).toContain('changed /marked-2/list/1/host\n');
+    // 0.6.0 also marked imports of numbered records as lists, so its mark does not permit a deletion.
+    const isKept = sandbox.version === '0.6.0';
+    expect(imported.err.includes('only --prune deletes the other files there')).toBe(isKept);
+    expect((await client.get('/marked-2/list/2/host')) !== null).toBe(isKept);
   },
 );
 

@@ -19,6 +19,9 @@ import { eventually } from '../support/until.ts';
 /** As long as a test may take, so that a slow machine fails no request. */
 export const patienceMs = 300_000;
 
+/** Matches the error of a command that has given up connecting. No option extends its few seconds. */
+export const connectTimeout = /no connection within \d+ ms|Cannot reach \S+ no response/;
+
 export const top = fileURLToPath(new URL('../../', import.meta.url));
 
 /** Connects with the library of a release, and with timeouts that a slow machine does not reach. */
@@ -90,9 +93,13 @@ export class Sandbox {
     });
   }
 
-  /** Runs a `doozer` or `doozerd` command line to completion. */
+  /** Runs a `doozer` or `doozerd` command line to completion, again if it was too slow to connect. */
   run(version, line, input) {
-    return this.node(this.#args(version, line), input);
+    return eventually(async () => {
+      const result = await this.node(this.#args(version, line), input);
+      if (result.code !== 0 && connectTimeout.test(result.err)) throw new Error(result.err);
+      return result;
+    });
   }
 
   /** Starts a command line of `doozer` or `doozerd`, with the additional variables `env`. */

@@ -2,6 +2,7 @@ import { afterAll, beforeAll, expect, it, type TestContext } from 'vitest';
 import { releases } from '../../../firedrills/support/released.ts';
 import { rejectUnknownOptions } from '../../support/options.ts';
 import { hasPrograms } from '../../support/programs.ts';
+import { connectTimeout } from '../support.ts';
 import { checkAgainst, checkOutcome, findDifferences, formatOutcomes } from './compare.ts';
 import { type Row, rowFields } from './row.ts';
 import { clusterRows } from './rows/cluster.ts';
@@ -52,6 +53,9 @@ function testRow(row: Row, test: (context: TestContext) => Promise<void>): void 
   it.runIf(hasPrograms('bash', ...programs))(row.name, test);
 }
 
+/** A row runs again if one of its commands was too slow to connect. */
+const attemptsMax = 3;
+
 /** Starts a node for each `[client, node]`, and returns a function that runs a row on some of them. */
 function useStages(pairs: Record<string, string[]>) {
   const stages = new Map(Object.keys(pairs).map((name) => [name, new Stage()]));
@@ -59,10 +63,14 @@ function useStages(pairs: Record<string, string[]>) {
     await Promise.all([...stages].map(([name, stage]) => stage.start(...pairs[name])));
   });
   afterAll(() => Promise.all([...stages.values()].map((stage) => stage.stop())));
-  return async (row: Row, signal: AbortSignal, names: string[]) =>
-    Object.fromEntries(
-      await Promise.all(names.map(async (name) => [name, await stages.get(name).run(row, signal)])),
-    );
+  return async (row: Row, signal: AbortSignal, names: string[]) => {
+    for (let attempt = 1; ; attempt++) {
+      const outcomes = await Promise.all(names.map((name) => stages.get(name).run(row, signal)));
+      const wasSlow = outcomes.some(({ errors, output }) => connectTimeout.test(errors + output));
+      if (!wasSlow || attempt === attemptsMax)
+        return Object.fromEntries(names.map((name, i) => [name, outcomes[i]]));
+    }
+  };
 }
 
 /** Declares a test for each of `selected`, which compares this build with the releases that `pick` returns. */
