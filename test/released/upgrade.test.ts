@@ -1,10 +1,10 @@
 // A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
+// @slow
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, it } from 'vitest';
 import { freePorts } from '../../firedrills/support/processes.ts';
 import { newestVersion } from '../../src/core/tree/index.ts';
-import { isQuick } from '../support/scale.ts';
 import { eventually } from '../support/until.ts';
 import { latest, latestToFinish, pickReleases } from './selection.ts';
 import { connectReleased, patienceMs, Sandbox } from './support.ts';
@@ -19,7 +19,7 @@ async function startProgram(installed, addresses) {
   const write = async () => {
     while (!isStopping) {
       written.push((await client.count('/counter', 1)).value);
-      await delay(isQuick ? 100 : 20);
+      await delay(20);
     }
     await client.delete('/counter', -1);
   };
@@ -112,7 +112,7 @@ describe.each(pickReleases(latest))('a cluster of $version', ({ version, behavio
     // The leader is upgraded last, and one node is rolled back as late as that is possible.
     for (const i of [1, 2]) await restart(i, 'current');
     if (hasNewRules) {
-      for (const to of isQuick ? [] : [version, 'current']) await restart(1, to);
+      for (const to of [version, 'current']) await restart(1, to);
       const early = await sandbox.run('current', `doozer -a ${addresses[0]} finish-upgrade`);
       expect(early.code).toBe(2);
     }
@@ -121,13 +121,12 @@ describe.each(pickReleases(latest))('a cluster of $version', ({ version, behavio
     expect(await doozer('finish-upgrade')).toMatchObject({ code: 0 });
     await progress();
     expect(await healthy(running)).toBe(false);
-    if (!hasNewRules && !isQuick) await restart(1, version);
+    if (!hasNewRules) await restart(1, version);
 
     const { written, watched, isLockLost } = await program.stop();
     expect(written).toEqual(written.map((_, i) => i + 1));
     expect(watched).toEqual(written);
     expect(isLockLost).toBe(false);
-    if (isQuick) return;
 
     // The founder's release can now neither join nor open a data directory.
     const joining = `doozerd -l ${outsider} -w false -data none -a ${addresses[0]}`;
