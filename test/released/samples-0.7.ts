@@ -135,7 +135,8 @@ const secure = { programs: hasAuthorityExpired ? ['faketime'] : [] };
 function keepAuthorityValid(sandbox) {
   if (!hasAuthorityExpired) return;
   const LD_PRELOAD = execFileSync('faketime', ['now', 'printenv', 'LD_PRELOAD']).toString().trim();
-  sandbox.env = { LD_PRELOAD, FAKETIME: '@2027-01-04 00:00:00', FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+  const FAKETIME = `-${Math.floor((Date.now() - Date.parse('2027-02-01')) / 1000)}`;
+  sandbox.env = { LD_PRELOAD, FAKETIME, FAKETIME_DONT_FAKE_MONOTONIC: '1' };
 }
 
 const readVariable = (sandbox, name) =>

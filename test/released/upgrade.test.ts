@@ -1,5 +1,5 @@
-// A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
 // @slow
+// A rolling upgrade from each release, as docs/operations/upgrade.md describes it. firedrills/upgrade adds a checked load.
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { describe, it } from 'vitest';
