@@ -25,7 +25,7 @@ const run = (night: number | string) =>
   });
 const listSteps = (night: number | string) =>
   run(night)
-    .stdout.replace(/--seed \d+/g, '')
+    .stdout.replace(/--seed \d+|RELEASE_TURN=\d+ /g, '')
     .match(/^\+ .*/gm);
 
 describe.runIf(hasPrograms('bash'))('the nightly run', () => {

@@ -12,11 +12,11 @@ export const latestToFinish = releases.findLast(
 
 /**
  * Returns the candidates that only the nightly tier tests: the one whose turn it is according to
- * `RANDOM_SEED`, or all of them without that variable. Successive rows get successive candidates.
+ * `RELEASE_TURN`, or all of them without that variable. Successive rows get successive candidates.
  */
 export function pickNightly<T>(candidates: readonly T[], row = 0): readonly T[] {
   if (!isNightly) return [];
-  const seed = process.env['RANDOM_SEED'];
+  const seed = process.env['RELEASE_TURN'];
   return candidates.filter(
     (_, i) => seed === undefined || i === (Number(seed) + row) % candidates.length,
   );
