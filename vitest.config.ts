@@ -82,7 +82,7 @@ const layoutsByTier = {
   // Each worker spends seconds on loading and optimising the code, so a short run starts few of them.
   quick: {
     projects: [alone, createProject('main', ['test/**/*.test.ts'], isolatedTests, logicOptions)],
-    maxWorkers: Math.min(2 * cores, 8),
+    maxWorkers: Math.min(cores + 1, 8),
     testNamePattern: /^(?!.*@slow)/s,
   },
   full: { projects: [alone, integration, logic], maxWorkers: 2 * cores + 2 },

@@ -171,22 +171,26 @@ function findStepsSinceSave(steps: readonly ComparedStep[]): readonly ComparedSt
   return since.some(({ action }) => ['force', 'add', 'add-learner'].includes(action)) ? [] : since;
 }
 
-/** Finds the members that ran on a restored snapshot, and were then restored from it again. */
+/** Finds the members that ran in a restored cluster, and were then restored from its snapshot again. */
 function findRepeatedRestore(steps: readonly ComparedStep[]): Cause | null {
   const since = findStepsSinceSave(steps);
-  const repeated = [...new Set(since.map(({ member }) => member))].filter((name) => {
-    const own = since.filter(({ member }) => member === name);
-    const between = own.slice(
-      own.findIndex(isRestore) + 1,
-      Math.max(0, own.findLastIndex(isRestore)),
-    );
-    return between.some(({ action }) => action === 'start');
-  });
+  const restored = new Set<string>();
+  const started = new Set<string>();
+  const repeated: string[] = [];
+  for (const step of since) {
+    const { action, doozer, member } = step;
+    if (action === 'start' && restored.has(member) && !doozer.summary.startsWith('exits'))
+      started.add(member);
+    if (!isRestore(step)) continue;
+    // Two members are a majority of the drill's cluster.
+    if (started.has(member) && started.size >= 2 && !repeated.includes(member))
+      repeated.push(member);
+    restored.add(member);
+  }
   if (repeated.length === 0) return null;
   return {
     name: `the same snapshot was restored again on ${repeated.join(' and ')}`,
     explains: (defect) => isAbsence(defect, repeated),
-    // Two members are a majority of the drill's cluster.
     keepsQuorum: repeated.length < 2,
   };
 }

@@ -43,6 +43,8 @@ it.runIf(hasPrograms('bash'))(
     await eventually('cat start.log').toContain('with 3 voters');
 
     expect(await run(replace.replace(/^sleep .*/ms, ''))).toMatch(/^\d+\n$/);
+    // The other examples start a dozen programs.
+    if (isQuick) return void (await run('kill $(jobs -pr); wait'));
 
     expect(await run(apply)).toContain('+ greeting: "hello"');
     writeFileSync(join(clone, 'greeter.mts'), program);
@@ -70,7 +72,6 @@ it.runIf(hasPrograms('bash'))(
     await eventually(members, 2000).toMatch(new RegExp(`${spare} +(leader|voter|follower)`));
     expect(await run(members)).not.toContain(killed);
     await run('kill $(jobs -pr); wait');
-    if (isQuick) return;
 
     await run('node tools/start.mjs >restart.log 2>&1 &');
     await eventually('cat restart.log').toContain('with 3 voters');

@@ -207,20 +207,23 @@ it.each<[string, Defect[], boolean]>([
 });
 
 const twice = (name: string) => `restore ${name}, start ${name}, wipe ${name}, restore ${name}`;
+const running = 'save b, restore b, start b';
 
 it.each<[string, Defect[], boolean]>([
-  [`save b, ${twice('a')}`, deadVoter, true],
-  [`save b, ${twice('c')}`, deadVoter, false],
-  [`save b, ${twice('a')}`, [outage], false],
-  [`save b, ${twice('a')}, ${twice('c')}`, [outage, defect('not serving', 'b')], true],
-  [`save b, ${twice('a')}, ${twice('c')}`, [outage, lost], false],
-  [`save b, ${twice('a')}, wipe a, add a`, deadVoter, false],
-  [`save b, ${twice('a')}: failed`, deadVoter, false],
-  ['save b, restore a, wipe a, restore a, start a', deadVoter, false],
-  ['save b, start a, stop a, restore a', deadVoter, false],
+  [`${running}, ${twice('a')}`, deadVoter, true],
+  [`${running}, ${twice('c')}`, deadVoter, false],
+  [`${running}, ${twice('a')}`, [outage], false],
+  [`${running}, ${twice('a')}, ${twice('c')}`, [outage, defect('not serving', 'b')], true],
+  [`${running}, ${twice('a')}, ${twice('c')}`, [outage, lost], false],
+  [`${running}, ${twice('a')}, wipe a, add a`, deadVoter, false],
+  [`${running}, ${twice('a')}: failed`, deadVoter, false],
+  [`save b, ${twice('a')}`, deadVoter, false],
+  [`${running}, restore a, start a: exits with 1, restore a`, deadVoter, false],
+  [`${running}, restore a, wipe a, restore a, start a`, deadVoter, false],
+  [`${running}, start a, stop a, restore a`, deadVoter, false],
   ['save b, start a, stop a', deadVoter, false],
-  ['save b, restore a, start a, save b, restore a', deadVoter, false],
-  ['save b, restore a, start a, save b: failed, restore a', deadVoter, true],
+  [`${running}, restore a, start a, save b, restore a`, deadVoter, false],
+  [`${running}, restore a, start a, save b: failed, restore a`, deadVoter, true],
 ])('after the restores "%s", expects the defects %j: %s', (list, defects, isExpected) => {
   expect(explainWorse(parseOutcomes(list), [], defects) !== null).toBe(isExpected);
 });

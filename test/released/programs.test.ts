@@ -75,7 +75,7 @@ describe('the sample programs compile', () => {
     expect(await compile(compiler, programs, ...strictest)).toEqual(success);
   });
 
-  it('against the current types with only --strict', async () => {
+  it('against the current types with only --strict @slow', async () => {
     expect(await compile('typescript-7', programs)).toEqual(success);
   });
 

@@ -29,7 +29,7 @@ const recordsWriters = ({ version }) => version !== '0.1.0';
 
 sample(
   'three nodes have every file at its revision, and finish the upgrade',
-  { needs: ['29146', '29147', '29148'], isMain: true },
+  { needs: ['29146', '29147', '29148'] },
   async (sandbox) => {
     const ports = [29146, 29147, 29148];
     const clients = await Promise.all(ports.map((port) => sandbox.open('released', port, port)));
@@ -70,7 +70,7 @@ sample(
 
 sample(
   'a single node loads its snapshot and the log after it',
-  { needs: ['lone'] },
+  { needs: ['lone'], isMain: true },
   async (sandbox) => {
     const client = await sandbox.open('lone', 29149, 'lone');
     const printed = sandbox.lines('expected-lone.txt');

@@ -167,7 +167,10 @@ export class GrpcClient {
     request: Init<RequestOf<Name>> = {} as never,
     headers: Record<string, string> = {},
   ): Promise<ResponseOf<Name>> {
-    return this.stream(name, headers).send(request).halfClose().next();
+    const stream = this.stream(name, headers).send(request).halfClose();
+    const error = await stream.ended;
+    if (error !== null) throw error;
+    return stream.next();
   }
 
   put(key: string, value: string, lease = 0n): Promise<ResponseOf<'put'>> {

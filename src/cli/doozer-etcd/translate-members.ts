@@ -86,10 +86,15 @@ export function translateMembers(
   const addresses = isSoleMember ? [] : members.map(toDialAddress);
   if (new Set(addresses).size < addresses.length)
     throw t.invalidFlagError('initial-cluster', 'a different URL for each member');
-  if (t.settings.has('seed-count') && !t.settings.has('seed'))
+  if (t.settings.has('seed-count') && !(isSoleMember && t.settings.has('seed')))
     throw t.unsupportedFlagError(
       'initial-cluster',
       'it lists each member, so remove DOOZERD_SEED_COUNT',
+    );
+  // Released versions accept this unless --data-dir is given, so it cannot become an error.
+  if (restored && !isSoleMember && t.settings.has('seed'))
+    t.warn(
+      `DOOZERD_SEED replaces the ${members.length} members of the restored snapshot, so each may start a cluster of its own; remove that variable`,
     );
   // As in etcd, a new member finds its reservation by its own entry in --initial-cluster.
   const listed =

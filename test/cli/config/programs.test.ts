@@ -77,7 +77,7 @@ test('the fourth node is a replica, and no member', async () => {
 
 test.each([
   ['document', '/shop.yaml', '/shop.yaml', 'workers: 4'],
-  ['directory', '/shop', '/shop/workers', '4'],
+  ['directory (@slow)', '/shop', '/shop/workers', '4'],
 ])(
   'a %s is checked by the programs on every node, and then confirmed',
   async (_, path, file, body) => {

@@ -5,6 +5,8 @@ import { join } from 'node:path';
 import { getCiphers } from 'node:tls';
 import { afterAll, expect, test } from 'vitest';
 import { etcdFlags, findEtcdFlag } from '../../../src/cli/doozer-etcd/flags.ts';
+import { translateMembers } from '../../../src/cli/doozer-etcd/translate-members.ts';
+import { Translation } from '../../../src/cli/doozer-etcd/translation.ts';
 import { doozerd } from '../../../src/cli/doozerd/main.ts';
 import { pemFile } from '../../support/certificates.ts';
 import { hasPrograms } from '../../support/programs.ts';
@@ -154,6 +156,20 @@ test('accepts DOOZERD_SEED_COUNT only with DOOZERD_SEED, for which a waiting nod
   expect((await run('', count)).errors).toContain('remove DOOZERD_SEED_COUNT');
   const { options } = await run('', { ...count, DOOZERD_SEED: '127.0.0.1:2390' });
   expect(options).toMatchObject({ seeds: ['127.0.0.1:2390'], seedCount: 1 });
+});
+
+test('warns of DOOZERD_SEED beside restored members, and rejects a count there', () => {
+  const restoredPeerUrls = [['http://127.0.0.1:2380'], ['http://b:2380']];
+  const translate = (...names: string[]) => {
+    const warnings = [];
+    const own = new Map(names.map((name) => [name, { source: 'env', name, values: ['1'] }]));
+    const translation = new Translation(new Map(), own, (text) => warnings.push(text));
+    translateMembers(translation, 'a', { restoredPeerUrls }, undefined);
+    return warnings;
+  };
+  expect(translate()).toEqual([]);
+  expect(translate('seed')).toEqual([expect.stringContaining('replaces the 2 members')]);
+  expect(() => translate('seed', 'seed-count')).toThrow('remove DOOZERD_SEED_COUNT');
 });
 
 test('a configuration file replaces the flags, in any encoding', async () => {

@@ -76,8 +76,8 @@ for (const { isAvailable, launch, name } of systems) {
         const { child, pids, said } = await start(options, script, stubborn, 2);
         child.kill('SIGTERM');
         await once(child, 'close');
+        expect.soft(pids.filter(isRunning)).toEqual([]);
         expect(said.output.match(/TERM.*/g)).toEqual(['TERM']);
-        expect(pids.filter(isRunning)).toEqual([]);
       });
     });
 

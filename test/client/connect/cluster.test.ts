@@ -189,7 +189,7 @@ describe('a client of real nodes', () => {
     }
   });
 
-  it('passes a lock between clients of different nodes with increasing tokens, and leaves no files', async () => {
+  it('passes a lock between clients of different nodes with increasing tokens, and leaves no files @slow', async () => {
     const clients = await Promise.all([...nodes, ...nodes].map((node) => testNodes.client(node)));
     const tokens: number[] = [];
     let inside = 0;

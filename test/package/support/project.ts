@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createNpmEnv } from '../../../tools/lib/npm-env.mjs';
-import { isNightly } from '../../support/scale.ts';
+import { isNightly, isQuick } from '../../support/scale.ts';
 
 /** The exit code and output of a command. */
 type CommandResult = { readonly code: number; readonly out: string; readonly err: string };
@@ -29,15 +29,12 @@ const inTop = (...path: string[]): string => join(top, 'node_modules', ...path);
 export class Project {
   readonly folder = mkdtempSync(join(tmpdir(), 'doozer-package-'));
 
-  /** Packs the current build and installs it. */
+  /** Installs the current build. */
   async install(): Promise<void> {
-    const pack = [join(top, 'tools', 'lib', 'pack.mjs'), this.folder];
-    const archive = (await must(command(top, process.execPath, pack))).trim();
     this.write('package.json', JSON.stringify({ name: 'user', private: true, type: 'module' }));
     this.#copyDependencies();
-    const flags = ['--offline', '--ignore-scripts', '--no-audit', '--no-fund'];
-    const cache = ['--cache', join(this.folder, '.cache')];
-    await must(command(this.folder, 'npm', ['install', ...flags, ...cache, archive]));
+    if (isQuick) this.#copyPackage();
+    else await this.#installArchive();
     // Only the compiler and the examples need these.
     for (const name of ['@types/node', 'undici-types', 'zod', 'valibot'])
       this.#copy(`node_modules/${name}`);
@@ -79,6 +76,24 @@ export class Project {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
+  async #installArchive(): Promise<void> {
+    const pack = [join(top, 'tools', 'lib', 'pack.mjs'), this.folder];
+    const archive = (await must(command(top, process.execPath, pack))).trim();
+    const flags = ['--offline', '--ignore-scripts', '--no-audit', '--no-fund'];
+    const cache = ['--cache', join(this.folder, '.cache')];
+    await must(command(this.folder, 'npm', ['install', ...flags, ...cache, archive]));
+  }
+
+  /** Copies what package.json lists, because npm needs 15 s of CPU time to pack and unpack it. */
+  #copyPackage(): void {
+    const { bin, files } = JSON.parse(readFileSync(join(top, 'package.json'), 'utf8'));
+    const modules = join(this.folder, 'node_modules');
+    for (const path of ['package.json', ...files.filter((path) => !path.includes('*'))])
+      this.#copy(path, join('node_modules', 'doozer', path));
+    for (const [name, file] of Object.entries(bin))
+      symlinkSync(join(modules, 'doozer', file), join(modules, '.bin', name));
+  }
+
   /** Copies the production dependencies in the lock file, and the `.bin` links that npm expects. */
   #copyDependencies(): void {
     const lock: unknown = JSON.parse(readFileSync(join(top, 'package-lock.json'), 'utf8'));
@@ -94,8 +109,8 @@ export class Project {
     }
   }
 
-  #copy(path: string): void {
-    const parent = dirname(join(this.folder, path));
+  #copy(path: string, target = path): void {
+    const parent = dirname(join(this.folder, target));
     mkdirSync(parent, { recursive: true });
     execFileSync('cp', ['-R', join(top, path), parent]);
   }

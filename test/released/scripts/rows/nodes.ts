@@ -118,7 +118,8 @@ const rows: Row[] = [
     notes: ['A sole empty node whose seed is a Service'],
     sh: sh`${seedByProxy}
       seed_by_proxy`,
-    warns: /--seed-count 1 only if this node is meant to be the whole cluster/,
+    warns:
+      /--seed-count 1 only if this node is meant to be the whole cluster, and that cluster has never run/,
     differs: fromEach(['0.3.0', '0.4.0', '0.5.0', '0.6.0'], {
       in: ['output'],
       conflicts: '0.7.0 waits, because the first node behind a load balancer sees the same',

@@ -1,4 +1,3 @@
-// @slow
 // Nodes whose only seed stands for all of them. The simulator's checkers reject a second cluster.
 import { describe, expect, test } from 'vitest';
 import { evaluateVotes } from '../../../../src/server/lifecycle/bootstrap/seeds/counted.ts';
@@ -14,14 +13,14 @@ async function expectWait(script, reason, forMs = 10_000) {
 }
 
 describe('without a count', () => {
-  test.each(kinds)('three nodes behind a %s name wait, and ask for it', async (kind) => {
+  test.each(kinds)('three nodes behind a %s name wait, and ask for it @slow', async (kind) => {
     const script = new ScriptedFleet(kind);
     script.start(3);
     await expectWait(script, /operator action required.*set --seed-count/);
   });
 
   test.each(kinds)(
-    'the first node behind a %s name waits, even once it is listed alone',
+    'the first node behind a %s name waits, even once it is listed alone @slow',
     async (kind) => {
       const script = new ScriptedFleet(kind);
       script.fleet.add();
@@ -52,7 +51,7 @@ describe('without a count', () => {
     await script.untilMembers(1);
   });
 
-  test('a node does not trust a first answer that lists only itself', async () => {
+  test('a node does not trust a first answer that lists only itself @slow', async () => {
     const script = new ScriptedFleet('complete');
     script.fleet.isListed = ({ address }, caller) =>
       address === caller || script.world.nowMs > 1000;
@@ -62,7 +61,7 @@ describe('without a count', () => {
   });
 });
 
-describe('with a count', () => {
+describe('with a count @slow', () => {
   test.each(kinds)(
     'nodes behind a %s name form one cluster, which others join without it',
     async (kind) => {
@@ -151,7 +150,7 @@ describe('with a count', () => {
   });
 });
 
-test('members that have all moved find each other through the name', async () => {
+test('members that have all moved find each other through the name @slow', async () => {
   const script = await ScriptedFleet.of(5, 0, { silenceMs: 0 });
   for (const machine of script.fleet.machines) {
     machine.kill();

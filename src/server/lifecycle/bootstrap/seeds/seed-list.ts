@@ -118,7 +118,7 @@ export class SeedList {
   #askForCount(seed: string, evidence: string): DiscoveryDecision {
     const flag = getAdvice(this.#context.deps.options.program).option('seed-count');
     const alone = evidence.startsWith(indirectSeed)
-      ? `; use ${flag} 1 only if this node is meant to be the whole cluster`
+      ? `; use ${flag} 1 only if this node is meant to be the whole cluster, and that cluster has never run`
       : '';
     return waitDecision(
       `the seed ${seed} ${evidence}, and no member of a cluster responds there; to bootstrap one, set ${flag} on every node to the number of initial voters${alone}`,
