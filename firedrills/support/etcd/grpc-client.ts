@@ -161,14 +161,14 @@ export class GrpcClient {
     return new GrpcStream(this.session, name, { ...this.headers, ...headers });
   }
 
-  /** Makes a unary call. @throws GrpcError */
+  /** Returns the response of a unary call, or the first of a stream. @throws GrpcError */
   async call<Name extends MethodName>(
     name: Name,
     request: Init<RequestOf<Name>> = {} as never,
     headers: Record<string, string> = {},
   ): Promise<ResponseOf<Name>> {
     const stream = this.stream(name, headers).send(request).halfClose();
-    const error = await stream.ended;
+    const error = methods[name].streamsResponses ? null : await stream.ended;
     if (error !== null) throw error;
     return stream.next();
   }
