@@ -54,7 +54,7 @@ it('writes an expiring file that waits for longer than it lasts', async () => {
     method: 'PUT',
     headers: { authorization: 'Bearer app.secret' },
   });
-  // Time stands still until the request has crossed the real socket.
+  // The fake clock advances only after the request has arrived over the real socket.
   await until(() => cluster.clock.quiet().then(() => leaseCount() > before));
   const written = client.set('/library', '', { ttlMs: 2000 });
   const bodies = () => ['/http', '/library'].map((path) => cluster.body('A', path));
