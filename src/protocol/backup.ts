@@ -52,6 +52,15 @@ export const decodeIncrement = (bytes: Uint8Array): Increment =>
     return value;
   });
 
+/** The right to continue the stored log up to `last`. `hash` covers the entries, and is empty for a full copy. */
+const logLink = fields({ last: position, hash: shortBytes });
+export type LogLink = ReturnType<typeof logLink.read>;
+
+export const encodeLogLink = (value: LogLink): Uint8Array =>
+  encode((to) => logLink.write(to, value));
+/** @throws ERR_BAD_FRAME */
+export const decodeLogLink = (bytes: Uint8Array): LogLink => decode(bytes, 'a link', logLink.read);
+
 /**
  * The manifest of a full backup. It is stored after all chunks, and marks the backup as complete.
  */

@@ -40,13 +40,16 @@ export {
   decodeEpochOutcome,
   decodeFullCopy,
   decodeIncrement,
+  decodeLogLink,
   type EpochClaim,
   encodeEpochClaim,
   encodeEpochOutcome,
   encodeFullCopy,
   encodeIncrement,
+  encodeLogLink,
   type FullCopy,
   type Increment,
+  type LogLink,
 } from './backup.ts';
 export { toChange } from './change.ts';
 export { decodeEnvelope, decodeOrigin, encodeEnvelope, nilOrigin } from './command.ts';

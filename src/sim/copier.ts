@@ -46,6 +46,7 @@ export function createSimCopier(deps: SimCopierDeps): {
     ...backupStore,
     node: {
       entries: async (after, options) => (await open()).admin.entries(after, options),
+      catchUp: async (options) => (await open()).revision(options),
       state: async (options) => (await open()).admin.state(options),
     },
     clock: process,

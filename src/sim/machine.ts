@@ -10,7 +10,12 @@ import type { ClusterEvaluation } from '../core/health/index.ts';
 import { compileGlob } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
 import type { Logger, LogStore, PeerLinks } from '../io/interfaces/index.ts';
-import { type Copier, type CopyReport, knowsSuccessor } from '../server/backup/index.ts';
+import {
+  type Copier,
+  type CopyReport,
+  getStoreVerdict,
+  knowsSuccessor,
+} from '../server/backup/index.ts';
 import {
   type Environment,
   type HostNetwork,
@@ -323,7 +328,7 @@ export class Machine {
       onReport: (report) => {
         if (knowsSuccessor(report))
           this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(report.progress);
+        this.#instance?.node.onCopierReport(report.progress, getStoreVerdict(report));
         onCopyReport(report);
       },
     });

@@ -140,6 +140,13 @@ export const backupLimits = {
    */
   backupKeysWaitMs: 3000,
   backupKeysAlarmMs: 2000,
+  /**
+   * After a request for `number` or `short` keys that has reached the store, a node issues such keys
+   * for this long without waiting. It is less than the time to take a disk image and start from it.
+   */
+  backupKeysTrustMs: 2000,
+  /** For this long after a node's start, a slow first look at the store does not count as an outage. */
+  backupFirstLookMs: 15_000,
   /** How long a stopping node waits for its last writes to be backed up. */
   backupFlushMs: 5000,
   /** The range of the exponential backoff after a store failure. */

@@ -39,11 +39,11 @@ export async function readBackup(
   const { readBackupState } = await import('./stored-state.ts');
   const { printNotice, terminal } = context;
   const onProgress = throttleProgress(printNotice);
-  const { restored } = await readBackupState(
+  const { restored, warnings } = await readBackupState(
     { ...locateBackup(url, context), cluster, restoreTarget, onProgress },
     terminal.env,
   );
   for (const what of restored.damageWarnings) printNotice(`${what}; restored without it`);
-  if (restored.clockWarning !== null) printNotice(`warning: ${restored.clockWarning}`);
+  for (const warning of warnings) printNotice(`warning: ${warning}`);
   return restored;
 }

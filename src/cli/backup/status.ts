@@ -92,6 +92,9 @@ const toIsoTime = (ms: number | null): string | null =>
 /** The first protocol version with backups. */
 const backupProtocolMin = 6;
 
+/** Problems of the store that need not stop the uploads. */
+const storeAlarms = ['backup-conflict', 'backup-store-low'];
+
 function findProblems(
   healths: readonly Health[],
   copiers: readonly CopierStatus[],
@@ -103,8 +106,12 @@ function findProblems(
   const isWaiting = healths.every(({ life }) => life === 'joining');
   // Several nodes may report the same problem.
   const addressesByProblem = new Map<string, string[]>();
-  for (const { address, trouble, proofTrouble } of copiers) {
-    for (const what of [trouble, proofTrouble]) {
+  for (const { address, alarms, backup } of healths) {
+    const { trouble = null, proofTrouble = null } = backup ?? {};
+    const warnings = alarms
+      .filter(({ name, next }) => storeAlarms.includes(name) && !trouble?.includes(next))
+      .map(({ cause, next }) => `${cause}; ${next}`);
+    for (const what of [trouble, proofTrouble, ...warnings]) {
       if (what !== null)
         addressesByProblem.set(what, [...(addressesByProblem.get(what) ?? []), address]);
     }

@@ -78,6 +78,8 @@ type EpochListing = {
   readonly from: string | null;
   readonly to: string | null;
   readonly bytes: number;
+  /** Set if the epoch number was used for a note. */
+  readonly note?: string;
 };
 
 async function describeEpoch(
@@ -85,7 +87,8 @@ async function describeEpoch(
   cluster: StoredCluster,
   epoch: StoredEpoch,
 ): Promise<EpochListing> {
-  const { readExtent, formatWallTime } = await import('../../server/backup/index.ts');
+  const { readExtent, formatWallTime, toNote } = await import('../../server/backup/index.ts');
+  const note = toNote(epoch.claim);
   const extent = await readExtent(backupStore, epoch);
   return {
     cluster: cluster.clusterName,
@@ -95,14 +98,22 @@ async function describeEpoch(
     from: extent && formatWallTime(extent.firstWallMs),
     to: extent && formatWallTime(extent.lastWallMs),
     bytes: extent?.bytes ?? 0,
+    ...(note !== null && { note }),
   };
 }
 
 const formatEpochTable = (listings: readonly EpochListing[]): string =>
   formatTable([
     ['CLUSTER', 'ID', 'EPOCH', 'STATE', 'FROM', 'TO', 'SIZE'],
-    ...listings.map(({ cluster, clusterId, epoch, state, from, to, bytes }) => {
+    ...listings.map(({ cluster, clusterId, epoch, state, from, to, bytes, note }) => {
       const times = [from ?? '-', to ?? '-'];
-      return [cluster || '-', clusterId, String(epoch), state, ...times, formatByteSize(bytes)];
+      return [
+        cluster || '-',
+        clusterId,
+        String(epoch),
+        note ?? state,
+        ...times,
+        formatByteSize(bytes),
+      ];
     }),
   ]);

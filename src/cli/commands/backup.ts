@@ -2,6 +2,7 @@ import { atFlag, backupKeyFlag, messageFlag, yesFlag } from '../arguments/shared
 import type { BackupAction } from '../backup/action.ts';
 import { encrypt } from '../backup/encrypt.ts';
 import { get, put } from '../backup/files.ts';
+import { confirm, retire } from '../backup/notes.ts';
 import { backupStatus } from '../backup/status.ts';
 import { init, list } from '../backup/store.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -14,6 +15,8 @@ const actions: Readonly<Record<string, BackupAction>> = {
   get,
   put,
   encrypt,
+  retire,
+  confirm,
 };
 
 const names = Object.keys(actions);
@@ -23,7 +26,7 @@ export const backup: Subcommand = {
   outlivesReader: ([action]) => action !== 'get',
   argumentNames: ['action', '[store]', '[glob]'],
   takesAction: true,
-  usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt STORE',
+  usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt|retire|confirm STORE',
   choicesByArgument: { action: names },
   flags: [
     atFlag,
@@ -51,6 +54,10 @@ export const backup: Subcommand = {
                   that exist ("kept"), and files in /ctl or with a lease, such as locks ("left")
   encrypt STORE   lists the unencrypted objects in an encrypted store, also one of "doozer run --keep". They are rejected
                   when a key is given. With --yes, encrypts them in place. Exit status 1: some remain
+  retire STORE    records that the backup has moved to another store, so that nodes with the old options do not restore
+                  an old state from this one. Run it after the nodes have moved
+  confirm STORE   records that the store has the real cluster's history. It ends the alarm "backup-conflict" after a
+                  copy of the cluster was stopped, and undoes "retire"
 
   doozer backup get --json --at '2026-12-01 10:00' /mnt/nas/doozer '/config/**' | doozer backup put
 
@@ -59,10 +66,11 @@ To return files of the same cluster to an earlier state, use "doozer undo".
 With --json:
   status   {"cluster", "verdict", "store", "newest", "ageMs", "behindMs", "copiedBy", "proved", "restoreMs",
            "keyFingerprint", "problems"}, each problem with "at" and "what"
-  list     for each epoch {"cluster", "clusterId", "epoch", "state", "from", "to", "bytes"}
+  list     for each epoch {"cluster", "clusterId", "epoch", "state", "from", "to", "bytes"}, and "note" if it is one
   get      for each file {"path", "revision", "created", "lease", "body"}, with "bodyBase64" if it is not UTF-8
   put      for each file {"path", "outcome", "revision"}
-  encrypt  for each object {"name", "outcome"}`,
+  encrypt  for each object {"name", "outcome"}
+  retire and confirm print {"store", "cluster", "clusterId", "note"}`,
   run: async (context, [name = '', ...args]) => {
     const action = Object.hasOwn(actions, name) ? actions[name] : undefined;
     if (action === undefined) {

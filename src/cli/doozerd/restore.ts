@@ -99,7 +99,7 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
       ...(await probeCredentials(settings, terminal)),
       onProgress: throttleProgress(report),
     });
-    if (done.clockWarning !== null) report(`warning: ${done.clockWarning}`);
+    for (const warning of done.warnings) report(`warning: ${warning}`);
     await terminal.write(formatRestoreReport(dataDirectory, done, replacesCluster));
     return 0;
   } catch (error) {

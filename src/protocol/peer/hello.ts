@@ -34,8 +34,9 @@ import { proofBytes } from './proof.ts';
  * - 7: adds the block form of snapshots and `portableWanted`; implies support for behaviour version 6.
  * - 8: the same messages as 7; implies support for behaviour version 7.
  * - 9: adds `unlinked`; implies support for behaviour version 8.
+ * - 10: adds `backupConflict`.
  */
-export const peerProtocol = { newest: 9, oldest: 2 } as const;
+export const peerProtocol = { newest: 10, oldest: 2 } as const;
 
 /** Returns the oldest peer protocol version that implies support for `behaviourVersion`. */
 export const peerVersionFor = (behaviourVersion: number): number => {

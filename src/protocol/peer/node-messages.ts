@@ -189,6 +189,8 @@ const nodeMessages = {
   portableWanted: kind(13, { term }),
   /** Reports to the leader the voters to which the sender has no link. Since version 9. */
   unlinked: kind(14, { term, voters: list(nodeId, limits.membersMax) }),
+  /** The sender's copier has found that the store lacks this cluster's history. Since version 10. */
+  backupConflict: kind(15, { term }),
 };
 
 export type NodeMessage = OneOf<typeof nodeMessages>;

@@ -97,6 +97,16 @@ export async function findCluster(
   );
 }
 
+/** Like `findCluster`. @throws ERR_BAD_ARGUMENT if there is no match. */
+export async function requireCluster(
+  backupStore: BackupStore,
+  name: string | null,
+): Promise<StoredCluster> {
+  const cluster = await findCluster(backupStore, name);
+  if (cluster === null) throw await clusterNotFoundError(backupStore, name);
+  return cluster;
+}
+
 /**
  * Verifies that creating a cluster called `name` would not hide an existing backup. Call it after
  * finding nothing to restore.
@@ -143,9 +153,9 @@ export async function restoreCluster(
   wanted: RestoreTarget,
 ): Promise<{ readonly cluster: StoredCluster; readonly restored: RestoredState }> {
   await checkReadable(deps);
-  const cluster = await findCluster(deps, name);
-  const epoch = cluster && (await findEpoch(deps, cluster, wanted));
-  if (cluster === null || epoch === null) throw await clusterNotFoundError(deps, name);
+  const cluster = await requireCluster(deps, name);
+  const epoch = await findEpoch(deps, cluster, wanted);
+  if (epoch === null) throw await clusterNotFoundError(deps, name);
   return { cluster, restored: await restoreFromEpoch(deps, cluster, epoch, wanted) };
 }
 

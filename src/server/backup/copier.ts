@@ -6,6 +6,7 @@ import {
   type Lineage,
   limits,
   logIndex,
+  must,
   sameLineage,
 } from '../../base/index.ts';
 import { newestVersion } from '../../core/tree/index.ts';
@@ -15,12 +16,13 @@ import { type BackupProgress, decodeEntry } from '../../protocol/index.ts';
 import { UploadBacklog } from './backlog.ts';
 import { type BackupStore, readEpochState } from './catalogue.ts';
 import { type EntryIdentity, identifyEntry, noHash } from './entries.ts';
-import { describeSuccessor, enterEpoch, findSuccessor, type SettledEpochs } from './epochs.ts';
-import { checkNoFork, forkError } from './fork.ts';
+import { describeSuccessor, enterEpoch, findSuccessor } from './epochs.ts';
 import { storeFullCopy, storeSnapshot, toMeta } from './full-copy.ts';
+import { ForkError } from './history/fork.ts';
+import { StoredHistory } from './history/stored-history.ts';
 import { hasOnlyCheckpoints, storeIncrement } from './increment.ts';
 import { checkStore } from './marker.ts';
-import { fullCopyEndName } from './names.ts';
+import { fullCopyEndName, linkName } from './names.ts';
 import { type NodeResponse, NodeView } from './node-view.ts';
 import { PeerCopiers } from './peer-copiers.ts';
 import { findLatestIncrement, readStoredEnd, type StoredLogEnd } from './stored-end.ts';
@@ -47,12 +49,13 @@ export type CopierDeps = BackupStore & {
   readonly onReport: (report: CopyReport) => void;
 };
 
+const firstByte = { from: 0, bytes: 1 };
+
 const overdueMessage =
   'the store has not confirmed recent writes in time; check the store and the network';
 
 /** The state that starts afresh with each epoch. */
 class EpochProgress {
-  readonly settledEpochs: SettledEpochs;
   /** The end of the stored log, or `null` if it must be read from the store. */
   storedLogEnd: StoredLogEnd | null = null;
   /** The first index of the latest known increment. Listings start there. */
@@ -62,15 +65,11 @@ class EpochProgress {
   /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
   catchUpIndex = 0;
   uploadedDigestIndex = 0;
-
-  constructor(epoch: number) {
-    this.settledEpochs = { throughEpoch: epoch };
-  }
 }
 
 /**
  * Each node has a copier. The leader's copier uploads, and another takes over if none is active.
- * Concurrent uploads are harmless because they store the same data.
+ * Each upload first claims a link, so concurrent uploads store the same entries.
  *
  * Nothing is queued in memory: after a failed upload the entries are requested from the node again.
  */
@@ -89,7 +88,8 @@ export class Copier {
   #interruptPauseController = new AbortController();
   /** The epoch being copied, or `null` before the first round. */
   #lineage: Lineage | null = null;
-  #epoch = new EpochProgress(0);
+  #history: StoredHistory | null = null;
+  #epoch = new EpochProgress();
   /** Replaced whenever that end is read, because earlier fences may not be in the store. */
   #fences = new VersionFences();
   #isActiveCopier = false;
@@ -101,7 +101,7 @@ export class Copier {
   #consecutiveFailureCount = 0;
   /** When the current run of failures started. Since then the backlog is unknown. */
   #failingSinceMs: number | null = null;
-  #error: string | null = null;
+  #error: ClusterError | null = null;
   #successorCluster: CopyReport['successor'] = null;
   #onFlushed: (() => void) | null = null;
 
@@ -135,6 +135,7 @@ export class Copier {
   onPeerProgress(progress: BackupProgress): void {
     if (this.#lineage === null || !sameLineage(this.#lineage, progress.lineage)) return;
     this.#peerCopiers.onPeerReport(progress);
+    if (progress.active !== null) this.#currentHistory.onPeerUpload();
     if (!this.#isActiveCopier) this.#adoptPeerProgress();
   }
 
@@ -171,13 +172,18 @@ export class Copier {
 
   report(): CopyReport {
     const wallMs = this.#epoch.storedLogEnd?.lastEntryWallMs ?? 0;
+    const conflict = this.#history?.conflict ?? null;
+    const advice = conflict && this.#error instanceof ForkError ? `; ${conflict.next}` : '';
+    const error = this.#error && `${this.#error.message}${advice}`;
     return {
       state: this.#state(),
       index: this.#epoch.storedLogEnd?.lastEntry.index ?? 0,
       wallMs: wallMs === 0 ? null : wallMs,
       behindMs: Math.max(this.#backlog.oldestEntryAgeMs, this.#failingForMs, this.#catchUpAgeMs),
-      trouble: this.#error ?? (this.#isOverdue ? overdueMessage : null),
+      trouble: error ?? (this.#isOverdue ? overdueMessage : null),
       successor: this.#successorCluster,
+      conflict: this.#successorCluster === null ? conflict : null,
+      isStoreAway: this.#error?.code.startsWith('ERR_STORE_') ?? false,
       progress: this.#progress(),
     };
   }
@@ -251,6 +257,7 @@ export class Copier {
 
   /** Runs one round of the copy loop. @returns the delay until the next round, in ms. */
   async #runRound(): Promise<number> {
+    this.#compareAgainAfterNewFork();
     try {
       const pauseMs = await (this.#isActiveCopier ? this.#runCopyRound() : this.#runStandbyRound());
       this.#consecutiveFailureCount = 0;
@@ -266,17 +273,36 @@ export class Copier {
       // replaced.
       this.#epoch.storedLogEnd = null;
       this.#nextStoreCheckAtMs = 0;
-      if (this.#error !== error.message) {
-        this.#deps.logger.error({ error: error.message }, 'backup failed, will retry');
-      }
-      this.#error = error.message;
+      const isNew = this.#error?.message !== error.message;
+      this.#error = error;
       this.#failingSinceMs ??= this.#deps.clock.now();
+      if (error instanceof ForkError) await this.#onFork(error);
+      if (isNew)
+        this.#deps.logger.error({ error: this.report().trouble }, 'backup failed, will retry');
       return backoffMs(
         this.#consecutiveFailureCount++,
         limits.backupRetryMsMin,
         limits.backupRetryMsMax,
       );
     }
+  }
+
+  #compareAgainAfterNewFork(): void {
+    if (!this.#history?.takeNewFork()) return;
+    this.#epoch.storedLogEnd = null;
+    this.#isActiveCopier = true;
+  }
+
+  async #onFork(error: ForkError): Promise<void> {
+    this.#currentHistory.markAsDiverged(error);
+    // The node must hold its keys without waiting for the store.
+    this.#deps.onReport(this.report());
+    await this.#currentHistory.recordFork();
+    this.#endFlush();
+  }
+
+  get #currentHistory(): StoredHistory {
+    return must(this.#history, 'the epoch must be registered');
   }
 
   // --- choosing the active copier ---
@@ -344,13 +370,9 @@ export class Copier {
     return latest === null || latest.lastIndex <= index;
   }
 
-  /**
-   * Records the end of the stored log. Stored entries beyond `committed` are not verified yet and
-   * may belong to a forked history.
-   */
-  #setStoredEnd(end: StoredLogEnd, committed: number = end.lastEntry.index): void {
+  #setStoredEnd(end: StoredLogEnd): void {
     this.#epoch.storedLogEnd = end;
-    this.#epoch.verifiedStoredIndex = Math.min(end.lastEntry.index, committed);
+    this.#epoch.verifiedStoredIndex = end.lastEntry.index;
     this.#backlog.resetStoredIndex(end.lastEntry.index);
   }
 
@@ -361,7 +383,7 @@ export class Copier {
     if (lineage === null || this.#successorCluster !== null) return false;
     // If another cluster has replaced this one, the next check of the store reports it in
     // `#registerEpochAndCheckStore`.
-    if ((await findSuccessor(this.#deps, lineage, this.#epoch.settledEpochs)) !== null)
+    if ((await findSuccessor(this.#deps, lineage, this.#currentHistory.settledEpochs)) !== null)
       this.#requestStoreCheck();
     return true;
   }
@@ -381,7 +403,7 @@ export class Copier {
     const isKnown = this.#lineage !== null && sameLineage(this.#lineage, lineage);
     if (isKnown && nowMs < this.#nextStoreCheckAtMs) return;
     // Recheck periodically, because a directory may have been unmounted.
-    await checkStore(this.#deps);
+    const { holdsClaims } = await checkStore(this.#deps);
     // The store may have been replaced by one that has no record of this cluster.
     if (!isKnown || (await readEpochState(this.#deps, lineage)) !== 'begun') {
       const { address } = this.#deps;
@@ -399,19 +421,22 @@ export class Copier {
       if (!isKnown && this.#lineage !== null) this.#backlog.clear();
       this.#peerCopiers.clear();
       this.#lineage = lineage;
-      this.#epoch = new EpochProgress(lineage.epoch);
+      this.#epoch = new EpochProgress();
+      const about = { node: this.#node, lineage, clusterName, holdsClaims };
+      this.#history = new StoredHistory({ ...this.#deps, ...about });
     }
-    if (
-      this.#epoch.storedLogEnd !== null &&
-      (await this.#isLastObjectMissing(this.#epoch.storedLogEnd))
-    )
+    const end = this.#epoch.storedLogEnd;
+    if (end !== null && !(await this.#isStillStoredEnd(lineage, end)))
       this.#epoch.storedLogEnd = null;
+    const isRoutine = this.#nextStoreCheckAtMs > 0 && this.#epoch.storedLogEnd !== null;
     this.#nextStoreCheckAtMs = nowMs + limits.backupStoreCheckMs;
+    // The active copier's takeover watch has just done the rest.
+    if (isRoutine) return;
     this.#successorCluster = await describeSuccessor(
       this.#deps,
       clusterName,
       lineage,
-      this.#epoch.settledEpochs,
+      this.#currentHistory.settledEpochs,
     );
     if (this.#successorCluster === null) return;
     throw new ClusterError('ERR_STORE_REFUSED', this.#successorCluster.why);
@@ -423,7 +448,7 @@ export class Copier {
     const { clock, uploadIntervalMs } = this.#deps;
     const { signal } = this.#interruptAnyWaitController;
     const end = this.#epoch.storedLogEnd ?? (await this.#loadAndVerifyStoredEnd());
-    if (end === null) return uploadIntervalMs / 2;
+    if (typeof end === 'number') return end;
     const isFlushing = this.#onFlushed !== null;
     const response = await this.#node.readEntriesAfter(
       end.lastEntry,
@@ -438,15 +463,14 @@ export class Copier {
     // The store was replaced.
     if (this.#epoch.storedLogEnd === null) return 0;
     const fetchedMs = clock.now();
-    if (response.outcome === 'diverged') throw forkError(this.#deps, end.lastEntry, response);
+    if (response.outcome === 'diverged') throw new ForkError(end.lastEntry);
     if (response.outcome === 'compacted') {
       this.#epoch.catchUpIndex = response.committed.index;
-      await this.#storeSnapshot(response.lineage);
+      await this.#storeSnapshot(response);
       return 0;
     }
-    // The node is behind the store, or all data directories were rolled back. The node cannot check
-    // stored entries that it does not have, so check for a forked history here.
-    if (response.committed.index < end.lastEntry.index) await this.#checkNoFork(response, end);
+    // The node has restarted, and is replaying its log.
+    if (response.committed.index < end.lastEntry.index) return this.#giveWay(response);
     this.#backlog.recordCommitted(response.committed.index);
     const mayDefer = !isFlushing && fetchedMs - this.#uploadedAtMs < limits.backupCheckpointsMs;
     if (mayDefer && hasOnlyCheckpoints(response)) {
@@ -458,8 +482,12 @@ export class Copier {
         this.#nextStoreCheckAtMs = 0;
         return 0;
       }
-      await this.#upload(end, await this.#node.readMoreEntries(response, signal));
-    } else this.#setStoredEnd(end, response.committed.index);
+      if (!(await this.#upload(end, await this.#node.readMoreEntries(response, signal)))) {
+        this.#epoch.storedLogEnd = null;
+        return limits.backupRetryMsMin;
+      }
+    } else this.#setStoredEnd(end);
+    this.#currentHistory.markAsOwn();
     if (isFlushing) {
       if (response.committed.index > (this.#epoch.storedLogEnd?.lastEntry.index ?? 0)) return 0;
       this.#endFlush();
@@ -480,41 +508,62 @@ export class Copier {
    */
   async #isLastObjectMissing({ objectName }: StoredLogEnd): Promise<boolean> {
     const { store } = this.#deps;
-    return objectName !== null && (await store.read(objectName, { from: 0, bytes: 1 })) === null;
+    if (objectName === null || (await store.read(objectName, firstByte)) !== null) return false;
+    this.#currentHistory.forgetClaims();
+    return true;
   }
 
-  /** Reads the end of the stored log and checks that the node's log continues it. */
-  async #loadAndVerifyStoredEnd(): Promise<StoredLogEnd | null> {
+  /** This is how an idle cluster notices that another one has continued the stored log. */
+  async #isStillStoredEnd(lineage: Lineage, end: StoredLogEnd): Promise<boolean> {
+    if (await this.#isLastObjectMissing(end)) return false;
+    const next = linkName(lineage, end.lastEntry.index + 1);
+    return (await this.#deps.store.read(next, firstByte)) === null;
+  }
+
+  /** Ends a round in which the node has nothing to add to the store. @returns the delay until the next. */
+  #giveWay({ leads }: NodeResponse): number {
+    this.#epoch.storedLogEnd = null;
+    this.#endFlush();
+    if (!leads && !this.#currentHistory.hasDiverged) this.#isActiveCopier = false;
+    return limits.backupCheckMs;
+  }
+
+  /** Reads the end of the stored log and checks that the node's log continues it. Otherwise returns the delay until the next round. */
+  async #loadAndVerifyStoredEnd(): Promise<StoredLogEnd | number> {
     const { signal } = this.#interruptAnyWaitController;
     const nodeState = await this.#node.readStatus(signal);
-    if (nodeState === null) return null;
+    if (nodeState === null) return this.#deps.uploadIntervalMs / 2;
     await this.#registerEpochAndCheckStore(nodeState);
+    this.#compareAgainAfterNewFork();
     const end = await readStoredEnd(this.#deps, nodeState.lineage, nodeState.committed.index);
-    await this.#checkNoFork(nodeState, end);
+    // A stopping node that is behind the store has nothing to copy, and may have no majority to ask.
+    const isDone = this.#onFlushed !== null && nodeState.committed.index < end.lastEntry.index;
+    const { verifiedStoredIndex } = this.#epoch;
+    if (
+      isDone ||
+      !(await this.#currentHistory.isContinuedBy(nodeState, end, verifiedStoredIndex, signal))
+    )
+      return this.#giveWay(nodeState);
     const { digests, lineage } = nodeState;
     this.#fences = new VersionFences(
       digests.some(({ version }) => version === newestVersion)
         ? digests
         : await readStoredVersions(this.#deps, lineage, end.lastEntry.index),
     );
-    this.#setStoredEnd(end, nodeState.committed.index);
+    this.#setStoredEnd(end);
     return end;
   }
 
-  async #checkNoFork(nodeState: NodeResponse, end: StoredLogEnd): Promise<void> {
-    // A stopping node that is behind the store has nothing to copy, and no time for a full listing.
-    if (nodeState.committed.index < end.lastEntry.index && this.#onFlushed !== null) return;
-    await checkNoFork(
-      this.#deps,
-      this.#node,
-      nodeState,
-      end,
+  /** Returns false if another copier has linked entries that the node does not have yet. */
+  async #upload(end: StoredLogEnd, own: NodeResponse): Promise<boolean> {
+    const response = await this.#currentHistory.linkEntries(
+      own,
+      end.lastEntry.index,
+      this.#onFlushed !== null,
       this.#interruptAnyWaitController.signal,
     );
-  }
-
-  async #upload(end: StoredLogEnd, response: NodeResponse): Promise<void> {
-    if (end.lastEntry.index === 0 && (await this.#storeBootstrapState(response))) return;
+    if (response === null) return false;
+    if (end.lastEntry.index === 0 && (await this.#storeBootstrapState(response))) return true;
     const clocks = this.#node.trimAndGetClockPairsFrom(
       decodeEntry(response.entries[0] as Uint8Array).time,
     );
@@ -530,6 +579,7 @@ export class Copier {
       this.#epoch.uploadedDigestIndex,
       ...agreed.map((digest) => digest.index),
     );
+    return true;
   }
 
   /** Starts the backup with a full copy, if the cluster's behaviour version needs that. */
@@ -555,16 +605,17 @@ export class Copier {
    * Stores a full copy because the node has compacted the next entries. States in the gap cannot be
    * restored, but all later ones can.
    */
-  async #storeSnapshot(lineage: Lineage): Promise<void> {
+  async #storeSnapshot(nodeState: NodeResponse): Promise<void> {
     const { logger } = this.#deps;
     const { signal } = this.#interruptAnyWaitController;
     const { pieces } = await this.#node.openSnapshot(signal);
-    const earliestMs = this.#epoch.storedLogEnd?.lastEntryWallMs ?? 0;
-    const stored = await storeSnapshot(this.#deps, lineage, pieces, async (meta) =>
-      Math.max(earliestMs, await this.#node.dateState(meta, signal)),
-    );
-    const { index, term } = stored.meta;
     const after = this.#epoch.storedLogEnd?.lastEntry.index ?? 0;
+    const earliestMs = this.#epoch.storedLogEnd?.lastEntryWallMs ?? 0;
+    const stored = await storeSnapshot(this.#deps, nodeState.lineage, pieces, async (meta) => {
+      await this.#currentHistory.linkFullCopy(nodeState, after, meta, signal);
+      return Math.max(earliestMs, await this.#node.dateState(meta, signal));
+    });
+    const { index, term } = stored.meta;
     logger.info(
       { after, index },
       'the log after the last upload was compacted; stored a full copy instead',

@@ -9,6 +9,7 @@ import {
 import { unlessArchived } from './archived.ts';
 import { type BackupStore, listFullCopies, type StoredEpoch } from './catalogue.ts';
 import { readExtent } from './clusters.ts';
+import { findOpenNote } from './history/notes.ts';
 import { checkStore } from './marker.ts';
 import { type RestoreDeps, restore } from './restore.ts';
 import { isCorrupt } from './seal.ts';
@@ -18,7 +19,7 @@ import { isStoredEnd } from './stored-end.ts';
 export type EpochEnds = {
   /**
    * The unique keys of each epoch. `null` if they cannot be determined, because the store cannot
-   * prevent two nodes from starting the same epoch or because part of it is unreadable.
+   * prevent two nodes from starting the same epoch, is partly unreadable, or is retired.
    */
   readonly keySpaces: readonly KeySpaceState[] | null;
   /** The highest etcd revision, or 0 if no readable epoch had the etcd API. */
@@ -26,8 +27,8 @@ export type EpochEnds = {
   /** The history limit that the cluster had at that revision. */
   readonly etcdHistoryBytesMax: number;
   /**
-   * False if the end of an epoch is damaged, archived or from a later release, so `etcdRevision`
-   * may be too low.
+   * False if the end of an epoch is damaged, archived or from a later release, or the store is
+   * retired, so `etcdRevision` may be too low.
    */
   readonly isComplete: boolean;
 };
@@ -55,7 +56,7 @@ export async function readEpochEnds(
     if (end.etcd === null || end.etcd.revision < etcdRevision) continue;
     [etcdRevision, etcdHistoryBytesMax] = [end.etcd.revision, end.etcd.historyBytesMax];
   }
-  const isComplete = !isUnreadable && !isLatestArchived;
+  const isComplete = !isUnreadable && !isLatestArchived && findOpenNote(epochs) !== 'retired';
   return {
     keySpaces: holdsClaims && isComplete ? keys : null,
     etcdRevision,

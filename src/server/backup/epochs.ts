@@ -6,6 +6,7 @@ import {
   formatEpoch,
   formatShellCommand,
   type Lineage,
+  noIndex,
   sameLineage,
 } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
@@ -16,6 +17,7 @@ import {
   encodeEpochOutcome,
 } from '../../protocol/index.ts';
 import { type BackupStore, concurrentReadsMax, readEpochState, readObject } from './catalogue.ts';
+import { applyNote, type Note, type OpenNote, toNote } from './history/notes.ts';
 import { claimName, outcomeName } from './names.ts';
 import { recordObjection } from './objections.ts';
 import { seal } from './seal.ts';
@@ -54,6 +56,20 @@ export async function recordEpochOutcome(
   return settled === 'claimed' ? (hasStarted ? 'begun' : 'given up') : settled;
 }
 
+/** Stores `note` under the number of `epoch`. Returns false if something else has that number. */
+export async function addNote(
+  backupStore: BackupStore,
+  note: Note,
+  at: Pick<Lineage, 'clusterId' | 'epoch'> & Pick<EpochClaim, 'clusterName' | 'address'>,
+): Promise<boolean> {
+  const { clusterId, epoch, clusterName, address } = at;
+  const lineage = { clusterId, epoch, epochId: note };
+  const claim = { clusterName, lineage, index: noIndex, revision: 0, address, isForced: false };
+  if (toNote(await claimEpoch(backupStore, claim)) !== note) return false;
+  await recordEpochOutcome(backupStore, lineage, false);
+  return true;
+}
+
 /**
  * Registers the epoch of a running cluster. @throws ERR_STORE_REFUSED if another claim owns that
  * epoch or it was abandoned.
@@ -87,14 +103,14 @@ export const restoreCommand = ({ key, store }: BackupStore, clusterName: string)
   return formatShellCommand(['doozerd', 'restore', 'DIR', ...from, '--replace']);
 };
 
-const keyOption = (key: BackupStore['key']): string[] =>
+export const keyOption = (key: BackupStore['key']): string[] =>
   key === null ? [] : [key.isText ? '--config' : '--backup-key', 'FILE'];
 
 /**
  * Epochs up to this one are already decided and are not read again, so that a running member can
  * object to a new claim in time.
  */
-export type SettledEpochs = { throughEpoch: number };
+export type SettledEpochs = { throughEpoch: number; openNote: OpenNote | null };
 
 type SuccessorSearchDeps = BackupStore & { readonly logger: Logger };
 
@@ -122,7 +138,10 @@ export async function findSuccessor(
       const isOpen = successor === null && found.state === 'claimed' && !claim.isForced;
       const state = isOpen ? await objectTo(backupStore, claim) : found.state;
       if (state === 'begun') successor = claim;
-      if (state === 'given up' && epoch === past.throughEpoch + 1) past.throughEpoch = epoch;
+      if (state === 'given up' && epoch === past.throughEpoch + 1) {
+        past.throughEpoch = epoch;
+        past.openNote = applyNote(past.openNote, claim);
+      }
       epoch++;
     }
   }
@@ -130,8 +149,10 @@ export async function findSuccessor(
 
 async function objectTo(
   deps: SuccessorSearchDeps,
-  { address, lineage }: EpochClaim,
+  claim: EpochClaim,
 ): Promise<'begun' | 'given up'> {
+  const { address, lineage } = claim;
+  if (toNote(claim) !== null) return recordEpochOutcome(deps, lineage, false);
   // The record comes first, so that a claimant which restarts cannot miss it.
   await recordObjection(deps, lineage);
   const outcome = await recordEpochOutcome(deps, lineage, false);
@@ -154,7 +175,7 @@ export async function describeSuccessor(
   backupStore: SuccessorSearchDeps,
   clusterName: string,
   lineage: Lineage,
-  past: SettledEpochs = { throughEpoch: lineage.epoch },
+  past: SettledEpochs = { throughEpoch: lineage.epoch, openNote: null },
 ): Promise<CopyReport['successor']> {
   const successor = await findSuccessor(backupStore, lineage, past);
   if (successor === null) return null;

@@ -6,7 +6,8 @@
 // one. `createValueSearch` finds copies of values that a node has lost.
 //
 // Pruning never removes the latest verified full copy or the one that the retained log starts from
-// (invariant B1). Each increment continues the stored log without a gap or an overlap (B2).
+// (invariant B1). Each increment continues the stored log without a gap or an overlap (B2), and only
+// one of several clusters with the same epoch can continue it (B3).
 export {
   type BackupStore,
   clustersWithData,
@@ -23,14 +24,16 @@ export {
   listClusters,
   type NameCache,
   readExtent,
+  requireCluster,
   restoreCluster,
   type StoredCluster,
 } from './clusters.ts';
 export { Copier } from './copier.ts';
 export { encryptObject, unencryptedObjects } from './encrypt.ts';
 export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
-export { claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
+export { addNote, claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
 export { type StoredFile, walkRestoredFiles } from './files.ts';
+export { findOpenNote, noteMeanings, toNote } from './history/notes.ts';
 export { type BackupKey, parseBackupKey, parseBackupSecret } from './key.ts';
 export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
 export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts';
@@ -64,4 +67,4 @@ export {
   startNextEpochUnattended,
 } from './successor.ts';
 export type { CopierReport, CopyReport, NodeLog, VerificationReport } from './types.ts';
-export { knowsSuccessor } from './types.ts';
+export { getStoreVerdict, knowsSuccessor } from './types.ts';

@@ -11,6 +11,8 @@ import {
   type StoredEpoch,
 } from './catalogue.ts';
 import { readFullCopy, readFullState } from './full-copy.ts';
+import { pruneLinks } from './history/links.ts';
+import { findOpenNote } from './history/notes.ts';
 import { checkStore } from './marker.ts';
 import { findUnmerged, mergeIncrements, readIntactIncrement } from './merge.ts';
 import { markerName } from './names.ts';
@@ -28,6 +30,7 @@ import { isCorrupt } from './seal.ts';
 import { listEpochs } from './stored-epochs.ts';
 import type { NodeLog, VerificationReport } from './types.ts';
 import {
+  checkSpaceForRestore,
   findVerifiedFullCopy,
   listVerifications,
   storeNodeState,
@@ -163,6 +166,7 @@ class MaintenanceRun {
    * instead.
    */
   async #testRestoreOrStoreFullCopy({
+    epochs,
     lineage,
     storeNowMs: nowMs,
   }: StoreInventory): Promise<Partial<VerificationReport>> {
@@ -182,6 +186,8 @@ class MaintenanceRun {
       }
       if (!isCorrupt(error)) throw error;
       const problem = error.message;
+      // This node may have the other history.
+      if (findOpenNote(epochs) !== null) return { failedMs: nowMs, trouble: problem };
       logger.error(
         { error: problem },
         'the backup cannot be restored; storing a new full copy from the node',
@@ -203,8 +209,10 @@ class MaintenanceRun {
     const proofs = [await findVerifiedFullCopy(this.#deps, fullCopies), verifications.at(-1)];
     const atMs = Math.max(...proofs.map((proof) => proof?.storedAtMs ?? 0)) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
-    const summary = { atMs, tookMs: isOwn ? known.tookMs : null };
-    if (known.failedMs !== null && known.failedMs >= (atMs ?? 0)) return { ...known, ...summary };
+    const tookMs = isOwn ? known.tookMs : null;
+    const summary = { atMs, tookMs, ...(await checkSpaceForRestore(this.#deps, epochObjects)) };
+    const { failedMs, trouble } = known;
+    if (failedMs !== null && failedMs >= (atMs ?? 0)) return { ...summary, failedMs, trouble };
     const sinceMs = atMs ?? (increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs;
     const isLate = nowMs - sinceMs >= limits.backupUnverifiedMs;
     const problem = isLate
@@ -244,6 +252,14 @@ class MaintenanceRun {
       const done = await prune(this.#deps, objects, retentionPolicy, when, isVerified);
       isVerified ||= done.hasVerifiedCopy;
       removed += done.removedCount;
+      if (done.removedCount > 0) {
+        const { increments, fullCopies } = await this.#listObjects(claim.lineage);
+        const ends = [
+          ...increments.map(({ lastIndex }) => lastIndex),
+          ...fullCopies.map(({ index }) => index),
+        ];
+        await pruneLinks(this.#deps, claim.lineage, new Set(ends));
+      }
       // Until an epoch has stored its first full copy, a restore needs the previous epoch.
       if (state === 'begun' && objects.fullCopies.some(({ isComplete }) => isComplete))
         endMs = storedAtMs;

@@ -1,4 +1,13 @@
-import { anyIndex, type Lineage, limits, logIndex, noTerm, sameLineage } from '../../base/index.ts';
+import {
+  anyIndex,
+  ClusterError,
+  type Lineage,
+  type LogIndex,
+  limits,
+  logIndex,
+  noTerm,
+  sameLineage,
+} from '../../base/index.ts';
 import type { Position, SnapshotMeta } from '../../core/raft/index.ts';
 import { type ClockPair, decodeEntry } from '../../protocol/index.ts';
 import { estimateClockPairs, wallMsAt } from './clocks.ts';
@@ -31,6 +40,17 @@ export class NodeView {
     return this.#request(beyondLog, 0, signal);
   }
 
+  /** Like `readStatus`, but up to date. Returns `null` without a majority, or if the epoch has changed. */
+  async readCurrentStatus(signal: AbortSignal): Promise<NodeResponse | null> {
+    try {
+      await this.#node.catchUp({ signal });
+    } catch (error) {
+      if (!(error instanceof ClusterError) || signal.aborted) throw error;
+      return null;
+    }
+    return this.readEntriesAfter(beyondLog, 0, signal);
+  }
+
   /**
    * Reads the entries after a position, if there are any. Returns `null` if the node's epoch
    * changed since the last request.
@@ -47,12 +67,16 @@ export class NodeView {
   }
 
   /** Extends `response` with further committed entries, up to the size limit of an increment. */
-  async readMoreEntries(response: NodeResponse, signal: AbortSignal): Promise<NodeResponse> {
+  async readMoreEntries(
+    response: NodeResponse,
+    signal: AbortSignal,
+    bytesMax: number = limits.backupIncrementBytesMax,
+  ): Promise<NodeResponse> {
     const entries = [...response.entries];
     const digests = new Map(response.digests.map((digest) => [digest.index, digest]));
     let bytes = totalBytes(entries);
     let { committed } = response;
-    while (bytes < limits.backupIncrementBytesMax) {
+    while (bytes < bytesMax) {
       const last: EntryIdentity = identifyEntry(entries.at(-1) as Uint8Array);
       if (last.index >= committed.index) break;
       const more = await this.readEntriesAfter(last, 0, signal);
@@ -63,6 +87,29 @@ export class NodeView {
       entries.push(...more.entries);
     }
     return { ...response, entries, committed, digests: [...digests.values()] };
+  }
+
+  /** Extends or shortens `response` so that it ends at `index`. Returns `null` if that is not possible. */
+  async readEntriesThrough(
+    response: NodeResponse,
+    index: LogIndex,
+    signal: AbortSignal,
+  ): Promise<NodeResponse | null> {
+    const count = index - identifyEntry(response.entries[0] as Uint8Array).index + 1;
+    const committed = { ...response.committed, index };
+    // Another copier's increment exceeds the limit by less than one response.
+    const bytesMax = 2 * limits.backupIncrementBytesMax;
+    const { entries, digests } = await this.readMoreEntries(
+      { ...response, committed },
+      signal,
+      bytesMax,
+    );
+    if (entries.length < count) return null;
+    return {
+      ...response,
+      entries: entries.slice(0, count),
+      digests: digests.filter((digest) => digest.index <= index),
+    };
   }
 
   openSnapshot(signal: AbortSignal): ReturnType<NodeLog['state']> {

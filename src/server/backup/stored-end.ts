@@ -60,15 +60,13 @@ export const isStoredEnd = async (
 ): Promise<boolean> => ((await findLatestIncrement(backupStore, lineage))?.lastIndex ?? 0) <= index;
 
 /**
- * Finds the last stored entry, ignoring entries after `through`. Damaged objects are ignored too,
- * so their entries are copied again. The search goes backwards from the estimate `near`, because
- * one day can have 100,000 objects.
+ * Finds the last stored entry. Damaged objects are ignored, so their entries are copied again. The
+ * search goes backwards from the estimate `near`, because one day can have 100,000 objects.
  */
 export async function readStoredEnd(
   backupStore: BackupStore,
   lineage: Lineage,
   near = 0,
-  through = Number.POSITIVE_INFINITY,
 ): Promise<StoredLogEnd> {
   let logs: StoredIncrement[] = [];
   for (let back = 1000; logs.length === 0 && back < 10 * near; back *= 10) {
@@ -80,12 +78,7 @@ export async function readStoredEnd(
   const first = await firstObject(backupStore.store.list(`${logPrefix(lineage)}/`));
   if (fulls.length === 0 && (first === null || parseIncrementName(first.name)?.firstIndex !== 1))
     return emptyEnd;
-  const ends = [
-    ...logs
-      .filter(({ firstIndex }) => firstIndex <= through)
-      .map((log) => ({ ...log, index: Math.min(log.lastIndex, through) })),
-    ...fulls.filter(({ index }) => index <= through),
-  ];
+  const ends = [...logs.map((log) => ({ ...log, index: log.lastIndex })), ...fulls];
   for (const end of ends.sort((a, b) => b.index - a.index)) {
     try {
       return 'prefix' in end

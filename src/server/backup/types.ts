@@ -15,16 +15,28 @@ export type LogResponse = {
   readonly leads: boolean;
 };
 
-/** A copier's access to its node. Both functions throw the client library's errors. */
+/** A copier's access to its node. The functions throw the client library's errors. */
 export type NodeLog = {
   readonly entries: (
     after: Position & { readonly epochId: string },
     options: { readonly waitMs: number; readonly signal: AbortSignal },
   ) => Promise<LogResponse>;
+  /** Resolves once the node has applied every entry that its cluster had committed at the call. */
+  readonly catchUp: (options: { readonly signal: AbortSignal }) => Promise<unknown>;
   /** Streams the node's latest snapshot. */
   readonly state: (options: {
     readonly signal: AbortSignal;
   }) => Promise<{ readonly bytes: number; readonly pieces: AsyncIterable<Uint8Array> }>;
+};
+
+/**
+ * A reason why the store may not have the cluster's latest history. Of two clusters with one epoch,
+ * one is `stored` and the other `diverged`.
+ */
+export type HistoryConflict = {
+  readonly kind: 'diverged' | 'stored' | 'retired';
+  readonly cause: string;
+  readonly next: string;
 };
 
 /** The state of the upload. */
@@ -49,6 +61,9 @@ export type CopyReport = {
     readonly address: string;
     readonly why: string;
   } | null;
+  readonly conflict: HistoryConflict | null;
+  /** True if the current error is that the store cannot be used. */
+  readonly isStoreAway: boolean;
   /**
    * The upload progress, which is passed to the node's `KeyGuard` and to the other members. `null`
    * before the first contact with the store.
@@ -63,6 +78,12 @@ export type CopyReport = {
 export const knowsSuccessor = ({ state, successor }: CopyReport): boolean =>
   successor !== null || state === 'copying' || state === 'standby';
 
+/** Returns what the node's `KeyGuard` must know about the store, apart from the progress. */
+export function getStoreVerdict({ conflict, isStoreAway }: CopyReport): 'conflict' | 'away' | null {
+  if (conflict && conflict.kind !== 'stored') return 'conflict';
+  return isStoreAway ? 'away' : null;
+}
+
 /** The result of the periodic test restore of the latest state. */
 export type VerificationReport = {
   /** When it last succeeded, by the store's clock, or `null` if it never has. */
@@ -73,6 +94,8 @@ export type VerificationReport = {
   readonly failedMs: number | null;
   /** The reason for the failure, or a notice that verification is overdue. */
   readonly trouble: string | null;
+  /** Set if the store may lack the space for the full copy that a restore stores first. */
+  readonly spaceWarning?: string;
 };
 
 export type CopierReport = CopyReport & { readonly proof: VerificationReport };

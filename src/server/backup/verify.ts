@@ -1,6 +1,6 @@
 // Verification by test restore. The result is stored as a full copy, which verifies all increments
 // since the previous one.
-import { ClusterError, type Lineage, limits, noBytes } from '../../base/index.ts';
+import { ClusterError, formatByteSize, type Lineage, limits, noBytes } from '../../base/index.ts';
 import type { StoredObject } from '../../io/interfaces/index.ts';
 import { decodeEntry } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, type StoredFullCopy } from './catalogue.ts';
@@ -13,16 +13,34 @@ import { type RestoreDeps, restore } from './restore.ts';
 import { type EpochObjects, finalIncrements } from './retention.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { isCorrupt, seal } from './seal.ts';
+import type { VerificationReport } from './types.ts';
 
-/** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
-export function verificationDueMs(
-  { increments, fullCopies }: EpochObjects,
-  verifiedMs: number | null,
-): number | null {
+/** Returns the latest full copy, and the increments that a restore applies to it. */
+function findLatestObjects({ increments, fullCopies }: EpochObjects) {
   const latest = fullCopies.findLast(({ isComplete }) => isComplete);
   const since = [...finalIncrements(increments), ...findUnmerged(increments)]
     .filter(({ lastIndex }) => lastIndex > (latest?.index ?? 0))
     .sort((a, b) => a.storedAtMs - b.storedAtMs);
+  return { latest, since };
+}
+
+/** A restore stores a full copy first, which is about as large as the objects that it is made from, at most. */
+export async function checkSpaceForRestore(
+  { store }: BackupStore,
+  objects: EpochObjects,
+): Promise<Pick<VerificationReport, 'spaceWarning'>> {
+  const freeBytes = (await store.readFreeBytes?.()) ?? Number.POSITIVE_INFINITY;
+  const { latest, since } = findLatestObjects(objects);
+  const bytes = since.reduce((sum, { sizeBytes }) => sum + sizeBytes, latest?.sizeBytes ?? 0);
+  if (freeBytes >= bytes) return {};
+  return {
+    spaceWarning: `${store.name} has ${formatByteSize(freeBytes)} free, but a restore first stores a full copy of up to ${formatByteSize(bytes)} there`,
+  };
+}
+
+/** When the next test restore is due, by the store's clock; `null` if nothing is stored. */
+export function verificationDueMs(objects: EpochObjects, verifiedMs: number | null): number | null {
+  const { latest, since } = findLatestObjects(objects);
   const [first] = since;
   if (first === undefined) {
     // Verify periodically even without new data, because stored objects can be damaged while the

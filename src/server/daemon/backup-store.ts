@@ -13,6 +13,8 @@ import {
 import {
   type BackupKey,
   type BackupStore,
+  findOpenNote,
+  noteMeanings,
   parseBackupKey,
   parseBackupSecret,
   type RestoredState,
@@ -50,10 +52,15 @@ export async function readBackupState(
   readonly backupStore: BackupStore;
   readonly cluster: StoredCluster;
   readonly restored: RestoredState;
+  /** Reasons why this may not be the state that was meant. */
+  readonly warnings: readonly string[];
 }> {
   const backupStore = await openBackupStore(location, env, dataDirectory);
   const deps = { ...backupStore, clock: systemClock(), onProgress };
-  return { backupStore, ...(await restoreCluster(deps, cluster, restoreTarget)) };
+  const found = await restoreCluster(deps, cluster, restoreTarget);
+  const note = findOpenNote(found.cluster.epochs);
+  const warnings = [found.restored.clockWarning, note && noteMeanings[note]];
+  return { backupStore, ...found, warnings: warnings.filter((text) => text !== null) };
 }
 
 /** See `replayWrites`. */

@@ -62,6 +62,7 @@ function createNodeLog(
   };
   return {
     entries: async (after, options) => (await open()).admin.entries(after, options),
+    catchUp: async (options) => (await open()).revision(options),
     state: async (options) => (await open()).admin.state(options),
   };
 }

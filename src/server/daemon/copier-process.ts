@@ -74,6 +74,8 @@ export const initialReport: CopierReport = {
   behindMs: 0,
   trouble: null,
   successor: null,
+  conflict: null,
+  isStoreAway: false,
   progress: null,
   proof: noVerification,
 };
@@ -216,6 +218,7 @@ export class CopierProcess {
         state: last.successor === null ? 'failing' : last.state,
         behindMs: last.behindMs + silentMs,
         trouble: last.trouble ?? unresponsive,
+        isStoreAway: true,
         progress: null,
       };
       this.#publishReport({ ...this.#latestReport, report });
@@ -231,7 +234,7 @@ export class CopierProcess {
     this.#deps.onReport({ ...message, report });
   }
 
-  #updateAlarms({ trouble, behindMs, successor }: CopierReport): void {
+  #updateAlarms({ trouble, behindMs, conflict, successor }: CopierReport): void {
     const { alarms } = this.#deps;
     if (successor === null) alarms.clear('superseded');
     else {
@@ -241,7 +244,10 @@ export class CopierProcess {
         next: 'stop these nodes, unless this is the cluster that you want to keep',
       });
     }
-    const isLate = successor === null && trouble !== null && behindMs >= limits.backupBehindMs;
+    if (!conflict) alarms.clear('backup-conflict');
+    else alarms.raise({ name: 'backup-conflict', cause: conflict.cause, next: conflict.next });
+    const hasOwnAlarm = successor !== null || conflict?.kind === 'diverged';
+    const isLate = !hasOwnAlarm && trouble !== null && behindMs >= limits.backupBehindMs;
     if (!isLate) return alarms.clear('backup-behind');
     alarms.raise({
       name: 'backup-behind',
@@ -250,8 +256,13 @@ export class CopierProcess {
     });
   }
 
-  #updateVerificationAlarm({ proof: { trouble } }: CopierReport): void {
+  #updateVerificationAlarm({ proof: { spaceWarning, trouble } }: CopierReport): void {
     const { alarms } = this.#deps;
+    if (spaceWarning === undefined) alarms.clear('backup-store-low');
+    else {
+      const next = 'free up space there, or enlarge it; the nodes check again every hour';
+      alarms.raise({ name: 'backup-store-low', cause: spaceWarning, next });
+    }
     if (trouble === null) return alarms.clear('backup-unproved');
     alarms.raise({
       name: 'backup-unproved',

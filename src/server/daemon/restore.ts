@@ -13,9 +13,11 @@ import { requireStoreOwner, supportsExclusiveClaims } from '../../io/object-stor
 import { openDisk, pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
 import {
   type BackupStore,
+  findOpenNote,
   hasMarker,
   initStore,
   listIncrements,
+  noteMeanings,
   type RestoredState,
   type ScratchValues,
   type StoredCluster,
@@ -45,7 +47,8 @@ export type RestoreRequest = BackupStateRequest &
   };
 
 /** A summary of the restored data directory. */
-export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings' | 'clockWarning'> & {
+export type RestoreSummary = Pick<RestoredState, 'wallMs' | 'damageWarnings'> & {
+  readonly warnings: readonly string[];
   readonly clusterName: string;
   readonly clusterId: string;
   readonly epoch: number;
@@ -84,7 +87,7 @@ export async function restoreInto(
       error instanceof LaterReleaseError ||
       (error.code === 'ERR_STORE_REFUSED' && !hasFoundData));
   const createState = async (nodeId: NodeId) => {
-    const { backupStore, cluster, restored } = await readBackupState(
+    const { backupStore, cluster, restored, warnings } = await readBackupState(
       { ...request, onProgress },
       process.env,
       directory,
@@ -100,6 +103,7 @@ export async function restoreInto(
       return {
         restored,
         values,
+        warnings,
         state: nextEpoch(restored.state, { ...next, lineage, keySpaces: null }),
       };
     }
@@ -113,7 +117,7 @@ export async function restoreInto(
     const state = await startNextEpoch(deps, cluster, restored, claimant, (succession) =>
       successorState(restored.state, nodeId, address, succession),
     );
-    return { restored, values, state };
+    return { restored, values, warnings, state };
   };
   const nameProblem = explainSuspiciousName(directory);
   if (nameProblem !== null) {
@@ -130,7 +134,7 @@ export async function restoreInto(
       command: request.command,
       isRejection,
     };
-    const { restored, state } = await restoreDataDirectory(deps, createState);
+    const { restored, state, warnings } = await restoreDataDirectory(deps, createState);
     return {
       clusterName: state.name,
       clusterId: state.lineage?.clusterId ?? '',
@@ -141,7 +145,7 @@ export async function restoreInto(
       heldKeySpaces: listKeySpacesOnHold(state),
       wallMs: restored.wallMs,
       damageWarnings: restored.damageWarnings,
-      clockWarning: restored.clockWarning,
+      warnings,
     };
   } catch (error) {
     if (!isDiskFull(error)) throw error;
@@ -163,6 +167,10 @@ async function checkClusterStopped(
   request: RestoreRequest,
 ): Promise<void> {
   const { clusterName, epochs } = cluster;
+  if (findOpenNote(epochs) === 'retired' && !request.isForced) {
+    const message = `Cannot replace cluster "${clusterName}" from ${backupStore.store.name}: ${noteMeanings.retired}; restore from that store. If it is lost, add --force`;
+    throw new ClusterError('ERR_BAD_ARGUMENT', message);
+  }
   const members = [...membership.addresses].map(([nodeId, address]) => ({ nodeId, address }));
   const running = (await probeMembers(members, clusterName, request)).filter(isRunning);
   if (running.length > 0 && !request.isForced) {

@@ -16,7 +16,7 @@ import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import { ConnectionLimiter } from '../api/listeners/index.ts';
 import { WebListener } from '../api/web/listener/index.ts';
-import { knowsSuccessor } from '../backup/index.ts';
+import { getStoreVerdict, knowsSuccessor } from '../backup/index.ts';
 import {
   checkEtcdSource,
   type InstanceDeps,
@@ -347,7 +347,7 @@ class RunningDaemon implements Daemon {
         const { report } = message;
         if (knowsSuccessor(report))
           this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(report.progress);
+        this.#instance?.node.onCopierReport(report.progress, getStoreVerdict(report));
         this.#host.backupHealth = toBackupHealth(message, this.#host.backupHealth);
       },
     });

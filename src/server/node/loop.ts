@@ -393,6 +393,8 @@ export class Loop {
         return this.#components.peerCopies.onResponse(message);
       case 'unlinked':
         return this.#components.linkReports.onReport(from, message.voters);
+      case 'backupConflict':
+        return this.#components.keyGuard.onStoreVerdict('conflict');
       case 'backup':
         return this.#components.backupRelay.onMessage(message);
     }

@@ -40,6 +40,7 @@ import { Ticker } from './ticker.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ViewWaiter, Write } from './types.ts';
 import type { ValueRepair } from './values/repair.ts';
 import type { ChangeInput } from './writes/membership-changes.ts';
+import type { StoreVerdict } from './writes/history-trust.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
 const termsToSkipMax = 2 ** 20;
@@ -184,8 +185,9 @@ export class Node {
    * Passes the progress reported by this node's backup copier to `KeyGuard` and to the other
    * members.
    */
-  onCopierReport(progress: BackupProgress | null): void {
-    if (this.#shutdownPhase !== 'stopped') this.#components.backupRelay.onCopierReport(progress);
+  onCopierReport(progress: BackupProgress | null, verdict: StoreVerdict = null): void {
+    if (this.#shutdownPhase === 'stopped') return;
+    this.#components.backupRelay.onCopierReport(progress, verdict);
   }
 
   /**

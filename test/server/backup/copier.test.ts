@@ -182,7 +182,7 @@ test('stops at a forked history and explains how to recover', async () => {
   const { reports } = copier();
   await clock.advance(1000);
   expect(reports.at(-1).trouble).toMatch(
-    /have diverged.*`doozerd new-epoch DIR`.*`doozerd restore DIR --from memory --cluster prod --replace`/,
+    /have diverged.*`doozerd new-epoch --backup memory --force --yes DIR`.*`doozerd restore DIR --from memory --cluster prod --replace`/,
   );
 });
 
@@ -194,10 +194,6 @@ test('detects a fork while the cluster is still behind the store', async () => {
   cluster.entries.length -= 20;
   cluster.states.length -= 20;
   const { reports } = copier();
-  await clock.advance(2000);
-  // So far the node may only be lagging.
-  expect(reports.at(-1)).toMatchObject({ state: 'copying', trouble: null });
-  for (let i = 0; i < 5; i++) cluster.set('/other', String(i));
   await clock.advance(2000);
   expect(reports.at(-1).trouble).toContain('have diverged');
 });

@@ -37,6 +37,14 @@ export class FakeLogCluster {
     this.write({ kind: 'found', lineage, name: 'prod', behaviourVersion: 2, limits, files });
   }
 
+  /** Returns a cluster that was started from disk images of this one. */
+  clone() {
+    const { entries, states, term, lineage } = this;
+    const copy = new FakeLogCluster(this.#clock);
+    copy.#n = this.#n;
+    return Object.assign(copy, { entries: [...entries], states: [...states], term, lineage });
+  }
+
   get state() {
     return this.states.at(-1);
   }
@@ -77,6 +85,7 @@ export class FakeLogCluster {
         if (after.index >= this.index && waitMs > 0) await this.#wait(waitMs, signal);
         return { ...this.#respond(after), ...overrides };
       },
+      catchUp: async () => {},
       state: async () => ({ pieces: encodeSnapshot(this.state) }),
     };
   }

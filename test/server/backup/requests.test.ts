@@ -6,7 +6,7 @@ import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { createBackupFixture, incrementNames } from './fixture.ts';
 
 /** S3 Standard in us-east-1. */
-const dollarsPerRequest = { read: 0.4e-6, create: 5e-6, claim: 5e-6, list: 5e-6 };
+const dollarsPerRequest = { read: 0.4e-6, create: 5e-6, createIfAbsent: 5e-6, list: 5e-6 };
 const monthMs = 30 * 86_400_000;
 
 /** Three copiers that receive each other's reports. The first one runs beside the leader. */
@@ -94,7 +94,7 @@ test.each([0, 50, 500, 950])(
     const { clock, backupStore, members, beginEpoch } = await threeCopiers();
     const cluster = await findCluster(backupStore, 'prod');
     await clock.advance(phaseMs);
-    members[0].hangs = ['read', 'create', 'claim'];
+    members[0].hangs = ['read', 'create', 'createIfAbsent'];
     const takeover = beginEpoch(cluster, { epochId: 'E' });
     await clock.advance(1500);
     expect((await findCluster(backupStore, 'prod')).epochs.at(-1).state).toBe('given up');

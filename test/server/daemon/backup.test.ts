@@ -4,6 +4,7 @@
 
 import { mkdirSync, readdirSync, renameSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { afterEach, expect, test } from 'vitest';
 import { Alarms } from '../../../src/core/health/index.ts';
 import { openStore } from '../../../src/io/object-store/index.ts';
@@ -109,8 +110,18 @@ test('a maintenance process verifies the backup and stores a full copy', async (
     utimesSync(join(folder, name), then, then);
   const fullCopyCount = found('/end').length;
 
+  // At its lowest priority, the process would get almost no CPU time beside the other tests.
+  const program = nodes.data('at-normal-priority.mjs');
+  writeFileSync(
+    program,
+    `import os from 'node:os';
+    import { syncBuiltinESMExports } from 'node:module';
+    os.setPriority = () => {};
+    syncBuiltinESMExports();
+    await import(${JSON.stringify(pathToFileURL(backup.program))});`,
+  );
   const orders = {
-    backup,
+    backup: { ...backup, program },
     listen: node.address,
     address: node.address,
     clusterName: 'test',
@@ -121,12 +132,7 @@ test('a maintenance process verifies the backup and stores a full copy', async (
   const proof = { atMs: null, tookMs: null, failedMs: null, trouble: null };
   const turn = { mayWork: true, isCopying: true, proof };
   const { signal } = new AbortController();
-  let done = null;
-  // The process has the lowest priority, so its requests can time out. The node would repeat it too.
-  await until(async () => {
-    done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
-    return done !== null;
-  }, 'a maintenance run has a report');
+  const done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
   expect(done).toEqual({
     atMs: expect.any(Number),
     tookMs: expect.any(Number),

@@ -36,6 +36,8 @@ async function guardedCluster() {
   return { cluster, expedited, store, take };
 }
 
+const inForm = (form) => ({ space: form, form, skip: null });
+
 async function storedSpace() {
   const guarded = await guardedCluster();
   await guarded.take('A', 1);
@@ -53,7 +55,7 @@ test.each(['A', 'B', 'C'])(
     await store();
     expect(first.value).toMatchObject({ first: 1 });
     // A restore would continue at 102.
-    expect((await take('A', 60)).value).toMatchObject({ first: 2 });
+    expect((await take(letter, 60)).value).toMatchObject({ first: 2 });
     expect((await take(letter, 40)).value).toMatchObject({ first: 62 });
     const beyond = await take(letter, 1);
     expect(beyond.calls).toBe(0);
@@ -70,7 +72,9 @@ test('a request whose keys are held back fails after the timeout, and later requ
   expect((await take('B', 5)).error.message).toContain('doozer backup status');
   await store();
   expect(large.calls).toBe(1);
-  expect((await take('B', 1)).value).toMatchObject({ first: 103 });
+  const next = await take('B', 1);
+  await store();
+  expect(next.value).toMatchObject({ first: 103 });
 });
 
 test('every node reports that a stalled backup will block unique keys, while they are still being issued', async () => {
@@ -82,11 +86,12 @@ test('every node reports that a stalled backup will block unique keys, while the
   await take('A', 1);
   await cluster.run(limits.backupKeysWaitMs);
   expect(risks()).toEqual(Array(3).fill({ space: 'invoices', isExhausted: false }));
-  expect((await take('A', 50)).value).toMatchObject({ first: 52 });
+  const last = await take('A', 50);
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(last.value).toMatchObject({ first: 52 });
   expect(risks()[0]).toEqual({ space: 'invoices', isExhausted: true });
-  for (const form of ['uuid', 'number']) {
-    expect((await take('A', 1, { space: form, form, skip: null })).value.kind).toBe('keys');
-  }
+  for (const form of ['uuid', 'number'])
+    expect((await take('A', 1, inForm(form))).value.kind).toBe('keys');
   await store();
   expect(risks()).toEqual([null, null, null]);
 });
@@ -118,8 +123,10 @@ test('a restarted follower learns from the other members which keys are safe to 
   cluster.start('B');
   await cluster.converge();
   await store({ storedIndex });
-  expect((await take('B', 10)).value).toMatchObject({ first: 92 });
-  expect((await take('B', 1)).calls).toBe(0);
+  const [safe, beyond] = [await take('B', 10), await take('B', 1)];
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(safe.value).toMatchObject({ first: 92 });
+  expect(beyond.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
 });
 
 test('after startup, a request consumes no keys until the progress of the backup is known', async () => {
@@ -137,7 +144,63 @@ test('after startup, a request consumes no keys until the progress of the backup
   expect(waiting.calls).toBe(0);
   await store();
   await cluster.run(100);
+  await store();
   expect(waiting.value).toMatchObject({ first: 2 });
+});
+
+test('K3: the first counted keys after a pause wait for their upload, and the next ones do not', async () => {
+  const { cluster, expedited, store, take } = await guardedCluster();
+  expect((await take('B', 1, inForm('uuid'))).calls).toBe(1);
+  for (let round = 0; round < 2; round++) {
+    expedited.length = 0;
+    const first = await take('B', 1, inForm('number'));
+    expect([first.calls, expedited]).toEqual([0, ['B', 'A']]);
+    await store();
+    expect(first.value.kind).toBe('keys');
+    expect((await take('B', 1, inForm('number'))).value.kind).toBe('keys');
+    await store();
+    await cluster.run(limits.backupKeysTrustMs);
+  }
+});
+
+test('K3: keys that were issued without waiting are uploaded soon, whatever the interval', async () => {
+  const { cluster, expedited, take } = await storedSpace();
+  expedited.length = 0;
+  expect((await take('A', 1)).calls).toBe(1);
+  await cluster.run(limits.backupKeysTrustMs);
+  expect(expedited).toContain('A');
+});
+
+test.each(['A', 'B', 'C'])(
+  'K3: node %s refuses counted keys while a copier reports a conflict, but not other writes',
+  async (letter) => {
+    const { cluster, store, take } = await guardedCluster();
+    const waiting = await take(letter, 1, inForm('number'));
+    cluster.node('A').onCopierReport(null, 'conflict');
+    await cluster.run(50);
+    for (const refused of [waiting, await take(letter, 1), await take(letter, 1, inForm('number'))])
+      expect(refused.error).toMatchObject({ code: 'ERR_STORE_REFUSED' });
+    expect((await take(letter, 1, inForm('uuid'))).value.kind).toBe('keys');
+    await cluster.run(2 * limits.backupReportTimeoutMs);
+    const later = await take(letter, 1);
+    await store();
+    expect(later.value).toMatchObject({ first: 1 });
+  },
+);
+
+test('K3: after a start, number keys need a first look at the store, unless the store is away', async () => {
+  const { cluster, take } = await guardedCluster();
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const early = await take('B', 1, inForm('number'));
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(early.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
+  cluster.node('B').onCopierReport(null, 'away');
+  const delayed = await take('B', 1, inForm('number'));
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(delayed.value.kind).toBe('keys');
+  expect((await take('B', 1, inForm('number'))).value.kind).toBe('keys');
 });
 
 test('keys are never held back in a cluster without a backup', async () => {

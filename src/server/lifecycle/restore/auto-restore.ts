@@ -17,9 +17,11 @@ import {
   checkStore,
   findCluster,
   findEpoch,
+  findOpenNote,
   hasObjection,
   isStoredEnd,
   type NameCache,
+  noteMeanings,
   type RestoredState,
   restore,
   restoreCommand,
@@ -201,6 +203,17 @@ export class BackupSearch {
     const probed = await this.#probe(voters.flatMap((id) => addresses.get(id) ?? []));
     if (probed.members.length > 0) return { kind: 'attach', addresses: probed.members };
     const command = restoreCommand(backupStore, clusterName);
+    const note = findOpenNote(cluster.epochs);
+    if (note !== null) {
+      const remedy =
+        note === 'fork'
+          ? `if it is the right one: ${command}`
+          : 'start the nodes with the current --backup';
+      return waitDecision(
+        `for an operator: the backup of cluster "${clusterName}" in ${backupStore.store.name} is not restored automatically, because ${noteMeanings[note]}; ${remedy}`,
+        true,
+      );
+    }
     if (!hasExclusiveClaims) {
       return waitDecision(
         `for an operator to restore cluster "${clusterName}" from its backup, because this store cannot prevent two concurrent restores: ${command}`,

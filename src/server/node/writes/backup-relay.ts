@@ -4,6 +4,7 @@ import type { BackupProgress, NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import type { LocalCopier } from '../options.ts';
 import type { Peers } from '../peers/peers.ts';
+import type { StoreVerdict } from './history-trust.ts';
 import type { KeyGuard } from './key-guard.ts';
 
 export type BackupRelayDeps = CommonDeps & {
@@ -20,8 +21,8 @@ export type BackupRelayDeps = CommonDeps & {
 
 type BackupMessage = Extract<NodeMessage, { readonly kind: 'backup' }>;
 
-/** The first version of the peer protocol with the message `backup`. */
-const backupPeerVersion = 5;
+/** The first version of the peer protocol with each message. */
+const peerVersions = { backup: 5, backupConflict: 10 } as const;
 
 /**
  * Shares the progress of the backup among the members, so that only one of them has to poll the
@@ -45,7 +46,11 @@ export class BackupRelay {
    * Handles a progress report from this node's backup copier. `progress` is `null` if the copier
    * knows nothing about the backup store.
    */
-  onCopierReport(progress: BackupProgress | null): void {
+  onCopierReport(progress: BackupProgress | null, verdict: StoreVerdict): void {
+    const { keyGuard, raft } = this.#deps;
+    // The verdict comes first, because the progress releases keys.
+    keyGuard.onStoreVerdict(verdict);
+    if (verdict === 'conflict') this.#send({ kind: 'backupConflict', term: raft.term });
     this.#broadcast(progress, false);
     if (progress !== null) this.#record(progress);
   }
@@ -73,12 +78,17 @@ export class BackupRelay {
   }
 
   #broadcast(progress: BackupProgress | null, isUrgent: boolean): void {
-    const { backupCopier, raft, links, outbox, owner, peers, rollbackDetector } = this.#deps;
-    if (!rollbackDetector.mayParticipate) return;
+    const { backupCopier, raft } = this.#deps;
     const hasCopier = backupCopier !== null;
+    this.#send({ kind: 'backup', term: raft.term, hasCopier, isUrgent, progress });
+  }
+
+  #send(message: Extract<NodeMessage, { readonly kind: keyof typeof peerVersions }>): void {
+    const { links, outbox, owner, peers, rollbackDetector } = this.#deps;
+    if (!rollbackDetector.mayParticipate) return;
     for (const peer of peers.ids()) {
-      if ((links.getProtocolVersion(peer) ?? 0) < backupPeerVersion) continue;
-      outbox.add(peer, { kind: 'backup', term: raft.term, hasCopier, isUrgent, progress });
+      if ((links.getProtocolVersion(peer) ?? 0) >= peerVersions[message.kind])
+        outbox.add(peer, message);
     }
     owner.wakeLoop();
   }

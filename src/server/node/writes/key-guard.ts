@@ -1,5 +1,5 @@
-// Holds back unique keys of the `short` form while a restore from the current backup would issue
-// them a second time (K2).
+// Holds back unique keys while a restore from the current backup (K2), or another cluster with the
+// same backup (K3), could issue them a second time.
 import { ClusterError, limits } from '../../../base/index.ts';
 import { baseName, keySpaceFile } from '../../../core/paths/index.ts';
 import {
@@ -9,6 +9,7 @@ import {
   parseKeySpace,
 } from '../../../core/tree/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
+import { HistoryTrust, type StoreVerdict } from './history-trust.ts';
 import { overloadedError } from '../refusals.ts';
 import type { KeysAtRisk, ProposalWaiter } from '../types.ts';
 
@@ -31,7 +32,7 @@ type GuardedSpace = {
 type HeldReply = {
   readonly keySpace: string;
   readonly requiredBackupIndex: number;
-  /** One above the last key of the reply. */
+  /** One above the last key of the reply, or -1 for the form `number`, which a restore never repeats. */
   readonly endKey: number;
   readonly deadlineMs: number;
   readonly release: () => void;
@@ -66,6 +67,7 @@ const expediteEveryMs = 1000;
  */
 export class KeyGuard {
   readonly #deps: KeyGuardDeps;
+  readonly #trust: HistoryTrust;
   readonly #spaces = new Map<string, GuardedSpace>();
   /** Key spaces with changes that are not known to be in the backup. */
   readonly #spacesAwaitingBackup = new Map<string, GuardedSpace>();
@@ -83,6 +85,7 @@ export class KeyGuard {
 
   constructor(deps: KeyGuardDeps) {
     this.#deps = deps;
+    this.#trust = new HistoryTrust(deps.clock);
   }
 
   /**
@@ -153,6 +156,18 @@ export class KeyGuard {
     for (const [name, space] of this.#spacesAwaitingBackup) this.#refreshSafeCeiling(name, space);
     this.#awaitingBackupSinceMs = null;
     this.#requestUploadIfNeeded();
+    this.#trust.onBackedUp(index);
+    this.#releaseSafeReplies();
+  }
+
+  onStoreVerdict(verdict: StoreVerdict): void {
+    this.#trust.onVerdict(verdict);
+    if (verdict !== 'conflict') return;
+    for (const { keySpace, onFailed } of this.#heldReplies.splice(0))
+      onFailed(conflictError(keySpace));
+  }
+
+  #releaseSafeReplies(): void {
     const safe = this.#heldReplies.filter((reply) => this.#isSafe(reply));
     this.#heldReplies = this.#heldReplies.filter((reply) => !this.#isSafe(reply));
     for (const { release } of safe) release();
@@ -172,6 +187,7 @@ export class KeyGuard {
     const { heldRepliesMax } = this.#deps;
     const space = this.#spaces.get(name);
     if (begin !== null || (space === undefined && form !== 'short')) return null;
+    if (this.#trust.hasConflict) return conflictError(name);
     if (space !== undefined && space.nextKey + count <= space.safeKeyCeiling) return null;
     if (this.#backupStalledMs >= limits.backupKeysWaitMs) return notBackedUp(name, '');
     return this.#heldReplies.length >= heldRepliesMax
@@ -217,8 +233,10 @@ export class KeyGuard {
       onFailed,
       onApplied: (reply) => {
         const release = () => waiter.onApplied(reply);
-        if (reply.kind !== 'keys' || reply.form !== 'short' || reply.count === 0) return release();
-        const endKey = reply.first + reply.count;
+        if (reply.kind !== 'keys' || reply.form === 'uuid' || reply.count === 0) return release();
+        if (this.#trust.hasConflict) return onFailed(conflictError(keySpace));
+        this.#trust.onKeysDrawn(appliedIndex());
+        const endKey = reply.form === 'short' ? reply.first + reply.count : -1;
         const deadlineMs = clock.now() + limits.backupKeysWaitMs;
         const held = {
           keySpace,
@@ -232,23 +250,27 @@ export class KeyGuard {
         if (this.#isSafe(held)) return release();
         this.#heldReplies.push(held);
         this.#hasEverHeldReply = true;
+        const wasAwaitingBackup = this.#awaitingBackupSinceMs !== null;
         this.#requestUploadIfNeeded();
+        const isRequested = wasAwaitingBackup || this.#awaitingBackupSinceMs !== null;
+        if (!isRequested && this.#heldReplies.length === 1) this.#requestUpload();
       },
     };
   }
 
   expire(nowMs: number): void {
+    const [oldest] = this.#heldReplies;
+    if (oldest !== undefined && oldest.deadlineMs <= nowMs) {
+      this.#trust.onWaitExpired();
+      this.#releaseSafeReplies();
+    }
     const due = this.#heldReplies.findIndex(({ deadlineMs }) => deadlineMs > nowMs);
     const expired = this.#heldReplies.splice(0, due < 0 ? this.#heldReplies.length : due);
     for (const { onFailed: failed, isApplied, keySpace } of expired) {
       failed(notBackedUp(keySpace, isApplied ? ' (the keys of this request are skipped)' : ''));
     }
-    if (
-      this.#awaitingBackupSinceMs !== null &&
-      nowMs - this.#uploadRequestedAtMs >= expediteEveryMs
-    ) {
-      this.#requestUpload();
-    }
+    const needsUpload = this.#awaitingBackupSinceMs !== null || this.#trust.needsUpload;
+    if (needsUpload && nowMs - this.#uploadRequestedAtMs >= expediteEveryMs) this.#requestUpload();
   }
 
   failAll(error: ClusterError): void {
@@ -256,9 +278,8 @@ export class KeyGuard {
   }
 
   #isSafe({ endKey, requiredBackupIndex: index, keySpace }: HeldReply): boolean {
-    return (
-      index <= this.#backedUpIndex || endKey <= (this.#spaces.get(keySpace)?.safeKeyCeiling ?? -1)
-    );
+    if (index <= this.#backedUpIndex) return true;
+    return this.#trust.mayIssue && endKey <= (this.#spaces.get(keySpace)?.safeKeyCeiling ?? -1);
   }
 
   #refreshSafeCeiling(name: string, space: GuardedSpace): void {
@@ -293,8 +314,14 @@ export class KeyGuard {
   }
 }
 
+const conflictError = (space: string): ClusterError =>
+  new ClusterError(
+    'ERR_STORE_REFUSED',
+    `Cannot take keys of "${space}": another cluster may have issued them, because the backup store does not have this cluster's latest history; run \`doozer status\` and follow its advice`,
+  );
+
 const notBackedUp = (space: string, detail: string): ClusterError =>
   new ClusterError(
     'ERR_STORE_UNREACHABLE',
-    `Cannot take keys of "${space}": a restore would issue them again, because the backup has not caught up within ${limits.backupKeysWaitMs} ms${detail}; check \`doozer backup status\` and retry`,
+    `Cannot take keys of "${space}": they could be issued again, because the backup has not caught up within ${limits.backupKeysWaitMs} ms${detail}; check \`doozer backup status\` and retry`,
   );

@@ -1,0 +1,46 @@
+// Explains to the operator why the store may not have the cluster's history, and what to do.
+import { formatShellCommand } from '../../../base/index.ts';
+import type { BackupStore } from '../catalogue.ts';
+import { keyOption, restoreCommand } from '../epochs.ts';
+import type { HistoryConflict } from '../types.ts';
+
+const held = 'keys of the forms number and short are held';
+const restart = 'then start that node, and the others with empty data directories';
+const copyCommand = '`doozerd new-epoch --copy --yes DIR`';
+
+/** Returns the command that closes the store's open note. */
+const confirmCommand = ({ key, store }: BackupStore, clusterName: string): string =>
+  formatShellCommand([
+    ...['doozer', 'backup', 'confirm', '--cluster', clusterName],
+    ...(key === null || key.isText ? [] : ['--backup-key', 'FILE']),
+    store.name,
+  ]);
+
+export function describeConflict(
+  backupStore: BackupStore,
+  clusterName: string,
+  kind: HistoryConflict['kind'],
+): HistoryConflict {
+  const { key, store } = backupStore;
+  const confirm = `\`${confirmCommand(backupStore, clusterName)}\``;
+  if (kind === 'retired') {
+    return {
+      kind,
+      cause: `the backup has moved from ${store.name} to another store, so this node has outdated options, and perhaps outdated data; ${held}`,
+      next: `restart the node with the current --backup; only if the backup has moved back, run ${confirm}`,
+    };
+  }
+  if (kind === 'stored') {
+    return {
+      kind,
+      cause: `another cluster has this one's id, as after a start from disk images; ${store.name} has the history of this one, but will not be restored automatically`,
+      next: `if this is the real cluster, stop the copy and run ${confirm}; if this is a copy, stop all its nodes, run ${copyCommand} on one, ${restart}`,
+    };
+  }
+  const keep = ['doozerd', 'new-epoch', '--backup', store.name, ...keyOption(key)];
+  return {
+    kind,
+    cause: `${store.name} has another history than this cluster, as after a start from disk images; its writes are not backed up, and ${held}`,
+    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, \`${formatShellCommand([...keep, '--force', '--yes', 'DIR'])}\`; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterName)}\` with an empty DIR; ${restart}`,
+  };
+}

@@ -1,0 +1,75 @@
+// Detects that the store has entries which are not in the cluster's log.
+import { ClusterError, sameBytes } from '../../../base/index.ts';
+import type { Position } from '../../../core/raft/index.ts';
+import type { LogLink } from '../../../protocol/index.ts';
+import { identifyEntry, isSameEntry } from '../entries.ts';
+import type { NodeResponse, NodeView } from '../node-view.ts';
+import type { StoredLogEnd } from '../stored-end.ts';
+import { createLink } from './links.ts';
+
+export class ForkError extends ClusterError {
+  /** The stored entry that the cluster lacks. */
+  readonly position: Position;
+
+  constructor({ index, term }: Position) {
+    super(
+      'ERR_BACKUP_CORRUPT',
+      `the backup and the cluster have diverged: the store has index ${index} of term ${term}, and this cluster does not, because it or another cluster was started from old copies of the data directories`,
+    );
+    this.position = { index, term };
+  }
+}
+
+/** `behind`: the node lacks the entry and cannot reach a majority. `compacted`: it has dropped the entry. */
+export type Comparison = 'same' | 'behind' | 'compacted';
+
+/** Compares a node's log with the store's. The methods throw ForkError if the two differ. */
+export class LogComparer {
+  readonly #node: NodeView;
+  readonly #signal: AbortSignal;
+
+  constructor(node: NodeView, signal: AbortSignal) {
+    this.#node = node;
+    this.#signal = signal;
+  }
+
+  async compareEnd(
+    nodeState: NodeResponse,
+    { lastEntry, secondToLastEntry }: Pick<StoredLogEnd, 'lastEntry' | 'secondToLastEntry'>,
+  ): Promise<Comparison> {
+    if (lastEntry.index === 0) return 'same';
+    if (nodeState.committed.index < lastEntry.index) {
+      // Only committed entries are stored, so a node that is up to date has all that are its own.
+      const current = await this.#node.readCurrentStatus(this.#signal);
+      if (current === null) return 'behind';
+      if (current.committed.index < lastEntry.index) throw new ForkError(lastEntry);
+    }
+    const response = await this.#node.readEntriesAfter(secondToLastEntry, 0, this.#signal);
+    if (response === null || response.committed.index < lastEntry.index) return 'behind';
+    if (response.outcome === 'compacted') return 'compacted';
+    const first = secondToLastEntry.index < lastEntry.index ? response.entries[0] : undefined;
+    if (response.outcome === 'diverged' || (first && !isSameEntry(identifyEntry(first), lastEntry)))
+      throw new ForkError(lastEntry);
+    return 'same';
+  }
+
+  /** Compares only the term of the link's last entry. */
+  compareLinkEnd(nodeState: NodeResponse, { last }: LogLink): Promise<Comparison> {
+    const lastEntry = { ...last, hash: new Uint8Array() };
+    return this.compareEnd(nodeState, { lastEntry, secondToLastEntry: lastEntry });
+  }
+
+  /**
+   * Returns the entries that may be uploaded although another copier has linked them first, or `null`
+   * if the node does not have them yet. `own` starts where that link does.
+   */
+  async follow(own: NodeResponse, link: LogLink): Promise<NodeResponse | null> {
+    if ((await this.compareLinkEnd(own, link)) === 'behind') return null;
+    // The link of a full copy does not describe entries.
+    if (link.hash.length === 0) return own;
+    const linked = await this.#node.readEntriesThrough(own, link.last.index, this.#signal);
+    if (linked === null) return null;
+    if (!sameBytes(createLink(linked.entries).hash, link.hash)) throw new ForkError(link.last);
+    return linked;
+  }
+}

@@ -1,0 +1,152 @@
+// What one copier knows about whose history the store has in an epoch.
+import { ClusterError, type Lineage } from '../../../base/index.ts';
+import type { Position } from '../../../core/raft/index.ts';
+import type { LogLink } from '../../../protocol/index.ts';
+import type { BackupStore } from '../catalogue.ts';
+import { noHash } from '../entries.ts';
+import { addNote, type SettledEpochs } from '../epochs.ts';
+import type { NodeResponse, NodeView } from '../node-view.ts';
+import type { StoredLogEnd } from '../stored-end.ts';
+import type { HistoryConflict } from '../types.ts';
+import { describeConflict } from './conflict.ts';
+import { ForkError, LogComparer } from './fork.ts';
+import { claimLink, createLink } from './links.ts';
+import type { OpenNote } from './notes.ts';
+
+export type StoredHistoryDeps = BackupStore & {
+  readonly node: NodeView;
+  readonly lineage: Lineage;
+  readonly clusterName: string;
+  readonly address: string;
+  readonly holdsClaims: boolean;
+};
+
+/** The methods that compare with the node's log throw ForkError if it differs. */
+export class StoredHistory {
+  readonly #deps: StoredHistoryDeps;
+  readonly settledEpochs: SettledEpochs;
+  /** Set while the stored log is known to be another cluster's. */
+  #fork: ForkError | null = null;
+  /** A stored log that reaches this index is not compared again, because later entries may be equal by chance. */
+  #forkIndex = Number.POSITIVE_INFINITY;
+  /** True once the stored log is known to be this cluster's, until there is a new note. */
+  #isOwn = false;
+  #knownNote: OpenNote | null = null;
+
+  constructor(deps: StoredHistoryDeps) {
+    this.#deps = deps;
+    this.settledEpochs = { throughEpoch: deps.lineage.epoch, openNote: null };
+  }
+
+  get conflict(): HistoryConflict | null {
+    const { openNote } = this.settledEpochs;
+    const isWinner = this.#isOwn && openNote === 'fork' && this.#knownNote === 'fork';
+    const side = this.#fork === null ? (isWinner ? 'stored' : null) : 'diverged';
+    const kind = openNote === 'retired' ? openNote : side;
+    return kind && describeConflict(this.#deps, this.#deps.clusterName, kind);
+  }
+
+  /** Returns true once for a new `fork` note. It does not say which cluster wrote it, so each copier must compare. */
+  takeNewFork(): boolean {
+    const { openNote } = this.settledEpochs;
+    const isNew = openNote === 'fork' && this.#knownNote !== 'fork' && this.#fork === null;
+    this.#knownNote = openNote;
+    if (isNew) this.#isOwn = false;
+    return isNew;
+  }
+
+  get hasDiverged(): boolean {
+    return this.#fork !== null;
+  }
+
+  markAsDiverged(fork: ForkError): void {
+    this.#fork = fork;
+    this.#forkIndex = fork.position.index;
+  }
+
+  /** Another member is uploading, so the other history may have been removed from the store. */
+  onPeerUpload(): void {
+    this.#forkIndex = Number.POSITIVE_INFINITY;
+  }
+
+  markAsOwn(): void {
+    this.#fork = null;
+    this.#isOwn = true;
+  }
+
+  /** Call it after a rollback of the store, which may have taken back claims. */
+  forgetClaims(): void {
+    Object.assign(this.settledEpochs, { throughEpoch: this.#deps.lineage.epoch, openNote: null });
+  }
+
+  /** Tells the other cluster and any automatic restore. A failure is ignored, because every round repeats this. */
+  async recordFork(): Promise<void> {
+    const { address, clusterName, lineage } = this.#deps;
+    const { throughEpoch, openNote } = this.settledEpochs;
+    if (openNote !== null) return;
+    const at = { ...lineage, epoch: throughEpoch + 1, clusterName, address };
+    await addNote(this.#deps, 'fork', at).catch((error: unknown) => {
+      if (!(error instanceof ClusterError)) throw error;
+    });
+  }
+
+  /**
+   * Returns true if the node's log continues the stored one, and false if that cannot be told yet.
+   *
+   * @param verifiedIndex  the stored log is known to be this cluster's up to here.
+   */
+  async isContinuedBy(
+    nodeState: NodeResponse,
+    end: StoredLogEnd,
+    verifiedIndex: number,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    if (this.#fork !== null && end.lastEntry.index >= this.#forkIndex) throw this.#fork;
+    const comparison = await new LogComparer(this.#deps.node, signal).compareEnd(nodeState, end);
+    if (comparison === 'same') return true;
+    if (this.#fork !== null) throw this.#fork;
+    if (comparison === 'behind') return false;
+    // Without a sign of a second history, the log was compacted while the store was away.
+    if (this.#knownNote !== 'fork' || end.lastEntry.index <= verifiedIndex) return true;
+    if (nodeState.leads) throw new ForkError(end.lastEntry);
+    return false;
+  }
+
+  /**
+   * Claims the log after `afterIndex`, where the entries of `own` start. Returns the entries that may
+   * be uploaded, or `null` if another copier has linked some that the node does not have yet.
+   */
+  async linkEntries(
+    own: NodeResponse,
+    afterIndex: number,
+    isStopping: boolean,
+    signal: AbortSignal,
+  ): Promise<NodeResponse | null> {
+    const other = await this.#claim(afterIndex, createLink(own.entries));
+    if (other === null) return own;
+    if (isStopping && other.last.index > own.committed.index) return null;
+    return new LogComparer(this.#deps.node, signal).follow(own, other);
+  }
+
+  /** Claims the log from `afterIndex` up to a full copy, following any links whose uploads have not arrived. */
+  async linkFullCopy(
+    nodeState: NodeResponse,
+    afterIndex: number,
+    { index, term }: Position,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const comparer = new LogComparer(this.#deps.node, signal);
+    for (let at = afterIndex; at < index; ) {
+      const other = await this.#claim(at, { last: { index, term }, hash: noHash });
+      if (other === null) return;
+      at = other.last.index;
+      if ((await comparer.compareLinkEnd(nodeState, other)) === 'behind')
+        throw new ClusterError('ERR_NO_LEADER', `the node has not applied index ${at} yet`);
+    }
+  }
+
+  #claim(afterIndex: number, link: LogLink): Promise<LogLink | null> {
+    const { holdsClaims, lineage } = this.#deps;
+    return claimLink(this.#deps, lineage, afterIndex + 1, link, holdsClaims);
+  }
+}

@@ -1,0 +1,137 @@
+// @slow
+// Nodes with real copier processes start from copies of a data directory, or with an old store.
+import { cpSync, mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, expect, test } from 'vitest';
+import { until } from '../../support/until.ts';
+import { startProgram } from '../../cli/program.ts';
+import { findStableAddress, runOfflineCommand, TestNodes } from './support/test-nodes.ts';
+
+const nodes = new TestNodes();
+afterEach(() => nodes.end());
+
+async function doozer(...args) {
+  const { exit, said } = startProgram(['doozer', ...args]);
+  const { code: status } = await exit;
+  return { status, text: `${said.output}${said.errors}`.replaceAll(/\s+/g, ' ') };
+}
+
+async function createStore(name) {
+  const url = nodes.data(name);
+  mkdirSync(url);
+  expect((await doozer('backup', 'init', url)).status).toBe(0);
+  const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
+  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  return { url, keyFile: null, everyMs: 100, keep, program };
+}
+
+/** Starts a sole voter. `take` returns a key, or the error's code. It retries while the copier starts. */
+async function start(name, backup, options = {}) {
+  const node = await nodes.start(name, { backup, minVoters: 1, ...options });
+  const client = await nodes.client(node);
+  const take = async (form) => {
+    const response = await fetch(`http://${node.address}/v1/keys/${form}?form=${form}`, {
+      method: 'POST',
+    });
+    if (response.ok) return (await response.text()).trim();
+    const { code } = await response.json();
+    return code === 'ERR_STORE_UNREACHABLE' ? take(form) : code;
+  };
+  const conflict = async () =>
+    (await client.health()).alarms.find(({ name }) => name === 'backup-conflict');
+  const isCopying = async () => (await client.health()).backup.state === 'copying';
+  return { node, client, take, conflict, isCopying };
+}
+
+/** Leaves the image of a stopped cluster in `image`, and returns the keys that it had issued. */
+async function takeImage(backup, options) {
+  const { node, take, isCopying } = await start('production', backup, options);
+  await until(isCopying, 'the copier has started');
+  const keys = [await take('number'), await take('short')];
+  await node.stop();
+  cpSync(nodes.data('production'), nodes.data('image'), { recursive: true });
+  return keys;
+}
+
+test('a cluster that returns to an old snapshot accepts writes, but issues no key again', async () => {
+  const backup = await createStore('store');
+  await takeImage(backup);
+  const production = await start('production', backup);
+  expect([await production.take('number'), await production.take('short')]).toEqual([
+    '1000000000002',
+    '2',
+  ]);
+  await production.node.stop();
+
+  const { client, conflict, node, take } = await start('image', backup);
+  await until(conflict, 'the alarm is raised');
+  expect([await take('number'), await take('short')]).toEqual(Array(2).fill('ERR_STORE_REFUSED'));
+  expect(await take('uuid')).toMatch(/^[0-9a-f-]{36}$/);
+  await client.set('/a', 'x', -1);
+  const { status, text } = await doozer('backup', 'status', '--address', node.address);
+  expect([status, text]).toEqual([2, expect.stringContaining('--force --yes DIR')]);
+});
+
+test('a copy that loses the race blocks the automatic restore until the real cluster is confirmed', async () => {
+  const backup = await createStore('store');
+  await takeImage(backup);
+  const production = await start('production', backup);
+  await production.take('short');
+  const staging = await start('image', backup);
+  await until(production.conflict, 'the real cluster has the alarm');
+  expect([await production.take('short'), await staging.take('short')]).toEqual([
+    '3',
+    'ERR_STORE_REFUSED',
+  ]);
+  const { status, text } = await doozer('backup', 'status', '--address', production.node.address);
+  expect([status, text]).toEqual([
+    1,
+    expect.stringContaining(`doozer backup confirm --cluster test`),
+  ]);
+  expect((await doozer('backup', 'list', backup.url)).text).toMatch(/ 2 fork /);
+  expect((await doozer('backup', 'get', backup.url, '/ctl/keys/short')).text).toContain(
+    'warning: two clusters',
+  );
+
+  await staging.node.stop();
+  expect((await doozer('backup', 'confirm', '--cluster', 'test', backup.url)).status).toBe(0);
+  await until(async () => !(await production.conflict()), 'the alarm is cleared');
+});
+
+test('empty nodes do not restore from a retired store, and a forced restore holds the keys', async () => {
+  const [old, listen] = [await createStore('old'), await findStableAddress()];
+  await takeImage(old, { listen });
+  for (let i = 0; i < 2; i++) expect((await doozer('backup', 'retire', old.url)).status).toBe(0);
+  expect((await doozer('backup', 'retire', '--cluster', 'other', old.url)).text).toContain(
+    'contains nothing for',
+  );
+
+  const options = ['--cluster', 'test', '--listen', listen, '--web', 'false', '--backup', old.url];
+  const empty = startProgram(['doozerd', ...options, '--data-dir', nodes.data('empty')]);
+  await until(
+    () => empty.said.errors.includes('has moved its backup'),
+    'the node explains its wait',
+  );
+  empty.child.kill();
+  await empty.exit;
+
+  const restore = (...more) =>
+    runOfflineCommand(
+      'restore',
+      nodes.data('restored'),
+      '--from',
+      old.url,
+      '--cluster',
+      'test',
+      '--replace',
+      ...more,
+    );
+  expect(await restore()).toMatchObject({
+    status: 1,
+    errors: expect.stringContaining('restore from that store'),
+  });
+  expect(await restore('--force')).toMatchObject({
+    status: 0,
+    output: expect.stringMatching(/^keys .*short/m),
+  });
+});
