@@ -2,6 +2,7 @@
 
 import { limits } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
+import { epochFile } from '../core/paths/index.ts';
 import type { Logger } from '../io/interfaces/index.ts';
 import {
   type BackupStore,
@@ -47,6 +48,8 @@ export function createSimCopier(deps: SimCopierDeps): {
     node: {
       entries: async (after, options) => (await open()).admin.entries(after, options),
       catchUp: async (options) => (await open()).revision(options),
+      readEpochStart: async (options) =>
+        Number((await (await open()).get(epochFile, { ...options, local: true }))?.text() ?? 0),
       state: async (options) => (await open()).admin.state(options),
     },
     clock: process,

@@ -9,6 +9,7 @@ import type { Terminal } from '../terminal.ts';
 import {
   type CommandSpec,
   commandFlags,
+  commandUsageError,
   type DoozerdCommandLine,
   formatRepetition,
   parseCommand,
@@ -35,7 +36,7 @@ export const checkCommand: CommandSpec = {
 
 export const newEpochCommand: CommandSpec = {
   name: 'new-epoch',
-  usage: 'new-epoch [--yes] [--backup STORE [--backup-key FILE]] DIR',
+  usage: 'new-epoch [--yes] [--backup STORE [--backup-key FILE] [--force] | --copy] DIR',
   description: 'Makes a stopped node the only voter of a new epoch of its cluster.',
   flags: [
     {
@@ -47,6 +48,16 @@ export const newEpochCommand: CommandSpec = {
       name: 'backup',
       valuePlaceholder: 'store',
       description: 'the backup store of the cluster, if it has one',
+    },
+    {
+      name: 'force',
+      valuePlaceholder: null,
+      description: 'proceed even if the backup has other writes, and supersede any running cluster',
+    },
+    {
+      name: 'copy',
+      valuePlaceholder: null,
+      description: 'start an independent cluster with a new id, without using the backup',
     },
     ...recoveryFlags,
   ],
@@ -97,35 +108,63 @@ async function startNewEpoch(
   terminal: Terminal,
 ): Promise<void> {
   const [url, keyFile] = [settingValue(settings, 'backup'), settingValue(settings, 'backup-key')];
-  if (url === null && keyFile !== null)
-    throw new CliError('doozerd: --backup-key needs --backup', checkStatus.unusable);
+  const [isCopy, isForced] = [isFlagOn(flags, 'copy'), isFlagOn(flags, 'force')];
+  if (isCopy && isForced)
+    throw commandUsageError(
+      newEpochCommand,
+      '--force is for the real cluster, and --copy for a copy',
+    );
+  if (url === null && (isForced || (keyFile !== null && !isCopy))) {
+    const option = isForced ? '--force' : '--backup-key';
+    throw new CliError(`doozerd: ${option} needs --backup`, checkStatus.unusable);
+  }
   const { newEpoch } = await import('../../server/daemon/index.ts');
   const isConfirmed = isFlagOn(flags, 'yes');
   const { plan, otherMembers } = await newEpoch(dataDirectory, {
     isConfirmed,
+    ...((isCopy || isForced) && { mode: isCopy ? 'copy' : 'forced' }),
     remedy: `run \`${formatRepetition(newEpochCommand, flags)}\``,
     ...(await probeCredentials(settings, terminal)),
     backup:
       url === null ? null : { url, keyFile, keyText: settingValue(settings, 'backup-secret') },
   });
   const repeated = flags.given.flatMap(([name, value]) =>
-    ['yes', 'help', 'data-dir'].includes(name) ? [] : [`--${name}`, value],
+    ['yes', 'help', 'data-dir', 'copy', 'force'].includes(name) ? [] : [`--${name}`, value],
   );
-  const command = formatShellCommand(['doozerd', 'new-epoch', '--yes', ...repeated, dataDirectory]);
-  const isRefused = otherMembers.some(({ responderDescription }) => responderDescription !== null);
+  const modes = ['copy', 'force'].flatMap((name) => (isFlagOn(flags, name) ? [`--${name}`] : []));
+  const words = ['doozerd', 'new-epoch', '--yes', ...modes, ...repeated, dataDirectory];
+  const isRefused =
+    !isForced && otherMembers.some(({ responderDescription }) => responderDescription !== null);
   const last = isConfirmed
-    ? `this node is now the only voter; start it as before, and the others with empty data directories and --seed or --join`
-    : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${command}" to start it, which cannot be undone`;
+    ? describeNextStep(plan, isCopy)
+    : `no epoch was started; ${isRefused ? 'stop the members that respond, then ' : ''}run "${formatShellCommand(words)}" to start it, which cannot be undone`;
   const lines = planLines(plan, otherMembers);
-  if (url === null && !plan.hasAllAcknowledgedWrites)
+  if (isForced)
+    lines.push([
+      'backup',
+      'FORCED: any other cluster that uses it is superseded, and writes that this node lacks are left behind',
+    ]);
+  if (url === null && !isCopy && !plan.hasAllAcknowledgedWrites)
     lines.push(['backup', describeUncheckedBackup(plan, isConfirmed)]);
   await terminal.write(formatLines([...lines, ['', last]]));
+}
+
+function describeNextStep({ isReplica }: EpochPlan, isCopy: boolean): string {
+  const start = isReplica ? 'without --replica and --join' : isCopy ? '' : 'as before';
+  const own = isCopy
+    ? "with its own --backup or none, and without the original's addresses in --seed or --join"
+    : '';
+  return `this node is now the only voter; start it ${[start, own].filter(Boolean).join(', ')}, and the others with empty data directories and --seed or --join`;
 }
 
 type ReportLine = readonly [kind: string, text: string];
 
 function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[] {
   const { nodeId, clusterName, from, to } = plan;
+  const result =
+    to.clusterId === from.clusterId
+      ? `epoch ${formatEpoch(to)}`
+      : `an independent cluster, ${to.clusterId}`;
   const voters = `${plan.voters.length} at the end of the log: ${plan.voters.join(', ')}`;
   return [
     [
@@ -142,7 +181,7 @@ function planLines(plan: EpochPlan, others: readonly MemberProbe[]): ReportLine[
         `${id} at ${address}: ${responderDescription === null ? 'does not answer' : `ANSWERS: ${responderDescription}`}`,
       ],
     ),
-    ['becomes', `epoch ${formatEpoch(to)}, revision ${plan.revisionAfter}, one voter`],
+    ['becomes', `${result}, revision ${plan.revisionAfter}, one voter`],
     ...describeHeldSpaces(plan.heldSpaces).map((text): ReportLine => ['keys', text]),
   ];
 }

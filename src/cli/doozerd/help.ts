@@ -31,7 +31,9 @@ Commands for a data directory that no node is running on (see "doozerd COMMAND -
                          0: intact, 1: damaged but usable, 2: unusable
   doozerd new-epoch DIR  makes this node the only voter of a new epoch of the cluster. Use it after losing a majority
                          of the voters, or part of a sole voter's log. Writes that this node lacks are lost
-                         permanently. Without --yes, only shows the plan. Rejected while another member responds
+                         permanently. Without --yes, only shows the plan. Rejected while another member runs,
+                         or if the backup has other writes. After a start from disk images, add --force for the
+                         real cluster, or --copy for a copy
   doozerd restore DIR    creates a data directory from a backup, for an independent copy of the cluster or, with
                          --replace, for the successor of a lost cluster
 

@@ -169,7 +169,7 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   const { writes, failureTolerance } = evaluation;
   const alarms = evaluation.alarms.map((alarm) => ({
     ...alarm,
-    next: adviceForAlarm(alarm, members, view, strangers),
+    next: addReplicaAdvice(adviceForAlarm(alarm, members, view, strangers), advice, healths),
   }));
   const replicas = listReplicas(responsesByAddress, commitIndex);
   const missingReplicas = listMissingReplicas(survey, replicas);
@@ -339,6 +339,15 @@ function adviceIfReplaced(
 
 const kickAdvice = ({ node }: MemberStatus, { removeMember }: Advice): string =>
   `if it is permanently lost, run ${removeMember(node)}`;
+
+/** Extends the advice on a lost quorum, if a replica has more than every member that responds. */
+function addReplicaAdvice(next: string, advice: Advice, healths: readonly Health[]): string {
+  const [best] = healths.toSorted(
+    (a, b) => b.commitIndex - a.commitIndex || (a.replica ? 1 : 0) - (b.replica ? 1 : 0),
+  );
+  if (!best?.replica || !next.endsWith(advice.recoverQuorum)) return next;
+  return `${next}; the replica at ${best.address} can then rebuild the cluster with \`doozerd new-epoch\``;
+}
 
 function adviceForAlarm(
   { name, next }: ClusterAlarm,

@@ -63,7 +63,7 @@ export function keysInNextEpoch(
 }
 
 /** Returns the log index at which the epoch starts, or 0 in a cluster's first epoch. */
-function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
+export function getEpochStart({ files }: Pick<View, 'files'>): LogIndex {
   const file = files.get(epochFile);
   const text = file === undefined ? '' : decodeUtf8(file.body);
   return /^[0-9]{1,15}$/.test(text) ? logIndex(Number(text)) : noIndex;
@@ -74,4 +74,4 @@ function firstIndex({ files }: Pick<View, 'files'>): LogIndex {
  * in entries that were lost, and would then keep it alive unknowingly.
  */
 export const isFromEarlierEpoch = (view: Pick<View, 'files'>, lease: LeaseId): boolean =>
-  lease < firstIndex(view);
+  lease < getEpochStart(view);

@@ -38,7 +38,12 @@ export { AuthorReader, AuthorWriter, internAuthor, noAuthorship, operatorName } 
 export { checkKeysRequest } from './commands/take-keys.ts';
 export { CursorCache } from './cursors.ts';
 export { describeEvent, describeReply } from './describe.ts';
-export { isFromEarlierEpoch, keysInNextEpoch, withoutSessions } from './earlier-epoch.ts';
+export {
+  getEpochStart,
+  isFromEarlierEpoch,
+  keysInNextEpoch,
+  withoutSessions,
+} from './earlier-epoch.ts';
 export { EtcdBulkImport } from './etcd/bulk-import.ts';
 export { scanEtcdHash } from './etcd/hash.ts';
 export type { EtcdChange, EtcdKeys } from './etcd/history.ts';

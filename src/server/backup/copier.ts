@@ -3,10 +3,12 @@
 import {
   backoffMs,
   ClusterError,
+  formatEpoch,
   type Lineage,
   limits,
-  logIndex,
   must,
+  noIndex,
+  noTerm,
   sameLineage,
 } from '../../base/index.ts';
 import { newestVersion } from '../../core/tree/index.ts';
@@ -16,9 +18,10 @@ import { type BackupProgress, decodeEntry } from '../../protocol/index.ts';
 import { UploadBacklog } from './backlog.ts';
 import { type BackupStore, readEpochState } from './catalogue.ts';
 import { type EntryIdentity, identifyEntry, noHash } from './entries.ts';
-import { describeSuccessor, enterEpoch, findSuccessor } from './epochs.ts';
+import { describeSuccessor, findSuccessor } from './epochs.ts';
 import { storeFullCopy, storeSnapshot, toMeta } from './full-copy.ts';
 import { ForkError } from './history/fork.ts';
+import { enterEpoch } from './history/grants.ts';
 import { StoredHistory } from './history/stored-history.ts';
 import { hasOnlyCheckpoints, storeIncrement } from './increment.ts';
 import { checkStore } from './marker.ts';
@@ -65,6 +68,8 @@ class EpochProgress {
   /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
   catchUpIndex = 0;
   uploadedDigestIndex = 0;
+  /** Set if the store does not accept this epoch. */
+  refusal: ForkError | null = null;
 }
 
 /**
@@ -395,7 +400,7 @@ export class Copier {
 
   /**
    * Registers the node's epoch in the store. @throws ERR_STORE_REFUSED if the cluster has a
-   * successor.
+   * successor; ForkError if the store does not accept the epoch.
    */
   async #registerEpochAndCheckStore({ clusterName, leads, lineage }: NodeResponse): Promise<void> {
     this.#isLeader = leads;
@@ -404,26 +409,27 @@ export class Copier {
     if (isKnown && nowMs < this.#nextStoreCheckAtMs) return;
     // Recheck periodically, because a directory may have been unmounted.
     const { holdsClaims } = await checkStore(this.#deps);
+    const wasRefused = isKnown && this.#epoch.refusal !== null;
     // The store may have been replaced by one that has no record of this cluster.
-    if (!isKnown || (await readEpochState(this.#deps, lineage)) !== 'begun') {
-      const { address } = this.#deps;
-      // Only a restore needs to record how far earlier epochs got. This epoch already exists, and
-      // its objects show its progress.
-      await enterEpoch(this.#deps, {
-        clusterName,
-        lineage,
-        index: logIndex(0),
-        revision: 0,
-        address,
-        // The epoch is already running, so no other copier may abandon the claim.
-        isForced: true,
-      });
-      if (!isKnown && this.#lineage !== null) this.#backlog.clear();
-      this.#peerCopiers.clear();
-      this.#lineage = lineage;
-      this.#epoch = new EpochProgress();
-      const about = { node: this.#node, lineage, clusterName, holdsClaims };
-      this.#history = new StoredHistory({ ...this.#deps, ...about });
+    if (!isKnown || wasRefused || (await readEpochState(this.#deps, lineage)) !== 'begun') {
+      const { address, node } = this.#deps;
+      const refusal = await enterEpoch(this.#deps, { address, clusterName, lineage }, () =>
+        node.readEpochStart({ signal: this.#interruptAnyWaitController.signal }),
+      );
+      if (!wasRefused || refusal === null) {
+        if (!isKnown && this.#lineage !== null) this.#backlog.clear();
+        this.#peerCopiers.clear();
+        this.#lineage = lineage;
+        this.#epoch = new EpochProgress();
+        const about = { node: this.#node, lineage, clusterName, holdsClaims };
+        this.#history = new StoredHistory({ ...this.#deps, ...about });
+      }
+      if (refusal !== null && !wasRefused) {
+        const reason = `the store does not accept epoch ${formatEpoch(lineage)}: ${refusal.reason}`;
+        this.#epoch.refusal = new ForkError({ index: noIndex, term: noTerm }, reason);
+        this.#currentHistory.markAsDiverged(this.#epoch.refusal);
+        this.#currentHistory.settledEpochs.openNote = refusal.openNote;
+      }
     }
     const end = this.#epoch.storedLogEnd;
     if (end !== null && !(await this.#isStillStoredEnd(lineage, end)))
@@ -438,8 +444,9 @@ export class Copier {
       lineage,
       this.#currentHistory.settledEpochs,
     );
-    if (this.#successorCluster === null) return;
-    throw new ClusterError('ERR_STORE_REFUSED', this.#successorCluster.why);
+    if (this.#successorCluster !== null)
+      throw new ClusterError('ERR_STORE_REFUSED', this.#successorCluster.why);
+    if (this.#epoch.refusal !== null) throw this.#epoch.refusal;
   }
 
   // --- copying ---

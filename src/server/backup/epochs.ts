@@ -1,14 +1,6 @@
 // Epoch claims decide which nodes may write under a cluster's name. Each epoch has one claimant and
 // takes effect once it has started.
-import {
-  ClusterError,
-  type ClusterId,
-  formatEpoch,
-  formatShellCommand,
-  type Lineage,
-  noIndex,
-  sameLineage,
-} from '../../base/index.ts';
+import { type ClusterId, formatShellCommand, type Lineage, noIndex } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import {
   decodeEpochClaim,
@@ -70,32 +62,11 @@ export async function addNote(
   return true;
 }
 
-/**
- * Registers the epoch of a running cluster. @throws ERR_STORE_REFUSED if another claim owns that
- * epoch or it was abandoned.
- */
-export async function enterEpoch(backupStore: BackupStore, claim: EpochClaim): Promise<void> {
-  const { lineage, clusterName } = claim;
-  const owner = await claimEpoch(backupStore, claim);
-  if (!sameLineage(owner.lineage, lineage)) {
-    throw new ClusterError(
-      'ERR_STORE_REFUSED',
-      `Cannot back up cluster "${clusterName}": the store's epoch ${lineage.epoch} is ${formatEpoch(owner.lineage)}, started at ${owner.address}, but this node's is ${formatEpoch(lineage)}; keep one of the two clusters and stop the other, then run ${nextEpochCommand(backupStore)}`,
-    );
-  }
-  if ((await recordEpochOutcome(backupStore, lineage, true)) === 'begun') return;
-  throw new ClusterError(
-    'ERR_STORE_REFUSED',
-    `Cannot back up cluster "${clusterName}": its epoch ${formatEpoch(lineage)} was abandoned in the store before it started; start a new epoch with ${nextEpochCommand(backupStore)}`,
-  );
-}
-
-/**
- * Returns the command that continues from a data directory, in an epoch later than all in the
- * store.
- */
-export const nextEpochCommand = ({ key, store }: BackupStore): string =>
-  `\`${formatShellCommand(['doozerd', 'new-epoch', '--backup', store.name, ...keyOption(key), 'DIR'])}\``;
+/** Returns the command that continues from a data directory, whatever the store contains. */
+export const forceEpochCommand = ({ key, store }: BackupStore): string => {
+  const backup = ['--backup', store.name, ...keyOption(key)];
+  return `\`${formatShellCommand(['doozerd', 'new-epoch', ...backup, '--force', '--yes', 'DIR'])}\``;
+};
 
 /** Returns the command that replaces the cluster with its backup. */
 export const restoreCommand = ({ key, store }: BackupStore, clusterName: string): string => {
@@ -103,7 +74,7 @@ export const restoreCommand = ({ key, store }: BackupStore, clusterName: string)
   return formatShellCommand(['doozerd', 'restore', 'DIR', ...from, '--replace']);
 };
 
-export const keyOption = (key: BackupStore['key']): string[] =>
+const keyOption = (key: BackupStore['key']): string[] =>
   key === null ? [] : [key.isText ? '--config' : '--backup-key', 'FILE'];
 
 /**
@@ -180,6 +151,6 @@ export async function describeSuccessor(
   const successor = await findSuccessor(backupStore, lineage, past);
   if (successor === null) return null;
   const { address } = successor;
-  const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${nextEpochCommand(backupStore)}`;
+  const reason = `cluster "${clusterName}" has a successor, started at ${address}; to keep this cluster instead, stop the successor and all nodes of this cluster, then run ${forceEpochCommand(backupStore)}`;
   return { epoch: successor.lineage.epoch, address, why: reason };
 }

@@ -33,6 +33,7 @@ export { encryptObject, unencryptedObjects } from './encrypt.ts';
 export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 export { addNote, claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';
 export { type StoredFile, walkRestoredFiles } from './files.ts';
+export { type KnownEpochs, type OwnLog, readKnownEpochs } from './history/known-epochs.ts';
 export { findOpenNote, noteMeanings, toNote } from './history/notes.ts';
 export { type BackupKey, parseBackupKey, parseBackupSecret } from './key.ts';
 export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
@@ -62,7 +63,6 @@ export { seal, unseal } from './seal.ts';
 export { isStoredEnd, readStoredEnd } from './stored-end.ts';
 export {
   type ClaimedEpoch,
-  readHighWaterMark,
   startNextEpoch,
   startNextEpochUnattended,
 } from './successor.ts';

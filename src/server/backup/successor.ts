@@ -16,6 +16,7 @@ import { noHash } from './entries.ts';
 import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 import { claimEpoch, recordEpochOutcome } from './epochs.ts';
 import { storeFullCopy } from './full-copy.ts';
+import { waitForMembers } from './history/grants.ts';
 import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
 
@@ -159,8 +160,7 @@ export async function startNextEpoch(
 ): Promise<TreeState> {
   const succession = await claimNextEpoch(deps, cluster, restored.state, claimant);
   const { lineage } = succession.claim;
-  if (!claimant.isForced)
-    await new Promise<void>((resolve) => deps.clock.after(limits.backupObjectionWaitMs, resolve));
+  if (!claimant.isForced) await waitForMembers(deps);
   // Do not upload a full copy for an abandoned claim.
   if ((await readEpochState(deps, lineage)) !== 'given up') {
     const state = firstState(succession);

@@ -23,6 +23,8 @@ export type NodeLog = {
   ) => Promise<LogResponse>;
   /** Resolves once the node has applied every entry that its cluster had committed at the call. */
   readonly catchUp: (options: { readonly signal: AbortSignal }) => Promise<unknown>;
+  /** Returns the index at which the node's epoch starts, or 0 if it is not recorded. */
+  readonly readEpochStart: (options: { readonly signal: AbortSignal }) => Promise<number>;
   /** Streams the node's latest snapshot. */
   readonly state: (options: {
     readonly signal: AbortSignal;

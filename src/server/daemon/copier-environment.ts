@@ -1,6 +1,7 @@
 import { parseLogLevel } from '../../base/index.ts';
 import { connectFor } from '../../client/connect/routed/index.ts';
 import type { Client } from '../../client/index.ts';
+import { epochFile } from '../../core/paths/index.ts';
 import type { Clock, Logger, TlsTexts } from '../../io/interfaces/index.ts';
 import {
   getAddressHost,
@@ -63,6 +64,8 @@ function createNodeLog(
   return {
     entries: async (after, options) => (await open()).admin.entries(after, options),
     catchUp: async (options) => (await open()).revision(options),
+    readEpochStart: async (options) =>
+      Number((await (await open()).get(epochFile, { ...options, local: true }))?.text() ?? 0),
     state: async (options) => (await open()).admin.state(options),
   };
 }

@@ -1,20 +1,9 @@
 // `doozerd new-epoch`: lets an operator recover from permanent loss of quorum.
 import { ClusterError, type Lineage } from '../../base/index.ts';
-import type { Position } from '../../core/raft/index.ts';
 import { requireStoreOwner } from '../../io/object-store/index.ts';
 import { pinoLogger, systemClock, systemRandom } from '../../io/system/index.ts';
-import {
-  type BackupStore,
-  checkStore,
-  claimEpoch,
-  listClusters,
-  readEpochEnds,
-  readHighWaterMark,
-  readStoredEnd,
-  restore,
-  restoreCommand,
-} from '../backup/index.ts';
-import { type EpochPlan, type KnownEpochs, startEpoch } from '../lifecycle/index.ts';
+import { type OwnLog, readKnownEpochs } from '../backup/index.ts';
+import { type EpochPlan, startEpoch } from '../lifecycle/index.ts';
 import { openBackupStore } from './backup-store.ts';
 import { openExistingDirectory, requireDirectoryOwner } from './data-directory.ts';
 import {
@@ -34,6 +23,11 @@ export type NewEpochRequest = ProbeCredentials & {
   readonly remedy: string;
   /** If true, members may still run, provided that they have no quorum. */
   readonly allowsRunningMinority?: boolean;
+  /**
+   * `forced` supersedes any other cluster in the backup store, which it needs. `copy` starts an
+   * independent cluster, and contacts neither the store nor the members, which may be the original's.
+   */
+  readonly mode?: 'forced' | 'copy';
   /** Default: `json`. */
   readonly logFormat?: 'etcd-json';
   /** `null` if there is no backup store. */
@@ -54,23 +48,34 @@ export async function newEpoch(
   const disk = await openExistingDirectory(directory);
   const logger = pinoLogger('error', {}, request.logFormat);
   let others: readonly MemberProbe[] = [];
-  const { backup } = request;
-  const known = backup && {
-    readKnownEpochs: async (from: Lineage, last: Position) =>
-      readKnownEpochs(await openBackupStore(backup, process.env, directory), from, last),
-  };
+  const { backup, mode } = request;
+  const known = backup &&
+    mode !== 'copy' && {
+      readKnownEpochs: async (from: Lineage, log: OwnLog) => {
+        const backupStore = await openBackupStore(backup, process.env, directory);
+        await requireStoreOwner(backupStore.store, from.clusterId);
+        return readKnownEpochs({ ...backupStore, clock: systemClock() }, from, log, {
+          isForced: mode === 'forced',
+          // They would object, although they have just confirmed that they have no quorum.
+          hasTolerableMembers: () => others.some(isRunning),
+        });
+      },
+    };
   const plan = await startEpoch(
     {
       disk,
       random: systemRandom(),
       logger,
       ...known,
+      isCopy: mode === 'copy',
       ...(request.isConfirmed ? { remedy: request.remedy } : { isPreview: true }),
     },
     async ({ otherMembers, clusterName, isQuorum }) => {
+      if (mode === 'copy') return request.isConfirmed;
       others = await probeMembers(otherMembers, clusterName, request);
       const running = others.filter(isRunning);
-      if (!request.isConfirmed || running.length === 0) return request.isConfirmed;
+      if (!request.isConfirmed || running.length === 0 || mode === 'forced')
+        return request.isConfirmed;
       if (request.allowsRunningMinority && !isQuorum(running.map(({ nodeId }) => nodeId))) {
         // They may form a quorum with members that this node does not know.
         const checks = running.map(({ address }) => isWithoutLeader(address, clusterName, request));
@@ -80,50 +85,6 @@ export async function newEpoch(
     },
   );
   return { plan, otherMembers: others };
-}
-
-/**
- * Reads the cluster's epochs from the backup store. @throws ERR_BAD_ARGUMENT if the backup is ahead
- * of the data directory.
- */
-export async function readKnownEpochs(
-  backupStore: BackupStore,
-  from: Lineage,
-  last: Position,
-): Promise<KnownEpochs> {
-  await checkStore(backupStore);
-  await requireStoreOwner(backupStore.store, from.clusterId);
-  const all = await listClusters(backupStore);
-  const cluster = all.find(({ clusterId }) => clusterId === from.clusterId);
-  const { lastEntry } = await readStoredEnd(backupStore, from);
-  if (cluster !== undefined && lastEntry.index > last.index) {
-    const command = restoreCommand(backupStore, cluster.clusterName);
-    const { epoch } =
-      cluster.epochs.findLast(({ state }) => state === 'begun')?.claim.lineage ?? from;
-    // Without `--at`, the suggested command would restore a successor's data.
-    const deps = { ...backupStore, clock: systemClock() };
-    const restored = epoch > from.epoch ? await restore(deps, from, { kind: 'newest' }) : null;
-    await restored?.values.close();
-    const at = restored === null ? '' : ` --at ${restored.state.revision}`;
-    throw new ClusterError(
-      'ERR_BAD_ARGUMENT',
-      `Cannot start a new epoch from this data directory: it ends at index ${last.index}, but the backup ends at index ${lastEntry.index}; use the directory of a node that is further ahead, or restore the backup: ${command}${at}`,
-    );
-  }
-  const epochs = cluster?.epochs ?? [];
-  return {
-    epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
-    ...(await readHighWaterMark(backupStore, epochs)),
-    claimNextEpoch: async (claim) => {
-      const given = await readEpochEnds({ ...backupStore, clock: systemClock() }, epochs, null);
-      const { address, lineage } = await claimEpoch(backupStore, claim);
-      if (lineage.epochId === claim.lineage.epochId) return given;
-      throw new ClusterError(
-        'ERR_BAD_ARGUMENT',
-        `Cannot start a new epoch from this data directory: the node at ${address} has just started epoch ${lineage.epoch}; to use this directory instead, stop that node and run the command again`,
-      );
-    },
-  };
 }
 
 const membersRunningError = (running: readonly MemberProbe[]): ClusterError =>

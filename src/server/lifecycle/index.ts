@@ -46,7 +46,6 @@ export { doozerEtcdProfile } from './profile.ts';
 export { ReplicaInstance } from './replica/instance.ts';
 export {
   type EpochPlan,
-  type KnownEpochs,
   startEpoch,
 } from './restore/epoch.ts';
 export { nextEpoch, successorState } from './restore/next-epoch.ts';

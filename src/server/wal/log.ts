@@ -237,6 +237,11 @@ export class DiskLog implements LogStore {
     this.#lastRestartPosition = this.#lastPositionIncludingBatch;
   }
 
+  /** Continues in a segment that names no cluster, so that the log can pass to another one. */
+  async leaveCluster(): Promise<void> {
+    await this.#rollSegment(await this.#takeSegment(), null);
+  }
+
   /** Writes a truncation record again. The original was durable but has become unreadable. */
   async redoTruncation(to: Position): Promise<void> {
     await this.#truncate(logIndex(to.index + 1));
@@ -470,13 +475,13 @@ export class DiskLog implements LogStore {
     return takeIntactSegment(this.#deps.disk, this.#preallocator, this.#nextSegmentBytes());
   }
 
-  async #rollSegment(prepared: PreparedSegment): Promise<void> {
-    const { disk, logger, lineage } = this.#deps;
+  async #rollSegment(prepared: PreparedSegment, lineage = this.#deps.lineage()): Promise<void> {
+    const { disk, logger } = this.#deps;
     assert(this.#batch.isEmpty, 'a sync must not span segments');
     const { header } = this.#activeSegment;
     const segment = await activateSegment(disk, prepared, {
       nodeId: header.nodeId,
-      lineage: lineage(),
+      lineage,
       segmentNumber: header.segmentNumber + 1,
       previousPosition: this.#extent.lastPosition,
       restartPosition: this.#lastRestartPosition,
@@ -489,7 +494,7 @@ export class DiskLog implements LogStore {
     // The file was removed before it got its number.
     if (segment === null) {
       await prepared.file.close();
-      return this.#rollSegment(await this.#takeSegment());
+      return this.#rollSegment(await this.#takeSegment(), lineage);
     }
     const { segmentNumber } = segment.header;
     await this.#activeFile.write(nextMarkerOffset, [

@@ -386,6 +386,11 @@ export class Wal {
     return SeedVote.open(this.#disk, seeds, this.#smallFiles);
   }
 
+  /** Call it before saving the first state of another cluster. */
+  leaveCluster(): Promise<void> {
+    return this.#requireOpen().log.leaveCluster();
+  }
+
   get log(): LogStore {
     return this.#requireOpen().log;
   }

@@ -204,7 +204,7 @@ test('finds the epoch of a revision even if epochs were started without the stor
       });
     }
     const { one } = copier(fakeCluster.node());
-    await clock.advance(1000);
+    await clock.advance(limits.backupObjectionWaitMs + 1000);
     fakeCluster.set('/last', `${epoch}`);
     await clock.advance(1000);
     await one.stop();

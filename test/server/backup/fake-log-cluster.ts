@@ -20,6 +20,7 @@ export class FakeLogCluster {
   readonly lineage;
   term = 1;
   leads = true;
+  epochStart = 0;
   /** Entries up to this index are compacted. */
   compacted = 0;
   /** The wall time at cluster time 0. */
@@ -86,6 +87,7 @@ export class FakeLogCluster {
         return { ...this.#respond(after), ...overrides };
       },
       catchUp: async () => {},
+      readEpochStart: async () => this.epochStart,
       state: async () => ({ pieces: encodeSnapshot(this.state) }),
     };
   }

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { ClusterError, noBytes } from '../../../src/base/index.ts';
 import { encodeSnapshot, SnapshotValueScanner } from '../../../src/core/tree/index.ts';
-import { enterEpoch } from '../../../src/server/backup/epochs.ts';
+import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import {
   createValueSearch,
@@ -132,7 +132,7 @@ test.each(['a gap in the log', 'a new epoch'])(
     fakeCluster.compacted = fakeCluster.index;
     if (cause === 'a new epoch') {
       fakeCluster.lineage = { ...lineage, epoch: 2, epochId: 'E' };
-      await enterEpoch(backupStore, {
+      await claimEpoch(backupStore, {
         clusterName: 'prod',
         lineage: fakeCluster.lineage,
         index: 0,
@@ -140,6 +140,7 @@ test.each(['a gap in the log', 'a new epoch'])(
         address: 'a:1',
         isForced: true,
       });
+      await recordEpochOutcome(backupStore, fakeCluster.lineage, true);
     }
     upkeep();
     await clock.advance(33 * dayMs);

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { noBytes, createPrng as prngOf } from '../../../src/base/index.ts';
 import { formatStateDigest } from '../../../src/core/tree/index.ts';
-import { claimEpoch, enterEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
+import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { createBackupFixture, dayMs, fullCopyNames, hourMs, incrementNames } from './fixture.ts';
 
@@ -205,7 +205,7 @@ test('maintenance does not modify the store after the cluster has been replaced 
   const { clock, fakeCluster, store, backupStore, copied, upkeep } = await createBackupFixture();
   await copied(5);
   const lineage = { ...fakeCluster.lineage, epoch: 2, epochId: 'E' };
-  await enterEpoch(backupStore, {
+  await claimEpoch(backupStore, {
     clusterName: 'prod',
     lineage,
     index: 1000,
@@ -213,6 +213,7 @@ test('maintenance does not modify the store after the cluster has been replaced 
     isForced: true,
     address: 'b:1',
   });
+  await recordEpochOutcome(backupStore, lineage, true);
   const names = [...store.objects.keys()];
   upkeep();
   await clock.advance(4 * hourMs);

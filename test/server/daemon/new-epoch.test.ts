@@ -8,6 +8,7 @@ import { recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
 import { claimEpoch, initStore } from '../../../src/server/backup/index.ts';
 import type { Daemon } from '../../../src/server/daemon/index.ts';
+import { startProgram } from '../../cli/program.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { eventually, until } from '../../support/until.ts';
 import { FakeLogCluster } from '../backup/fake-log-cluster.ts';
@@ -127,6 +128,63 @@ test('a replica follows its cluster into the new epoch and never returns to the 
   await expectNewValue();
   const reader = await nodes.clientWith(own);
   expect((await reader.members()).lineage).toMatchObject({ epoch: 2 });
+});
+
+test('a replica that is the only survivor rebuilds the cluster, and status says so @slow', async () => {
+  const [voter] = await nodes.voters(1);
+  const options = { ...captureLog().options, attach: [voter.address], isReplica: true };
+  const replica = await nodes.start('r', options);
+  await (await nodes.client(replica)).set('/x', 'kept', 0);
+  await voter.stop();
+  const { exit, said } = startProgram(['doozer', 'status', '--address', replica.address]);
+  await exit;
+  expect(said.output.replaceAll(/\s+/g, ' ')).toContain(
+    `the replica at ${replica.address} can then rebuild the cluster with doozerd new-epoch`,
+  );
+  await replica.stop();
+  expect(await newEpoch('--yes', nodes.data('r'))).toMatchObject({
+    status: 0,
+    output: expect.stringContaining('start it without --replica and --join'),
+  });
+  const survivor = await nodes.start('r');
+  const client = await nodes.client(survivor);
+  await client.set('/y', 'new', 0);
+  expect(await read(client, '/x')).toBe('kept');
+  await nodes.start('1', { attach: [survivor.address] });
+  await until(async () => (await client.members()).membership.addresses.size === 2, 'a node joins');
+});
+
+test('--copy starts another cluster while the original runs, and ignores the store @slow', async () => {
+  const daemons = await nodes.voters(2);
+  const client = await nodes.client(...daemons);
+  await client.set('/x', 'kept', 0);
+  const { lineage } = await client.members();
+  await eventually(async () =>
+    expect(await read(await nodes.client(daemons[0]), '/x')).toBe('kept'),
+  );
+  await daemons[0].stop();
+  const args = ['--copy', '--backup', nodes.data('missing'), nodes.data('0')];
+  expect((await newEpoch(...args)).output).toContain(
+    'run "doozerd new-epoch --yes --copy --backup',
+  );
+  expect(await newEpoch('--yes', ...args)).toMatchObject({
+    status: 0,
+    output: expect.stringMatching(/^becomes {3}an independent cluster.*its own --backup/ms),
+  });
+  const copy = await nodes.client(await nodes.start('0'));
+  await copy.set('/y', 'new', 0);
+  expect(await read(copy, '/x')).toBe('kept');
+  expect((await copy.members()).lineage.clusterId).not.toBe(lineage.clusterId);
+});
+
+test.each([
+  [['--force'], '--force needs --backup'],
+  [['--force', '--copy'], '--force is for the real cluster, and --copy for a copy'],
+])('rejects %j', async (args, reason) => {
+  const outcome = await newEpoch(...args, nodes.folder).catch((error) => ({
+    errors: error.message,
+  }));
+  expect(outcome.errors).toContain(reason);
 });
 
 test('two survivors that use the same backup store start different epochs @slow', async () => {

@@ -6,6 +6,7 @@ import {
   ClusterError,
   createPrng,
   decodeUtf8,
+  limits,
   soleMembership,
   utf8,
 } from '../../../src/base/index.ts';
@@ -14,11 +15,11 @@ import {
   encryptObject,
   initStore,
   parseBackupKey,
+  readKnownEpochs,
   restoreCluster,
   startNextEpoch,
   unencryptedObjects,
 } from '../../../src/server/backup/index.ts';
-import { readKnownEpochs } from '../../../src/server/daemon/new-epoch.ts';
 import { bootstrapAlone } from '../../../src/server/lifecycle/bootstrap/bootstrap.ts';
 import {
   nextEpoch,
@@ -28,7 +29,7 @@ import {
 } from '../../../src/server/lifecycle/index.ts';
 import { isLogEmpty, openStore } from '../../../src/server/lifecycle/node-store.ts';
 import { loadState } from '../../../src/server/lifecycle/recovery.ts';
-import { checkDataDir } from '../../../src/server/wal/index.ts';
+import { checkDataDir, openWal } from '../../../src/server/wal/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { allKept, allLost, memoryDisk, randomSurvival } from '../../support/memory-disk.ts';
 import { pickColumns } from '../../support/scale.ts';
@@ -40,7 +41,12 @@ const random = systemRandom();
 /** Large values go to value files. */
 const options = { ...small, valueCacheBytes: 1 };
 const toValue = (text) => utf8(text.padEnd(400));
-const clock = { now: () => 0, soon: queueMicrotask, after: () => ({ cancel: () => {} }) };
+/** Only the wait for objections ends. */
+const after = (ms, callback) => {
+  if (ms === limits.backupObjectionWaitMs) queueMicrotask(callback);
+  return { cancel: () => {} };
+};
+const clock = { now: () => 0, soon: queueMicrotask, after };
 
 const original = await createBackupFixture();
 const act = (action) => original.fakeCluster.write({ kind: 'etcd', action });
@@ -121,10 +127,13 @@ const newEpoch = (site, decide = async () => true) =>
     {
       ...site,
       remedy: 'force it',
-      readKnownEpochs: (from, last) => readKnownEpochs(site, from, last),
+      readKnownEpochs: (from, last) => readKnownEpochs(site, from, last, { isForced: true }),
     },
     decide,
   );
+
+const makeCopy = (site) =>
+  startEpoch({ ...site, remedy: 'copy it', isCopy: true }, async () => true);
 
 const initialEtcdData = {
   ...{ path: 'db', description: '', digest: '', revision: 9, leases: [] },
@@ -238,6 +247,32 @@ test('a new epoch can be abandoned at every step, and check agrees with a start'
     expect(await start(site)).toMatch(/^earlier/);
   }
 });
+
+test.each(['repeated', 'abandoned'])(
+  'new-epoch --copy can be killed at every step, and %s',
+  async (then) => {
+    for (let count = 0, steps = []; steps !== null; count++) {
+      const site = createSite();
+      await restoreEarlier(site, false);
+      steps = await killAfter(site, count, () => makeCopy(site));
+      site.disk.crash(pickColumns([allKept, allLost, randomSurvival(createPrng(count))], count)[0]);
+      if (then === 'repeated') await makeCopy(site);
+      else await site.disk.remove('unfinished');
+      // As a node does, record the cluster of the state. The next start compares it with the log's.
+      const wal = await openWal(site);
+      const { lineage } = await loadState({
+        recovered: await wal.recover(),
+        snapshots: wal.snapshots,
+        values: wal.values,
+      });
+      await wal.updateIdentity({ lineage });
+      await wal.stop();
+      expect(await start(site), `after ${steps?.at(-1)}`).toBe('earlier in epoch 1');
+      if (then === 'repeated')
+        expect(lineage.clusterId).not.toBe(original.fakeCluster.lineage.clusterId);
+    }
+  },
+);
 
 test('a rejected command neither adds nor removes a mark', async () => {
   const site = createSite();

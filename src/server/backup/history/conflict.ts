@@ -1,7 +1,7 @@
 // Explains to the operator why the store may not have the cluster's history, and what to do.
 import { formatShellCommand } from '../../../base/index.ts';
 import type { BackupStore } from '../catalogue.ts';
-import { keyOption, restoreCommand } from '../epochs.ts';
+import { forceEpochCommand, restoreCommand } from '../epochs.ts';
 import type { HistoryConflict } from '../types.ts';
 
 const held = 'keys of the forms number and short are held';
@@ -21,7 +21,7 @@ export function describeConflict(
   clusterName: string,
   kind: HistoryConflict['kind'],
 ): HistoryConflict {
-  const { key, store } = backupStore;
+  const { store } = backupStore;
   const confirm = `\`${confirmCommand(backupStore, clusterName)}\``;
   if (kind === 'retired') {
     return {
@@ -37,10 +37,9 @@ export function describeConflict(
       next: `if this is the real cluster, stop the copy and run ${confirm}; if this is a copy, stop all its nodes, run ${copyCommand} on one, ${restart}`,
     };
   }
-  const keep = ['doozerd', 'new-epoch', '--backup', store.name, ...keyOption(key)];
   return {
     kind,
-    cause: `${store.name} has another history than this cluster, as after a start from disk images; its writes are not backed up, and ${held}`,
-    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, \`${formatShellCommand([...keep, '--force', '--yes', 'DIR'])}\`; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterName)}\` with an empty DIR; ${restart}`,
+    cause: `${store.name} has another history than this cluster, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${held}`,
+    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterName)}\` with an empty DIR; ${restart}`,
   };
 }

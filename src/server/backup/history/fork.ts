@@ -11,10 +11,10 @@ export class ForkError extends ClusterError {
   /** The stored entry that the cluster lacks. */
   readonly position: Position;
 
-  constructor({ index, term }: Position) {
+  constructor({ index, term }: Position, reason?: string) {
     super(
       'ERR_BACKUP_CORRUPT',
-      `the backup and the cluster have diverged: the store has index ${index} of term ${term}, and this cluster does not, because it or another cluster was started from old copies of the data directories`,
+      `the backup and the cluster have diverged: ${reason ?? `the store has index ${index} of term ${term}, and this cluster does not, because it or another cluster was started from old copies of the data directories`}`,
     );
     this.position = { index, term };
   }

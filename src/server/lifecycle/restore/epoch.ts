@@ -1,21 +1,27 @@
 // Recovery from permanent loss of quorum: one data directory continues as the sole voter of a new
-// epoch of its cluster.
+// epoch of its cluster, or of an independent copy.
 import {
   ClusterError,
+  clusterId,
+  decodeUtf8,
   isMember,
   type Lineage,
   listVoters,
-  logIndex,
   type Membership,
-  must,
   type NodeId,
   soleMembership,
 } from '../../../base/index.ts';
-import { hasQuorum, type Position } from '../../../core/raft/index.ts';
-import { type File, listKeySpacesOnHold, type TreeState } from '../../../core/tree/index.ts';
+import { replicaFile } from '../../../core/paths/index.ts';
+import { hasQuorum } from '../../../core/raft/index.ts';
+import {
+  type File,
+  fileAt,
+  getEpochStart,
+  listKeySpacesOnHold,
+  type TreeState,
+} from '../../../core/tree/index.ts';
 import type { Disk, Logger, Random, RecoveredState } from '../../../io/interfaces/index.ts';
-import type { EpochClaim } from '../../../protocol/index.ts';
-import type { EpochEnds } from '../../backup/index.ts';
+import type { EpochEnds, KnownEpochs, OwnLog } from '../../backup/index.ts';
 import { setDamageMarker } from '../../values/index.ts';
 import {
   applyLog,
@@ -30,6 +36,9 @@ import { generateLineageId, saveFirstState } from '../first-state.ts';
 import { loadState } from '../recovery.ts';
 import { nextEpoch } from './next-epoch.ts';
 
+/** Stands for a replica that has left no record. The node corrects it when it starts. */
+const unknownAddress = '127.0.0.1:8046';
+
 export type EpochDeps = {
   readonly disk: Disk;
   readonly random: Random;
@@ -42,26 +51,16 @@ export type EpochDeps = {
    * Returns the latest epoch, index and revision known outside this data directory. By default only
    * local information is used.
    */
-  readonly readKnownEpochs?: (from: Lineage, last: Position) => Promise<KnownEpochs>;
-};
-
-/** Information about a cluster's epochs from sources other than this data directory. */
-export type KnownEpochs = {
-  readonly epoch: number;
-  readonly index: number;
-  readonly revision: number;
-  /**
-   * Claims the next epoch, so that no other node starts it too.
-   *
-   * @returns what is known to have been issued before it.
-   * @throws ERR_BAD_ARGUMENT if another node claimed it first.
-   */
-  readonly claimNextEpoch: (claim: EpochClaim) => Promise<EpochEnds>;
+  readonly readKnownEpochs?: (from: Lineage, log: OwnLog) => Promise<KnownEpochs>;
+  /** Starts an independent cluster with a new id. Do not combine it with `readKnownEpochs`. */
+  readonly isCopy?: boolean;
 };
 
 /** The contents of a data directory and the effect of starting a new epoch from it. */
 export type EpochPlan = {
   readonly nodeId: NodeId;
+  /** True if the directory is a replica's. It becomes a member's. */
+  readonly isReplica: boolean;
   readonly clusterName: string;
   readonly from: Lineage;
   readonly to: Lineage;
@@ -122,7 +121,8 @@ export async function startEpoch(
     const log = await (deps.isPreview ? previewRecovery(deps.disk, identity) : replayLog(wal));
     const { state: before, placeholderPaths, recovered } = log;
     const membership = lastMemberships(recovered).at(-1) ?? recovered.snapshot.membership;
-    const from = requireLineage(before, membership, nodeId);
+    const isReplica = await wal.isReplica();
+    const from = requireLineage(before, isReplica || isMember(membership, nodeId));
     // A rebuilt identity has no name yet.
     const clusterName = storedName || before.name;
     if (storedName === '' && !deps.isPreview)
@@ -131,24 +131,32 @@ export async function startEpoch(
         lineage: from,
         behaviourVersion: before.behaviourVersion,
       });
-    const epochId = generateLineageId(deps.random);
+    const id = generateLineageId(deps.random);
     const end = recovered.entries.at(-1) ?? recovered.snapshot;
-    const known = await deps.readKnownEpochs?.(from, end);
+    const known = await deps.readKnownEpochs?.(from, {
+      ...recovered,
+      startIndex: getEpochStart(before),
+    });
     const epoch = Math.max(from.epoch, known?.epoch ?? 0) + 1;
-    const to = { clusterId: from.clusterId, epoch, epochId };
-    const address = must(membership.addresses.get(nodeId), 'every member must have an address');
+    const to = deps.isCopy
+      ? { clusterId: clusterId(id), epoch: 1, epochId: '' }
+      : { clusterId: from.clusterId, epoch, epochId: id };
+    const record = isReplica ? fileAt(before, replicaFile(nodeId)) : null;
+    const address =
+      membership.addresses.get(nodeId) ?? (record ? decodeUtf8(record.body) : unknownAddress);
     const buildState = (ends: Pick<EpochEnds, 'keySpaces'>): TreeState =>
       nextEpoch(before, {
         term: recovered.hardState.term,
         membership: soleMembership(nodeId, address),
         lineage: to,
-        deletedPaths: placeholderPaths,
+        deletedPaths: record ? [...placeholderPaths, replicaFile(nodeId)] : placeholderPaths,
         ...(known && { highestKnown: known }),
         ...ends,
       });
     let after = buildState({ keySpaces: known === undefined ? null : [] });
     const plan: EpochPlan = {
       nodeId,
+      isReplica,
       clusterName,
       from,
       to,
@@ -161,14 +169,13 @@ export async function startEpoch(
       heldSpaces: listKeySpacesOnHold(after),
     };
     if (await decide(plan)) {
-      if (known !== undefined) {
-        const { index, revision: highest } = known;
-        const claim = { clusterName, lineage: to, index: logIndex(index), revision: highest };
-        after = buildState(await known.claimNextEpoch({ ...claim, address, isForced: true }));
-      }
+      if (known !== undefined)
+        after = buildState(await known.claimNextEpoch({ address, clusterName, lineage: to }));
       withdrawIntent = null;
+      if (deps.isCopy) await wal.leaveCluster();
       await saveFirstState(wal, after);
       await wal.updateIdentity({ lineage: to, behaviourVersion: after.behaviourVersion });
+      if (isReplica) await wal.setReplica(false);
       await wal.intent.clear();
     }
     return { ...plan, heldSpaces: listKeySpacesOnHold(after) };
@@ -263,10 +270,9 @@ function* listFiles({ files }: TreeState): Generator<File> {
   for (const [, file] of files.entries()) yield file;
 }
 
-function requireLineage({ lineage }: TreeState, membership: Membership, nodeId: NodeId): Lineage {
+function requireLineage({ lineage }: TreeState, belongsToCluster: boolean): Lineage {
   if (lineage === null) throw unusableDirectoryError('it contains no cluster data');
-  if (!isMember(membership, nodeId))
-    throw unusableDirectoryError('its node was removed from the cluster');
+  if (!belongsToCluster) throw unusableDirectoryError('its node was removed from the cluster');
   return lineage;
 }
 

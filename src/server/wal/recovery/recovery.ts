@@ -441,12 +441,15 @@ export function checkOwner(
   segmentFiles: readonly (Segment | SegmentGap)[],
   identity: Identity,
 ): void {
-  for (const segmentFile of segmentFiles) {
+  // A crash of `new-epoch --copy` can leave the original's segments before one without a cluster.
+  const ownFrom = segmentFiles.findLastIndex((one) => !isGap(one) && one.header.lineage === null);
+  for (const [i, segmentFile] of segmentFiles.entries()) {
     if (isGap(segmentFile)) continue;
     const { header, path } = segmentFile;
     const { nodeId, lineage } = header;
     const wrongNode = nodeId !== identity.nodeId;
     const wrongCluster =
+      i > ownFrom &&
       lineage !== null &&
       identity.lineage !== null &&
       lineage.clusterId !== identity.lineage.clusterId;

@@ -1,0 +1,182 @@
+// A new epoch from a data directory, which may be a disk image, meets the cluster's store.
+import { describe, expect, test } from 'vitest';
+import { limits } from '../../../src/base/index.ts';
+import { keySpaceFile } from '../../../src/core/paths/index.ts';
+import { newestVersion, parseKeySpace } from '../../../src/core/tree/index.ts';
+import { decodeEntry } from '../../../src/protocol/index.ts';
+import {
+  addNote,
+  findCluster,
+  findEpoch,
+  findOpenNote,
+  readKnownEpochs,
+} from '../../../src/server/backup/index.ts';
+import { FakeLogCluster } from './fake-log-cluster.ts';
+import { createBackupFixture } from './fixture.ts';
+
+/** Production is running, and has copied everything. */
+async function withProduction() {
+  const fixture = await createBackupFixture();
+  const { backupStore, clock, fakeCluster: production } = fixture;
+  const { clusterId } = production.lineage;
+  const running = fixture.copier().one;
+  await fixture.busy(2);
+  const stored = () => findCluster(backupStore, 'prod');
+  /** Starts a node whose log ended at `lastIndex` before `doozerd new-epoch` ran without the store. */
+  const startEpoch = async (lastIndex, epoch = 2) => {
+    const cluster = new FakeLogCluster(clock, 'C', epoch);
+    cluster.epochStart = lastIndex + (epoch - 1) * limits.epochJump;
+    const { one } = fixture.copier(cluster.node(), { address: 'b:1' });
+    await clock.advance(10_000);
+    return one;
+  };
+  /** Runs the store's part of `doozerd new-epoch --backup` on the directory of `image`. */
+  const newEpoch = async (image, options, meanwhile = () => clock.advance(10_000)) => {
+    const log = {
+      snapshot: { index: 0, term: 0 },
+      entries: image.entries.map((bytes) => decodeEntry(bytes)),
+      startIndex: 0,
+    };
+    const done = readKnownEpochs({ ...backupStore, clock }, image.lineage, log, options).then(
+      (known) => {
+        const lineage = { clusterId, epoch: known.epoch + 1, epochId: 'E' };
+        return known.claimNextEpoch({ address: 'b:1', clusterName: 'prod', lineage });
+      },
+    );
+    done.catch(() => {});
+    await meanwhile();
+    return done;
+  };
+  return {
+    ...fixture,
+    production,
+    running,
+    startEpoch,
+    newEpoch,
+    note: async () => findOpenNote((await stored()).epochs),
+    writeNote: (kind) =>
+      addNote(backupStore, kind, { clusterId, epoch: 2, clusterName: 'prod', address: '' }),
+    latestEpoch: async () =>
+      (await findEpoch(backupStore, await stored(), { kind: 'newest' })).claim.lineage.epoch,
+  };
+}
+
+const refused = (reason) => ({
+  state: 'failing',
+  successor: null,
+  conflict: { kind: 'diverged' },
+  trouble: expect.stringMatching(new RegExp(`${reason}.*--force --yes DIR.*--copy --yes DIR`)),
+});
+
+describe.each([2, 4])('epoch %i, which the store has not granted', (epoch) => {
+  test('does not supersede a quiet cluster, even after that has stopped', async () => {
+    const { clock, latestEpoch, production, running, startEpoch } = await withProduction();
+    const image = await startEpoch(production.index, epoch);
+    expect(running.report()).toMatchObject({ state: 'copying', conflict: { kind: 'stored' } });
+    await running.stop();
+    await clock.advance(2 * limits.backupRetryMsMax);
+    expect([image.report(), await latestEpoch()]).toMatchObject([refused('has objected'), 1]);
+  });
+
+  test('does not follow a stopped cluster whose last write it lacks', async () => {
+    const { latestEpoch, note, production, running, startEpoch } = await withProduction();
+    await running.stop();
+    const image = await startEpoch(production.index - 1, epoch);
+    expect(image.report()).toMatchObject(refused('later writes of epoch 1'));
+    expect([await latestEpoch(), await note()]).toEqual([1, 'fork']);
+  });
+
+  test('follows a stopped cluster whose writes it has, which then finds its successor', async () => {
+    const { clock, copier, latestEpoch, production, running, startEpoch } = await withProduction();
+    await running.stop();
+    const survivor = await startEpoch(production.index, epoch);
+    const old = copier().one;
+    await clock.advance(2000);
+    expect(survivor.report()).toMatchObject({ state: 'copying', conflict: null });
+    expect([await latestEpoch(), old.report().successor.epoch]).toEqual([epoch, epoch]);
+  });
+
+  test('starts the backup in an emptied store', async () => {
+    const { latestEpoch, running, startEpoch, store } = await withProduction();
+    await running.stop();
+    for (const name of store.objects.keys()) if (name.includes('/')) store.objects.delete(name);
+    await startEpoch(1, epoch);
+    expect(await latestEpoch()).toBe(epoch);
+  });
+});
+
+test.each([
+  ['confirmed', 'diverged', 'fork'],
+  ['retired', 'retired', 'retired'],
+])('an epoch whose number a "%s" note has taken is refused', async (written, kind, open) => {
+  const { note, production, running, startEpoch, writeNote } = await withProduction();
+  await running.stop();
+  await writeNote(written);
+  const image = await startEpoch(production.index);
+  expect([image.report().conflict.kind, await note()]).toEqual([kind, open]);
+});
+
+describe('new-epoch with the store', () => {
+  test('fails if a running cluster objects, unless its members have no quorum', async () => {
+    const { newEpoch, production, running } = await withProduction();
+    await expect(newEpoch(production)).rejects.toThrow(/has objected.*--copy.*--force --yes DIR/);
+    expect(running.report()).toMatchObject({ state: 'copying', conflict: null });
+    await newEpoch(production, { hasTolerableMembers: () => true });
+  });
+
+  test.each([
+    [false, { state: 'copying' }],
+    [true, refused('has objected')],
+  ])('starts its epoch unless the old cluster returns first: %s', async (returns, report) => {
+    const { clock, copier, newEpoch, production, running, startEpoch } = await withProduction();
+    await running.stop();
+    await newEpoch(production);
+    if (returns) copier();
+    await clock.advance(1000);
+    expect((await startEpoch(production.index)).report()).toMatchObject(report);
+  });
+
+  test('rejects a directory with an older or another history, or of a superseded epoch', async () => {
+    const { busy, newEpoch, production, running, startEpoch } = await withProduction();
+    const image = production.clone();
+    await busy(2);
+    await running.stop();
+    await expect(newEpoch(image)).rejects.toThrow('but the backup ends at index');
+    while (image.index <= production.index) image.set('/staging');
+    await expect(newEpoch(image)).rejects.toThrow('another history');
+    await (await startEpoch(production.index)).stop();
+    await expect(newEpoch(production)).rejects.toThrow('continues in epoch 2');
+  });
+
+  test('with --force supersedes a running cluster, and finds the last keys that it issued', async () => {
+    const { clock, newEpoch, production, running } = await withProduction();
+    const image = production.clone();
+    production.write({ kind: 'raiseVersion', behaviourVersion: newestVersion });
+    const path = keySpaceFile('s');
+    const take = () =>
+      production.write({
+        kind: 'takeKeys',
+        space: 's',
+        form: 'short',
+        count: 10,
+        random: 5,
+        start: null,
+        skip: null,
+        begin: null,
+      });
+    const getNext = ({ files }) => parseKeySpace(files.get(path).body).next;
+    take();
+    await clock.advance(600);
+    const nextBefore = getNext(production.state);
+    const { keySpaces } = await newEpoch(image, { isForced: true }, async () => {
+      for (let i = 0; i < 60; i++) {
+        take();
+        await clock.advance(100);
+      }
+    });
+    const { index, successor } = running.report();
+    expect(successor.epoch).toBe(2);
+    expect(getNext(keySpaces[0])).toBe(getNext(production.states[index]));
+    expect(getNext(keySpaces[0])).toBeGreaterThan(nextBefore);
+  });
+});
