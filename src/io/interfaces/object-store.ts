@@ -52,6 +52,4 @@ export type ObjectStore = {
   readonly remove: (names: readonly string[]) => Promise<void>;
   /** Returns the time on the store's clock in Unix milliseconds. */
   readonly nowMs: () => Promise<number>;
-  /** Returns the free space in bytes, or `null` if it is unknown. Absent on a bucket. */
-  readonly readFreeBytes?: () => Promise<number | null>;
 };

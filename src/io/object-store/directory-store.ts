@@ -23,7 +23,6 @@ import {
 } from '../../base/index.ts';
 import { inheritOwner, readHandleFully } from '../directories/index.ts';
 import type { ObjectStore, StoredObject } from '../interfaces/index.ts';
-import { createFreeSpaceReader } from '../system/index.ts';
 import { isObjectName } from './names.ts';
 import { callTimeoutMs, storeRefusedError, storeUnreachableError } from './store-errors.ts';
 
@@ -191,10 +190,6 @@ export class DirectoryStore implements ObjectStore {
    * Returns the time of the clock that timestamps the objects, which is the file server's if there
    * is one.
    */
-  readFreeBytes(): Promise<number | null> {
-    return this.#runWithLimitAndTimeout(0, createFreeSpaceReader(this.#root));
-  }
-
   nowMs(): Promise<number> {
     return this.#runWithLimitAndTimeout(0, async () => {
       await stat(this.#root);

@@ -23,6 +23,8 @@ import { corruptObjectError, unseal } from './seal.ts';
 export type BackupStore = {
   /** If absent, a state is held in memory with all its values. */
   readonly scratchSpace?: ScratchSpace;
+  /** Returns the store's free space in bytes, or `null` if it is unknown. Absent for a bucket. */
+  readonly readFreeBytes?: () => Promise<number | null>;
   readonly store: ObjectStore;
   readonly key: BackupKey | null;
 };

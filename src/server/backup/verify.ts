@@ -26,10 +26,10 @@ function findLatestObjects({ increments, fullCopies }: EpochObjects) {
 
 /** A restore stores a full copy first, which is about as large as the objects that it is made from, at most. */
 export async function checkSpaceForRestore(
-  { store }: BackupStore,
+  { readFreeBytes, store }: BackupStore,
   objects: EpochObjects,
 ): Promise<Pick<VerificationReport, 'spaceWarning'>> {
-  const freeBytes = (await store.readFreeBytes?.()) ?? Number.POSITIVE_INFINITY;
+  const freeBytes = (await readFreeBytes?.().catch(() => null)) ?? Number.POSITIVE_INFINITY;
   const { latest, since } = findLatestObjects(objects);
   const bytes = since.reduce((sum, { sizeBytes }) => sum + sizeBytes, latest?.sizeBytes ?? 0);
   if (freeBytes >= bytes) return {};

@@ -1,9 +1,11 @@
 import { readFileSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
 import { ClusterError, type Lineage, memoryBudget } from '../../base/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openStore } from '../../io/object-store/index.ts';
 import {
+  createFreeSpaceReader,
   createScratchDisk,
   createTemporaryDisk,
   memoryLimits,
@@ -85,7 +87,8 @@ export async function openBackupStore(
 ): Promise<BackupStore> {
   const key = keyFile !== null ? readKey(keyFile) : keyText ? parseBackupSecret(keyText) : null;
   const store = await openStore(url, env);
-  if (dataDirectory === null) return { store, key };
+  const space = isAbsolute(store.name) && { readFreeBytes: createFreeSpaceReader(store.name) };
+  if (dataDirectory === null) return { store, key, ...space };
   const disk =
     dataDirectory === undefined
       ? openTemporaryDisk(env)
@@ -93,6 +96,7 @@ export async function openBackupStore(
   return {
     store,
     key,
+    ...space,
     scratchSpace: { disk, memoryBytesMax: memoryBudget(memoryLimits()).valueCacheBytes },
   };
 }

@@ -39,8 +39,8 @@ import { createNodeStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ViewWaiter, Write } from './types.ts';
 import type { ValueRepair } from './values/repair.ts';
-import type { ChangeInput } from './writes/membership-changes.ts';
 import type { StoreVerdict } from './writes/history-trust.ts';
+import type { ChangeInput } from './writes/membership-changes.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
 const termsToSkipMax = 2 ** 20;

@@ -214,15 +214,16 @@ test('maintenance deletes the links of merged increments', async () => {
 });
 
 test('maintenance warns while the store lacks the space for the full copy of a restore', async () => {
-  const { clock, first, store, upkeep } = await withImage();
+  const { backupStore, clock, first, upkeep } = await withImage();
   await first.stop();
-  store.readFreeBytes = async () => 100;
+  let freeBytes = 100;
+  backupStore.readFreeBytes = async () => freeBytes;
   const scheduler = upkeep();
   await clock.advance(limits.backupFirstCheckMs + 1000);
   expect(scheduler.verificationReport.spaceWarning).toMatch(
     /^memory has 100 \w+ free, but a restore/,
   );
-  store.readFreeBytes = async () => 1e6;
+  freeBytes = 1e6;
   await clock.advance(hourMs);
   expect(scheduler.verificationReport.spaceWarning).toBeUndefined();
 });

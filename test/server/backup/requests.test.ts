@@ -60,6 +60,16 @@ test('the S3 requests of three idle members cost less than $2 a month, also afte
   expect(await dollarsPerMonth()).toBeLessThan(2);
 });
 
+test('continuous writes cost what the manual says', async () => {
+  const { clock, fakeCluster, dollarsPerMonth } = await threeCopiers();
+  const write = () => {
+    fakeCluster.set('/a');
+    clock.after(250, write);
+  };
+  write();
+  expect(Math.round(await dollarsPerMonth())).toBe(55);
+});
+
 test('the periodic checkpoints of a long lease add little to the S3 cost, and do not delay the upload of a write', async () => {
   const { clock, fakeCluster, members, dollarsPerMonth, restored, states } = await threeCopiers();
   expect(await dollarsPerMonth(() => checkpoint(fakeCluster))).toBeLessThan(2);

@@ -3,8 +3,8 @@
 import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { until } from '../../support/until.ts';
 import { startProgram } from '../../cli/program.ts';
+import { until } from '../../support/until.ts';
 import { findStableAddress, runOfflineCommand, TestNodes } from './support/test-nodes.ts';
 
 const nodes = new TestNodes();

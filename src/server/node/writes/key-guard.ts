@@ -9,9 +9,9 @@ import {
   parseKeySpace,
 } from '../../../core/tree/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
-import { HistoryTrust, type StoreVerdict } from './history-trust.ts';
 import { overloadedError } from '../refusals.ts';
 import type { KeysAtRisk, ProposalWaiter } from '../types.ts';
+import { HistoryTrust, type StoreVerdict } from './history-trust.ts';
 
 type TakeKeys = Extract<Command, { readonly kind: 'takeKeys' }>;
 
