@@ -88,9 +88,12 @@ async function fillFromBackup(
   plan: CommandPlan,
 ): Promise<number> {
   const client = await context.connect();
+  const { alarms, backup } = await client.admin.health();
+  if (alarms.some(({ name }) => name === 'backup-conflict'))
+    fail("it may have another cluster's history; follow the advice of `doozer status` first");
   const url =
     lastGiven(context.flags, 'backup') ??
-    (await client.admin.health()).backup?.store ??
+    backup?.store ??
     fail('the node runs without one; if there is one, name it with --backup');
   if (change?.kind === 'range')
     fail(

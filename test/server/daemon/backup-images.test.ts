@@ -63,11 +63,19 @@ test('a cluster that returns to an old snapshot accepts writes, but issues no ke
   ]);
   await production.node.stop();
 
-  const { client, conflict, node, take } = await start('image', backup);
+  const { client, conflict, node, take } = await start('image', backup, {
+    historyRevisions: 200,
+    eventSeconds: 0,
+  });
   await until(conflict, 'the alarm is raised');
   expect([await take('number'), await take('short')]).toEqual(Array(2).fill('ERR_STORE_REFUSED'));
   expect(await take('uuid')).toMatch(/^[0-9a-f-]{36}$/);
-  await client.set('/a', 'x', -1);
+  const revision = await client.set('/a', 'x', -1);
+  await Promise.all(Array.from({ length: 600 }, () => client.set('/a', 'y', -1)));
+  const undo = ['undo', '/a', '--to', `doozer:${revision}`, '--dry-run', '--address', node.address];
+  await expect
+    .poll(async () => (await doozer(...undo)).text)
+    .toContain("another cluster's history");
   const { status, text } = await doozer('backup', 'status', '--address', node.address);
   expect([status, text]).toEqual([2, expect.stringContaining('--force --yes DIR')]);
 });
