@@ -174,9 +174,9 @@ describe('new-epoch with the store', () => {
         await clock.advance(100);
       }
     });
-    const { index, successor } = running.report();
+    const { progress, successor } = running.report();
     expect(successor.epoch).toBe(2);
-    expect(getNext(keySpaces[0])).toBe(getNext(production.states[index]));
+    expect(getNext(keySpaces[0])).toBe(getNext(production.states[progress.storedIndex]));
     expect(getNext(keySpaces[0])).toBeGreaterThan(nextBefore);
   });
 });

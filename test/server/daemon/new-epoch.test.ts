@@ -1,6 +1,6 @@
 // After a majority is permanently lost, one data directory continues as the cluster.
 
-import { mkdirSync } from 'node:fs';
+import { cpSync, mkdirSync } from 'node:fs';
 import { afterEach, expect, test } from 'vitest';
 import { openStore } from '../../../src/io/object-store/index.ts';
 import { noHash } from '../../../src/server/backup/entries.ts';
@@ -175,6 +175,20 @@ test('--copy starts another cluster while the original runs, and ignores the sto
   await copy.set('/y', 'new', 0);
   expect(await read(copy, '/x')).toBe('kept');
   expect((await copy.members()).lineage.clusterId).not.toBe(lineage.clusterId);
+});
+
+test('a copy does not change the address of the original node @slow', async () => {
+  const listen = await findStableAddress();
+  await (await nodes.start('0', { listen, minVoters: 1 })).stop();
+  cpSync(nodes.data('0'), nodes.data('copy'), { recursive: true });
+  await newEpoch('--yes', '--copy', nodes.data('copy'));
+  const log = captureLog();
+  await nodes.start('0', { ...log.options, listen });
+  const copy = await nodes.start('copy');
+  const client = await nodes.client(copy);
+  const listAddresses = async () => [...(await client.members()).membership.addresses.values()];
+  await until(async () => (await listAddresses()).includes(copy.address), 'the copy has moved');
+  expect(log.text()).not.toContain('setAddress');
 });
 
 test.each([

@@ -39,7 +39,9 @@ async function setAddress(
   const members = node.status().raft.membership.addresses.values();
   // Include the configured addresses, because all known members may be gone.
   const addresses = [...new Set([...members, ...configuredAddresses(deps.options), address])];
-  await queryCluster(deps, node.id, { addresses }, async (client) => {
+  // If this directory is a copy, the original has the same node id, and may run at the old address.
+  const { lineage } = node.view();
+  await queryCluster(deps, node.id, { addresses, lineage }, async (client) => {
     if (!mayUpdateAddress(node)) return;
     await client.changeMembership({ kind: 'setAddress', id: node.id, address }, null);
     deps.logger.info({ address, before }, 'address changed');
