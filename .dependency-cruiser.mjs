@@ -54,12 +54,6 @@ const moduleRules = Object.entries(modules).flatMap(([name, { may, npm }]) => [
 
 const commonRules = [
   rule(
-    'no-cycles',
-    'Circular imports are not allowed, including type-only imports.',
-    {},
-    { circular: true },
-  ),
-  rule(
     'drills-and-tools-through-index',
     'Fire drills and tools must import a module of src/ through its index.ts.',
     { path: '^(firedrills|tools)/' },
@@ -134,6 +128,8 @@ export default {
   options: {
     tsConfig: { fileName: 'tsconfig.json' },
     tsPreCompilationDeps: true,
+    // tools/check/architecture.mjs finds the cycles, because a rule searches the graph once per import.
+    skipAnalysisNotInRules: true,
     doNotFollow: { path: ['node_modules', '^dist/'] },
     enhancedResolveOptions: {
       exportsFields: ['exports'],

@@ -10,7 +10,7 @@ const top = fileURLToPath(new URL('../../', import.meta.url));
 const directory = mkdtempSync(join(tmpdir(), 'doozer-architecture-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 
-test('the architecture check rejects a forbidden import and names the rule', () => {
+test('the architecture check rejects a forbidden import and a cycle, and names the rules', () => {
   const tools = ['lib/files', 'lib/architecture', 'check/architecture'].map(
     (name) => `tools/${name}.mjs`,
   );
@@ -27,6 +27,8 @@ test('the architecture check rejects a forbidden import and names the rule', () 
   const sources = {
     'src/core/raft/types.ts': 'export type Term = number;\n',
     'src/core/raft/index.ts': "export type { Term } from './types.ts';\n",
+    'src/core/raft/a.ts': "export type { B } from './b.ts';\n",
+    'src/core/raft/b.ts': "export type { A } from './a.ts';\n",
     'src/base/index.ts': "export type { Term } from '../core/raft/index.ts';\n",
   };
   for (const [file, text] of Object.entries(sources)) {
@@ -38,6 +40,9 @@ test('the architecture check rejects a forbidden import and names the rule', () 
     encoding: 'utf8',
   });
   const rules = stderr.split('\n').filter((line) => /^\S+: src/.test(line));
-  expect(rules).toEqual(['module-base: src/base/index.ts -> src/core/raft/index.ts']);
+  expect(rules).toEqual([
+    'no-cycles: src/core/raft/a.ts -> src/core/raft/b.ts -> src/core/raft/a.ts',
+    'module-base: src/base/index.ts -> src/core/raft/index.ts',
+  ]);
   expect(status).toBe(1);
 });

@@ -30,7 +30,7 @@ const unread = sources.filter(
 );
 
 const { violations } = output.summary;
-const faults = [...checkTable(), ...sources.flatMap(checkFileContents)];
+const faults = [...findCycles(), ...checkTable(), ...sources.flatMap(checkFileContents)];
 for (const fault of faults) console.error(fault);
 if (unread.length > 0) {
   console.error('dependency-cruiser did not read all files');
@@ -39,9 +39,8 @@ if (unread.length > 0) {
   console.log(JSON.stringify(violations));
 } else {
   const comments = new Map(forbidden.map(({ name, comment }) => [name, comment]));
-  for (const { rule, from, to, cycle } of violations) {
-    const way = cycle?.map(({ name }) => name).join(' -> ') ?? to;
-    console.error(`${rule.name}: ${from}${from === to ? '' : ` -> ${way}`}`);
+  for (const { rule, from, to } of violations) {
+    console.error(`${rule.name}: ${from}${from === to ? '' : ` -> ${to}`}`);
     console.error(`    ${comments.get(rule.name)}`);
   }
   if (violations.length + faults.length === 0) {
@@ -49,6 +48,25 @@ if (unread.length > 0) {
   }
 }
 process.exitCode = unread.length + violations.length + faults.length > 0 ? 1 : 0;
+
+/** Describes the circular imports, including those of types. */
+function findCycles() {
+  const unvisited = new Map(
+    output.modules.map(({ source, dependencies }) => [source, dependencies]),
+  );
+  const problems = [];
+  const visit = (file, importers) => {
+    if (importers.includes(file))
+      problems.push(
+        `no-cycles: ${[...importers.slice(importers.indexOf(file)), file].join(' -> ')}`,
+      );
+    const dependencies = unvisited.get(file) ?? [];
+    unvisited.delete(file);
+    for (const { resolved } of dependencies) visit(resolved, [...importers, file]);
+  };
+  for (const file of sources) visit(file, []);
+  return problems;
+}
 
 /** Checks the rules on file contents that no linter covers. */
 function checkFileContents(file) {
