@@ -66,7 +66,7 @@ it.runIf(hasPrograms('bash', 'curl')).each(['docs/tutorial.md', 'docs/first-serv
     for (const { command, output } of steps) {
       const pattern = outputPattern(output);
       if (polledCommand.test(command)) {
-        await expect.poll(() => run(command), { message: command }).toMatch(pattern);
+        await expect.poll(() => run(command), { message: command, interval: 500 }).toMatch(pattern);
       } else {
         expect(await run(command), command).toMatch(pattern);
       }

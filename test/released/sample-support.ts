@@ -23,10 +23,15 @@ export const parseLines = (text) =>
 
 export const formatWriter = (by) => (by ? `${by.name}|${by.address}|${by.time}` : '-');
 
-/** Returns the variable that sets the clock of a process to `wallMs`, from where it runs on. */
+/** Returns the variables that set the clock of a process to `wallMs`, from where it runs on. */
 export function setClock(wallMs) {
-  const code = `const { now } = Date; Date.now = () => now() + ${wallMs - Date.now()};`;
-  return { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(code)}` };
+  // A program has a separate code cache for each value of NODE_OPTIONS.
+  const code =
+    'const { now } = Date, ms = +process.env.CLOCK_OFFSET_MS; Date.now = () => now() + ms;';
+  return {
+    NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(code)}`,
+    CLOCK_OFFSET_MS: String(wallMs - Date.now()),
+  };
 }
 
 /** Returns all changes in the node's history that match `glob`, with their previous bodies. */

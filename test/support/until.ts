@@ -1,8 +1,9 @@
-import { poll } from '../../firedrills/support/wait.ts';
+import { nowMs, poll } from '../../firedrills/support/wait.ts';
 
 /**
  * Polls `condition` until it is true. Most conditions hold at once. The others are polled less and
- * less often, to leave them the CPU.
+ * less often, to leave them the CPU. An expensive condition, such as one that starts a process, is
+ * followed by a pause of its own duration, up to half a second.
  *
  * @throws Error naming `what` after 90 seconds.
  */
@@ -11,8 +12,16 @@ export async function until(
   what = String(condition),
   everyMs = 1,
 ): Promise<void> {
-  const backOff = (attempt: number) => Math.max(everyMs, Math.min(attempt, 50));
-  await poll(what, condition, { timeoutMs: 90_000, everyMs: backOff });
+  let startMs = 0;
+  const check = () => {
+    startMs = nowMs();
+    return condition();
+  };
+  const backOff = (attempt: number) => {
+    const tookMs = nowMs() - startMs;
+    return Math.max(everyMs, tookMs > 100 ? Math.min(tookMs, 500) : Math.min(attempt, 50));
+  };
+  await poll(what, check, { timeoutMs: 90_000, everyMs: backOff });
 }
 
 /** Repeats `check` until it no longer throws, and returns its result. After 90 seconds, it throws the last error. */

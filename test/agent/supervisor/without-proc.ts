@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { onTestFinished } from 'vitest';
 import { launcher } from '../../cli/program.ts';
 import { canRun, hasPrograms } from '../../support/programs.ts';
@@ -28,16 +29,17 @@ done
 PATH=\${PATH#*:} exec unshare -m sh -c 'mount -n -c --rbind "$0" /proc && exec ps "$@"' "\${0%/*}/proc" "$@"
 `;
 
+/** Its path is fixed, because a program has a separate code cache for each value of NODE_OPTIONS. */
+const preload = fileURLToPath(new URL('darwin.cjs', import.meta.url));
+
 /** Like `startProgram`, on the imitated system. */
 export function startWithoutProc(words: readonly string[], { env = {} } = {}) {
   const bin = mkdtempSync(join(tmpdir(), 'doozer-ps-'));
   mkdirSync(join(bin, 'proc'));
   writeFileSync(join(bin, 'ps'), ps, { mode: 0o755 });
-  const preload = join(bin, 'darwin.cjs');
-  writeFileSync(preload, "Object.defineProperty(process, 'platform', { value: 'darwin' });");
   const system = {
     PATH: `${bin}:${process.env['PATH']}`,
-    NODE_OPTIONS: `--require ${preload}`,
+    NODE_OPTIONS: `--require ${JSON.stringify(preload)}`,
     // Without /proc, the loader cannot find the libraries of a relocatable Node.
     LD_ORIGIN_PATH: dirname(process.execPath),
   };

@@ -83,12 +83,14 @@ export async function seriousFindings(
   // Otherwise axe may measure a colour in the middle of a transition.
   await page.emulateMedia({ reducedMotion: 'reduce' });
   // `evaluate` is not subject to the page's content security policy, which blocks inline scripts.
-  await page.evaluate(axe.source);
+  if (!(await page.evaluate(() => 'axe' in globalThis))) await page.evaluate(axe.source);
   const violations = await page.evaluate(async (runOnly) => {
     const { axe } = globalThis as unknown as {
       axe: { run: (options: object) => Promise<{ violations: Finding[] }> };
     };
-    return (await axe.run(runOnly === null ? {} : { runOnly })).violations;
+    // Without `resultTypes`, axe also computes a selector for every element that passes.
+    const options = { resultTypes: ['violations'], ...(runOnly && { runOnly }) };
+    return (await axe.run(options)).violations;
   }, rules);
   return violations
     .filter(({ impact }) => impact === 'serious' || impact === 'critical')
