@@ -10,7 +10,7 @@ const casesOf = { native: 1500, commands: 1500, log: 150, snapshot: 400, backup:
 
 describe('the fuzz target', () => {
   // Starting a target is costly, so the seed selects a share of them.
-  const step = isNightly ? 1 : isQuick ? 24 : 4;
+  const step = isNightly ? 1 : isQuick ? 24 : 8;
   test.each(targetNames.filter((_, i) => i % step === seed % step))(
     '%s finds no bug, and its parsers accept some of the inputs',
     async (name) => {

@@ -72,7 +72,7 @@ async function injectFaults(cluster: SimulatedCluster, isDone: () => boolean): P
 let reloadCount = 0;
 const firstSeed = Number(process.env['RANDOM_SEED'] ?? 1);
 
-test.each(Array.from({ length: scale(20, 2) }, (_, i) => firstSeed + i))(
+test.each(Array.from({ length: scale(20, 1) }, (_, i) => firstSeed + i))(
   'seed %i',
   async (seed) => {
     const history = { historyRevisions: 10, eventSeconds: 1, snapshotEveryBytes: 20_000 };

@@ -123,7 +123,7 @@ const select = (given: Column[], extraCount: number) => [
   ]),
 ];
 
-test.each(select([findColumn('one node back', 'before')], isQuick ? 0 : 2))(
+test.each(select([findColumn('one node back', 'before')], isQuick ? 0 : 1))(
   '$name, entered $moment the call',
   async (column) => expect(await runRows(column, seed, {})).toEqual([]),
 );

@@ -12,7 +12,7 @@ import { isNightly, scale } from '../support/scale.ts';
 import { WalModel } from './wal-model.ts';
 
 /** To run other seeds: `SIM_DISK_SEEDS=1000-3000 npx vitest run test/sim/disk-rot.test.ts`. */
-const [firstSeed = 33, lastSeed = scale(77, 47)] = (process.env['SIM_DISK_SEEDS'] ?? '')
+const [firstSeed = 33, lastSeed = scale(77, 40)] = (process.env['SIM_DISK_SEEDS'] ?? '')
   .split('-')
   .filter(Boolean)
   .map(Number);

@@ -32,21 +32,31 @@ function runSeed(
   });
 }
 
+const outcomes = new Map<number, Promise<RunOutcome>>();
+
+/** Runs a seed only once for all tests. */
+function getOutcome(seed: number): Promise<RunOutcome> {
+  if (!outcomes.has(seed)) outcomes.set(seed, runSeed(seed));
+  return outcomes.get(seed);
+}
+
+const stallSeed = 910417;
+
 describe('a run', () => {
   test('is identical for the same seed, with or without tracing', async () => {
     const lines: string[] = [];
-    const [first, again] = [await runSeed(3), await runSeed(3, { lines })];
+    const [first, again] = [await getOutcome(2), await runSeed(2, { lines })];
     expect(again.fingerprint).toBe(first.fingerprint);
     expect(again.happened).toEqual(first.happened);
     expect(lines.length).toBeGreaterThan(20);
-    expect((await runSeed(4)).fingerprint).not.toBe(first.fingerprint);
+    expect((await getOutcome(stallSeed)).fingerprint).not.toBe(first.fingerprint);
   });
 
   // `.ci/run faults` runs more.
   test.each([2, 1, 3, 4, 5, 6, 7, 8, 9, 10].slice(0, scale(10, 1)))(
     'passes all checks with seed %i',
     async (seed) => {
-      const { violation, happened } = await runSeed(seed);
+      const { violation, happened } = await getOutcome(seed);
       expect(violation).toBe(null);
       expect(happened['elections']).toBeGreaterThan(0);
       expect(happened['committed']).toBeGreaterThan(10);
@@ -54,7 +64,7 @@ describe('a run', () => {
   );
 
   test('does not require progress during a network stall that outlasts healing', async () => {
-    expect((await runSeed(910417)).violation).toBe(null);
+    expect((await getOutcome(stallSeed)).violation).toBe(null);
   });
 
   test('with etcd clients passes all checks and is reproducible', async () => {

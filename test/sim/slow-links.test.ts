@@ -5,6 +5,7 @@ import { limits } from '../../src/base/index.ts';
 import { proposeWrites } from '../../src/sim/faults/cut-off.ts';
 import { checkSlowLink } from '../../src/sim/faults/slow-links.ts';
 import { calmSettings, clientsAddress } from '../../src/sim/net/network.ts';
+import { pickColumns } from '../support/scale.ts';
 import { ScriptedCluster } from './by-hand.ts';
 
 const rate = 32 * 1024;
@@ -18,7 +19,7 @@ const getRoute = (script: ScriptedCluster, from: string, to: string) =>
 const throttle = (script: ScriptedCluster, name: string, bytesPerSecond = rate) =>
   script.cluster.net.throttle(script.machine(name).address, bytesPerSecond);
 
-test.each([2, 3])(
+test.each(pickColumns([2, 3], 0))(
   'in a cluster of %i voters, a voter behind a slow link catches up and is not removed',
   async (voters) => {
     const script = await ScriptedCluster.of(voters, { silenceMs: 1500 });

@@ -1,6 +1,7 @@
 // @slow
 import { expect, test } from 'vitest';
 import { summariseCluster } from '../../src/cli/operators/cluster-status.ts';
+import { pickColumns } from '../support/scale.ts';
 import { ScriptedFleet } from './scripted-fleet.ts';
 
 async function readStatus(script) {
@@ -14,10 +15,15 @@ async function readStatus(script) {
   return summariseCluster({ freshestHealth, responsesByAddress });
 }
 
-test.each([
-  [3, 0],
-  [5, 1],
-])('%i voters are degraded while two followers have no link', async (count, failureTolerance) => {
+test.each(
+  pickColumns(
+    [
+      [3, 0],
+      [5, 1],
+    ],
+    0,
+  ),
+)('%i voters are degraded while two followers have no link', async (count, failureTolerance) => {
   const script = await ScriptedFleet.of(count);
   const { leader, net, voters } = script.fleet;
   const [a, b] = voters.filter((voter) => voter !== leader);

@@ -17,3 +17,9 @@ const seed = Number(process.env['RANDOM_SEED'] ?? 1);
  */
 export const pickColumns = <T>(columns: readonly T[], row: number): readonly T[] =>
   isNightly ? columns : columns.filter((_, i) => i === (row + seed - 1) % columns.length);
+
+/** Returns all cases in the nightly tier, otherwise one in `step` of them. `RANDOM_SEED` shifts them. */
+export const pickShare = <T>(cases: readonly T[], step: number): readonly T[] =>
+  isNightly
+    ? cases
+    : cases.filter((_, i) => i % step === (seed - 1) % Math.min(step, cases.length));

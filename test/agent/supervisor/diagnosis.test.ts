@@ -8,6 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
 import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
 import { hasPrograms } from '../../support/programs.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { createTestRun, until } from './runs.ts';
 
 async function listen(port = 0) {
@@ -41,11 +42,16 @@ describe('a port that another process holds', () => {
     await until(() => health()?.state === 'passing', 'a passing check');
   });
 
-  it.runIf(process.platform === 'linux').each([
-    ['a port', `require('net').createServer().listen(0, 'localhost')`],
-    ['a Unix socket', `require('net').createServer().listen(process.argv[1])`],
-    ['a container', `process.title = 'docker'; setInterval(() => {}, 1000)`],
-  ])(
+  it.runIf(process.platform === 'linux').each(
+    pickColumns(
+      [
+        ['a port', `require('net').createServer().listen(0, 'localhost')`],
+        ['a Unix socket', `require('net').createServer().listen(process.argv[1])`],
+        ['a container', `process.title = 'docker'; setInterval(() => {}, 1000)`],
+      ],
+      0,
+    ),
+  )(
     'is accepted as a proxy for the program if the program serves through %s',
     async (_, script) => {
       const { port } = await listen();

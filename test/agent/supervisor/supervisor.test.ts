@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { sendOrder } from '../../../src/agent/supervisor/index.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
+import { pickShare } from '../../support/scale.ts';
 import { createTestRun, isRunning, until } from './runs.ts';
 
 const sleeper = ['sleep', '1000'];
@@ -108,12 +109,17 @@ describe('a supervised program', () => {
     expect(run.now()).toMatchObject({ keepers: [], record: { deaths: 3, state: 'misconfigured' } });
   });
 
-  it.each([
-    ['exit 3', 'it exited with status 3'],
-    ['exit 78', 'its configuration is invalid'],
-    ['exit 0', 'must stay in the foreground'],
-    ['sleep 0.3; exit 4', 'it exited with status 4'],
-  ])('fails -restart immediately if it dies again: %s @slow', async (end, reason) => {
+  it.each(
+    pickShare(
+      [
+        ['exit 3', 'it exited with status 3'],
+        ['exit 78', 'its configuration is invalid'],
+        ['exit 0', 'must stay in the foreground'],
+        ['sleep 0.3; exit 4', 'it exited with status 4'],
+      ],
+      2,
+    ),
+  )('fails -restart immediately if it dies again: %s @slow', async (end, reason) => {
     const run = createTestRun();
     const script = '[ -e "$0" ] || exec sleep 1000; eval "$1"';
     const file = join(run.state, 'new version');

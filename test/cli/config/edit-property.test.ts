@@ -78,5 +78,5 @@ it.each(['json', 'yaml', 'toml'])('changes only the setting in random %s', async
     }
   };
   const numbers = fc.noShrink(fc.noBias(fc.infiniteStream(fc.nat(), { noHistory: true })));
-  await fc.assert(fc.asyncProperty(numbers, check), { numRuns: scale(2000) });
+  await fc.assert(fc.asyncProperty(numbers, check), { numRuns: scale(2000, 150) });
 });

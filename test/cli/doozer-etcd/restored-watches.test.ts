@@ -4,6 +4,7 @@ import { afterEach, describe, expect, onTestFinished, test } from 'vitest';
 import { enableAuth } from '../../server/api/etcd/users/support.ts';
 import { startEtcd } from '../../support/etcd-process.ts';
 import { hasPrograms } from '../../support/programs.ts';
+import { pickColumns, pickShare } from '../../support/scale.ts';
 import { grpc, lacks, nodes, start, stopAll } from './support.ts';
 
 afterEach(stopAll);
@@ -39,11 +40,16 @@ const withoutPrevious = (events) => events.map((event) => ({ ...event, previous:
 describe.runIf(hasPrograms('etcd', 'etcdctl'))(
   'a watch at the revision of a restored snapshot',
   () => {
-    test.for([
-      ['an overwritten large value', (client) => client.put('large', 'b'.repeat(5000))],
-      ['a deletion', (client) => client.call('deleteRange', { key: 'large' })],
-      ['the end of a lease', (client) => client.call('leaseRevoke', { id: 7n })],
-    ])('gets %s', async ([, write]) => {
+    test.for(
+      pickColumns(
+        [
+          ['an overwritten large value', (client) => client.put('large', 'b'.repeat(5000))],
+          ['a deletion', (client) => client.call('deleteRange', { key: 'large' })],
+          ['the end of a lease', (client) => client.call('leaseRevoke', { id: 7n })],
+        ],
+        0,
+      ),
+    )('gets %s', async ([, write]) => {
       const etcd = await startSourceEtcd();
       const source = await enableAuth(grpc(etcd));
       await source.call('leaseGrant', { id: 7n, ttl: 900 });
@@ -69,13 +75,18 @@ describe.runIf(hasPrograms('etcd', 'etcdctl'))(
 
     const put = (key: string) => ({ requestPut: { key, value: Uint8Array.of(1) } });
     const deleteOld = { requestDeleteRange: { key: 'old' } };
-    test.for([
-      // Before 3.5.16, a compaction also removed the deletions of its own revision.
-      ['etcd was compacted there', startSourceEtcd, 1, [put('a'), put('b')], true],
-      ['the replaced values are large', startSourceEtcd, 1e6, [put('a'), deleteOld], false],
-      ['doozer saved it', () => start('source'), 1, [put('a'), put('b'), deleteOld], false],
-      ['doozer saved it after a deletion', () => start('source'), 1, [deleteOld], false],
-    ])(
+    test.for(
+      pickShare(
+        [
+          // Before 3.5.16, a compaction also removed the deletions of its own revision.
+          ['etcd was compacted there', startSourceEtcd, 1, [put('a'), put('b')], true],
+          ['the replaced values are large', startSourceEtcd, 1e6, [put('a'), deleteOld], false],
+          ['doozer saved it', () => start('source'), 1, [put('a'), put('b'), deleteOld], false],
+          ['doozer saved it after a deletion', () => start('source'), 1, [deleteOld], false],
+        ],
+        2,
+      ),
+    )(
       'gets the events without previous values if %s',
       async ([, startSource, valueLength, success, compacts]) => {
         const server = await startSource();
@@ -121,11 +132,16 @@ describe.runIf(hasPrograms('etcd', 'etcdctl'))(
       expect(events.filter(({ previous }) => previous !== undefined)).toEqual([]);
     });
 
-    test.for([
-      ['a deleted key is too long', 1, 100_000],
-      ['the changes exceed 20,000', 20_001, 100],
-      ['the changes exceed 20 MiB', 5500, 4000],
-    ])('ends as compacted if %s', async ([, count, keyLength]) => {
+    test.for(
+      pickColumns(
+        [
+          ['a deleted key is too long', 1, 100_000],
+          ['the changes exceed 20,000', 20_001, 100],
+          ['the changes exceed 20 MiB', 5500, 4000],
+        ],
+        0,
+      ),
+    )('ends as compacted if %s', async ([, count, keyLength]) => {
       const { client, revision } = await restoreAfterDeleting(count, keyLength);
       const createRequest = { ...everything, startRevision: revision };
       const watch = client.stream('watch').send({ createRequest });

@@ -9,7 +9,7 @@ import { ClusterError, formatShellCommand, limits } from '../../../src/base/inde
 import { readPastFiles } from '../../../src/cli/commands/history-at.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { canRun } from '../../support/programs.ts';
-import { pickColumns } from '../../support/scale.ts';
+import { pickColumns, pickShare } from '../../support/scale.ts';
 import { launcher, startProgram } from '../program.ts';
 import { numbered, useRealNode } from '../real-node.ts';
 
@@ -88,7 +88,7 @@ describe('an empty variable in a path', () => {
 describe('a failed command in place of the input', () => {
   const files = { a: 'é\nz', 'b/c': "it's $1", 'b/d': Uint8Array.of(0), e: '1' };
 
-  it.each(['json', 'yaml', 'consul'])(
+  it.each(pickColumns(['json', 'yaml', 'consul'], 0))(
     'fails for a %s export that is cut at any byte',
     async (format) => {
       const directory = `/cut-${format}`;
@@ -243,10 +243,8 @@ describe('the undo command', () => {
     ['mv -T /kill/b /kill/a', batch + 1, {}],
     ['mv /kill/a /kill/c', batch + 1, {}],
   ];
-  // The quick tier runs every second command.
-  const chosen = commands.filter((_, row) => pickColumns([true, false], row).includes(true));
 
-  it.each(chosen)(
+  it.each(pickShare(commands, 4))(
     'restores everything after "%s" is killed halfway (%#)',
     async (line, count, input) => {
       await run('rm -rf /kill');

@@ -124,6 +124,6 @@ test.each(isQuick ? ['zod'] : Object.keys(libraries))(
         value: schema['~standard'].validate(JSON.parse(text)).value,
       });
     });
-    await fc.assert(property, { numRuns: scale(500) });
+    await fc.assert(property, { numRuns: scale(500, 40) });
   },
 );

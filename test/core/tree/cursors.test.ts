@@ -75,7 +75,7 @@ describe('listing and walking by offset', () => {
           }
         },
       ),
-      { numRuns: scale(3000) },
+      { numRuns: scale(3000, 200) },
     );
   });
 

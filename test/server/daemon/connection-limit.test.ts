@@ -6,6 +6,7 @@ import { doozer } from '../../../src/cli/doozer.ts';
 import { FakeTerminal } from '../../cli/fake-terminal.ts';
 import { nodeTls, pemFile, pemFiles } from '../../support/certificates.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
 import { slots, TestNodes } from './support/test-nodes.ts';
 
@@ -36,10 +37,15 @@ async function run(uri: string, ...args: string[]) {
   return { status: await doozer(args, terminal), output: terminal.output, errors: terminal.errors };
 }
 
-describe.each([
-  ['its limit', { options: {}, uriStart: 'doozer:?' }, 'connectionsMax'],
-  ['the limit per address, with TLS and a secret', secured, 'clientsPerAddress'],
-])('a node at %s', (_, setup, limit) => {
+describe.each(
+  pickColumns(
+    [
+      ['its limit', { options: {}, uriStart: 'doozer:?' }, 'connectionsMax'],
+      ['the limit per address, with TLS and a secret', secured, 'clientsPerAddress'],
+    ],
+    1,
+  ),
+)('a node at %s', (_, setup, limit) => {
   test('admits new members and replicas', async () => {
     const { address, client } = await startFullNode(setup, limit);
     await nodes.start('replica', { ...setup.options, attach: [address], isReplica: true });

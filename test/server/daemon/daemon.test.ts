@@ -13,7 +13,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { nodeId } from '../../../src/base/index.ts';
 import { getBoundAddress, listenOn } from '../../../src/io/system/index.ts';
-import { scale } from '../../support/scale.ts';
+import { pickColumns, scale } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
 import { read, slots, TestNodes } from './support/test-nodes.ts';
 
@@ -120,11 +120,16 @@ describe('a node that attaches', () => {
     });
   });
 
-  test.each([
-    ['', 'no secret'],
-    ['wrong', 'a wrong secret'],
-    ['to read', 'the read-only secret'],
-  ])('fails with a message that the secrets must match if its secret is "%s" @slow', async (rw) => {
+  test.each(
+    pickColumns(
+      [
+        ['', 'no secret'],
+        ['wrong', 'a wrong secret'],
+        ['to read', 'the read-only secret'],
+      ],
+      1,
+    ),
+  )('fails with a message that the secrets must match if its secret is "%s" @slow', async (rw) => {
     const first = await nodes.start('a', { secrets: { rw: 'to write', ro: 'to read' } });
     const attach = [first.address];
     const secrets = { rw, ro: '' };
@@ -207,7 +212,7 @@ describe('startup errors', () => {
 
 describe('stopping a node', () => {
   // Node 0 is the leader.
-  test.each([0, 1, 2].slice(0, scale(3, 2)))(
+  test.each([0, 1, 2].slice(0, scale(3, 1)))(
     'does not disturb the clients of a three-node cluster: node %i @slow',
     async (which) => {
       const daemons = await nodes.voters(3);

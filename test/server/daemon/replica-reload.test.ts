@@ -9,6 +9,7 @@ import type { DaemonOptions } from '../../../src/server/daemon/index.ts';
 import { ReplicaInstance } from '../../../src/server/lifecycle/index.ts';
 import { WaitLogger } from '../../../src/server/lifecycle/wait-logger.ts';
 import { Replica } from '../../../src/server/node/index.ts';
+import { pickColumns } from '../../support/scale.ts';
 import { until } from '../../support/until.ts';
 import {
   captureLog,
@@ -50,10 +51,15 @@ function beforeNextInstance(step: () => Promise<void>): void {
   );
 }
 
-describe.each([
-  ['with a data directory', {}],
-  ['in memory', { dataDirectory: null }],
-])('a replica %s', (_, storage) => {
+describe.each(
+  pickColumns(
+    [
+      ['with a data directory', {}],
+      ['in memory', { dataDirectory: null }],
+    ],
+    0,
+  ),
+)('a replica %s', (_, storage) => {
   test('reloads from a member if its configured source is gone', async () => {
     const member = await nodes.start('0');
     const source = await nodes.start('s', { attach: [member.address], isReplica: true });

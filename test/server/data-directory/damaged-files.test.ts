@@ -6,7 +6,7 @@ import { utf8 } from '../../../src/base/index.ts';
 import { dataDirNames } from '../../../src/server/wal/format/layout.ts';
 import { IntentFile } from '../../../src/server/wal/intent.ts';
 import type { Machine } from '../../../src/sim/machine.ts';
-import { pickColumns } from '../../support/scale.ts';
+import { pickColumns, pickShare } from '../../support/scale.ts';
 import { expectKnownKinds, type FileKind, faults, fileKinds } from './file-kinds.ts';
 import { addressAt, reserveBytes, Site, scrubIntervalMs } from './site.ts';
 
@@ -168,12 +168,12 @@ for (const [row, kind] of fileKinds.entries()) {
     ['stopped', damageStopped, names],
     ['running', damageRunning, kind.isOpen ? [...names, 'replaced'] : names],
   ] as const;
-  for (const [i, [state, run, faultNames]] of states.entries()) {
+  for (const [state, run, faultNames] of pickColumns(states, row)) {
     const columns = faultNames.flatMap((fault) =>
       clusterSizes[kind.scene].map((size) => ({ fault, size })),
     );
-    // The odd offset gives the two states different cluster sizes.
-    for (const { fault, size } of pickColumns(columns, row + 3 * i))
+    // Halving the row gives each state both cluster sizes.
+    for (const { fault, size } of pickColumns(columns, Math.floor(row / 2)))
       test(`${kind.name} with ${size === 1 ? 'one voter' : 'three voters'}: ${fault} while ${state}`, () =>
         run(kind, fault, size));
   }
@@ -266,13 +266,12 @@ describe('a sole node', () => {
     await expectRecovered(site, victim);
   });
 
-  test.each([
-    'log/prepared',
-    'log/prepared.part',
-    'snapshots/next.part',
-    'reserve.part',
-    'node.part',
-  ])('keeps running if %s is removed just before it is renamed', async (path) => {
+  test.each(
+    pickShare(
+      ['log/prepared', 'log/prepared.part', 'snapshots/next.part', 'reserve.part', 'node.part'],
+      2,
+    ),
+  )('keeps running if %s is removed just before it is renamed', async (path) => {
     const site = new Site();
     const { victim } = await scenes.member(site, 1);
     for (const name of ['node', 'log', 'reserve']) site.remove(victim, name);

@@ -1,6 +1,7 @@
 // @slow
 import { expect, test } from 'vitest';
 import { ScriptedFleet } from '../../sim/scripted-fleet.ts';
+import { scale } from '../../support/scale.ts';
 
 const options = { handsOverSlot: true, silenceMs: 0, minVoters: 1 };
 const names = (machines) => machines.map(({ name }) => name);
@@ -10,7 +11,7 @@ async function stop(script, machines) {
   await script.until(() => machines.every(({ state }) => state === 'down'), 6000);
 }
 
-test.each([1, 2, 3, 5])(
+test.each([1, 3, 2, 5].slice(0, scale(4, 2)))(
   'all of %i voters hand over when they are stopped at once',
   async (count) => {
     const script = await ScriptedFleet.of(count, count, options);

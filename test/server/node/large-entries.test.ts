@@ -6,6 +6,7 @@ import { findEtcdLease, newestVersion } from '../../../src/core/tree/index.ts';
 import { listObstacles } from '../../../src/server/api/rpc/common/obstacles.ts';
 import { del, put, txn } from '../../core/tree/etcd/support.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { pickColumns } from '../../support/scale.ts';
 
 const keyCount = 60;
 const keys = Array.from({ length: keyCount }, (_, i) => `/big/${i}`);
@@ -28,11 +29,16 @@ async function startFilled(letters) {
   return cluster;
 }
 
-test.each([
-  ['a range delete', txn(del('/big/', '/big0'))],
-  ['a revocation', { kind: 'revoke', id: 1n }],
-  ['an expiry', null],
-])('%s that takes many seconds is atomic, and nodes stay ready', async (_, action) => {
+test.each(
+  pickColumns(
+    [
+      ['a range delete', txn(del('/big/', '/big0'))],
+      ['a revocation', { kind: 'revoke', id: 1n }],
+      ['an expiry', null],
+    ],
+    0,
+  ),
+)('%s that takes many seconds is atomic, and nodes stay ready', async (_, action) => {
   const cluster = await startFilled('ABC');
   const { term } = cluster.status('A').raft;
   const { revision } = cluster.node('C').view().etcd;

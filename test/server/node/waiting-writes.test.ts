@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { limits, unlimitedBudget } from '../../../src/base/index.ts';
 import { Cluster, idOf, pathOf } from '../../support/cluster.ts';
+import { pickColumns } from '../../support/scale.ts';
 
 const kib = 1024;
 const mib = 1024 * kib;
@@ -33,19 +34,25 @@ function expectAppliedInOrder(outcomes): void {
   expect(revisions).toEqual(revisions.toSorted((a, b) => a - b));
 }
 
-test.each([
+const budgets = [
   ['the share of the quota that may be in flight', { quotaBytes: 80 * mib }],
   ['the number of pending proposals', { pendingRequestsMax: 7 }],
   ['the bytes of pending proposals', { proposalBytes: mib }],
   ["the leader's uncommitted bytes", { uncommittedBytes: 2 * mib }],
-])('concurrent writes that exceed %s are applied in order', async (_, budget) => {
-  const cluster = await Cluster.of('ABC', withBudget(budget));
-  for (const letter of 'AB') {
-    const outcomes = proposeMany(cluster, letter, 120, 50_000);
-    await settle(cluster, outcomes);
-    expectAppliedInOrder(outcomes);
-  }
-});
+];
+
+test.each(budgets)(
+  'concurrent writes that exceed %s are applied in order',
+  async (name, budget) => {
+    const row = budgets.findIndex(([other]) => other === name);
+    const cluster = await Cluster.of('ABC', withBudget(budget));
+    for (const letter of pickColumns(['A', 'B'], row)) {
+      const outcomes = proposeMany(cluster, letter, 120, 50_000);
+      await settle(cluster, outcomes);
+      expectAppliedInOrder(outcomes);
+    }
+  },
+);
 
 test('concurrent writes succeed until the quota is reached, and then name the quota', async () => {
   const cluster = await Cluster.of('A', withBudget({ quotaBytes: 4 * mib }));

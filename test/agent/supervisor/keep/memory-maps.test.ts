@@ -24,6 +24,7 @@ import { changeStamp, walkFiles } from '../../../../src/agent/supervisor/keep/sc
 import { readProcess } from '../../../../src/agent/supervisor/processes.ts';
 import { limits } from '../../../../src/base/index.ts';
 import { hasPrograms } from '../../../support/programs.ts';
+import { pickShare } from '../../../support/scale.ts';
 import { until } from '../runs.ts';
 import { machines } from './machines.ts';
 
@@ -148,12 +149,17 @@ it('fails a save if a flush reports an I/O error', async () => {
   await expect(kept.save(null)).rejects.toThrow('EIO');
 });
 
-it.each([
-  ['works', 'exec /bin/sync "$@"'],
-  ['is missing', null],
-  ['fails', 'exit 1'],
-  ['hangs', 'exec /bin/sleep 600'],
-])('saves a mapped write among many changed files if sync %s', async (_, command) => {
+it.each(
+  pickShare(
+    [
+      ['works', 'exec /bin/sync "$@"'],
+      ['is missing', null],
+      ['fails', 'exit 1'],
+      ['hangs', 'exec /bin/sleep 600'],
+    ],
+    2,
+  ),
+)('saves a mapped write among many changed files if sync %s', async (_, command) => {
   const { kept, loadElsewhere, root, write } = await startProgram();
   for (let i = 0; i < 260; i++) writeFileSync(join(root, `a${i}`), 'text');
   await write('1');

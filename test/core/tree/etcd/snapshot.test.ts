@@ -12,6 +12,7 @@ import {
   stateUsage,
   treeUsage,
 } from '../../../../src/core/tree/index.ts';
+import { scale } from '../../../support/scale.ts';
 import { del, EtcdDriver, plainKv, put, txn } from './support.ts';
 
 const encode = (state) => concatBytes([...encodeSnapshot(state)]);
@@ -55,7 +56,7 @@ function drawAction({ below }, etcd) {
 test('a node that restarts from a snapshot after every entry has the same state, history and bytes as one that never does @slow', () => {
   const prng = createPrng(1);
   const [steady, restarted] = [1, 2].map(() => new EtcdDriver({ historyBytesMax: 20_000 }));
-  for (let i = 0; i < 400; i++) {
+  for (let i = 0; i < scale(400, 150); i++) {
     const action = drawAction(prng, steady.etcd);
     const bound = treeUsage(steady.state) + commandGrowth(steady.state, { kind: 'etcd', action });
     expect(restarted.act(action)).toEqual(steady.act(action));

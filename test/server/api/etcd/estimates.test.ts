@@ -2,6 +2,7 @@
 // Compares the account with the heap, for each kind of thing that a gRPC client can make a node hold.
 import { test } from 'vitest';
 import { expectEstimate } from '../../../support/heap.ts';
+import { pickShare } from '../../../support/scale.ts';
 import { FakeEtcd } from './fake-server.ts';
 import { RawClient } from './grpc/support.ts';
 
@@ -89,7 +90,7 @@ const cases = {
   },
 };
 
-test.each(Object.entries(cases))(
+test.each(pickShare(Object.entries(cases), 3))(
   'the estimate covers %s',
   async (_, { count, before = [], create, window = 0, slack = 5 }) => {
     const fake = new FakeEtcd();

@@ -3,6 +3,7 @@ import { Worker } from 'node:worker_threads';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { memoryBudget } from '../../../../src/base/index.ts';
 import { expectEstimate } from '../../../support/heap.ts';
+import { pickShare } from '../../../support/scale.ts';
 import { LiveViewFixture } from '../web/support/page.ts';
 import { formatRequest, type PortName, serveAllPorts } from './support/all-ports.ts';
 import { sendRequest } from './support/request.ts';
@@ -63,7 +64,7 @@ const cases: readonly (readonly [string, PortName, number, string])[] = [
   ['an unread listing', 'main', 4, formatRequest('GET /v1/tree/large?recursive').repeat(60)],
 ];
 
-test.each(cases)('the estimate covers %s', async (_, port, count, template) => {
+test.each(pickShare(cases, 3))('the estimate covers %s', async (_, port, count, template) => {
   const { at, node, server } = await serveAllPorts();
   const { headers } = await sendRequest(at('main'), 'GET /v1/catalog/services');
   const request = template.replace('INDEX', `${headers['x-consul-index']}`);

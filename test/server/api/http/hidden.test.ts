@@ -3,6 +3,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { createPrng } from '../../../../src/base/index.ts';
 import { compileGlob, type Path, path } from '../../../../src/core/paths/index.ts';
+import { scale } from '../../../support/scale.ts';
 import { openWeb } from '../listeners/support/web.ts';
 import { accessFile } from '../rpc/support/accounts.ts';
 import {
@@ -25,7 +26,7 @@ test('gives identical responses for two trees that differ only in files the clie
   const fixtures = [await openFixture(), await openFixture()];
   const random = createPrng(1);
   const statuses = new Set<number>();
-  for (let round = 0; round < 15; round++) {
+  for (let round = 0; round < scale(15, 6, 6); round++) {
     const permissions = { read: [randomGlob(random)], write: [randomGlob(random)] };
     const globs = [...permissions.read, ...permissions.write].map((text) => compileGlob(text));
     const mayRead = (at: Path) => globs.some((glob) => glob?.matches(at));

@@ -12,6 +12,7 @@ import {
 import { estimateReply } from '../../../../src/server/api/rpc/native/sizes.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { expectEstimate } from '../../../support/heap.ts';
+import { pickShare } from '../../../support/scale.ts';
 import { until } from '../../../support/until.ts';
 import { ServedNode } from '../listeners/support/served.ts';
 import { request as legacy } from './support/doozer.ts';
@@ -38,14 +39,29 @@ function createSender(client, createRequest) {
   };
 }
 
-test.each([
-  ['a queued read', 'native', 3000, (n) => request('stat', { path: `/some/file/${n}`, least: 0 })],
-  ['a write', 'native', 3000, (n) => set(0, `/some/file/${n}`, 'x')],
-  ['a large write', 'native', 100, (n) => set(0, `/some/file/${n}`, 'x'.repeat(50_000))],
-  ['a transaction', 'native', 400, (n) => request('transact', { ifTrue: operations(n) })],
-  ['a keep-alive', 'native', 3000, (n) => request('keepAlive', { leases: [n] })],
-  ['a legacy write', 'legacy', 3000, (n) => legacy('SET', { path: `/${n}`, value: 'x', rev: -1 })],
-])('%s in flight', async (_, protocol, count, createRequest) => {
+test.each(
+  pickShare(
+    [
+      [
+        'a queued read',
+        'native',
+        3000,
+        (n) => request('stat', { path: `/some/file/${n}`, least: 0 }),
+      ],
+      ['a write', 'native', 3000, (n) => set(0, `/some/file/${n}`, 'x')],
+      ['a large write', 'native', 100, (n) => set(0, `/some/file/${n}`, 'x'.repeat(50_000))],
+      ['a transaction', 'native', 400, (n) => request('transact', { ifTrue: operations(n) })],
+      ['a keep-alive', 'native', 3000, (n) => request('keepAlive', { leases: [n] })],
+      [
+        'a legacy write',
+        'legacy',
+        3000,
+        (n) => legacy('SET', { path: `/${n}`, value: 'x', rev: -1 }),
+      ],
+    ],
+    3,
+  ),
+)('%s in flight', async (_, protocol, count, createRequest) => {
   const { connect, server } = await serveRealNode();
   const create = createSender(connect(protocol), createRequest);
   await expectEstimate({
@@ -57,20 +73,25 @@ test.each([
   });
 });
 
-test.each([
-  ['a watch', 'native', (n) => request('watch', { glob: `/some/${n}/**`, from: future })],
-  [
-    'a watch with a long pattern',
-    'native',
-    (n) => request('watch', { glob: longGlob(n), from: future }),
-  ],
-  ['a wait', 'legacy', (n) => legacy('WAIT', { path: `/some/${n}/*`, rev: 2 })],
-  [
-    'a read of a future revision',
-    'native',
-    (n) => request('get', { path: `/${n}`, least: future }),
-  ],
-])('%s', async (_, protocol, createRequest) => {
+test.each(
+  pickShare(
+    [
+      ['a watch', 'native', (n) => request('watch', { glob: `/some/${n}/**`, from: future })],
+      [
+        'a watch with a long pattern',
+        'native',
+        (n) => request('watch', { glob: longGlob(n), from: future }),
+      ],
+      ['a wait', 'legacy', (n) => legacy('WAIT', { path: `/some/${n}/*`, rev: 2 })],
+      [
+        'a read of a future revision',
+        'native',
+        (n) => request('get', { path: `/${n}`, least: future }),
+      ],
+    ],
+    2,
+  ),
+)('%s', async (_, protocol, createRequest) => {
   const { clock, connect, server } = await serveRealNode();
   const send = createSender(connect(protocol), createRequest);
   const create = (count) => {

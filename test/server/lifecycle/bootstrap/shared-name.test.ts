@@ -2,6 +2,7 @@
 import { describe, expect, test } from 'vitest';
 import { evaluateVotes } from '../../../../src/server/lifecycle/bootstrap/seeds/counted.ts';
 import { ScriptedFleet } from '../../../sim/scripted-fleet.ts';
+import { pickColumns } from '../../../support/scale.ts';
 
 const kinds = ['complete', 'partial', 'dualStack', 'balancer'];
 const isRunning = ({ state }) => state !== 'down';
@@ -13,13 +14,16 @@ async function expectWait(script, reason, forMs = 10_000) {
 }
 
 describe('without a count', () => {
-  test.each(kinds)('three nodes behind a %s name wait, and ask for it @slow', async (kind) => {
-    const script = new ScriptedFleet(kind);
-    script.start(3);
-    await expectWait(script, /operator action required.*set --seed-count/);
-  });
+  test.each(pickColumns(kinds, 1))(
+    'three nodes behind a %s name wait, and ask for it @slow',
+    async (kind) => {
+      const script = new ScriptedFleet(kind);
+      script.start(3);
+      await expectWait(script, /operator action required.*set --seed-count/);
+    },
+  );
 
-  test.each(kinds)(
+  test.each(pickColumns(kinds, 2))(
     'the first node behind a %s name waits, even once it is listed alone @slow',
     async (kind) => {
       const script = new ScriptedFleet(kind);
@@ -62,7 +66,7 @@ describe('without a count', () => {
 });
 
 describe('with a count @slow', () => {
-  test.each(kinds)(
+  test.each(pickColumns(kinds, 3))(
     'nodes behind a %s name form one cluster, which others join without it',
     async (kind) => {
       const script = new ScriptedFleet(kind, { seedCount: 3 });
@@ -75,13 +79,16 @@ describe('with a count @slow', () => {
     },
   );
 
-  test.each(['complete', 'dualStack'])('too few nodes behind a %s name wait', async (kind) => {
-    const script = new ScriptedFleet(kind, { seedCount: 3 });
-    script.start(2);
-    await expectWait(script, /--seed-count is 3, but this node has found only a:1, b:1/);
-  });
+  test.each(pickColumns(['complete', 'dualStack'], 1))(
+    'too few nodes behind a %s name wait',
+    async (kind) => {
+      const script = new ScriptedFleet(kind, { seedCount: 3 });
+      script.start(2);
+      await expectWait(script, /--seed-count is 3, but this node has found only a:1, b:1/);
+    },
+  );
 
-  test.each(['complete', 'dualStack'])(
+  test.each(pickColumns(['complete', 'dualStack'], 0))(
     'enough nodes wait while a %s name lists a silent one',
     async (kind) => {
       const script = new ScriptedFleet(kind, { seedCount: 2 });
@@ -93,7 +100,7 @@ describe('with a count @slow', () => {
     },
   );
 
-  test.each([3, undefined])(
+  test.each(pickColumns([3, undefined], 0))(
     'nodes with the counts 2 and %s report that they differ',
     async (seedCount) => {
       const script = new ScriptedFleet('complete', { seedCount: 2 });
