@@ -32,6 +32,7 @@ export const notesTestedElsewhere: readonly (readonly [
   needs: string,
   test: string,
 ])[] = [
+  ['A new epoch no longer supersedes', 'a disk image', 'server/backup/grants'],
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
   ['Replicas [record themselves]', 'a replica', 'cli/operators/security-status'],
   ['rejects what it used to misread', 'several schema libraries', 'client/config/directory-rules'],
