@@ -12,6 +12,7 @@ export const readNotes = (): string[] =>
 
 /** A part of each note that concerns an operator's work or a node's resources, but no program. */
 export const operatorNotes: readonly string[] = [
+  'Each upload to the backup needs a second PUT',
   'whose install script pnpm must allow or deny',
   'too new for them',
   'the memory limit of a parent cgroup',
@@ -32,6 +33,7 @@ export const notesTestedElsewhere: readonly (readonly [
   needs: string,
   test: string,
 ])[] = [
+  ['[waits for an upload]', 'a slow store', 'server/node/key-guard'],
   ['A new epoch no longer supersedes', 'a disk image', 'server/backup/grants'],
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
   ['Replicas [record themselves]', 'a replica', 'cli/operators/security-status'],
