@@ -144,6 +144,11 @@ async function startNewEpoch(
       'backup',
       'FORCED: any other cluster that uses it is superseded, and writes that this node lacks are left behind',
     ]);
+  else if (plan.successor !== null)
+    lines.push([
+      'backup',
+      `WARNING: it continues in epoch ${formatEpoch(plan.successor)}, whose writes are left behind`,
+    ]);
   if (url === null && !isCopy && !plan.hasAllAcknowledgedWrites)
     lines.push(['backup', describeUncheckedBackup(plan, isConfirmed)]);
   await terminal.write(formatLines([...lines, ['', last]]));

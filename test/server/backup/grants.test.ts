@@ -136,16 +136,23 @@ describe('new-epoch with the store', () => {
     expect((await startEpoch(production.index)).report()).toMatchObject(report);
   });
 
-  test('rejects a directory with an older or another history, or of a superseded epoch', async () => {
-    const { busy, newEpoch, production, running, startEpoch } = await withProduction();
+  test('rejects a directory with an older or another history', async () => {
+    const { busy, newEpoch, production, running } = await withProduction();
     const image = production.clone();
     await busy(2);
     await running.stop();
     await expect(newEpoch(image)).rejects.toThrow('but the backup ends at index');
     while (image.index <= production.index) image.set('/staging');
     await expect(newEpoch(image)).rejects.toThrow('another history');
-    await (await startEpoch(production.index)).stop();
-    await expect(newEpoch(production)).rejects.toThrow('continues in epoch 2');
+  });
+
+  test('goes back from a successor only once that has stopped', async () => {
+    const { newEpoch, production, running, startEpoch } = await withProduction();
+    await running.stop();
+    const successor = await startEpoch(production.index);
+    await expect(newEpoch(production)).rejects.toThrow('has objected');
+    await successor.stop();
+    expect((await newEpoch(production)).keySpaces).toHaveLength(2);
   });
 
   test('with --force supersedes a running cluster, and finds the last keys that it issued', async () => {

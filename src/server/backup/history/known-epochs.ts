@@ -1,5 +1,5 @@
 // The store's part in `doozerd new-epoch`.
-import { ClusterError, type Lineage, logIndex } from '../../../base/index.ts';
+import { ClusterError, type Lineage, logIndex, sameLineage } from '../../../base/index.ts';
 import type { RecoveredState } from '../../../io/interfaces/index.ts';
 import { type EpochClaim, encodeEntry } from '../../../protocol/index.ts';
 import type { StoredEpoch } from '../catalogue.ts';
@@ -22,6 +22,8 @@ export type KnownEpochs = {
   readonly epoch: number;
   readonly index: number;
   readonly revision: number;
+  /** The epoch that has replaced the directory's. An operator may go back from it once it has stopped. */
+  readonly successor: Lineage | null;
   /**
    * Claims the next epoch, so that no other node starts it too.
    *
@@ -57,6 +59,7 @@ export async function readKnownEpochs(
     epoch: epochs.at(-1)?.claim.lineage.epoch ?? 0,
     index,
     revision,
+    successor: findSuccessorIn(epochs, from),
     claimNextEpoch: async (about) => {
       const skipsObjections = isForced || latest === undefined || hasTolerableMembers?.() === true;
       const claim = { ...about, index: logIndex(index), revision, isForced: skipsObjections };
@@ -123,6 +126,7 @@ async function requireStoredWrites(
   const isOther = own
     ? !isSameEntry(identifyEntry(encodeEntry(own)), lastEntry)
     : lastEntry.index > 0 && (note === 'fork' || lastEntry.term > snapshot.term);
+  if (!isOther && findSuccessorIn(cluster.epochs, from) !== null) return;
   const reason = isOther
     ? `the backup may have another history up to index ${lastEntry.index}`
     : await describeMissedEpoch(deps, cluster.epochs, from, startIndex);
@@ -130,6 +134,11 @@ async function requireStoredWrites(
     throw rejection(
       `${reason}; to continue from the backup, restore it: ${command}; ${formatChoices(deps)}`,
     );
+}
+
+function findSuccessorIn(epochs: readonly StoredEpoch[], own: Lineage): Lineage | null {
+  const latest = epochs.findLast(isBegun)?.claim.lineage ?? own;
+  return latest.epoch >= own.epoch && !sameLineage(latest, own) ? latest : null;
 }
 
 const formatChoices = (deps: RestoreDeps): string =>

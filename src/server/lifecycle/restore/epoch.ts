@@ -64,6 +64,8 @@ export type EpochPlan = {
   readonly clusterName: string;
   readonly from: Lineage;
   readonly to: Lineage;
+  /** A later epoch in the backup, whose writes are left behind. */
+  readonly successor: Lineage | null;
   /** The end of the log. Every entry is kept, including entries that were never acknowledged. */
   readonly lastIndex: number;
   readonly lastTerm: number;
@@ -160,6 +162,7 @@ export async function startEpoch(
       clusterName,
       from,
       to,
+      successor: known?.successor ?? null,
       lastIndex: end.index,
       lastTerm: end.term,
       revisionBefore: before.revision,
