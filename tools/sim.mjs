@@ -6,7 +6,7 @@ import { parseArgs } from 'node:util';
 import { ensureBuilt } from './lib/ensure.mjs';
 import { top } from './lib/files.mjs';
 import { batch } from './sim/batch.mjs';
-import { load, runSeed } from './sim/drive.mjs';
+import { isImageRun, load, runSeed } from './sim/drive.mjs';
 
 const usage = `usage: npm run sim -- [options]
 
@@ -18,7 +18,9 @@ const usage = `usage: npm run sim -- [options]
   --from N       the first seed; "random" picks one and prints it (default 1)
   --old-copies   roll machines back to outdated copies of their data directories
   --replicas     add replicas to every run (default: every fourth run)
-  --backup       take a backup, lose all machines, and restore each cluster from it
+  --backup       take a backup, lose all machines, and restore each cluster from it; half of
+                 the seeds are those of --images
+  --images       start machines from disk images, or move the backup, amid other faults
   --etcd         replace most clients with etcd clients, which use gRPC
   --members      like --etcd, with etcd's member calls in every run (default: about every third)
   --repair       form a cluster from one name, and lose voters and links without an operator
@@ -42,6 +44,7 @@ const { values: options } = parseArgs({
     from: { type: 'string', default: '1' },
     'old-copies': { type: 'boolean', default: false },
     backup: { type: 'boolean', default: false },
+    images: { type: 'boolean', default: false },
     replicas: { type: 'boolean', default: false },
     etcd: { type: 'boolean', default: false },
     members: { type: 'boolean', default: false },
@@ -65,13 +68,14 @@ const dist = options.dist ?? 'dist';
 const wanted = {
   oldCopies: options['old-copies'],
   backup: options.backup,
+  images: options.images,
   replicas: options.replicas,
   etcd: options.etcd || options.members,
   members: options.members,
   repair: options.repair,
   supervised: options.supervised,
 };
-const alone = ['repair', 'supervised'].find((name) => options[name]);
+const alone = ['images', 'repair', 'supervised'].find((name) => options[name]);
 if (alone && (options.shrink || Object.values(wanted).filter(Boolean).length > 1)) {
   console.error(`--${alone} cannot be combined with --shrink or another kind of run`);
   process.exit(2);
@@ -87,6 +91,10 @@ function parseInteger(name) {
 }
 
 async function runOne(seed) {
+  if (options.shrink && isImageRun(seed, wanted)) {
+    console.error(`seed ${seed} is an image run, which has no plan to shrink; omit --shrink`);
+    return 2;
+  }
   const build = await load(dist);
   const listener = options.quiet || options.shrink ? undefined : (line) => console.log(line);
   const outcome = await runSeed(build, seed, { listener, wanted });

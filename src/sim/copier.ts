@@ -19,6 +19,7 @@ export type SimCopierDeps = {
   readonly process: SimProcess;
   /** The name of the machine. */
   readonly machineName: string;
+  readonly wallMs: () => number;
   /** The address of the node. */
   readonly address: string;
   readonly clusterName: string;
@@ -54,7 +55,7 @@ export function createSimCopier(deps: SimCopierDeps): {
     },
     clock: process,
     logger,
-    wallMs: store.wallMs,
+    wallMs: deps.wallMs,
     uploadIntervalMs: copyIntervalMs,
     address,
     onReport,

@@ -3,8 +3,8 @@
 //
 // Start at `drawPlan`, which derives a plan from a seed, and `Run`, which executes it. `shrink`
 // minimises a failing plan. `RepairRun` checks that a cluster forms and repairs itself without an
-// operator, and `SupervisedRun` checks `doozer run --one`. The fire drills use the exported history checkers on real clusters.
-// Tests and the fuzzer use `memoryDisk`.
+// operator, `ImageRun` checks a backup amid disk images, and `SupervisedRun` checks `doozer run --one`.
+// The fire drills use the exported history checkers on real clusters. Tests and the fuzzer use `memoryDisk`.
 //
 // The same plan always produces the same run, so all time and randomness must come from `World`. No
 // other module imports this one, and it is not packaged.
@@ -27,6 +27,7 @@ export type {
   WatchRecord,
 } from './history.ts';
 export { ClientHistory } from './history.ts';
+export { ImageRun } from './images/run.ts';
 export type { Plan, PlanStep, PlanSubset, RunShape } from './plan.ts';
 export { drawPlan } from './plan.ts';
 export { RepairRun } from './repair/run.ts';

@@ -9,7 +9,7 @@ import {
 import type { ClusterEvaluation } from '../core/health/index.ts';
 import { compileGlob } from '../core/paths/index.ts';
 import type { TreeState } from '../core/tree/index.ts';
-import type { Logger, LogStore, PeerLinks } from '../io/interfaces/index.ts';
+import type { Host, Logger, LogStore, PeerLinks } from '../io/interfaces/index.ts';
 import {
   type Copier,
   type CopyReport,
@@ -61,6 +61,8 @@ export type MachineDeps = {
   readonly onCopyReport: (report: CopyReport) => void;
   /** Enables names that stand for several machines. */
   readonly createHostNetwork?: (address: string) => HostNetwork;
+  /** Gives the machine a wall clock of its own. */
+  readonly host?: Host;
   /** Enables client accounts. */
   readonly sha256?: (text: string) => string;
 };
@@ -313,13 +315,14 @@ export class Machine {
   }
 
   #createCopier(process: SimProcess): { copier: Copier; backup: InstanceBackup } | null {
-    const { onCopyReport, net, options, store, world } = this.#deps;
+    const { host, onCopyReport, net, options, store, world } = this.#deps;
     if (store === null) return null;
     const prng = world.createPrng(`copier ${this.name} ${this.startCount}`);
     return createSimCopier({
       store,
       process,
       machineName: this.name,
+      wallMs: host?.wallClockMs ?? store.wallMs,
       address: this.address,
       clusterName: options.clusterName,
       connect: (clientOptions) =>
@@ -375,7 +378,7 @@ export class Machine {
   // The node's environment
 
   #createEnvironment(process: SimProcess): Environment {
-    const { world, net, observer, sha256, createHostNetwork } = this.#deps;
+    const { world, net, observer, sha256, createHostNetwork, host } = this.#deps;
     const prng = world.createPrng(`life ${this.name} ${this.#instanceCount++}`);
     const openedAtMs = world.nowMs;
     let name: InstanceId | null = null;
@@ -390,6 +393,7 @@ export class Machine {
       hostname: this.name,
       ...(createHostNetwork && { network: createHostNetwork(address) }),
       ...(sha256 && { sha256 }),
+      ...(host && { host }),
       rethrowsInternalErrors: true,
       openDisk: () => Promise.resolve(new MountedDisk(this.disk, process)),
       createLinks: (of) => {

@@ -28,7 +28,12 @@ export function drive(run) {
   });
 }
 
+/** Half of the seeds of a plain `--backup` batch are image runs. */
+export const isImageRun = (seed, { images, backup, etcd, oldCopies, replicas } = {}) =>
+  images || (backup && !etcd && !oldCopies && !replicas && seed % 4 >= 2);
+
 function createRun(sim, seed, wanted, options) {
+  if (isImageRun(seed, wanted)) return new sim.ImageRun(seed, options);
   if (wanted?.repair) return new sim.RepairRun(seed, options);
   if (wanted?.supervised) return new sim.SupervisedRun(seed, options);
   return new sim.Run(sim.drawPlan(seed, wanted), options);

@@ -5,11 +5,11 @@ import { ClusterError, encodeBase32 } from '../../base/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { restoreCluster, startNextEpoch } from '../../server/backup/index.ts';
 import { restoreDataDirectory, successorState } from '../../server/lifecycle/index.ts';
-import type { SimCluster } from '../cluster.ts';
 import { MountedDisk } from '../disk/mounted.ts';
 import type { Machine } from '../machine.ts';
 import { SimProcess } from '../process.ts';
 import type { SimStore } from '../store.ts';
+import type { World } from '../world.ts';
 
 const noop = (): void => {};
 const silentLogger: Logger = { error: noop, info: noop, debug: noop, child: () => silentLogger };
@@ -19,7 +19,7 @@ const silentLogger: Logger = { error: noop, info: noop, debug: noop, child: () =
  * Leaves the machine empty if the store has no backup or does not respond.
  */
 export async function restoreManually(
-  { coverageCounts, world }: SimCluster,
+  { coverageCounts, world }: { coverageCounts: { oldRestores: number }; world: World },
   store: SimStore,
   machine: Machine,
   percent: number,

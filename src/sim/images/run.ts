@@ -1,0 +1,427 @@
+import { type KeyForm, limits, must, type Prng } from '../../base/index.ts';
+import { initStore } from '../../server/backup/index.ts';
+import type { CoverageCounts } from '../coverage.ts';
+import type { SimDirectory } from '../disk/directory-tree.ts';
+import { restoreManually } from '../faults/manual-restore.ts';
+import { IssuedKeys } from '../issued-keys.ts';
+import type { Machine } from '../machine.ts';
+import { drawPartition } from '../net/shapes.ts';
+import { firstAddresses, smallSegments } from '../options.ts';
+import { Simulation, type SimulationOptions } from '../simulation.ts';
+import { SimStore, storeLatencyMsMax } from '../store.ts';
+import { createTally } from '../tally.ts';
+import { sleep, until } from '../until.ts';
+import { Violation } from '../witness.ts';
+import { HistoryChecker, type Status, storedWithinMs, toStatus } from './checker.ts';
+import { writeNote } from './commands.ts';
+import { countedForms, Site, type SiteDeps } from './site.ts';
+
+/** The manual promises a true status within this time. */
+const statusWithinMs = 60_000;
+/** The manual excludes a copy that runs within about 3 s of its image. */
+const imageAgeMsMin = 3500;
+const faultsMs = 12_000;
+const restoreWaitMs = 3000;
+const weekMs = 7 * 86_400_000;
+
+type Period = { readonly fromMs: number; readonly toMs: number };
+const contains = ({ fromMs, toMs }: Period, ms: number): boolean => fromMs <= ms && ms <= toMs;
+
+/**
+ * A run in which machines start from disk images of a cluster, or with the options of its former
+ * store, amid one or two faults of clocks, stores and machines. An operator then follows the advice.
+ */
+export class ImageRun extends Simulation {
+  protected override readonly runMsMax = 900_000;
+  readonly #prng: Prng = this.world.createPrng('images');
+  readonly #event = this.#pick([
+    ...(['clone', 'clone', 'clone', 'clone', 'snapshots', 'snapshots'] as const),
+    ...(['move', 'none'] as const),
+  ]);
+  readonly #hasSmallLogs = this.#prng.below(4) === 0;
+  readonly #sites: Site[] = [];
+  readonly #siteDeps: SiteDeps;
+  readonly #checker = new HistoryChecker(this.world, this.#sites);
+  readonly #issuedKeys = new IssuedKeys();
+  #retiredStore: SimStore | null = null;
+  /** False while there is only one history and one store, so that any conflict is false. */
+  #mayConflict = false;
+  /** True from the start of a second history until the operator has chosen one. */
+  #isForkOpen = false;
+  /** When the store could not tell a machine with this prefix that another cluster has its keys. */
+  readonly #storeOutages: (Period & { readonly prefix: string })[] = [];
+  readonly #wrongClockPeriods: Period[] = [];
+  readonly #counts = createTally([
+    'runs',
+    'clones',
+    'quietOriginals',
+    'snapshots',
+    'moves',
+    'storeFaults',
+    'storeRollbacks',
+    'clockFaults',
+    'machineFaults',
+    'confirms',
+    'restoresWithheld',
+    'automaticRestores',
+    'oldRestores',
+    'keySets',
+    'keySetsExcused',
+    'times',
+    'timesExcused',
+  ]);
+
+  constructor(seed: number, options: SimulationOptions = {}) {
+    super(seed, options);
+    this.#counts.runs++;
+    this.#siteDeps = {
+      world: this.world,
+      options: {
+        clusterName: 'sim',
+        seeds: firstAddresses.slice(0, this.#pick([1, 3, 3])),
+        attach: [],
+        bootUri: null,
+        pulseMs: 600_000,
+        silenceMs: 0,
+        minVoters: 1,
+        historyRevisions: 100,
+        dataDirectory: 'data',
+        secrets: { rw: '', ro: '' },
+        version: 'sim',
+        // Fewer heartbeats make a run much cheaper.
+        timing: { tickMs: 100, heartbeatTicks: 3, electionTimeoutTicks: 12 },
+        promoteAfterMs: 200,
+        restoreWaitMs,
+        wal: smallSegments,
+        ...(this.#hasSmallLogs && { snapshotEveryBytes: 4000, catchUpLogBytes: 2000 }),
+      },
+      onState: (state) => this.#checker.onState(state),
+      onKeys: (form, keys, site) => this.#onKeys(form, keys, site),
+      onCopyReport: ({ conflict }, { name }) => {
+        if (conflict === null || this.#mayConflict) return;
+        this.fail(new Violation('status', `${name} reports a false conflict: ${conflict.cause}`));
+      },
+      onViolation: (error) => this.fail(error),
+    };
+    this.#runScenario().then(
+      () => {
+        this.isOver = true;
+      },
+      (error: unknown) => this.fail(error),
+    );
+  }
+
+  protected reportStateChanges(): void {
+    for (const site of this.#sites) if (!site.isStopped) site.reportStateChanges();
+  }
+
+  protected countEvents(): CoverageCounts {
+    return Object.fromEntries(Object.entries(this.#counts).map(([k, n]) => [`images.${k}`, n]));
+  }
+
+  async #runScenario(): Promise<void> {
+    const { below } = this.#prng;
+    this.#trace(`${this.#event}${this.#hasSmallLogs ? ', small logs' : ''}`);
+    const original = this.#addSite(await this.#createStore());
+    original.start();
+    await this.#awaitService(original);
+    const startMs = this.world.nowMs;
+    original.isBusy = below(3) > 0;
+    await sleep(this.world, below(4000));
+    const [images, firstStore] = [original.takeImages(), original.store];
+    original.isBusy = below(2) === 0;
+    await sleep(this.world, imageAgeMsMin);
+    const hasImages = this.#event !== 'move' && this.#event !== 'none';
+    if (this.#event === 'move' || (hasImages && below(8) === 0)) await this.#move(original);
+    const faults = this.#injectFaults();
+    await sleep(this.world, below(faultsMs / 2));
+    const copy = hasImages ? await this.#bootImages(original, images, firstStore) : null;
+    await faults;
+    await this.#checkStatus();
+    await this.#checkRestoresByTime(original, startMs);
+    let real = copy === null ? original : await this.#chooseHistory(original, copy);
+    await this.#checkStatus();
+    await this.#awaitService(real);
+    if (this.#retiredStore !== null) await this.#checkRestoreWaits(this.#retiredStore);
+    if (below(3) === 0) real = await this.#loseAndRestore(real);
+    await this.#checkRestoresByTime(real, startMs);
+  }
+
+  async #bootImages(original: Site, images: SimDirectory[], store: SimStore): Promise<Site> {
+    const { below } = this.#prng;
+    this.#trace(`machines start from the images`);
+    if (this.#event === 'snapshots') {
+      // Without later writes, the snapshots would not be another history.
+      await this.#awaitService(original);
+      original.stop();
+    } else if (!original.isBusy) this.#counts.quietOriginals++;
+    this.#counts[this.#event === 'snapshots' ? 'snapshots' : 'clones']++;
+    this.#mayConflict = true;
+    this.#isForkOpen = store === original.store;
+    const copy = this.#addSite(store);
+    copy.loadImages(images);
+    copy.isBusy = true;
+    const spreadMs = this.#pick([1, 1000, 8000]);
+    for (const machine of copy.machines) this.world.after(below(spreadMs), () => machine.start([]));
+    await this.#retry(() => copy.write(), `${copy.name} accepts a write`);
+    copy.isBusy = below(3) > 0;
+    if (below(4) === 0) original.isBusy = true;
+    return copy;
+  }
+
+  /** Follows the manual's procedure for moving to another store. */
+  async #move(site: Site): Promise<void> {
+    this.#counts.moves++;
+    this.#trace('the backup moves');
+    const oldStore = site.store;
+    site.store = await this.#createStore();
+    for (const machine of site.machines) {
+      machine.terminate();
+      await until(this.world, () => machine.state === 'down', 'a node stops', statusWithinMs);
+      machine.start([]);
+      await sleep(this.world, this.#prng.below(3000));
+    }
+    await this.#awaitService(site);
+    await this.#checkStatus();
+    await writeNote(this.world, oldStore, site, 'retired');
+    this.#retiredStore = oldStore;
+  }
+
+  // The operator
+
+  /** Declares one of the two sites real, follows the advice of its status, and returns its successor. */
+  async #chooseHistory(original: Site, copy: Site): Promise<Site> {
+    const isRetired = copy.store === this.#retiredStore;
+    const real = !original.isStopped && (isRetired || this.#prng.below(3) > 0) ? original : copy;
+    const other = real === original ? copy : original;
+    const status = await this.#getTrueStatus(real);
+    this.#trace(`${real.name} is the real cluster, and ${status}`);
+    if (status === 'stored' || status === 'healthy') {
+      other.stop();
+      if (status === 'healthy') return real;
+      // The last requests of the copy may still reach the store.
+      await sleep(this.world, 100);
+      if (this.#prng.below(4) === 0) return this.#replaceFromBackup(real, original.store);
+      this.#counts.confirms++;
+      await writeNote(this.world, real.store, real, 'confirmed');
+      this.#isForkOpen = false;
+      return real;
+    }
+    other.stop();
+    return this.#replaceFromBackup(real, original.store);
+  }
+
+  /** Stops `site`, and runs `doozerd restore --replace`, since no automatic restore may choose a history. */
+  async #replaceFromBackup(site: Site, store: SimStore): Promise<Site> {
+    site.stop();
+    if (this.#isForkOpen) await this.#checkRestoreWaits(store);
+    const next = this.#addSite(store);
+    const cluster = { world: this.world, coverageCounts: this.#counts };
+    await restoreManually(cluster, store, must(next.machines[0], 'a site has a machine'), 100);
+    this.#isForkOpen = false;
+    next.start();
+    await this.#awaitService(next);
+    return next;
+  }
+
+  /** Checks that empty machines do not restore a store with an open note. */
+  async #checkRestoreWaits(store: SimStore): Promise<void> {
+    const empty = this.#addSite(store);
+    empty.start();
+    await sleep(this.world, 4 * restoreWaitMs);
+    if (empty.latestState !== null)
+      throw new Violation('history', `${empty.name} restored a backup that may be outdated`);
+    empty.stop();
+    this.#counts.restoresWithheld++;
+  }
+
+  async #loseAndRestore(site: Site): Promise<Site> {
+    this.#trace('total loss');
+    for (const each of this.#sites) each.stop();
+    const { state } = await this.#checker.restore(site.store, site, { kind: 'newest' });
+    if (!this.#checker.isBackedUp(site, state))
+      throw new Violation('history', `the backup lacks the writes of ${site.name}`);
+    const next = this.#addSite(site.store);
+    next.start();
+    await this.#awaitService(next);
+    this.#counts.automaticRestores++;
+    return next;
+  }
+
+  // Faults
+
+  /** Injects one or two faults, and resolves when they have ended. */
+  async #injectFaults(): Promise<void> {
+    const { below } = this.#prng;
+    const { world } = this;
+    for (let i = this.#pick([1, 2, 2]); i > 0; i--) {
+      const atMs = below(faultsMs / 2);
+      world.after(atMs, () => this.#startFault(1 + below(faultsMs - atMs)));
+    }
+    await sleep(world, faultsMs + storeLatencyMsMax);
+    this.#trace('the faults have ended');
+  }
+
+  #startFault(forMs: number): void {
+    const { below } = this.#prng;
+    const kind = this.#pick(['store', 'store', 'rollback', 'clock', 'machine'] as const);
+    const site = this.#pick(this.#runningSites);
+    const machine = this.#pick(site.machines);
+    if (kind === 'rollback') return this.#rollBackStore(site.store, forMs);
+    if (kind === 'machine') return this.#disturbMachine(site, machine, forMs);
+    if (kind === 'clock')
+      return this.#setClocksWrong(site, below(2) === 0 ? site.machines : [machine], forMs);
+    this.#counts.storeFaults++;
+    // The next site may not have started yet.
+    const prefix = this.#pick(['', site.name, machine.name, 'B']);
+    const fault = this.#pick(['away', 'refuses', 'full', 'slow', 'forgets', 'late'] as const);
+    site.store.scheduleFaults([{ kind: fault, atMs: 0, forMs, machineLetter: prefix || null }]);
+    if (fault === 'late') return;
+    // The outage ends for a copier when its last call has timed out and its backoff is over.
+    const fromMs = this.world.nowMs;
+    this.#storeOutages.push({ prefix, fromMs, toMs: fromMs + 2 * forMs + limits.storeTryMs });
+  }
+
+  /** Returns the store to its current contents after `afterMs`. */
+  #rollBackStore({ memoryStore: { objects } }: SimStore, afterMs: number): void {
+    this.#counts.storeRollbacks++;
+    const earlier = [...objects];
+    const fromMs = this.world.nowMs;
+    this.#storeOutages.push({ prefix: '', fromMs, toMs: fromMs + afterMs });
+    this.world.after(afterMs, () => {
+      this.#trace(`the store returns to ${fromMs.toFixed(0)} ms`);
+      objects.clear();
+      for (const [name, object] of earlier) objects.set(name, object);
+    });
+  }
+
+  #setClocksWrong(site: Site, machines: readonly Machine[], forMs: number): void {
+    this.#counts.clockFaults++;
+    const errorMs = this.#pick([-3, 2]) * weekMs;
+    const fromMs = this.world.nowMs;
+    this.#trace(`clocks of ${machines.map(({ name }) => name)}: ${errorMs} ms for ${forMs} ms`);
+    this.#wrongClockPeriods.push({ fromMs, toMs: fromMs + forMs });
+    for (const machine of machines) site.wallClockErrorsMs.set(machine, errorMs);
+    this.world.after(forMs, () => site.wallClockErrorsMs.clear());
+  }
+
+  #disturbMachine({ machines, net }: Site, machine: Machine, forMs: number): void {
+    this.#counts.machineFaults++;
+    const kind = this.#pick(['kill', 'cutPower', 'pause', 'partition'] as const);
+    if (kind === 'partition') {
+      const addresses = machines.map(({ address }) => address);
+      const shape = drawPartition(addresses, this.#prng.below(2 ** 30), machine.address);
+      this.#trace(`partition at ${machine.name}: ${shape.map((it) => it.join('>')).join(' ')}`);
+      return void this.world.after(forMs, net.partition(shape));
+    }
+    if (kind === 'pause') machine.pause(false);
+    else machine[kind]();
+    this.world.after(forMs, () => (kind === 'pause' ? machine.resume() : machine.start([])));
+  }
+
+  // Checks
+
+  #onKeys(form: KeyForm, keys: readonly (string | number)[], site: Site): void {
+    this.world.trace(() => `client of ${site.name}: keys ${keys.join(' ')}`);
+    this.#counts.keySets++;
+    const isExcused =
+      this.#event !== 'none' &&
+      this.#event !== 'move' &&
+      this.#storeOutages.some(
+        (outage) =>
+          contains(outage, this.world.nowMs) &&
+          site.machines.some(({ name }) => name.startsWith(outage.prefix)),
+      );
+    if (isExcused) return void this.#counts.keySetsExcused++;
+    this.#issuedKeys.record(form, keys, `a client of ${site.name}`);
+    this.#issuedKeys.check();
+  }
+
+  /** Checks the rule `status`: within a minute, every copier reports the truth twice in a row. */
+  async #checkStatus(): Promise<void> {
+    const endMs = this.world.nowMs + statusWithinMs;
+    for (let trueCount = 0; trueCount < 2; ) {
+      await sleep(this.world, storedWithinMs);
+      const error = await this.#findFalseStatus();
+      trueCount = error === null ? trueCount + 1 : 0;
+      if (error !== null && this.world.nowMs > endMs) throw new Violation('status', error);
+    }
+  }
+
+  async #findFalseStatus(): Promise<string | null> {
+    for (const site of this.#runningSites) {
+      const truth = await this.#getTrueStatus(site);
+      if (truth === 'behind') return `the writes of ${site.name} are not backed up`;
+      for (const machine of site.machines) {
+        const report = site.reports.get(machine);
+        if (report === undefined || toStatus(report) !== truth)
+          return `${machine.name} is ${truth}, but reports ${JSON.stringify(report)}`;
+      }
+    }
+    return null;
+  }
+
+  async #getTrueStatus(site: Site): Promise<Status | 'behind'> {
+    if (site.store === this.#retiredStore) return 'retired';
+    return this.#checker.judge(site, this.#isForkOpen);
+  }
+
+  async #checkRestoresByTime(site: Site, fromMs: number): Promise<void> {
+    for (let i = 0; i < 3; i++) {
+      const { nowMs } = this.world;
+      const atMs = fromMs + this.#prng.below(Math.ceil(nowMs - fromMs));
+      const wallMs = Math.round(site.store.wallMs() - nowMs + atMs);
+      const store = this.#retiredStore ?? site.store;
+      const restored = await this.#checker.restore(store, site, { kind: 'time', wallMs });
+      this.#counts.times++;
+      if (this.#wrongClockPeriods.some((period) => contains(period, atMs)))
+        this.#counts.timesExcused++;
+      else this.#checker.checkTime(restored, atMs);
+    }
+  }
+
+  async #awaitService(site: Site): Promise<void> {
+    const isComplete = (): boolean =>
+      site.latestState?.membership.voters.length === site.machines.length;
+    await until(this.world, isComplete, `${site.name} has all its voters`, statusWithinMs);
+    await this.#retry(() => site.write(), `${site.name} accepts a write`);
+    for (const form of countedForms)
+      await this.#retry(() => site.takeKeys(form), `${site.name} issues ${form} keys`);
+  }
+
+  async #retry(request: () => Promise<boolean>, description: string): Promise<void> {
+    const endMs = this.world.nowMs + statusWithinMs;
+    while (!(await request())) {
+      if (this.world.nowMs > endMs)
+        throw new Violation('progress', `timed out waiting until ${description}`);
+      await sleep(this.world, 500);
+    }
+  }
+
+  get #runningSites(): Site[] {
+    return this.#sites.filter(({ isStopped }) => !isStopped);
+  }
+
+  #addSite(store: SimStore): Site {
+    const site = new Site(String.fromCharCode(65 + this.#sites.length), store, this.#siteDeps);
+    this.#sites.push(site);
+    return site;
+  }
+
+  async #createStore(): Promise<SimStore> {
+    const store = new SimStore(this.world);
+    await Promise.all([
+      initStore({ store: store.memoryStore, key: null }, true),
+      sleep(this.world, 1),
+    ]);
+    return store;
+  }
+
+  #pick<T>(items: readonly T[]): T {
+    return must(items[this.#prng.below(items.length)], 'there is an item to pick');
+  }
+
+  #trace(text: string): void {
+    this.world.trace(() => `-- ${text}`);
+  }
+}
