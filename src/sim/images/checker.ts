@@ -46,7 +46,7 @@ export class HistoryChecker {
   /** Checks the rule `history`: the restore succeeds, with a state that one site had. */
   async restore(store: SimStore, site: Site, target: RestoreTarget): Promise<RestoredState> {
     const deps = { store: store.memoryStore, key: null, clock: new SimProcess(this.#world) };
-    const { restored } = await restoreCluster(deps, getLineage(site.state).clusterId, target).catch(
+    const { restored } = await restoreCluster(deps, site.clusterId, target).catch(
       (error: unknown) => {
         if (!(error instanceof ClusterError)) throw error;
         throw new Violation('history', `cannot restore ${JSON.stringify(target)}: ${error.message}`);
@@ -72,29 +72,19 @@ export class HistoryChecker {
     throw new Violation('history', `${what} ends with ${last}, and lacks earlier writes`);
   }
 
-  /** Returns true if `stored` is a state of this site, or precedes its start in the same epoch. */
-  isHistoryOf(site: Site, stored: TreeState): boolean {
-    return (
-      sameLineage(getLineage(site.state), getLineage(stored)) &&
-      this.#findLaterWrites(site, stored) !== null
-    );
-  }
-
-  /** Returns true if `stored` is the site's state, apart from recent writes. */
-  isBackedUp(site: Site, stored: TreeState): boolean {
+  /** Returns what the site's status must be, apart from any note, if `stored` is the latest backup. */
+  judge(site: Site, stored: TreeState): Status {
+    const [own, other] = [getLineage(site.state), getLineage(stored)];
+    if (other.epoch > own.epoch) return 'superseded';
+    const later = this.#findLaterWrites(site, stored);
+    if (later === null) return 'diverged';
+    if (!sameLineage(own, other)) return 'behind';
+    // The original's entries after the image need not include a write.
+    const hasOwnWrite = listWrites(stored).some(([path]) => site.hasWritten(path));
+    if (!hasOwnWrite && stored.appliedIndex > (site.imageIndex ?? Number.POSITIVE_INFINITY))
+      return 'diverged';
     const sinceMs = this.#world.nowMs - storedWithinMs;
-    const later = this.#findLaterWrites(site, stored) ?? [];
-    return (
-      this.isHistoryOf(site, stored) && later.every((path) => this.#getWrittenAtMs(path) > sinceMs)
-    );
-  }
-
-  /** Returns `healthy` or `stored` if the store has the site's history, or else the reason why not. */
-  async judge(site: Site, isForkOpen: boolean): Promise<Status | 'behind'> {
-    const { state } = await this.restore(site.store, site, { kind: 'newest' });
-    if (getLineage(state).epoch > getLineage(site.state).epoch) return 'superseded';
-    if (this.isBackedUp(site, state)) return isForkOpen ? 'stored' : 'healthy';
-    return this.isHistoryOf(site, state) ? 'behind' : 'diverged';
+    return later.every((path) => this.#getWrittenAtMs(path) > sinceMs) ? 'healthy' : 'behind';
   }
 
   /** Returns the site's writes after `state`, or `null` if its history does not contain that state. */
@@ -110,10 +100,10 @@ export class HistoryChecker {
   }
 }
 
-export type Status = 'healthy' | 'stored' | 'diverged' | 'retired' | 'superseded';
+export type Status = 'healthy' | 'behind' | 'stored' | 'diverged' | 'retired' | 'superseded';
 
 /** Returns what a report tells the operator. */
-export function toStatus(report: CopyReport): Status | 'behind' {
+export function toStatus(report: CopyReport): Status {
   const { behindMs, conflict, state, successor, trouble } = report;
   if (successor !== null) return 'superseded';
   if (conflict !== null && conflict.kind !== 'stored') return conflict.kind;

@@ -11,14 +11,13 @@ import type { Site } from './site.ts';
 export async function writeNote(
   world: World,
   store: SimStore,
-  { state }: Site,
+  { clusterId }: Site,
   note: 'retired' | 'confirmed',
 ): Promise<void> {
   world.trace(() => `-- the backup is ${note}`);
   const backupStore = { store: store.createView(new SimProcess(world), 'operator'), key: null };
-  const id = must(state.lineage, 'the site must have an epoch').clusterId;
-  const { clusterName, epochs } = await requireCluster(backupStore, id);
+  const { clusterName, epochs } = await requireCluster(backupStore, clusterId);
   const epoch = must(epochs.at(-1), 'a cluster must have an epoch').claim.lineage.epoch + 1;
-  if (!(await addNote(backupStore, note, { clusterId: id, epoch, clusterName, address: '' })))
+  if (!(await addNote(backupStore, note, { clusterId, epoch, clusterName, address: '' })))
     throw new Violation('progress', `the backup cannot be ${note}`);
 }

@@ -1,7 +1,7 @@
 import { type KeyForm, limits, must, type Prng } from '../../base/index.ts';
+import type { TreeState } from '../../core/tree/index.ts';
 import { initStore } from '../../server/backup/index.ts';
 import type { CoverageCounts } from '../coverage.ts';
-import type { SimDirectory } from '../disk/directory-tree.ts';
 import { restoreManually } from '../faults/manual-restore.ts';
 import { IssuedKeys } from '../issued-keys.ts';
 import type { Machine } from '../machine.ts';
@@ -14,7 +14,7 @@ import { sleep, until } from '../until.ts';
 import { Violation } from '../witness.ts';
 import { HistoryChecker, type Status, storedWithinMs, toStatus } from './checker.ts';
 import { writeNote } from './commands.ts';
-import { countedForms, Site, type SiteDeps } from './site.ts';
+import { countedForms, type Images, Site, type SiteDeps } from './site.ts';
 
 /** The manual promises a true status within this time. */
 const statusWithinMs = 60_000;
@@ -46,7 +46,7 @@ export class ImageRun extends Simulation {
   #retiredStore: SimStore | null = null;
   /** False while there is only one history and one store, so that any conflict is false. */
   #mayConflict = false;
-  /** True from the start of a second history until the operator has chosen one. */
+  /** True from the discovery of a second history until the operator has chosen one. */
   #isForkOpen = false;
   /** When the store could not tell a machine with this prefix that another cluster has its keys. */
   readonly #storeOutages: (Period & { readonly prefix: string })[] = [];
@@ -78,7 +78,7 @@ export class ImageRun extends Simulation {
       world: this.world,
       options: {
         clusterName: 'sim',
-        seeds: firstAddresses.slice(0, this.#pick([1, 3, 3])),
+        seeds: firstAddresses.slice(0, this.#pick([1, 3])),
         attach: [],
         bootUri: null,
         pulseMs: 600_000,
@@ -89,7 +89,7 @@ export class ImageRun extends Simulation {
         secrets: { rw: '', ro: '' },
         version: 'sim',
         // Fewer heartbeats make a run much cheaper.
-        timing: { tickMs: 100, heartbeatTicks: 3, electionTimeoutTicks: 12 },
+        timing: { tickMs: 200, heartbeatTicks: 2, electionTimeoutTicks: 8 },
         promoteAfterMs: 200,
         restoreWaitMs,
         wal: smallSegments,
@@ -128,14 +128,14 @@ export class ImageRun extends Simulation {
     const startMs = this.world.nowMs;
     original.isBusy = below(3) > 0;
     await sleep(this.world, below(4000));
-    const [images, firstStore] = [original.takeImages(), original.store];
+    const images = original.takeImages();
     original.isBusy = below(2) === 0;
     await sleep(this.world, imageAgeMsMin);
     const hasImages = this.#event !== 'move' && this.#event !== 'none';
     if (this.#event === 'move' || (hasImages && below(8) === 0)) await this.#move(original);
     const faults = this.#injectFaults();
     await sleep(this.world, below(faultsMs / 2));
-    const copy = hasImages ? await this.#bootImages(original, images, firstStore) : null;
+    const copy = hasImages ? await this.#bootImages(original, images) : null;
     await faults;
     await this.#checkStatus();
     await this.#checkRestoresByTime(original, startMs);
@@ -147,7 +147,7 @@ export class ImageRun extends Simulation {
     await this.#checkRestoresByTime(real, startMs);
   }
 
-  async #bootImages(original: Site, images: SimDirectory[], store: SimStore): Promise<Site> {
+  async #bootImages(original: Site, images: Images): Promise<Site> {
     const { below } = this.#prng;
     this.#trace(`machines start from the images`);
     if (this.#event === 'snapshots') {
@@ -157,8 +157,7 @@ export class ImageRun extends Simulation {
     } else if (!original.isBusy) this.#counts.quietOriginals++;
     this.#counts[this.#event === 'snapshots' ? 'snapshots' : 'clones']++;
     this.#mayConflict = true;
-    this.#isForkOpen = store === original.store;
-    const copy = this.#addSite(store);
+    const copy = this.#addSite(images.store);
     copy.loadImages(images);
     copy.isBusy = true;
     const spreadMs = this.#pick([1, 1000, 8000]);
@@ -194,7 +193,7 @@ export class ImageRun extends Simulation {
     const isRetired = copy.store === this.#retiredStore;
     const real = !original.isStopped && (isRetired || this.#prng.below(3) > 0) ? original : copy;
     const other = real === original ? copy : original;
-    const status = await this.#getTrueStatus(real);
+    const status = (await this.#findTrueStatuses()).get(real);
     this.#trace(`${real.name} is the real cluster, and ${status}`);
     if (status === 'stored' || status === 'healthy') {
       other.stop();
@@ -239,7 +238,7 @@ export class ImageRun extends Simulation {
     this.#trace('total loss');
     for (const each of this.#sites) each.stop();
     const { state } = await this.#checker.restore(site.store, site, { kind: 'newest' });
-    if (!this.#checker.isBackedUp(site, state))
+    if (this.#checker.judge(site, state) !== 'healthy')
       throw new Violation('history', `the backup lacks the writes of ${site.name}`);
     const next = this.#addSite(site.store);
     next.start();
@@ -349,8 +348,7 @@ export class ImageRun extends Simulation {
   }
 
   async #findFalseStatus(): Promise<string | null> {
-    for (const site of this.#runningSites) {
-      const truth = await this.#getTrueStatus(site);
+    for (const [site, truth] of await this.#findTrueStatuses()) {
       if (truth === 'behind') return `the writes of ${site.name} are not backed up`;
       for (const machine of site.machines) {
         const report = site.reports.get(machine);
@@ -361,9 +359,22 @@ export class ImageRun extends Simulation {
     return null;
   }
 
-  async #getTrueStatus(site: Site): Promise<Status | 'behind'> {
-    if (site.store === this.#retiredStore) return 'retired';
-    return this.#checker.judge(site, this.#isForkOpen);
+  async #findTrueStatuses(): Promise<Map<Site, Status>> {
+    const statuses = new Map<Site, Status>();
+    const storedByCluster = new Map<unknown, TreeState>();
+    for (const site of this.#runningSites) {
+      statuses.set(site, 'retired');
+      if (site.store === this.#retiredStore) continue;
+      const stored =
+        storedByCluster.get(site.clusterId) ??
+        (await this.#checker.restore(site.store, site, { kind: 'newest' })).state;
+      storedByCluster.set(site.clusterId, stored);
+      statuses.set(site, this.#checker.judge(site, stored));
+    }
+    this.#isForkOpen ||= [...statuses.values()].includes('diverged');
+    for (const [site, status] of statuses)
+      if (status === 'healthy' && this.#isForkOpen) statuses.set(site, 'stored');
+    return statuses;
   }
 
   async #checkRestoresByTime(site: Site, fromMs: number): Promise<void> {

@@ -1,4 +1,4 @@
-import { ClusterError, type KeyForm, must } from '../../base/index.ts';
+import { ClusterError, type ClusterId, type KeyForm, must } from '../../base/index.ts';
 import { Client } from '../../client/index.ts';
 import { Alarms } from '../../core/health/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
@@ -27,6 +27,13 @@ export type SiteDeps = {
   readonly onViolation: (violation: unknown) => void;
 };
 
+export type Images = {
+  readonly disks: readonly SimDirectory[];
+  readonly index: number;
+  /** The store in the options that the images contain. */
+  readonly store: SimStore;
+};
+
 export const writtenDirectory = '/written';
 export const countedForms = ['number', 'short'] as const;
 
@@ -48,6 +55,8 @@ export class Site {
   /** True while clients write and take keys. */
   isBusy = false;
   isStopped = false;
+  /** The last index that its images share with their original, or `null` if it has no images. */
+  imageIndex: number | null = null;
   readonly #deps: SiteDeps;
   readonly #clientProcess: SimProcess;
   #clientCount = 0;
@@ -85,24 +94,30 @@ export class Site {
       });
       return machine;
     });
-    this.#repeatWhileBusy(400, () => this.write()).catch(onViolation);
+    this.#repeatWhileBusy(900, () => this.write()).catch(onViolation);
     for (const form of countedForms)
-      this.#repeatWhileBusy(900, () => this.takeKeys(form)).catch(onViolation);
+      this.#repeatWhileBusy(1700, () => this.takeKeys(form)).catch(onViolation);
   }
 
   get state(): TreeState {
     return must(this.latestState, 'the site must have run');
   }
 
-  /** Copies all disks at the same moment. */
-  takeImages(): SimDirectory[] {
-    return this.machines.map(({ disk }) =>
-      disk.directoryTree.copyAfterPowerCut(disk.prng, 'all kept'),
-    );
+  get clusterId(): ClusterId {
+    return must(this.state.lineage, 'a state must have an epoch').clusterId;
   }
 
-  loadImages(images: readonly SimDirectory[]): void {
-    for (const [i, image] of images.entries())
+  /** Copies all disks at the same moment. */
+  takeImages(): Images {
+    const disks = this.machines.map(({ disk }) =>
+      disk.directoryTree.copyAfterPowerCut(disk.prng, 'all kept'),
+    );
+    return { disks, index: this.state.appliedIndex, store: this.store };
+  }
+
+  loadImages({ disks, index }: Images): void {
+    this.imageIndex = index;
+    for (const [i, image] of disks.entries())
       this.machines[i]?.disk.directoryTree.restoreCopy(image);
   }
 
@@ -120,6 +135,10 @@ export class Site {
   write(): Promise<boolean> {
     const path = `${writtenDirectory}/${this.name}${this.#clientCount}`;
     return this.#withClient((client) => client.set(path, 'x', -1));
+  }
+
+  hasWritten(path: string): boolean {
+    return path.startsWith(`${writtenDirectory}/${this.name}`);
   }
 
   takeKeys(form: KeyForm): Promise<boolean> {
