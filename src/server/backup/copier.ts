@@ -100,6 +100,7 @@ export class Copier {
   #isActiveCopier = false;
   #nextPeerCheckAtMs = 0;
   #nextStoreCheckAtMs = 0;
+  #nextNoteCheckAtMs = 0;
   #storedIndexAtLastListing = -1;
   #isLeader = false;
   #uploadedAtMs = 0;
@@ -264,6 +265,7 @@ export class Copier {
   async #runRound(): Promise<number> {
     this.#compareAgainAfterNewFork();
     try {
+      await this.#checkOpenNote();
       const pauseMs = await (this.#isActiveCopier ? this.#runCopyRound() : this.#runStandbyRound());
       this.#consecutiveFailureCount = 0;
       this.#error = null;
@@ -290,6 +292,13 @@ export class Copier {
         limits.backupRetryMsMax,
       );
     }
+  }
+
+  async #checkOpenNote(): Promise<void> {
+    const nowMs = this.#deps.clock.now();
+    if (nowMs < this.#nextNoteCheckAtMs) return;
+    this.#nextNoteCheckAtMs = nowMs + limits.backupStandbyPollMs;
+    if (await this.#history?.forgetLostNote()) this.#nextStoreCheckAtMs = 0;
   }
 
   #compareAgainAfterNewFork(): void {

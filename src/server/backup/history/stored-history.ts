@@ -2,7 +2,7 @@
 import { ClusterError, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { LogLink } from '../../../protocol/index.ts';
-import type { BackupStore } from '../catalogue.ts';
+import { type BackupStore, readEpochState } from '../catalogue.ts';
 import { noHash } from '../entries.ts';
 import { addNote, type SettledEpochs } from '../epochs.ts';
 import type { NodeResponse, NodeView } from '../node-view.ts';
@@ -77,6 +77,16 @@ export class StoredHistory {
   /** Call it after a rollback of the store, which may have taken back claims. */
   forgetClaims(): void {
     Object.assign(this.settledEpochs, { throughEpoch: this.#deps.lineage.epoch, openNote: null });
+  }
+
+  /** Returns true, and forgets the claims, if a rollback of the store has taken back the open note. */
+  async forgetLostNote(): Promise<boolean> {
+    const { throughEpoch: epoch, openNote } = this.settledEpochs;
+    const { lineage } = this.#deps;
+    if (openNote === null || epoch === lineage.epoch) return false;
+    if ((await readEpochState(this.#deps, { ...lineage, epoch })) === 'given up') return false;
+    this.forgetClaims();
+    return true;
   }
 
   /** Tells the other cluster and any automatic restore. A failure is ignored, because every round repeats this. */
