@@ -14,6 +14,21 @@ import type { World } from '../world.ts';
 const noop = (): void => {};
 const silentLogger: Logger = { error: noop, info: noop, debug: noop, child: () => silentLogger };
 
+/** Creates the process of a command that works on the data directory of a stopped machine. */
+export function createOperatorDeps(world: World, store: SimStore, { disk, name }: Machine) {
+  const prng = world.createPrng(`operator at ${name}`);
+  const process = new SimProcess(world);
+  const random = {
+    bytes: (count: number) => Uint8Array.from({ length: count }, () => prng.below(256)),
+    seed: () => prng.below(2 ** 32),
+  };
+  return {
+    process,
+    storeDeps: { store: store.createView(process, name), key: null, clock: process },
+    directoryDeps: { disk: new MountedDisk(disk, process), random, logger: silentLogger },
+  };
+}
+
 /**
  * Restores the state at `percent` of the cluster's history to the empty `machine`, and starts it.
  * Leaves the machine empty if the store has no backup or does not respond.
@@ -24,20 +39,14 @@ export async function restoreManually(
   machine: Machine,
   percent: number,
 ): Promise<void> {
-  const prng = world.createPrng(`operator at ${machine.name}`);
-  const process = new SimProcess(world);
-  const deps = { store: store.createView(process, machine.name), key: null, clock: process };
-  const random = {
-    bytes: (count: number) => Uint8Array.from({ length: count }, () => prng.below(256)),
-    seed: () => prng.below(2 ** 32),
-  };
+  const { process, storeDeps: deps, directoryDeps } = createOperatorDeps(world, store, machine);
+  const { random } = directoryDeps;
   const { address, disk } = machine;
   try {
     const { restored } = await restoreCluster(deps, 'sim', { kind: 'newest' });
     const revision = Math.max(1, Math.floor((restored.state.revision * percent) / 100));
     const found = await restoreCluster(deps, 'sim', { kind: 'revision', revision });
     const { state } = found.restored;
-    const directoryDeps = { disk: new MountedDisk(disk, process), random, logger: silentLogger };
     const successor = { epochId: encodeBase32(random.bytes(10)), address, isForced: true };
     await restoreDataDirectory(directoryDeps, async (nodeId) => ({
       state: await startNextEpoch(deps, found.cluster, found.restored, successor, (succession) =>

@@ -78,7 +78,7 @@ export class HistoryChecker {
     if (other.epoch > own.epoch) return 'superseded';
     const later = this.#findLaterWrites(site, stored);
     if (later === null) return 'diverged';
-    if (!sameLineage(own, other)) return 'behind';
+    if (!sameLineage(own, other)) return site.imageIndex === null ? 'behind' : 'diverged';
     // The original's entries after the image need not include a write.
     const hasOwnWrite = listWrites(stored).some(([path]) => site.hasWritten(path));
     if (!hasOwnWrite && stored.appliedIndex > (site.imageIndex ?? Number.POSITIVE_INFINITY))
@@ -102,8 +102,21 @@ export class HistoryChecker {
 
 export type Status = 'healthy' | 'behind' | 'stored' | 'diverged' | 'retired' | 'superseded';
 
+/** Describes a copier whose report differs from the truth, or returns `null` if there is none. */
+export function findFalseStatus(truths: ReadonlyMap<Site, Status>): string | null {
+  for (const [{ machines, name, reports }, truth] of truths) {
+    if (truth === 'behind') return `the writes of ${name} are not backed up`;
+    for (const machine of machines) {
+      const report = reports.get(machine);
+      if (report === undefined || toStatus(report) !== truth)
+        return `${machine.name} is ${truth}, but reports ${JSON.stringify(report)}`;
+    }
+  }
+  return null;
+}
+
 /** Returns what a report tells the operator. */
-export function toStatus(report: CopyReport): Status {
+function toStatus(report: CopyReport): Status {
   const { behindMs, conflict, state, successor, trouble } = report;
   if (successor !== null) return 'superseded';
   if (conflict !== null && conflict.kind !== 'stored') return conflict.kind;

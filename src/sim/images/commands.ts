@@ -1,6 +1,9 @@
 // The operator's commands, without the parts that need a real disk or network.
-import { must } from '../../base/index.ts';
-import { addNote, requireCluster } from '../../server/backup/index.ts';
+import { ClusterError, must } from '../../base/index.ts';
+import { addNote, readKnownEpochs, requireCluster } from '../../server/backup/index.ts';
+import { type EpochDeps, startEpoch } from '../../server/lifecycle/index.ts';
+import { createOperatorDeps } from '../faults/manual-restore.ts';
+import type { Machine } from '../machine.ts';
 import { SimProcess } from '../process.ts';
 import type { SimStore } from '../store.ts';
 import { Violation } from '../witness.ts';
@@ -20,4 +23,38 @@ export async function writeNote(
   const epoch = must(epochs.at(-1), 'a cluster must have an epoch').claim.lineage.epoch + 1;
   if (!(await addNote(backupStore, note, { clusterId, epoch, clusterName, address: '' })))
     throw new Violation('progress', `the backup cannot be ${note}`);
+}
+
+/** `offline` stands for a command without `--backup`, and `plain` for one with no other option. */
+export type NewEpochMode = 'plain' | 'offline' | 'force' | 'copy';
+
+/** `doozerd new-epoch --yes`. Returns the error if the command fails. */
+export async function runNewEpoch(
+  world: World,
+  store: SimStore,
+  machine: Machine,
+  mode: NewEpochMode,
+): Promise<string | null> {
+  world.trace(() => `-- new-epoch on ${machine.name}: ${mode}`);
+  const { process, storeDeps, directoryDeps } = createOperatorDeps(world, store, machine);
+  const deps: EpochDeps = {
+    ...directoryDeps,
+    remedy: 'run it again',
+    isCopy: mode === 'copy',
+    ...((mode === 'plain' || mode === 'force') && {
+      readKnownEpochs: (from, log) =>
+        readKnownEpochs(storeDeps, from, log, { isForced: mode === 'force' }),
+    }),
+  };
+  try {
+    await startEpoch(deps, () => Promise.resolve(true));
+    return null;
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    world.trace(() => `-- new-epoch failed: ${error.message}`);
+    return error.message;
+  } finally {
+    process.end();
+    machine.disk.onProcessEnded();
+  }
 }

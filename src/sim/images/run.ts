@@ -1,4 +1,4 @@
-import { type KeyForm, limits, must, type Prng } from '../../base/index.ts';
+import { type ClusterId, type KeyForm, limits, must, type Prng } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
 import { initStore } from '../../server/backup/index.ts';
 import type { CoverageCounts } from '../coverage.ts';
@@ -12,8 +12,8 @@ import { SimStore, storeLatencyMsMax } from '../store.ts';
 import { createTally } from '../tally.ts';
 import { sleep, until } from '../until.ts';
 import { Violation } from '../witness.ts';
-import { HistoryChecker, type Status, storedWithinMs, toStatus } from './checker.ts';
-import { writeNote } from './commands.ts';
+import { findFalseStatus, HistoryChecker, type Status, storedWithinMs } from './checker.ts';
+import { runNewEpoch, writeNote } from './commands.ts';
 import { countedForms, type Images, Site, type SiteDeps } from './site.ts';
 
 /** The manual promises a true status within this time. */
@@ -24,6 +24,7 @@ const faultsMs = 12_000;
 const restoreWaitMs = 3000;
 const weekMs = 7 * 86_400_000;
 
+type Statuses = ReadonlyMap<Site, Status>;
 type Period = { readonly fromMs: number; readonly toMs: number };
 const contains = ({ fromMs, toMs }: Period, ms: number): boolean => fromMs <= ms && ms <= toMs;
 
@@ -36,7 +37,7 @@ export class ImageRun extends Simulation {
   readonly #prng: Prng = this.world.createPrng('images');
   readonly #event = this.#pick([
     ...(['clone', 'clone', 'clone', 'clone', 'snapshots', 'snapshots'] as const),
-    ...(['move', 'none'] as const),
+    ...(['survivor', 'survivor', 'move', 'none'] as const),
   ]);
   readonly #hasSmallLogs = this.#prng.below(4) === 0;
   readonly #sites: Site[] = [];
@@ -46,22 +47,31 @@ export class ImageRun extends Simulation {
   #retiredStore: SimStore | null = null;
   /** False while there is only one history and one store, so that any conflict is false. */
   #mayConflict = false;
-  /** True from the discovery of a second history until the operator has chosen one. */
-  #isForkOpen = false;
+  /** Set from the discovery of a second history until the operator has chosen one. */
+  #forkedClusterId: ClusterId | null = null;
+  /** True if a fault may have kept the original from objecting to a new epoch. */
+  #wasOriginalSilenced = false;
   /** When the store could not tell a machine with this prefix that another cluster has its keys. */
   readonly #storeOutages: (Period & { readonly prefix: string })[] = [];
   readonly #wrongClockPeriods: Period[] = [];
   readonly #counts = createTally([
     'runs',
-    'clones',
-    'quietOriginals',
+    'clone',
     'snapshots',
+    'survivor',
+    'move',
+    'none',
+    'quietOriginals',
     'moves',
     'storeFaults',
     'storeRollbacks',
     'clockFaults',
     'machineFaults',
     'confirms',
+    'epochsRefused',
+    'epochsForced',
+    'epochsCopied',
+    'supersessionsExcused',
     'restoresWithheld',
     'automaticRestores',
     'oldRestores',
@@ -122,6 +132,7 @@ export class ImageRun extends Simulation {
   async #runScenario(): Promise<void> {
     const { below } = this.#prng;
     this.#trace(`${this.#event}${this.#hasSmallLogs ? ', small logs' : ''}`);
+    this.#counts[this.#event]++;
     const original = this.#addSite(await this.#createStore());
     original.start();
     await this.#awaitService(original);
@@ -137,30 +148,39 @@ export class ImageRun extends Simulation {
     await sleep(this.world, below(faultsMs / 2));
     const copy = hasImages ? await this.#bootImages(original, images) : null;
     await faults;
-    await this.#checkStatus();
+    const statuses = await this.#checkStatus();
     await this.#checkRestoresByTime(original, startMs);
-    let real = copy === null ? original : await this.#chooseHistory(original, copy);
+    let real = copy === null ? original : await this.#chooseHistory(original, copy, statuses);
     await this.#checkStatus();
     await this.#awaitService(real);
     if (this.#retiredStore !== null) await this.#checkRestoreWaits(this.#retiredStore);
-    if (below(3) === 0) real = await this.#loseAndRestore(real);
+    // With a copy in the store, the name alone does not identify the cluster to restore.
+    if (this.#counts.epochsCopied === 0 && below(3) === 0) real = await this.#loseAndRestore(real);
     await this.#checkRestoresByTime(real, startMs);
   }
 
-  async #bootImages(original: Site, images: Images): Promise<Site> {
+  /** Returns `null` if no machine starts, because `new-epoch` rejects the image. */
+  async #bootImages(original: Site, images: Images): Promise<Site | null> {
     const { below } = this.#prng;
-    this.#trace(`machines start from the images`);
+    this.#trace('machines start from the images');
     if (this.#event === 'snapshots') {
       // Without later writes, the snapshots would not be another history.
       await this.#awaitService(original);
       original.stop();
     } else if (!original.isBusy) this.#counts.quietOriginals++;
-    this.#counts[this.#event === 'snapshots' ? 'snapshots' : 'clones']++;
     this.#mayConflict = true;
     const copy = this.#addSite(images.store);
-    copy.loadImages(images);
+    copy.imageIndex = images.index;
+    const survivor = this.#event === 'survivor' ? this.#pick(copy.machines) : null;
+    copy.loadImages(images, survivor);
+    const mode = this.#pick(['plain', 'offline', 'offline'] as const);
+    if (survivor !== null && (await runNewEpoch(this.world, copy.store, survivor, mode)) !== null) {
+      this.#counts.epochsRefused++;
+      copy.stop();
+      return null;
+    }
     copy.isBusy = true;
-    const spreadMs = this.#pick([1, 1000, 8000]);
+    const spreadMs = survivor === null ? this.#pick([1, 1000, 8000]) : 1;
     for (const machine of copy.machines) this.world.after(below(spreadMs), () => machine.start([]));
     await this.#retry(() => copy.write(), `${copy.name} accepts a write`);
     copy.isBusy = below(3) > 0;
@@ -188,36 +208,62 @@ export class ImageRun extends Simulation {
 
   // The operator
 
-  /** Declares one of the two sites real, follows the advice of its status, and returns its successor. */
-  async #chooseHistory(original: Site, copy: Site): Promise<Site> {
+  /** Declares one of the two sites real, follows the advice of both, and returns the real cluster. */
+  async #chooseHistory(original: Site, copy: Site, statuses: Statuses): Promise<Site> {
+    const { below } = this.#prng;
     const isRetired = copy.store === this.#retiredStore;
-    const real = !original.isStopped && (isRetired || this.#prng.below(3) > 0) ? original : copy;
+    const real = !original.isStopped && (isRetired || below(3) > 0) ? original : copy;
     const other = real === original ? copy : original;
-    const status = (await this.#findTrueStatuses()).get(real);
+    const status = statuses.get(real);
     this.#trace(`${real.name} is the real cluster, and ${status}`);
-    if (status === 'stored' || status === 'healthy') {
+    if (statuses.get(original) === 'superseded') this.#checkCouldNotObject(original);
+    if (status === 'retired' || (status !== 'healthy' && below(4) === 0)) {
       other.stop();
-      if (status === 'healthy') return real;
+      return this.#replaceFromBackup(real, original.store);
+    }
+    if (status === 'diverged' || status === 'superseded') {
+      // Only the advice of a superseded cluster says to stop the other one.
+      if (status === 'superseded') other.stop();
+      const next = await this.#startNewEpoch(real, 'force');
+      this.#forkedClusterId = null;
+      await this.#awaitService(next);
+      return next;
+    }
+    if (other.isStopped || below(2) === 0) other.stop();
+    else await this.#startNewEpoch(other, 'copy');
+    if (status === 'stored') {
       // The last requests of the copy may still reach the store.
       await sleep(this.world, 100);
-      if (this.#prng.below(4) === 0) return this.#replaceFromBackup(real, original.store);
       this.#counts.confirms++;
       await writeNote(this.world, real.store, real, 'confirmed');
-      this.#isForkOpen = false;
-      return real;
+      this.#forkedClusterId = null;
     }
-    other.stop();
-    return this.#replaceFromBackup(real, original.store);
+    return real;
+  }
+
+  /** Stops `site`, runs `doozerd new-epoch` on one machine, and starts the others empty. */
+  async #startNewEpoch(site: Site, mode: 'force' | 'copy'): Promise<Site> {
+    this.#counts[mode === 'force' ? 'epochsForced' : 'epochsCopied']++;
+    site.stop();
+    const next = this.#addSite(site.store);
+    const survivor = this.#pick(next.machines);
+    next.loadImages(site.takeImages(), survivor);
+    const error = await runNewEpoch(this.world, site.store, survivor, mode);
+    if (error !== null) throw new Violation('progress', `the advised command failed: ${error}`);
+    next.start();
+    next.isBusy = site.isBusy;
+    await this.#retry(() => next.write(), `${next.name} accepts a write`);
+    return next;
   }
 
   /** Stops `site`, and runs `doozerd restore --replace`, since no automatic restore may choose a history. */
   async #replaceFromBackup(site: Site, store: SimStore): Promise<Site> {
     site.stop();
-    if (this.#isForkOpen) await this.#checkRestoreWaits(store);
+    if (this.#forkedClusterId !== null) await this.#checkRestoreWaits(store);
     const next = this.#addSite(store);
     const cluster = { world: this.world, coverageCounts: this.#counts };
     await restoreManually(cluster, store, must(next.machines[0], 'a site has a machine'), 100);
-    this.#isForkOpen = false;
+    this.#forkedClusterId = null;
     next.start();
     await this.#awaitService(next);
     return next;
@@ -276,6 +322,7 @@ export class ImageRun extends Simulation {
     const fault = this.#pick(['away', 'refuses', 'full', 'slow', 'forgets', 'late'] as const);
     site.store.scheduleFaults([{ kind: fault, atMs: 0, forMs, machineLetter: prefix || null }]);
     if (fault === 'late') return;
+    this.#wasOriginalSilenced ||= !prefix.startsWith('B');
     // The outage ends for a copier when its last call has timed out and its backoff is over.
     const fromMs = this.world.nowMs;
     this.#storeOutages.push({ prefix, fromMs, toMs: fromMs + 2 * forMs + limits.storeTryMs });
@@ -306,6 +353,7 @@ export class ImageRun extends Simulation {
 
   #disturbMachine({ machines, net }: Site, machine: Machine, forMs: number): void {
     this.#counts.machineFaults++;
+    this.#wasOriginalSilenced ||= machines.length === 1 && machine.name.startsWith('A');
     const kind = this.#pick(['kill', 'cutPower', 'pause', 'partition'] as const);
     if (kind === 'partition') {
       const addresses = machines.map(({ address }) => address);
@@ -319,6 +367,13 @@ export class ImageRun extends Simulation {
   }
 
   // Checks
+
+  /** Checks that an epoch without `--force` has superseded only a cluster that a fault had silenced. */
+  #checkCouldNotObject({ name }: Site): void {
+    if (!this.#wasOriginalSilenced)
+      throw new Violation('history', `${name} was superseded although it was running`);
+    this.#counts.supersessionsExcused++;
+  }
 
   #onKeys(form: KeyForm, keys: readonly (string | number)[], site: Site): void {
     this.world.trace(() => `client of ${site.name}: keys ${keys.join(' ')}`);
@@ -337,31 +392,21 @@ export class ImageRun extends Simulation {
   }
 
   /** Checks the rule `status`: within a minute, every copier reports the truth twice in a row. */
-  async #checkStatus(): Promise<void> {
+  async #checkStatus(): Promise<Statuses> {
     const endMs = this.world.nowMs + statusWithinMs;
-    for (let trueCount = 0; trueCount < 2; ) {
+    for (let trueCount = 0; ; ) {
       await sleep(this.world, storedWithinMs);
-      const error = await this.#findFalseStatus();
+      const statuses = await this.#findTrueStatuses();
+      const error = findFalseStatus(statuses);
       trueCount = error === null ? trueCount + 1 : 0;
+      if (trueCount === 2) return statuses;
       if (error !== null && this.world.nowMs > endMs) throw new Violation('status', error);
     }
   }
 
-  async #findFalseStatus(): Promise<string | null> {
-    for (const [site, truth] of await this.#findTrueStatuses()) {
-      if (truth === 'behind') return `the writes of ${site.name} are not backed up`;
-      for (const machine of site.machines) {
-        const report = site.reports.get(machine);
-        if (report === undefined || toStatus(report) !== truth)
-          return `${machine.name} is ${truth}, but reports ${JSON.stringify(report)}`;
-      }
-    }
-    return null;
-  }
-
-  async #findTrueStatuses(): Promise<Map<Site, Status>> {
+  async #findTrueStatuses(): Promise<Statuses> {
     const statuses = new Map<Site, Status>();
-    const storedByCluster = new Map<unknown, TreeState>();
+    const storedByCluster = new Map<ClusterId, TreeState>();
     for (const site of this.#runningSites) {
       statuses.set(site, 'retired');
       if (site.store === this.#retiredStore) continue;
@@ -371,9 +416,11 @@ export class ImageRun extends Simulation {
       storedByCluster.set(site.clusterId, stored);
       statuses.set(site, this.#checker.judge(site, stored));
     }
-    this.#isForkOpen ||= [...statuses.values()].includes('diverged');
     for (const [site, status] of statuses)
-      if (status === 'healthy' && this.#isForkOpen) statuses.set(site, 'stored');
+      if (status === 'diverged') this.#forkedClusterId = site.clusterId;
+    for (const [site, status] of statuses)
+      if (status === 'healthy' && site.clusterId === this.#forkedClusterId)
+        statuses.set(site, 'stored');
     return statuses;
   }
 

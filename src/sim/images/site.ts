@@ -115,10 +115,11 @@ export class Site {
     return { disks, index: this.state.appliedIndex, store: this.store };
   }
 
-  loadImages({ disks, index }: Images): void {
-    this.imageIndex = index;
-    for (const [i, image] of disks.entries())
-      this.machines[i]?.disk.directoryTree.restoreCopy(image);
+  /** Gives the machines their images. With `only`, the others stay empty. */
+  loadImages({ disks }: Images, only: Machine | null = null): void {
+    for (const [i, machine] of this.machines.entries())
+      if (only === null || machine === only)
+        machine.disk.directoryTree.restoreCopy(must(disks[i], 'every machine has an image'));
   }
 
   start(): void {
