@@ -136,6 +136,18 @@ const floorsWithSupervisor: CoverageCounts = {
   choices: 20,
 };
 
+const floorsWithImages: CoverageCounts = {
+  'images.quietOriginals': 150,
+  'images.snapshots': 100,
+  'images.survivor': 100,
+  'images.moves': 100,
+  'images.confirms': 100,
+  'images.epochsForced': 100,
+  'images.epochsCopied': 50,
+  'images.restoresWithheld': 150,
+  'images.automaticRestores': 100,
+};
+
 /** Lists the thresholds that a batch of runs missed. */
 export function findCoverageGaps(
   counts: CoverageCounts,
@@ -149,17 +161,19 @@ export function findCoverageGaps(
   }: PlanFeatures & { readonly repair?: boolean; readonly supervised?: boolean } = {},
 ): string[] {
   const missed: string[] = [];
+  const imageRuns = counts['images.runs'] ?? 0;
   const usual = etcd ? floorsWithEtcd : coverageMinimums;
   const floors = supervised ? floorsWithSupervisor : repair ? floorsWithRepair : usual;
-  for (const [name, floor] of Object.entries(floors)) {
+  for (const [name, floor] of Object.entries({ ...floors, ...floorsWithImages })) {
     if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))
       continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.
-    const required = Math.floor((floor * runs) / 3000);
+    const ownRuns = name in floorsWithImages ? imageRuns : runs - imageRuns;
+    const required = Math.floor((floor * ownRuns) / 3000);
     const actual = counts[name] ?? 0;
     if (actual < required)
-      missed.push(`${name}: ${actual} in ${runs} runs, expected at least ${required}`);
+      missed.push(`${name}: ${actual} in ${ownRuns} runs, expected at least ${required}`);
   }
   return missed;
 }

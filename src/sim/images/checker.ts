@@ -49,7 +49,10 @@ export class HistoryChecker {
     const { restored } = await restoreCluster(deps, site.clusterId, target).catch(
       (error: unknown) => {
         if (!(error instanceof ClusterError)) throw error;
-        throw new Violation('history', `cannot restore ${JSON.stringify(target)}: ${error.message}`);
+        throw new Violation(
+          'history',
+          `cannot restore ${JSON.stringify(target)}: ${error.message}`,
+        );
       },
     );
     await sleep(this.#world, 0);

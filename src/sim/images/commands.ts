@@ -1,7 +1,7 @@
 // The operator's commands, without the parts that need a real disk or network.
 import { ClusterError, must } from '../../base/index.ts';
 import { addNote, readKnownEpochs, requireCluster } from '../../server/backup/index.ts';
-import { type EpochDeps, startEpoch } from '../../server/lifecycle/index.ts';
+import { startEpoch } from '../../server/lifecycle/index.ts';
 import { createOperatorDeps } from '../faults/manual-restore.ts';
 import type { Machine } from '../machine.ts';
 import { SimProcess } from '../process.ts';
@@ -37,7 +37,7 @@ export async function runNewEpoch(
 ): Promise<string | null> {
   world.trace(() => `-- new-epoch on ${machine.name}: ${mode}`);
   const { process, storeDeps, directoryDeps } = createOperatorDeps(world, store, machine);
-  const deps: EpochDeps = {
+  const deps: Parameters<typeof startEpoch>[0] = {
     ...directoryDeps,
     remedy: 'run it again',
     isCopy: mode === 'copy',

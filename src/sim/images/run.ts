@@ -51,6 +51,8 @@ export class ImageRun extends Simulation {
   #forkedClusterId: ClusterId | null = null;
   /** True if a fault may have kept the original from objecting to a new epoch. */
   #wasOriginalSilenced = false;
+  /** After `new-epoch` without `--backup`, later sites may hold their key spaces. */
+  #hasOfflineEpoch = false;
   /** When the store could not tell a machine with this prefix that another cluster has its keys. */
   readonly #storeOutages: (Period & { readonly prefix: string })[] = [];
   readonly #wrongClockPeriods: Period[] = [];
@@ -174,6 +176,7 @@ export class ImageRun extends Simulation {
     const survivor = this.#event === 'survivor' ? this.#pick(copy.machines) : null;
     copy.loadImages(images, survivor);
     const mode = this.#pick(['plain', 'offline', 'offline'] as const);
+    this.#hasOfflineEpoch = survivor !== null && mode === 'offline';
     if (survivor !== null && (await runNewEpoch(this.world, copy.store, survivor, mode)) !== null) {
       this.#counts.epochsRefused++;
       copy.stop();
@@ -443,6 +446,7 @@ export class ImageRun extends Simulation {
       site.latestState?.membership.voters.length === site.machines.length;
     await until(this.world, isComplete, `${site.name} has all its voters`, statusWithinMs);
     await this.#retry(() => site.write(), `${site.name} accepts a write`);
+    if (this.#hasOfflineEpoch && site !== this.#sites[0]) return;
     for (const form of countedForms)
       await this.#retry(() => site.takeKeys(form), `${site.name} issues ${form} keys`);
   }

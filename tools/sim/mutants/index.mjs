@@ -1,5 +1,6 @@
 import { client } from './client.mjs';
 import { etcd } from './etcd.mjs';
+import { images } from './images.mjs';
 import { life } from './life.mjs';
 import { node } from './node.mjs';
 import { raft } from './raft.mjs';
@@ -22,6 +23,7 @@ export const mutants = [
   ...client,
   ...tree,
   ...life,
+  ...images,
   ...wal,
   ...values,
   ...sessions,

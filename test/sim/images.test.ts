@@ -1,0 +1,11 @@
+// @slow
+// `npm run sim -- --images` runs hundreds more.
+import { expect, test } from 'vitest';
+import { ImageRun } from '../../src/sim/index.ts';
+import { drive } from '../../tools/sim/drive.mjs';
+
+test('machines that return to their snapshots repeat no key, and report the truth', async () => {
+  const run = new ImageRun(SEED);
+  await drive(run);
+  expect(run.outcome()).toMatchObject({ violation: null, happened: { 'images.snapshots': 1 } });
+});

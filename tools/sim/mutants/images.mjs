@@ -1,0 +1,28 @@
+// Mutants of the defences against disk images. Only image runs reach them.
+const wanted = { images: true };
+
+export const images = [
+  {
+    id: 'upload-without-link',
+    bug: 'a cluster and its copy from disk images both continue the stored log',
+    wanted,
+    file: 'src/server/backup/history/links.js',
+    edits: [
+      ['const { store, key } = backupStore;', 'return null; const { store, key } = backupStore;'],
+    ],
+  },
+  {
+    id: 'image-epoch-supersedes',
+    bug: 'a new epoch from the image of one server supersedes the running cluster',
+    wanted,
+    file: 'src/server/backup/history/grants.js',
+    edits: [['const isForced = hasRun || !epochs.some(isBegun);', 'const isForced = true;']],
+  },
+  {
+    id: 'keys-before-store',
+    bug: 'machines that return to snapshots issue keys before they have looked at the store',
+    wanted,
+    file: 'src/server/node/writes/history-trust.js',
+    edits: [['get mayIssue() {', 'get mayIssue() { return true;']],
+  },
+];
