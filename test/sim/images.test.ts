@@ -5,7 +5,7 @@ import { ImageRun } from '../../src/sim/index.ts';
 import { drive } from '../../tools/sim/drive.mjs';
 
 test('machines that return to their snapshots repeat no key, and report the truth', async () => {
-  const run = new ImageRun(SEED);
+  const run = new ImageRun(7);
   await drive(run);
   expect(run.outcome()).toMatchObject({ violation: null, happened: { 'images.snapshots': 1 } });
 });

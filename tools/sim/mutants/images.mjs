@@ -19,10 +19,13 @@ export const images = [
     edits: [['const isForced = hasRun || !epochs.some(isBegun);', 'const isForced = true;']],
   },
   {
-    id: 'keys-before-store',
-    bug: 'machines that return to snapshots issue keys before they have looked at the store',
+    id: 'keys-ignore-store',
+    bug: 'machines that return to snapshots issue keys whatever the store contains',
     wanted,
     file: 'src/server/node/writes/history-trust.js',
-    edits: [['get mayIssue() {', 'get mayIssue() { return true;']],
+    edits: [
+      ['get mayIssue() {', 'get mayIssue() { return true;'],
+      ['get hasConflict() {', 'get hasConflict() { return false;'],
+    ],
   },
 ];

@@ -1,3 +1,4 @@
+import { backup } from './backup.mjs';
 import { client } from './client.mjs';
 import { etcd } from './etcd.mjs';
 import { images } from './images.mjs';
@@ -31,4 +32,5 @@ export const mutants = [
   ...slowLinks,
   ...etcd,
   ...supervisor,
+  ...backup,
 ];
