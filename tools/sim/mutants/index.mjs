@@ -1,4 +1,3 @@
-import { backup } from './backup.mjs';
 import { client } from './client.mjs';
 import { etcd } from './etcd.mjs';
 import { images } from './images.mjs';
@@ -32,5 +31,4 @@ export const mutants = [
   ...slowLinks,
   ...etcd,
   ...supervisor,
-  ...backup,
 ];
