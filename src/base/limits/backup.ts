@@ -145,8 +145,10 @@ export const backupLimits = {
    * for this long without waiting. It is less than the time to take a disk image and start from it.
    */
   backupKeysTrustMs: 2000,
-  /** For this long after a node's start, a slow first look at the store does not count as an outage. */
-  backupFirstLookMs: 15_000,
+  /** How long a node refuses its first such keys while their upload is slow but the store responds. */
+  backupFirstKeysMs: 30_000,
+  /** A store that has not answered a small read for this long counts as away. */
+  backupStoreSilentMs: 2000,
   /** How long a stopping node waits for its last writes to be backed up. */
   backupFlushMs: 5000,
   /** The range of the exponential backoff after a store failure. */

@@ -189,7 +189,7 @@ export class Copier {
       trouble: error ?? (this.#isOverdue ? overdueMessage : null),
       successor: this.#successorCluster,
       conflict: this.#successorCluster === null ? conflict : null,
-      isStoreAway: this.#error?.code.startsWith('ERR_STORE_') ?? false,
+      isStoreAway: this.#error?.code.startsWith('ERR_STORE_') || this.#takeoverWatch.isStoreSilent,
       progress: this.#progress(),
     };
   }

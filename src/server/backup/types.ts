@@ -64,7 +64,7 @@ export type CopyReport = {
     readonly why: string;
   } | null;
   readonly conflict: HistoryConflict | null;
-  /** True if the current error is that the store cannot be used. */
+  /** True if the store fails or does not respond. */
   readonly isStoreAway: boolean;
   /**
    * The upload progress, which is passed to the node's `KeyGuard` and to the other members. `null`

@@ -218,7 +218,6 @@ export class CopierProcess {
         state: last.successor === null ? 'failing' : last.state,
         behindMs: last.behindMs + silentMs,
         trouble: last.trouble ?? unresponsive,
-        isStoreAway: true,
         progress: null,
       };
       this.#publishReport({ ...this.#latestReport, report });

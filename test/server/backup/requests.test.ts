@@ -151,6 +151,7 @@ test('a copier keeps reporting its status while an upload hangs', async () => {
   fakeCluster.set('/a');
   await clock.advance(20_000);
   expect(reports.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
+  expect([reports[0].isStoreAway, reports.at(-1).isStoreAway]).toEqual([false, true]);
 });
 
 test('an idle cluster uploads its last entries again if they were deleted from the store', async () => {

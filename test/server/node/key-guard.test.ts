@@ -123,6 +123,7 @@ test('a restarted follower learns from the other members which keys are safe to 
   cluster.start('B');
   await cluster.converge();
   await store({ storedIndex });
+  cluster.node('B').onCopierReport(null, 'away');
   const [safe, beyond] = [await take('B', 10), await take('B', 1)];
   await cluster.run(limits.backupKeysWaitMs);
   expect(safe.value).toMatchObject({ first: 92 });
@@ -188,11 +189,15 @@ test.each(['A', 'B', 'C'])(
   },
 );
 
-test('K3: after a start, number keys need a first look at the store, unless the store is away', async () => {
-  const { cluster, take } = await guardedCluster();
+test('K3: after a start, number keys need an upload, unless the store is away', async () => {
+  const { cluster, store, take } = await guardedCluster();
   await cluster.kill('B');
   cluster.start('B');
   await cluster.converge();
+  // Neither a long wait for a majority nor a comparison with the store is an upload.
+  await take('B', 1);
+  await cluster.run(limits.backupFirstKeysMs);
+  await store();
   const early = await take('B', 1, inForm('number'));
   await cluster.run(limits.backupKeysWaitMs);
   expect(early.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
@@ -201,6 +206,15 @@ test('K3: after a start, number keys need a first look at the store, unless the 
   await cluster.run(limits.backupKeysWaitMs);
   expect(delayed.value.kind).toBe('keys');
   expect((await take('B', 1, inForm('number'))).value.kind).toBe('keys');
+});
+
+test('K3: a store that never confirms an upload stops number keys only for a while', async () => {
+  const { cluster, take } = await guardedCluster();
+  await take('A', 1, inForm('number'));
+  await cluster.run(limits.backupFirstKeysMs);
+  const later = await take('A', 1, inForm('number'));
+  await cluster.run(limits.backupKeysWaitMs);
+  expect(later.value.kind).toBe('keys');
 });
 
 test('keys are never held back in a cluster without a backup', async () => {

@@ -9,7 +9,6 @@ export type StoreVerdict = 'conflict' | 'away' | null;
 /** Decides whether keys of the forms `number` and `short` may be returned before they are in the store. */
 export class HistoryTrust {
   readonly #clock: Clock;
-  readonly #firstLookEndMs: number;
   /** The oldest draw that is not stored yet. Each has random bits, so no other history contains it. */
   #pendingDraw: { readonly index: number; readonly atMs: number } | null = null;
   #lastDrawIndex = 0;
@@ -22,7 +21,6 @@ export class HistoryTrust {
 
   constructor(clock: Clock) {
     this.#clock = clock;
-    this.#firstLookEndMs = clock.now() + limits.backupFirstLookMs;
   }
 
   get hasConflict(): boolean {
@@ -55,12 +53,16 @@ export class HistoryTrust {
   onVerdict(verdict: StoreVerdict): void {
     this.#isStoreAway = verdict === 'away';
     if (verdict !== 'conflict') return;
+    this.#pendingDraw = null;
     this.#conflictUntilMs = this.#clock.now() + 2 * limits.backupReportTimeoutMs;
     this.#hasStoppedWaiting = false;
   }
 
+  /** A node that has just started is the likeliest to be a copy, and its copier may only be slow. */
   onWaitExpired(): void {
-    const isFirstLook = this.#storedIndex === 0 && this.#clock.now() < this.#firstLookEndMs;
-    this.#hasStoppedWaiting = this.#isStoreAway || !isFirstLook;
+    if (this.#pendingDraw === null) return;
+    const isFirstDraw = this.#trustedUntilMs === Number.NEGATIVE_INFINITY;
+    const isOverdue = this.#clock.now() - this.#pendingDraw.atMs >= limits.backupFirstKeysMs;
+    this.#hasStoppedWaiting = this.#isStoreAway || !isFirstDraw || isOverdue;
   }
 }
