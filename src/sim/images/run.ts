@@ -349,7 +349,9 @@ export class ImageRun extends Simulation {
     const errorMs = this.#pick([-3, 2]) * weekMs;
     const fromMs = this.world.nowMs;
     this.#trace(`clocks of ${machines.map(({ name }) => name)}: ${errorMs} ms for ${forMs} ms`);
-    this.#wrongClockPeriods.push({ fromMs, toMs: fromMs + forMs });
+    // A write that is dated ahead stays hidden from later times until another write follows it.
+    const toMs = errorMs > 0 ? Number.POSITIVE_INFINITY : fromMs + forMs;
+    this.#wrongClockPeriods.push({ fromMs, toMs });
     for (const machine of machines) site.wallClockErrorsMs.set(machine, errorMs);
     this.world.after(forMs, () => site.wallClockErrorsMs.clear());
   }
@@ -412,7 +414,9 @@ export class ImageRun extends Simulation {
     const storedByCluster = new Map<ClusterId, TreeState>();
     for (const site of this.#runningSites) {
       statuses.set(site, 'retired');
-      if (site.store === this.#retiredStore) continue;
+      // A note concerns only one cluster id, which `new-epoch --copy` leaves.
+      if (site.store === this.#retiredStore && site.clusterId === this.#sites[0]?.clusterId)
+        continue;
       const stored =
         storedByCluster.get(site.clusterId) ??
         (await this.#checker.restore(site.store, site, { kind: 'newest' })).state;
