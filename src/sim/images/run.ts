@@ -74,6 +74,7 @@ export class ImageRun extends Simulation {
     'epochsForced',
     'epochsCopied',
     'supersessionsExcused',
+    'conflictsExcused',
     'restoresWithheld',
     'automaticRestores',
     'oldRestores',
@@ -150,7 +151,7 @@ export class ImageRun extends Simulation {
     await sleep(this.world, below(faultsMs / 2));
     const copy = hasImages ? await this.#bootImages(original, images) : null;
     await faults;
-    const statuses = await this.#checkStatus();
+    const statuses = await this.#checkStatus(copy !== null && this.#counts.storeRollbacks > 0);
     await this.#checkRestoresByTime(original, startMs);
     let real = copy === null ? original : await this.#chooseHistory(original, copy, statuses);
     await this.#checkStatus();
@@ -397,16 +398,26 @@ export class ImageRun extends Simulation {
   }
 
   /** Checks the rule `status`: within a minute, every copier reports the truth twice in a row. */
-  async #checkStatus(): Promise<Statuses> {
+  async #checkStatus(mayHaveErasedFork = false): Promise<Statuses> {
     const endMs = this.world.nowMs + statusWithinMs;
     for (let trueCount = 0; ; ) {
       await sleep(this.world, storedWithinMs);
+      if (mayHaveErasedFork) this.#acceptErasedFork();
       const statuses = await this.#findTrueStatuses();
       const error = findFalseStatus(statuses);
       trueCount = error === null ? trueCount + 1 : 0;
       if (trueCount === 2) return statuses;
       if (error !== null && this.world.nowMs > endMs) throw new Violation('status', error);
     }
+  }
+
+  /** A copier may have seen the stopped original's entries just before a rollback erased them. */
+  #acceptErasedFork(): void {
+    const [site, ...others] = this.#runningSites;
+    if (site === undefined || others.length > 0) return;
+    const hasNote = [...site.reports.values()].some(({ conflict }) => conflict?.kind === 'stored');
+    this.#forkedClusterId = hasNote ? site.clusterId : null;
+    this.#counts.conflictsExcused = Number(hasNote);
   }
 
   async #findTrueStatuses(): Promise<Statuses> {
