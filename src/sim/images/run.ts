@@ -257,6 +257,8 @@ export class ImageRun extends Simulation {
     next.start();
     next.isBusy = site.isBusy;
     await this.#retry(() => next.write(), `${next.name} accepts a write`);
+    const isStored = (): boolean => [...next.reports.values()].some(({ index }) => index > 0);
+    await until(this.world, isStored, `${next.name} has a backup`, statusWithinMs, 'status');
     return next;
   }
 
