@@ -145,7 +145,7 @@ export const backupLimits = {
    * for this long without waiting. It is less than the time to take a disk image and start from it.
    */
   backupKeysTrustMs: 2000,
-  /** How long a node refuses its first such keys while their upload is slow but the store responds. */
+  /** How long a restarted node refuses its first such keys while their upload is slow but the store responds. */
   backupFirstKeysMs: 30_000,
   /** A store that has not answered a small read for this long counts as away. */
   backupStoreSilentMs: 2000,

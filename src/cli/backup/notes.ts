@@ -6,7 +6,7 @@ import { type BackupAction, openBackupStoreAt } from './action.ts';
 const effects = {
   retired:
     'is retired: it is no longer restored automatically, and a restore from it holds the unique keys',
-  confirmed: 'is confirmed as the latest history, and will be restored after a total loss',
+  confirmed: 'is confirmed as its latest history',
 };
 
 const writeNote = (note: keyof typeof effects): BackupAction => ({

@@ -51,7 +51,7 @@ export const keys: Subcommand = {
   ],
   summary: 'generate unique keys',
   help: `Prints the next key of a space, or with --count several keys, one per line. No key is issued twice, even after failures and
-restores from a backup. Servers that start from disk images repeat numbers, unless they can reach their backup store.
+restores from a backup. Servers that start from disk images repeat numbers, unless their backup store responds in time.
 The first call creates the space, whose name may contain a-z, 0-9, ".", "_" and "-". It also fixes the format:
 
   uuid    version 8 UUIDs (default). They increase and can be guessed, so do not use them as secrets

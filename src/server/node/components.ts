@@ -179,6 +179,7 @@ export class Components implements CommonDeps {
       clock,
       appliedIndex: () => this.applier.applied.index,
       heldRepliesMax: this.memory.pendingRequestsMax,
+      hasRestarted: bootNumber > 1,
       requestUpload: () => this.backupRelay.requestUpload(),
     });
     this.keyGuard.load(deps.recoveredState, snapshot.index);

@@ -56,7 +56,7 @@ test('an idle cluster notices that its copy has continued the log, and both repo
     /have diverged.*real cluster, `doozerd new-epoch --backup memory --force --yes DIR`.*copy, `doozerd new-epoch --copy --yes DIR`/,
   );
   expect(second.report()).toMatchObject({ state: 'copying', trouble: null });
-  expect(second.report().conflict.next).toContain('`doozer backup confirm --cluster prod memory`');
+  expect(second.report().conflict.next).toMatch(/`doozer backup confirm --cluster C{16} memory`/);
   await expectRestores(copy);
 });
 

@@ -210,11 +210,21 @@ test('K3: after a start, number keys need an upload, unless the store is away', 
 
 test('K3: a store that never confirms an upload stops number keys only for a while', async () => {
   const { cluster, take } = await guardedCluster();
-  await take('A', 1, inForm('number'));
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const [ofNewNode, early] = [
+    await take('A', 1, inForm('number')),
+    await take('B', 1, inForm('number')),
+  ];
   await cluster.run(limits.backupFirstKeysMs);
-  const later = await take('A', 1, inForm('number'));
+  const later = await take('B', 1, inForm('number'));
   await cluster.run(limits.backupKeysWaitMs);
-  expect(later.value.kind).toBe('keys');
+  expect([ofNewNode.value.kind, early.error.code, later.value.kind]).toEqual([
+    'keys',
+    'ERR_STORE_UNREACHABLE',
+    'keys',
+  ]);
 });
 
 test('keys are never held back in a cluster without a backup', async () => {

@@ -6,23 +6,25 @@ import type { HistoryConflict } from '../types.ts';
 
 const held = 'keys of the forms number and short are held';
 const restart = 'then start that node, and the others with empty data directories';
-const copyCommand = '`doozerd new-epoch --copy --yes DIR`';
+const copyCommand =
+  '`doozerd new-epoch --copy --yes DIR`, and remove or change --backup on all nodes';
 
 /** Returns the command that closes the store's open note. */
-const confirmCommand = ({ key, store }: BackupStore, clusterName: string): string =>
+const confirmCommand = ({ key, store }: BackupStore, clusterId: string): string =>
   formatShellCommand([
-    ...['doozer', 'backup', 'confirm', '--cluster', clusterName],
+    ...['doozer', 'backup', 'confirm', '--cluster', clusterId],
     ...(key === null || key.isText ? [] : ['--backup-key', 'FILE']),
     store.name,
   ]);
 
+/** The commands name the cluster by its id, because a copy has the same name. */
 export function describeConflict(
   backupStore: BackupStore,
-  clusterName: string,
+  clusterId: string,
   kind: HistoryConflict['kind'],
 ): HistoryConflict {
   const { store } = backupStore;
-  const confirm = `\`${confirmCommand(backupStore, clusterName)}\``;
+  const confirm = `\`${confirmCommand(backupStore, clusterId)}\``;
   if (kind === 'retired') {
     return {
       kind,
@@ -34,12 +36,12 @@ export function describeConflict(
     return {
       kind,
       cause: `another cluster has this one's id, as after a start from disk images; ${store.name} has the history of this one, but will not be restored automatically`,
-      next: `if this is the real cluster, stop the copy and run ${confirm}; if this is a copy, stop all its nodes, run ${copyCommand} on one, ${restart}`,
+      next: `if this is the real cluster, stop the copy and run ${confirm}; if this is a copy, stop all its nodes, on one run ${copyCommand}; ${restart}`,
     };
   }
   return {
     kind,
     cause: `${store.name} has another history than this cluster, as after a start from disk images or a new epoch without the store; its writes are not backed up, and ${held}`,
-    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterName)}\` with an empty DIR; ${restart}`,
+    next: `stop all nodes of this cluster, and run one command on one of them: if this is the real cluster, ${forceEpochCommand(backupStore)}; if this is a copy, ${copyCommand}; to continue from the backup instead, \`${restoreCommand(backupStore, clusterId)}\` with an empty DIR; ${restart}`,
   };
 }

@@ -43,7 +43,7 @@ export class StoredHistory {
     const isWinner = this.#isOwn && openNote === 'fork' && this.#knownNote === 'fork';
     const side = this.#fork === null ? (isWinner ? 'stored' : null) : 'diverged';
     const kind = openNote === 'retired' ? openNote : side;
-    return kind && describeConflict(this.#deps, this.#deps.clusterName, kind);
+    return kind && describeConflict(this.#deps, this.#deps.lineage.clusterId, kind);
   }
 
   /** Returns true once for a new `fork` note. It does not say which cluster wrote it, so each copier must compare. */

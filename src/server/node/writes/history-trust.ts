@@ -16,11 +16,15 @@ export class HistoryTrust {
   #trustedUntilMs = Number.NEGATIVE_INFINITY;
   #conflictUntilMs = Number.NEGATIVE_INFINITY;
   #isStoreAway = false;
+  /** True from a restart until the first draw is stored. */
+  #mayBeImage: boolean;
   /** Set when a wait was in vain, so that an outage of the store delays keys only once. */
   #hasStoppedWaiting = false;
 
-  constructor(clock: Clock) {
+  /** @param hasRestarted  false at the first start of a data directory, which then cannot be an image. */
+  constructor(clock: Clock, hasRestarted: boolean) {
     this.#clock = clock;
+    this.#mayBeImage = hasRestarted;
   }
 
   get hasConflict(): boolean {
@@ -46,6 +50,7 @@ export class HistoryTrust {
     this.#hasStoppedWaiting = false;
     if (this.#pendingDraw === null || index < this.#pendingDraw.index) return;
     this.#trustedUntilMs = this.#pendingDraw.atMs + limits.backupKeysTrustMs;
+    this.#mayBeImage = false;
     this.#pendingDraw = null;
   }
 
@@ -58,11 +63,10 @@ export class HistoryTrust {
     this.#hasStoppedWaiting = false;
   }
 
-  /** A node that has just started is the likeliest to be a copy, and its copier may only be slow. */
+  /** A slow copier is no sign that the store is away, so a node that may be an image waits longer. */
   onWaitExpired(): void {
     if (this.#pendingDraw === null) return;
-    const isFirstDraw = this.#trustedUntilMs === Number.NEGATIVE_INFINITY;
     const isOverdue = this.#clock.now() - this.#pendingDraw.atMs >= limits.backupFirstKeysMs;
-    this.#hasStoppedWaiting = this.#isStoreAway || !isFirstDraw || isOverdue;
+    this.#hasStoppedWaiting = this.#isStoreAway || !this.#mayBeImage || isOverdue;
   }
 }

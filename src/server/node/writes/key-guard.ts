@@ -48,6 +48,7 @@ export type KeyGuardDeps = {
   readonly clock: Clock;
   readonly appliedIndex: () => number;
   readonly heldRepliesMax: number;
+  readonly hasRestarted: boolean;
   /** Requests a backup upload now instead of at the next interval. */
   readonly requestUpload: () => void;
 };
@@ -85,7 +86,7 @@ export class KeyGuard {
 
   constructor(deps: KeyGuardDeps) {
     this.#deps = deps;
-    this.#trust = new HistoryTrust(deps.clock);
+    this.#trust = new HistoryTrust(deps.clock, deps.hasRestarted);
   }
 
   /**
@@ -94,6 +95,8 @@ export class KeyGuard {
    */
   get keysAtRisk(): KeysAtRisk | null {
     const [first] = this.#spacesRunningLow;
+    // A conflict has its own alarm and remedy.
+    if (this.#trust.hasConflict) return null;
     if (first === undefined || this.#backupStalledMs < limits.backupKeysAlarmMs) return null;
     const [space, { safeKeyCeiling, nextKey }] = first;
     return { space, isExhausted: nextKey >= safeKeyCeiling };

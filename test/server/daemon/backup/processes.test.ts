@@ -6,25 +6,25 @@ import { mkdirSync, readdirSync, renameSync, utimesSync, writeFileSync } from 'n
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterEach, expect, test } from 'vitest';
-import { Alarms } from '../../../src/core/health/index.ts';
-import { openStore } from '../../../src/io/object-store/index.ts';
-import { systemClock } from '../../../src/io/system/index.ts';
+import { Alarms } from '../../../../src/core/health/index.ts';
+import { openStore } from '../../../../src/io/object-store/index.ts';
+import { systemClock } from '../../../../src/io/system/index.ts';
 import {
   findCluster,
   initStore,
   restore,
   startNextEpoch,
-} from '../../../src/server/backup/index.ts';
-import { CopierProcess } from '../../../src/server/daemon/copier-process.ts';
-import { forkMaintenance } from '../../../src/server/daemon/maintenance-process.ts';
-import { createForkedSearch } from '../../../src/server/daemon/search-process.ts';
-import { computeChecksum } from '../../../src/server/values/index.ts';
-import { startProgram } from '../../cli/program.ts';
-import { nodeTls } from '../../support/certificates.ts';
-import { until } from '../../support/until.ts';
-import { silentLogger } from '../api/rpc/support/silent.ts';
-import { createBackupFixture } from '../backup/fixture.ts';
-import { TestNodes } from './support/test-nodes.ts';
+} from '../../../../src/server/backup/index.ts';
+import { CopierProcess } from '../../../../src/server/daemon/copier-process.ts';
+import { forkMaintenance } from '../../../../src/server/daemon/maintenance-process.ts';
+import { createForkedSearch } from '../../../../src/server/daemon/search-process.ts';
+import { computeChecksum } from '../../../../src/server/values/index.ts';
+import { startProgram } from '../../../cli/program.ts';
+import { nodeTls } from '../../../support/certificates.ts';
+import { until } from '../../../support/until.ts';
+import { silentLogger } from '../../api/rpc/support/silent.ts';
+import { createBackupFixture } from '../../backup/fixture.ts';
+import { TestNodes } from '../support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -42,7 +42,7 @@ async function createStore(name) {
     keyFile: null,
     everyMs: 100,
     keep: { everyMs: 7 * dayMs, dailyMs: 30 * dayMs },
-    program: join(import.meta.dirname, '../../../bin/doozerd.js'),
+    program: join(import.meta.dirname, '../../../../bin/doozerd.js'),
   };
   return { folder, backupStore, backup };
 }

@@ -2,16 +2,16 @@
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { limits } from '../../../src/base/index.ts';
-import { Alarms } from '../../../src/core/health/index.ts';
-import { openStore } from '../../../src/io/object-store/index.ts';
-import { initStore } from '../../../src/server/backup/index.ts';
-import { CopierProcess } from '../../../src/server/daemon/copier-process.ts';
-import { restoreInto } from '../../../src/server/daemon/index.ts';
-import { FakeClock } from '../../support/fake-clock.ts';
-import { until } from '../../support/until.ts';
-import { silentLogger } from '../api/rpc/support/silent.ts';
-import { TestNodes } from './support/test-nodes.ts';
+import { limits } from '../../../../src/base/index.ts';
+import { Alarms } from '../../../../src/core/health/index.ts';
+import { openStore } from '../../../../src/io/object-store/index.ts';
+import { initStore } from '../../../../src/server/backup/index.ts';
+import { CopierProcess } from '../../../../src/server/daemon/copier-process.ts';
+import { restoreInto } from '../../../../src/server/daemon/index.ts';
+import { FakeClock } from '../../../support/fake-clock.ts';
+import { until } from '../../../support/until.ts';
+import { silentLogger } from '../../api/rpc/support/silent.ts';
+import { TestNodes } from '../support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -21,7 +21,7 @@ test('K2: keys issued through a follower and a replica while the store is unreac
   mkdirSync(url);
   await initStore({ store: await openStore(url, {}), key: null }, true);
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
-  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const program = join(import.meta.dirname, '../../../../bin/doozerd.js');
   const backup = { url, keyFile: null, everyMs: 100, keep, program };
   const leader = await nodes.start('a', { backup, minVoters: 1 });
   const follower = await nodes.start('b', { attach: [leader.address] });

@@ -3,9 +3,9 @@
 import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
-import { startProgram } from '../../cli/program.ts';
-import { until } from '../../support/until.ts';
-import { findStableAddress, runOfflineCommand, TestNodes } from './support/test-nodes.ts';
+import { startProgram } from '../../../cli/program.ts';
+import { until } from '../../../support/until.ts';
+import { findStableAddress, runOfflineCommand, TestNodes } from '../support/test-nodes.ts';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.end());
@@ -21,7 +21,7 @@ async function createStore(name) {
   mkdirSync(url);
   expect((await doozer('backup', 'init', url)).status).toBe(0);
   const keep = { everyMs: 86_400_000, dailyMs: 86_400_000 };
-  const program = join(import.meta.dirname, '../../../bin/doozerd.js');
+  const program = join(import.meta.dirname, '../../../../bin/doozerd.js');
   return { url, keyFile: null, everyMs: 100, keep, program };
 }
 
@@ -94,7 +94,7 @@ test('a copy that loses the race blocks the automatic restore until the real clu
   const { status, text } = await doozer('backup', 'status', '--address', production.node.address);
   expect([status, text]).toEqual([
     1,
-    expect.stringContaining(`doozer backup confirm --cluster test`),
+    expect.stringMatching(/doozer backup confirm --cluster [A-Z2-7]{16} /),
   ]);
   expect((await doozer('backup', 'list', backup.url)).text).toMatch(/ 2 fork /);
   expect((await doozer('backup', 'get', backup.url, '/ctl/keys/short')).text).toContain(
