@@ -500,6 +500,7 @@ export class Copier {
       }
       if (!(await this.#upload(end, await this.#node.readMoreEntries(response, signal)))) {
         this.#epoch.storedLogEnd = null;
+        this.#nextStoreCheckAtMs = 0;
         return limits.backupRetryMsMin;
       }
     } else this.#setStoredEnd(end);
@@ -570,7 +571,7 @@ export class Copier {
     return end;
   }
 
-  /** Returns false if another copier has linked entries that the node does not have yet. */
+  /** Returns false if the stored end must be read again, because another copier is ahead or the store has changed. */
   async #upload(end: StoredLogEnd, own: NodeResponse): Promise<boolean> {
     const response = await this.#currentHistory.linkEntries(
       own,
@@ -588,7 +589,10 @@ export class Copier {
     );
     const digests = this.#fences.addTo(agreed, response.entries);
     this.#backlog.recordCommitted(response.committed.index);
-    this.#setStoredEnd(await storeIncrement(this.#deps, end, { ...response, digests }, clocks));
+    const uploaded = await storeIncrement(this.#deps, end, { ...response, digests }, clocks);
+    // A rollback of the store during the upload leaves a gap before it.
+    if (await this.#isLastObjectMissing(end)) return false;
+    this.#setStoredEnd(uploaded);
     this.#uploadedAtMs = this.#deps.clock.now();
     this.#epoch.listingStartIndex = end.lastEntry.index + 1;
     this.#epoch.uploadedDigestIndex = Math.max(

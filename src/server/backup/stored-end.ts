@@ -60,26 +60,34 @@ export const isStoredEnd = async (
 ): Promise<boolean> => ((await findLatestIncrement(backupStore, lineage))?.lastIndex ?? 0) <= index;
 
 /**
- * Finds the last stored entry. Damaged objects are ignored, so their entries are copied again. The
- * search goes backwards from the estimate `near`, because one day can have 100,000 objects.
+ * Finds the last stored entry. Damaged objects are ignored, and so is an increment after a gap, so
+ * their entries are copied again. The search goes backwards from the estimate `near`, because one day
+ * can have 100,000 objects.
  */
 export async function readStoredEnd(
   backupStore: BackupStore,
   lineage: Lineage,
   near = 0,
 ): Promise<StoredLogEnd> {
-  let logs: StoredIncrement[] = [];
-  for (let back = 1000; logs.length === 0 && back < 10 * near; back *= 10) {
-    logs = await listIncrements(backupStore.store, lineage, Math.max(0, near - back));
-  }
-  if (logs.length === 0) logs = await listIncrements(backupStore.store, lineage);
   const fulls = await listFullCopies(backupStore.store, lineage);
+  let logs: StoredIncrement[] = [];
+  const followsOther = ({ firstIndex }: StoredIncrement): boolean =>
+    firstIndex === 1 ||
+    fulls.some(({ index }) => index >= firstIndex - 1) ||
+    logs.some((log) => log.firstIndex < firstIndex && log.lastIndex >= firstIndex - 1);
+  for (let back = 1000; ; back *= 10) {
+    const from = Math.max(0, near - back);
+    logs = await listIncrements(backupStore.store, lineage, from);
+    const last = logs.at(-1);
+    if (from === 0 || (last !== undefined && followsOther(last))) break;
+  }
   // A log that starts neither at index 1 nor at a full copy cannot be restored.
   const first = await firstObject(backupStore.store.list(`${logPrefix(lineage)}/`));
   if (fulls.length === 0 && (first === null || parseIncrementName(first.name)?.firstIndex !== 1))
     return emptyEnd;
   const ends = [...logs.map((log) => ({ ...log, index: log.lastIndex })), ...fulls];
   for (const end of ends.sort((a, b) => b.index - a.index)) {
+    if (!('prefix' in end || followsOther(end))) continue;
     try {
       return 'prefix' in end
         ? await readFullCopyEnd(backupStore, end)

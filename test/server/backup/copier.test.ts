@@ -239,6 +239,23 @@ test('uploads the missing entries again after the store is rolled back', async (
   expect((await restored()).lastEntry.index).toBe(cluster.index);
 });
 
+test('closes the gap if the store is rolled back during an upload', async () => {
+  const { clock, fakeCluster, store, copier, busy, restored } = await createBackupFixture();
+  copier();
+  await busy(2);
+  const earlier = new Set(store.objects.keys());
+  await busy(3);
+  store.chooseFault = (call) => {
+    if (call !== 'create') return null;
+    for (const name of store.objects.keys()) if (!earlier.has(name)) store.objects.delete(name);
+    store.chooseFault = () => null;
+    return null;
+  };
+  await busy(1);
+  await clock.advance(2000);
+  expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
+});
+
 test('encrypts objects and reports a missing or wrong key', async () => {
   const key = parseBackupKey(utf8('\ufeff  a key of more than thirty-two characters\r\n'), 'key');
   expect(key).toEqual(parseBackupKey(utf8('a key of more than thirty-two characters'), 'key'));

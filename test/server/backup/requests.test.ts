@@ -67,7 +67,7 @@ test('continuous writes cost what the manual says', async () => {
     clock.after(250, write);
   };
   write();
-  expect(Math.round(await dollarsPerMonth())).toBe(55);
+  expect(Math.round(await dollarsPerMonth())).toBe(57);
 });
 
 test('the periodic checkpoints of a long lease add little to the S3 cost, and do not delay the upload of a write', async () => {
