@@ -19,39 +19,39 @@ const released: PeerHello = {
 
 test('both ends reject a link if one release does not support the behaviour version of the cluster', () => {
   expect(checkHellos(helloAt(2), released)).toBeNull();
-  const reason = 'version: peer speaks 2 to 3, this node 4 to 9; upgrade the older node';
+  const reason = 'version: peer speaks 2 to 3, this node 4 to 10; upgrade the older node';
   expect(checkHellos(helloAt(3), released)).toContain(reason);
-  expect(checkHellos(released, helloAt(3))).toContain('peer speaks 4 to 9, this node 2 to 3');
+  expect(checkHellos(released, helloAt(3))).toContain('peer speaks 4 to 10, this node 2 to 3');
 });
 
 test('a node of release 0.2.0 is accepted as a peer until the cluster moves to behaviour version 4', () => {
   const previous = { ...released, version: 4, oldestVersion: 4 };
   expect(checkHellos(helloAt(3), previous)).toBeNull();
-  expect(checkHellos(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 9');
+  expect(checkHellos(helloAt(4), previous)).toContain('peer speaks 4 to 4, this node 5 to 10');
 });
 
 test('a node of release 0.3.0 is accepted as a peer until the cluster moves to behaviour version 5', () => {
   const previous = { ...released, version: 5, oldestVersion: 5 };
   expect(checkHellos(helloAt(4), previous)).toBeNull();
-  expect(checkHellos(helloAt(5), previous)).toContain('peer speaks 5 to 5, this node 6 to 9');
+  expect(checkHellos(helloAt(5), previous)).toContain('peer speaks 5 to 5, this node 6 to 10');
 });
 
 test('a node of release 0.4.0 is accepted as a peer until the cluster moves to behaviour version 6', () => {
   const previous = { ...released, version: 6, oldestVersion: 6 };
   expect(checkHellos(helloAt(5), previous)).toBeNull();
-  expect(checkHellos(helloAt(6), previous)).toContain('peer speaks 6 to 6, this node 7 to 9');
+  expect(checkHellos(helloAt(6), previous)).toContain('peer speaks 6 to 6, this node 7 to 10');
 });
 
 test('a node of release 0.5.0 is accepted as a peer until the cluster moves to behaviour version 7', () => {
   const previous = { ...released, version: 7, oldestVersion: 7 };
   expect(checkHellos(helloAt(6), previous)).toBeNull();
-  expect(checkHellos(helloAt(7), previous)).toContain('peer speaks 7 to 7, this node 8 to 9');
+  expect(checkHellos(helloAt(7), previous)).toContain('peer speaks 7 to 7, this node 8 to 10');
 });
 
 test('a node of release 0.6.0 is accepted as a peer until the cluster moves to behaviour version 8', () => {
   const previous = { ...released, version: 8, oldestVersion: 8 };
   expect(checkHellos(helloAt(7), previous)).toBeNull();
-  expect(checkHellos(helloAt(8), previous)).toContain('peer speaks 8 to 8, this node 9 to 9');
+  expect(checkHellos(helloAt(8), previous)).toContain('peer speaks 8 to 8, this node 9 to 10');
 });
 
 test('closes an existing link to an older release when the behaviour version is raised', () => {
