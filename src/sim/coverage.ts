@@ -103,6 +103,9 @@ const countersUnusedWithOldCopies: readonly string[] = [
   'disk.valueFilesDamaged',
 ];
 
+/** Runs that end in a total loss have no lasting faults before it, and no final check of a slow link. */
+const countersUnusedWithBackup: readonly string[] = ['moves', 'rots', 'slowLinkChecks'];
+
 /** Runs that restore old copies or a backup have neither replicas nor etcd's member calls. */
 const countersUnusedWithRestores = [
   'replicaConnections',
@@ -168,6 +171,7 @@ export function findCoverageGaps(
     if (countersUnusedWithRestores.includes(name) && (oldCopies === true || backup === true))
       continue;
     if (oldCopies === true && countersUnusedWithOldCopies.includes(name)) continue;
+    if (backup === true && countersUnusedWithBackup.includes(name)) continue;
     // A small batch may miss rare events by chance, so require only a third of the share.
     const ownRuns = name in floorsWithImages ? imageRuns : runs - imageRuns;
     const required = Math.floor((floor * ownRuns) / 3000);
