@@ -176,8 +176,12 @@ export const connectionsLimits = {
   tlsAuthorityCertificatesMax: 16,
   /** A certificate that a node issues is valid from this long ago, for machines whose clock is behind. */
   tlsBackdateMs: 86_400_000,
-  /** Idle time before TCP keepalive probes start, which detect a machine that has vanished. */
+  /**
+   * Idle time before TCP keepalive probes start, which detect a machine that has vanished. A connection
+   * whose data stays unacknowledged for this long is closed. The second value is the interval of that check.
+   */
   keepAliveMs: 60_000,
+  deadClientCheckMs: 10_000,
   /**
    * The timeout for a plain HTTP connection that sends nothing or does not finish its request
    * headers.

@@ -34,5 +34,6 @@ export { type OpenPort, PortBinder } from './port-binder.ts';
 export { systemRandom } from './random.ts';
 export { createScratchDisk } from './scratch-disk.ts';
 export { type HttpRequestHead, sendText, type TextResponse } from './send-text.ts';
+export { countUnansweredPackets, toTcpKey } from './tcp-table.ts';
 export { createTemporaryDisk } from './temporary-disk.ts';
 export { isSocketPath } from './unix-socket.ts';

@@ -8,6 +8,7 @@ import type { ConnectionPurpose } from '../../../protocol/native/index.ts';
 import type { ConnectionRejection } from '../http/index.ts';
 import type { ConnectionUsage, OpenConnection } from '../rpc/index.ts';
 import type { ConnectionLimiter } from './connection-limiter.ts';
+import { DeadClientDetector } from './dead-clients.ts';
 import { rejectSocket } from './http-server.ts';
 import type { ConnectionCounts } from './metrics.ts';
 import { certificateRequiredMessage, type ListenerTls } from './tls.ts';
@@ -93,11 +94,13 @@ export class ListenerPort {
    * report which raw socket a TLS socket wraps.
    */
   readonly #handshakingSockets = new Map<string, Socket>();
+  readonly #deadClientDetector: DeadClientDetector;
   #pastSocketsReceivedBytes = 0;
   #pastSocketsSentBytes = 0;
 
   constructor(deps: ListenerPortDeps) {
     this.#deps = deps;
+    this.#deadClientDetector = new DeadClientDetector(deps);
     const { tls } = deps;
     const tlsServer = tls === null ? null : this.#createSecureServer(tls);
     this.#tlsServer = tlsServer;
@@ -293,8 +296,7 @@ export class ListenerPort {
     const { binaryProtocol, clock, limiter } = this.#deps;
     this.#acceptedAtMsBySocket.set(socket, clock.now());
     this.#unownedSockets.add(socket);
-    // A client may stay idle for days, so TCP keep-alive detects dead machines.
-    socket.setKeepAlive(true, limits.keepAliveMs);
+    this.#deadClientDetector.watch(socket);
     const full = limiter.exceededLimit(socket);
     const onSilence = (): void => {
       if (full !== null) limiter.recordRejectionAndRaiseAlarm(socket, full);
