@@ -37,7 +37,8 @@ import {
 import { bindMethods } from './bind-methods.ts';
 import type { ClientComponents } from './components.ts';
 import { type Config, type ConfigOptions, openConfig } from './config/config.ts';
-import { isSchema, type Schema, separateSchema, validateJson } from './config/schema.ts';
+import { validateJson } from './config/run-schema.ts';
+import { isSchema, type Schema, separateSchema } from './config/schema.ts';
 import { type Event, FileContent, WalkedFile } from './data/bodies.ts';
 import { cancellableIterator } from './data/cancellable-iterator.ts';
 import { registerChangesSource } from './data/changes.ts';

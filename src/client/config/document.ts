@@ -10,6 +10,7 @@ import {
   maskMessages,
   parseDocument,
 } from '../../core/documents/index.ts';
+import { runSchema } from './run-schema.ts';
 import { InvalidValueError, listIssuePath, type Schema, type SchemaIssue } from './schema.ts';
 import type { NextTurn } from './turns.ts';
 
@@ -57,7 +58,7 @@ export async function validateDocument<Value>(
   const nextTurn = body.length > singleTurnBytesMax ? yieldTurn : () => Promise.resolve();
   const document = await parser.parse(stored, nextTurn);
   await nextTurn();
-  const result = await schema['~standard'].validate(document);
+  const result = await runSchema(schema, document);
   if (!result.issues) return result.value;
   const issues = Array.from(result.issues);
   await nextTurn();

@@ -6,7 +6,7 @@ export type PromiseGuard = <Result>(run: () => Result | Promise<Result>) => Prom
 
 let guard: PromiseGuard = async (run) => run();
 
-/** Sets the guard for the validations of all configurations. */
+/** Sets the guard for all validations. */
 export function setPromiseGuard(next: PromiseGuard): void {
   guard = next;
 }

@@ -1,5 +1,12 @@
-// Calls a schema, around the faults of zod's `validate` with asynchronous schemas.
-import type { Schema, SchemaIssue } from './schema.ts';
+// The only caller of a schema's `validate`. It avoids the faults of zod's with asynchronous schemas.
+import { guardPromises } from './promise-guard.ts';
+import {
+  InvalidValueError,
+  listIssueKeys,
+  type Schema,
+  type SchemaIssue,
+  type SchemaResult,
+} from './schema.ts';
 
 type Issue = SchemaIssue & { readonly received?: unknown };
 type Result = { readonly value?: unknown; readonly issues?: readonly Issue[] | null | undefined };
@@ -8,7 +15,14 @@ type ZodSchema = {
   readonly safeParseAsync?: (input: unknown) => Promise<{ data?: unknown; error?: Result }>;
 };
 
-export async function runSchema(schema: Schema, input: unknown): Promise<Result> {
+/** A promise that the schema abandons cannot end the program. @throws what the schema throws. */
+export const runSchema = <Value>(
+  schema: Schema<Value>,
+  input: unknown,
+): Promise<SchemaResult<Value>> =>
+  guardPromises(() => validate(schema, input)) as Promise<SchemaResult<Value>>;
+
+async function validate(schema: Schema, input: unknown): Promise<Result> {
   const zod = schema as ZodSchema;
   if (zod['~standard'].vendor !== 'zod' || zod.safeParseAsync === undefined)
     return schema['~standard'].validate(input);
@@ -20,4 +34,20 @@ export async function runSchema(schema: Schema, input: unknown): Promise<Result>
   }
   const { data, error } = await zod.safeParseAsync(input);
   return { value: data, issues: error?.issues };
+}
+
+/** Validates the JSON value of the file at `path`. @throws InvalidValueError. */
+export async function validateJson<Value>(
+  schema: Schema<Value>,
+  path: string,
+  json: unknown,
+): Promise<Value> {
+  const result = await runSchema(schema, json);
+  if (!result.issues) return result.value;
+  throw new InvalidValueError(
+    Array.from(result.issues, (issue) => {
+      const field = listIssueKeys(issue).join('.');
+      return { path, message: field === '' ? issue.message : `${field}: ${issue.message}` };
+    }),
+  );
 }

@@ -57,19 +57,3 @@ export const listIssuePath = ({ path }: SchemaIssue): (string | number)[] =>
   });
 
 export const listIssueKeys = (issue: SchemaIssue): string[] => listIssuePath(issue).map(String);
-
-/** Validates the JSON value of the file at `path`. @throws InvalidValueError. */
-export async function validateJson<Value>(
-  schema: Schema<Value>,
-  path: string,
-  json: unknown,
-): Promise<Value> {
-  const result = await schema['~standard'].validate(json);
-  if (!result.issues) return result.value;
-  throw new InvalidValueError(
-    Array.from(result.issues, (issue) => {
-      const field = listIssueKeys(issue).join('.');
-      return { path, message: field === '' ? issue.message : `${field}: ${issue.message}` };
-    }),
-  );
-}

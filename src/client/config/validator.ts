@@ -1,6 +1,5 @@
 // Validates the parts in their current forms, and attributes the schema's issues to them.
 import type { KeyListener, Part } from './parts.ts';
-import { guardPromises } from './promise-guard.ts';
 import { runSchema } from './run-schema.ts';
 import { InvalidValueError, listIssueKeys, type Schema, type SchemaIssue } from './schema.ts';
 import { type NextTurn, visitInTurns } from './turns.ts';
@@ -22,7 +21,6 @@ export class Validator<Value> {
   /** Bounds a search for readings. */
   readonly validationsMax: number;
   readonly #schema: Schema<Value>;
-  #validationCount = 0;
 
   constructor(schema: Schema<Value>, root: Part, nextTurn: NextTurn) {
     this.#schema = schema;
@@ -37,12 +35,9 @@ export class Validator<Value> {
     await this.nextTurn();
     const input = this.root.toValue(onKey);
     await this.nextTurn();
-    const run = () => runSchema(this.#schema, input);
-    // The guard slows all promises down, so the one validation by declared types does without it.
-    const isProbe = this.#validationCount++ > 0 || !this.root.isDeclared || onKey !== undefined;
-    const result = await (isProbe ? guardPromises(run) : run());
+    const result = await runSchema(this.#schema, input);
     await this.nextTurn();
-    if (!result.issues) return { value: result.value as Value };
+    if (!result.issues) return { value: result.value };
     const issues = Array.from(result.issues);
     return { rejected: await this.findRejected(issues), issues };
   }

@@ -1,32 +1,46 @@
 // Implements `PromiseGuard` with V8's promise hooks.
 
+const owned = new WeakSet<Promise<unknown>>();
+const created: Promise<unknown>[] = [];
+let isInside = false;
+/** The open calls share one set of hooks, because each hook runs for every promise of the process. */
+let openCount = 0;
+let stopHooks = (): void => undefined;
+
+function leave(): void {
+  isInside = false;
+  for (const promise of created.splice(0)) promise.catch(() => undefined);
+}
+
+const guardHooks: Hooks = {
+  init: (promise) => {
+    if (!isInside) return;
+    owned.add(promise);
+    created.push(promise);
+  },
+  before: (promise) => {
+    isInside = owned.has(promise);
+  },
+  after: leave,
+};
+
 /** Calls `run`, and marks the promises that it and its continuations create as handled. */
 export async function handleAbandonedPromises<Result>(
   run: () => Result | Promise<Result>,
 ): Promise<Result> {
-  const owned = new WeakSet<Promise<unknown>>();
-  const created: Promise<unknown>[] = [];
-  let isInside = false;
-  const leave = (): void => {
-    isInside = false;
-    for (const promise of created.splice(0)) promise.catch(() => undefined);
-  };
-  const stop = startHooks({
-    init: (promise) => {
-      if (!isInside) return;
-      owned.add(promise);
-      created.push(promise);
-    },
-    before: (promise) => {
-      isInside = owned.has(promise);
-    },
-    after: leave,
-  });
+  if (openCount++ === 0) stopHooks = startHooks(guardHooks);
   const start = async (): Promise<Result> => run();
+  // A schema may itself call `getJson`.
+  const wasInside = isInside;
   isInside = true;
   const result = start();
   leave();
-  return result.finally(stop);
+  isInside = wasInside;
+  try {
+    return await result;
+  } finally {
+    if (--openCount === 0) stopHooks();
+  }
 }
 
 type Hooks = Record<'init' | 'before' | 'after', (promise: Promise<unknown>) => void>;

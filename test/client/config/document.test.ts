@@ -1,8 +1,9 @@
 // `config` on a document, with a real node.
 import { type } from 'arktype';
 import * as v from 'valibot';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
+import * as z3 from 'zod/v3';
 import { del, put } from '../../../src/client/connect/index.ts';
 import { useRealNode } from '../../cli/real-node.ts';
 import { until } from '../../support/until.ts';
@@ -103,3 +104,45 @@ test('getJson takes `issues: null` for success', async () => {
   const schema = { '~standard': { validate: (value) => ({ value, issues: null }) } };
   expect(await client().getJson('/null-issues', schema)).toBe(1);
 });
+
+const load = async (name) => {
+  if (name !== 'present') throw new Error(`cannot read ${name}`);
+  return name;
+};
+const loadNow = (name) => {
+  if (name !== 'present') throw new Error(`cannot read ${name}`);
+  return name;
+};
+
+test.each([
+  ['zod', z.object({ a: z.string().transform(load), b: z.string().transform(loadNow) })],
+  ['zod 3', z3.object({ a: z3.string().transform(load), b: z3.string().transform(loadNow) })],
+  [
+    'valibot',
+    v.objectAsync({
+      a: v.pipeAsync(v.string(), v.transformAsync(load)),
+      b: v.pipe(v.string(), v.transform(loadNow)),
+    }),
+  ],
+  ['ArkType', type({ a: type('string').pipe(load), b: type('string').pipe(loadNow) })],
+])(
+  'with %s, a schema that throws rejects the value, and abandons no promise',
+  async (name, schema) => {
+    const onUnhandled = vi.fn();
+    process.on('unhandledRejection', onUnhandled);
+    onTestFinished(() => process.off('unhandledRejection', onUnhandled));
+    const path = `/throws-${name.replace(' ', '')}.json`;
+    await client().setJson(path, { a: 'present', b: 'present' });
+    using config = await client().config(path, schema);
+    await until(async () => (await run(`config status ${path}`)).output !== '');
+    const bad = { a: 'missing', b: 'missing' };
+    expect(await run(`config apply ${path} --dry-run`, JSON.stringify(bad))).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining('cannot read missing'),
+    });
+    await client().setJson('/throws', bad);
+    await expect(client().getJson('/throws', schema)).rejects.toThrow('cannot read missing');
+    await new Promise(setImmediate);
+    expect([config.error, onUnhandled.mock.calls]).toEqual([null, []]);
+  },
+);
