@@ -5,7 +5,7 @@ import type { Schema } from './schema.ts';
 /** The keywords that say which type a value has, and the marks that `libraryOptions` adds. */
 export type JsonSchema = {
   readonly $ref?: string;
-  readonly type?: string | readonly string[];
+  type?: string | readonly string[];
   readonly const?: unknown;
   readonly enum?: readonly unknown[];
   readonly anyOf?: readonly JsonSchema[];
@@ -61,7 +61,9 @@ function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): voi
   const isResult = first?._zod.def.type === 'transform' || type === 'success';
   if (isResult || values?.some((one) => typeof one === 'bigint')) jsonSchema.isUndeclared = true;
   if (type === 'catch') jsonSchema.hasFallback = true;
-  if (coerce) jsonSchema.isCoerced = true;
+  // A coerced date would also take a boolean or null, as 1 January 1970.
+  if (coerce && type === 'date') jsonSchema.type = ['string', 'number'];
+  else if (coerce) jsonSchema.isCoerced = true;
   if (['optional', 'default', 'prefault'].includes(type)) jsonSchema.isOptional = true;
 }
 

@@ -9,7 +9,13 @@ import { readingsMax } from './readings.ts';
 import type { Schema } from './schema.ts';
 import type { NextTurn } from './turns.ts';
 import { avoidFallbacks } from './undeclared/fallbacks.ts';
-import { checkBooleans, checkInvented, findEscapedKeys, findTuples } from './undeclared/probes.ts';
+import {
+  checkBooleans,
+  checkInvented,
+  findEscapedKeys,
+  findTuples,
+  withdrawFalseDates,
+} from './undeclared/probes.ts';
 import { solveUnions } from './undeclared/unions.ts';
 import { advanceChoices, toError, Validator } from './validator.ts';
 
@@ -39,7 +45,8 @@ export async function parseDirectory<Value>(
   if (types !== null) await convert(root, types, nextTurn);
   const validator = new Validator(schema, root, nextTurn);
   await findTuples(validator);
-  const first = await findValid(validator);
+  let first = await findValid(validator);
+  if (withdrawFalseDates(first, validator)) first = await findValid(validator);
   await checkInvented(first, validator);
   const { value, ...ignored } = await avoidFallbacks(first, validator);
   await checkBooleans(validator);

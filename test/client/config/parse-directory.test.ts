@@ -324,3 +324,19 @@ test('a schema that can never be satisfied is given up', async () => {
   const endless = z.object({ next: z.lazy(() => endless) });
   await expect(parse(endless, {})).rejects.toThrow('/c/next/next');
 });
+
+test.each(['zod', 'zod 3', 'zod/mini'])(
+  'with %s, only a date or a number is coerced to a date',
+  async (name) => {
+    const { coerce, object, optional } = libraries[name];
+    const schema = object({ until: coerce.date() });
+    for (const until of ['off', 'yes', 'null', '', '~'])
+      await expect(parse(schema, { until }), until).rejects.toThrow('/c/until');
+    for (const until of ['2030-01-02', '1893542400000'])
+      expect(await parse(schema, { until })).toEqual({ until: new Date('2030-01-02') });
+    const hooks = { onWarning: vi.fn() };
+    expect(await parse(object({ until: optional(coerce.date()) }), { until: '' }, hooks)).toEqual(
+      {},
+    );
+  },
+);

@@ -101,6 +101,21 @@ export async function checkBooleans(validator: Validator<unknown>): Promise<void
   if (rejected.length > 0) throw toError(new Map(rejected));
 }
 
+/** Withdraws each boolean or null that a coercion has made 1 January 1970. Returns false if there is none. */
+export function withdrawFalseDates(value: unknown, { root }: Validator<unknown>): boolean {
+  const isWord = (reading: unknown): boolean => typeof reading === 'boolean' || reading === null;
+  const files = root.listDescendants().filter((file) => {
+    if (file.readings === null || file.isDeclared || !isWord(file.toValue())) return false;
+    const result = file.findIn(value);
+    return result instanceof Date && result.getTime() === Number(file.toValue());
+  });
+  for (const file of files) {
+    file.readings = file.forms.filter((reading) => !isWord(reading));
+    [file.choice, file.messages.length] = [0, 0];
+  }
+  return files.length > 0;
+}
+
 /** Keeps the gaps of each tuple open. Unlike a list, a tuple looks for items beyond the last. */
 export async function findTuples(validator: Validator<unknown>): Promise<void> {
   const { root } = validator;
