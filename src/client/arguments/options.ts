@@ -34,6 +34,7 @@ const flags: ReadonlySet<string> = new Set([
   'local',
   'onlyThese',
   'previous',
+  'skipEqual',
 ]);
 
 /**
@@ -317,6 +318,8 @@ export const configRules = {
   names: ['onError', 'local', 'cacheFile', ...callOptionNames],
   waitsForever: true,
 } as const satisfies OptionRules;
+
+export const configChangesRules = { names: ['signal', 'skipEqual'] } as const satisfies OptionRules;
 
 export const instanceRules = {
   names: [

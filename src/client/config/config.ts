@@ -3,7 +3,7 @@ import { limits } from '../../base/index.ts';
 import { forwardAbort, onAbort, pause } from '../../io/async/index.ts';
 import type { Added } from '../added.ts';
 import { checkInteger } from '../arguments/arguments.ts';
-import { captureOptions, loopRules, waitRules } from '../arguments/options.ts';
+import { captureOptions, configChangesRules, waitRules } from '../arguments/options.ts';
 import type { PathPrefix } from '../arguments/path-prefix.ts';
 import { bindMethods } from '../bind-methods.ts';
 import { cancellableIterator } from '../data/cancellable-iterator.ts';
@@ -12,6 +12,7 @@ import { withTimeout } from '../transport/with-timeout.ts';
 import type { EventOptions, PrivateFiles, WaitOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
 import { ConfigCache } from './cache.ts';
+import { areEqualValues } from './equal-values.ts';
 import { type ConfigClient, ConfigFeed } from './feed.ts';
 import { LiveConfig, toEndError } from './live-config.ts';
 import { ConfigReporter } from './reporter.ts';
@@ -38,11 +39,14 @@ export type Config<Value> = {
   readonly error: Error | null;
   /**
    * Yields the current value, and the latest one after each valid update. Ends when you leave the
-   * loop, abort the signal or close the configuration.
+   * loop, abort the signal or close the configuration. With `skipEqual`, it skips a value that equals
+   * the last one yielded, as after an edited comment.
    *
    * @throws ERR_WRONG_CLUSTER or ERR_ACCESS_DENIED if the updates have ended for that reason.
    */
-  readonly changes: (options?: EventOptions) => AsyncIterableIterator<Value, undefined>;
+  readonly changes: (
+    options?: EventOptions & { readonly skipEqual?: boolean },
+  ) => AsyncIterableIterator<Value, undefined>;
   /** Stops the updates. Closing the client does that too. */
   readonly close: () => void;
   /** Supports `using`, which calls `close`. */
@@ -235,10 +239,11 @@ class OpenConfig<Value> {
     return this.value;
   }
 
-  changes(options: EventOptions = {}): AsyncIterableIterator<Value, undefined> {
-    return cancellableIterator(captureOptions(options, loopRules), ({ signal }) =>
-      this.#stream(signal),
-    );
+  changes(
+    options: EventOptions & { readonly skipEqual?: boolean } = {},
+  ): AsyncIterableIterator<Value, undefined> {
+    const { skipEqual = false, ...bounds } = captureOptions(options, configChangesRules);
+    return cancellableIterator(bounds, ({ signal }) => this.#stream(signal, skipEqual));
   }
 
   close(): void {
@@ -249,15 +254,16 @@ class OpenConfig<Value> {
     this.close();
   }
 
-  async *#stream(signal: AbortSignal): AsyncGenerator<Value, undefined> {
+  async *#stream(signal: AbortSignal, skipsEqual: boolean): AsyncGenerator<Value, undefined> {
     const { closing, live } = this.#parts;
-    for (let yielded: unknown = null; ; ) {
-      await live.waitUntil(() => live.current !== yielded, signal);
+    for (let seen: typeof live.current = null; ; ) {
+      await live.waitUntil(() => live.current !== seen, signal);
       if (signal.aborted) return;
       if (live.failure !== null) throw live.failure;
       if (closing.signal.aborted) return;
-      yielded = live.current;
-      yield this.value;
+      const isSkipped = skipsEqual && seen !== null && areEqualValues(seen.value, this.value);
+      seen = live.current;
+      if (!isSkipped) yield this.value;
     }
   }
 }

@@ -146,3 +146,33 @@ test.each([
     expect([config.error, onUnhandled.mock.calls]).toEqual([null, []]);
   },
 );
+
+test('changes skips an equal value only on request, and only if it can compare it', async () => {
+  class Opaque {}
+  const schema = z.object({
+    hosts: z.array(z.string()).transform((hosts) => new Set(hosts)),
+    since: z.coerce.date(),
+    opaque: z.boolean().transform((isOn) => isOn && new Opaque()),
+  });
+  const text = 'hosts: [a]\nsince: 2030-01-01\nopaque: false\n';
+  await client().set('/equal.yaml', text);
+  using config = await client().config('/equal.yaml', schema);
+  const counts = [0, 0];
+  for (const [i, skipEqual] of [false, true].entries())
+    void (async () => {
+      for await (const _ of config.changes({ skipEqual })) counts[i]++;
+    })();
+  await until(() => counts[1] === 1);
+  const withOpaque = text.replace('false', 'true');
+  for (const [next, expected] of [
+    [`# A comment\n${text}unread: 1`, [2, 1]],
+    [text.replace('[a]', '[b]'), [3, 2]],
+    [text.replace('[a]', '[b]').replace('2030', '2031'), [4, 3]],
+    [withOpaque, [5, 4]],
+    [`${withOpaque}# A comment`, [6, 5]],
+  ]) {
+    await config.waitForRevision(await client().set('/equal.yaml', next));
+    await new Promise(setImmediate);
+    expect(counts).toEqual(expected);
+  }
+});
