@@ -2,7 +2,7 @@ import { limits } from '../../base/index.ts';
 import { isCollection } from '../../core/documents/index.ts';
 
 /** Returns the contents of the built-in types that schemas produce, and `null` for any other value. */
-function listContents(value: object): unknown[] | null {
+function listContents(value: unknown): unknown[] | null {
   if (isCollection(value))
     return Object.entries(value)
       .sort(([a], [b]) => (a < b ? -1 : 1))
