@@ -3,10 +3,18 @@ import type { Advice } from './types.ts';
 
 const startNewNode: Advice['fillSlot'] = ({ backup, clusterName, leaderAddress }) => {
   const store = backup?.store ? ['--backup', backup.store] : [];
-  const key = store.length > 0 && backup?.keyFingerprint ? ['--backup-key', 'FILE'] : [];
+  const key = store.length > 0 && backup?.keyFingerprint ? ', backup key' : '';
   const at = ['--listen', 'HOST:8046', '--join', leaderAddress ?? 'HOST:8046'];
-  const words = ['doozerd', '--cluster', clusterName, ...at, ...store, ...key];
-  return `on a new machine, use the others' --config file or, with the same secrets and TLS options: \`${formatShellCommand(words)}\``;
+  const words = ['doozerd', '--cluster', clusterName, ...at, ...store];
+  return `on a new machine, use the others' --config file or, with the same secrets${key} and TLS options: \`${formatShellCommand(words)}\``;
+};
+
+const removeMember: Advice['removeMember'] = (nodeId) => `\`doozer kick ${nodeId}\``;
+
+const replaceMember: Advice['replaceMember'] = (cluster, lostIds, spares) => {
+  if (spares.length === 0) return startNewNode(cluster);
+  const kick = `run ${lostIds.map(removeMember).join(' or ')}, and the spare at ${spares.join(' or ')} takes its place`;
+  return spares.length < lostIds.length ? `${kick}; for another, ${startNewNode(cluster)}` : kick;
 };
 
 export const doozerdAdvice: Advice = {
@@ -24,11 +32,11 @@ export const doozerdAdvice: Advice = {
   transferLeadership: '`doozer transfer`',
   checkDirectory: '`doozerd check DIR`',
 
-  replaceMember: startNewNode,
+  replaceMember,
   fillSlot: startNewNode,
   addVoter: (cluster) => `${startNewNode(cluster)}, and then \`doozer promote HOST:8046\``,
   promote: (address) => `\`doozer promote ${address}\``,
-  removeMember: (nodeId) => `\`doozer kick ${nodeId}\``,
+  removeMember,
   startInitialMembers:
     'start the other seeds; if they are gone for good, restart this node without --seed',
 

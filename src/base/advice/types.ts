@@ -29,7 +29,12 @@ export type Advice = {
   readonly transferLeadership: string;
   readonly checkDirectory: string;
 
-  readonly replaceMember: (cluster: ClusterToJoin) => string;
+  /** `spares` are the addresses of those that are ready to vote. */
+  readonly replaceMember: (
+    cluster: ClusterToJoin,
+    lostIds: readonly string[],
+    spares: readonly string[],
+  ) => string;
   readonly fillSlot: (cluster: ClusterToJoin) => string;
   readonly addVoter: (cluster: ClusterToJoin) => string;
   readonly promote: (address: string) => string;

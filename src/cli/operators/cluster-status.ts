@@ -10,6 +10,9 @@ import {
   firstObstacle,
   formatObstacle,
   formatRestartAdvice,
+  isCaughtUp,
+  isResponsive,
+  isUnresponsive,
   isWarning,
   listVotersInAlarm,
 } from '../../core/health/index.ts';
@@ -180,8 +183,8 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   const problems = [
     ...foreignNodeProblems(freshestHealth, strangers),
     ...alarms.map((alarm): StatusProblem => ({ ...alarm, at: null })),
-    ...unresponsiveMemberProblems(members, reported, strangers, advice),
-    ...catchingUpProblems(hasLeader, members, reported),
+    ...unresponsiveMemberProblems(members, reported, strangers, view),
+    ...catchingUpProblems(view, members, reported),
     ...members.flatMap((one) => alarmProblems(one.address, listOwnAlarms(one, hasLeader))),
     ...unresponsiveReplicaProblems(replicas),
     ...missingReplicaProblems(missingReplicas),
@@ -195,8 +198,8 @@ export function summariseCluster(survey: ClusterSurvey): ClusterStatus {
   ];
   const reason = [
     ...explainForeignNodes(freshestHealth, strangers),
-    ...summaryReasons(hasLeader, members, freshestHealth.emptySlots, alarms),
-    ...catchingUpProblems(hasLeader, members, reported).map(({ cause }) => cause),
+    ...summaryReasons(view, members, alarms),
+    ...catchingUpProblems(view, members, reported).map(({ cause }) => cause),
     ...replicas.flatMap(explainUnreadyReplica),
     ...explainMissingReplicas(missingReplicas),
   ];
@@ -323,22 +326,27 @@ function adviceIfReplaced(
   one: MemberStatus,
   members: readonly MemberStatus[],
   strangers: readonly ForeignNode[],
-  advice: Advice,
+  view: ClusterView,
 ): string | null {
+  const kick = adviseKick(one, view);
   if (strangers.some(({ address }) => address === one.address)) {
     // A superseded cluster accepts no writes, so repairing its membership would not help.
     if (members.some(({ alarms }) => alarms.some(({ name }) => name === 'superseded')))
       return `if ${one.address} is the successor and you keep it, stop the other nodes, move their data directories aside, and start them again`;
-    return `start ${one.node} with its data directory at another address; ${kickAdvice(one, advice)}`;
+    if (view.leaderAddress !== null && isResponsive(one, view)) return null;
+    return `start ${one.node} with its data directory at another address${kick === null ? '' : `; ${kick}`}`;
   }
   const hasSuccessor = members.some(
     ({ address, node, reason }) => reason === null && address === one.address && node !== one.node,
   );
-  return hasSuccessor ? kickAdvice(one, advice) : null;
+  return hasSuccessor ? kick : null;
 }
 
-const kickAdvice = ({ node }: MemberStatus, { removeMember }: Advice): string =>
-  `if it is permanently lost, run ${removeMember(node)}`;
+/** A member that this machine cannot reach may be working, so only the leader's report justifies a removal. */
+const adviseKick = (one: MemberStatus, view: ClusterView): string | null =>
+  view.leaderAddress !== null && isUnresponsive(one, view)
+    ? `if it is permanently lost, run ${getAdvice(view.program).removeMember(one.node)}`
+    : null;
 
 /** Extends the advice on a lost quorum, if a replica has more than every member that responds. */
 function addReplicaAdvice(next: string, advice: Advice, healths: readonly Health[]): string {
@@ -358,9 +366,7 @@ function adviceForAlarm(
   if (name !== 'voter-silent') return next;
   const named = listVotersInAlarm(name, view);
   const silent = members.filter(({ node, reason }) => reason !== null && named.includes(node));
-  const replaced = silent.flatMap(
-    (one) => adviceIfReplaced(one, members, strangers, getAdvice(view.program)) ?? [],
-  );
+  const replaced = silent.flatMap((one) => adviceIfReplaced(one, members, strangers, view) ?? []);
   // Keep the alarm's own advice unless all unresponsive voters were replaced. Both lists are empty
   // if the voter responds to this command and only the leader cannot reach it.
   const others = replaced.length === 0 || replaced.length < silent.length ? [next] : [];
@@ -375,29 +381,28 @@ function unresponsiveMemberProblems(
   members: readonly MemberStatus[],
   reported: readonly string[],
   strangers: readonly ForeignNode[],
-  advice: Advice,
+  view: ClusterView,
 ): readonly StatusProblem[] {
   const silent = members.filter(({ node, reason }) => reason !== null && !reported.includes(node));
   return silent.map((one) => ({
     name: 'no-answer',
     cause: `${one.node} at ${one.address} does not respond: ${one.reason}`,
-    next: adviceIfReplaced(one, members, strangers, advice) ?? adviceForMember(one, advice),
+    next: adviceIfReplaced(one, members, strangers, view) ?? adviceForMember(one, view),
     forMs: null,
     at: null,
   }));
 }
 
-function adviceForMember(one: MemberStatus, advice: Advice): string {
-  const { address, part, reason, silentMs } = one;
+function adviceForMember(one: MemberStatus, view: ClusterView): string {
+  const { address, part, reason } = one;
   const mismatch = adviseOnMismatch(address, reason);
   if (mismatch !== null) return mismatch;
-  if (silentMs !== null && silentMs < limits.memberAvailableMs) {
+  if (isResponsive(one, view)) {
     return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
-  const isVoter = part === 'leader' || part === 'voter';
-  return isVoter
-    ? formatRestartAdvice(advice, address)
-    : `${kickAdvice(one, advice)}; otherwise, ${formatRestartAdvice(advice, address)}`;
+  const restart = formatRestartAdvice(getAdvice(view.program), address);
+  const kick = part === 'leader' || part === 'voter' ? null : adviseKick(one, view);
+  return kick === null ? restart : `${kick}; otherwise, ${restart}`;
 }
 
 /**
@@ -405,18 +410,18 @@ function adviceForMember(one: MemberStatus, advice: Advice): string {
  * stop another voter.
  */
 const catchingUpProblems = (
-  hasLeader: boolean,
+  view: ClusterView,
   members: readonly MemberStatus[],
   reported: readonly string[],
 ): readonly StatusProblem[] =>
   members
     .filter(
-      ({ behindMs, node, part, reason, silentMs }) =>
-        hasLeader &&
-        part === 'voter' &&
-        reason === null &&
-        Math.max(silentMs ?? limits.memberAvailableMs, behindMs ?? 0) >= limits.memberAvailableMs &&
-        !reported.includes(node),
+      (one) =>
+        view.leaderAddress !== null &&
+        one.part === 'voter' &&
+        one.reason === null &&
+        !isCaughtUp(one, view) &&
+        !reported.includes(one.node),
     )
     .map(({ address, node }) => ({
       name: 'voter-returns',
@@ -467,18 +472,14 @@ const summarisedAlarms: readonly string[] = ['no-leader', 'voter-silent', 'slot-
 const lifecycleStates: readonly string[] = ['joining', 'draining', 'removed', 'stopped'];
 
 function summaryReasons(
-  hasLeader: boolean,
+  view: ClusterView,
   members: readonly MemberStatus[],
-  emptySlots: readonly string[],
   judged: readonly ClusterAlarm[],
 ): string[] {
+  const hasLeader = view.leaderAddress !== null;
   const silent = members.filter(({ reason }) => reason !== null);
   const silentMembers = members.filter(
-    ({ reason, part, silentMs }) =>
-      hasLeader &&
-      reason === null &&
-      part === 'voter' &&
-      (silentMs ?? 0) >= limits.memberUnresponsiveMs,
+    (one) => hasLeader && one.reason === null && one.part === 'voter' && isUnresponsive(one, view),
   );
   const other = members.filter(
     ({ reason, state }) => reason === null && lifecycleStates.includes(state),
@@ -494,7 +495,7 @@ function summaryReasons(
     ...silent.map(({ node }) => `${node} does not respond`),
     ...silentMembers.map(({ node }) => `the leader has not heard from ${node}`),
     ...other.map(({ node, state }) => `${node} is ${state}`),
-    ...emptySlots.map((slot) => `slot ${slot} is empty`),
+    ...view.emptySlots.map((slot) => `slot ${slot} is empty`),
     ...own.map(({ node, names }) => `${node} has ${names.map(({ name }) => name).join(', ')}`),
     ...members
       .filter(hasClockSkew)

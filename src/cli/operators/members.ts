@@ -1,6 +1,7 @@
-import { ClusterError, limits, majority, type NodeId, timerMsMax } from '../../base/index.ts';
+import { ClusterError, majority, type NodeId, timerMsMax } from '../../base/index.ts';
 import { parseAddress } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
+import { isUnresponsive, type Pace } from '../../core/health/index.ts';
 import { durationText } from '../arguments/durations.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -75,9 +76,10 @@ export class RetryableCliError extends CliError {}
  */
 export function findMember(
   text: string,
-  members: readonly Member[],
+  view: Pace & { readonly members: readonly Member[] },
   isLikely: (member: Member) => boolean = () => true,
 ): Member {
+  const { members } = view;
   const wantedAddress = parseAddress(text)?.toLowerCase();
   const exact = members.filter(
     ({ id, address }) => id === text || address.toLowerCase() === wantedAddress,
@@ -88,7 +90,7 @@ export function findMember(
   const [only] = likely.length === 1 ? likely : matches;
   if (only !== undefined && (matches.length === 1 || likely.length === 1) && text !== '')
     return only;
-  const list = (some: readonly Member[]) => some.map(formatMember).join(', ');
+  const list = (some: readonly Member[]) => some.map((it) => formatMember(it, view)).join(', ');
   if (matches.length > 1) {
     const line = `Error: "${text}" is ambiguous: it matches ${list(matches)}`;
     throw exact.length > 0 ? new RetryableCliError(`${line}; give the id`) : new CliError(line);
@@ -97,9 +99,9 @@ export function findMember(
   throw /[.:]|^.{16}$/.test(text) ? new RetryableCliError(line) : new CliError(line);
 }
 
-const formatMember = (member: Member): string => {
+const formatMember = (member: Member, pace: Pace): string => {
   const { address, id, silentMs } = member;
-  return `${id} at ${address}${isUnresponsive(member) ? `, unresponsive for ${formatElapsed(silentMs)}` : ''}`;
+  return `${id} at ${address}${isUnresponsive(member, pace) ? `, unresponsive for ${formatElapsed(silentMs)}` : ''}`;
 };
 
 /**
@@ -131,41 +133,41 @@ export async function retryWithLeaderView<T>(
 const changeTimeoutMs = ({ timeoutMs }: CommandContext): number =>
   timeoutMs === 0 ? defaultChangeTimeoutMs : timeoutMs;
 
-/** Returns true if the member responded recently enough to be given a role. */
-export const isRecentlyActive = ({ silentMs }: Member): boolean =>
-  silentMs !== null && silentMs < limits.memberAvailableMs;
-
-export const isUnresponsive = ({ silentMs }: Member): boolean =>
-  silentMs === null || silentMs >= limits.memberUnresponsiveMs;
-
 /**
  * Checks that a majority of the future voters responds, since the cluster would otherwise become
  * unavailable.
  *
  * @throws CliError that names the unresponsive voters.
  */
-export function checkQuorum(what: string, voters: readonly Member[], isForced: boolean): void {
+export function checkQuorum(
+  what: string,
+  voters: readonly Member[],
+  pace: Pace,
+  isForced: boolean,
+): void {
   if (voters.length === 0) throw new CliError(`Error: cannot ${what}: no voters would remain`);
-  const responsive = voters.filter((voter) => !isUnresponsive(voter));
+  const responsive = voters.filter((voter) => !isUnresponsive(voter, pace));
   const needed = majority(voters.length);
   if (isForced || responsive.length >= needed) return;
-  const silent = voters.filter(isUnresponsive).map(({ id, address }) => `${id} at ${address}`);
+  const silent = voters
+    .filter((voter) => isUnresponsive(voter, pace))
+    .map(({ id, address }) => `${id} at ${address}`);
   throw new CliError(
     `Error: cannot ${what}: ${needed} of the resulting ${voters.length} voters must respond, but ${silent.join(', ')} ${silent.length === 1 ? 'is' : 'are'} unresponsive; use --force to try anyway`,
   );
 }
 
-/** Prints a membership change, and warns if it leaves exactly two voters. */
+/** Prints a membership change, and warns if it leaves exactly two voters, unless `mayWarn` is false. */
 export async function printChange(
   { printNotice, print }: CommandContext,
   after: Health,
   line: string,
   change: { readonly [key: string]: string | null },
-  isOfVoters = true,
+  mayWarn = true,
 ): Promise<undefined> {
   const voters = getVoters(after).length;
   await print(`${line}\n`, { ...change, voters });
-  if (voters === 2 && isOfVoters)
+  if (voters === 2 && mayWarn)
     printNotice('Two voters cannot tolerate a failure: writes stop if either one is lost.');
 }
 

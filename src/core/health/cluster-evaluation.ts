@@ -9,6 +9,13 @@ import {
 } from '../../base/index.ts';
 import type { Alarm } from './alarms.ts';
 import { computeFailureTolerance, type UnlinkedPair } from './failure-tolerance.ts';
+import {
+  isBehind,
+  isResponsive,
+  isUnresponsive,
+  listReadySpares,
+  scale,
+} from './member-liveness.ts';
 import { findObstacles, firstObstacle } from './node-evaluation.ts';
 
 /**
@@ -139,17 +146,6 @@ export function listVotersInAlarm(name: string, view: ClusterView): readonly str
     .map(({ id }) => id);
 }
 
-const scale = (ms: number, { timeoutScale }: ClusterView): number => ms * (timeoutScale ?? 1);
-
-const isUnresponsive = ({ silentMs }: MemberHealth, view: ClusterView): boolean =>
-  (silentMs ?? 0) >= scale(limits.memberUnresponsiveMs, view);
-
-const isResponsive = ({ silentMs }: MemberHealth, view: ClusterView): boolean =>
-  silentMs !== null && silentMs < scale(limits.memberAvailableMs, view);
-
-const isBehind = ({ behindMs }: MemberHealth, view: ClusterView): boolean =>
-  behindMs !== null && behindMs >= scale(limits.memberUnresponsiveMs, view);
-
 const formatMembers = (members: readonly MemberHealth[]): string =>
   members.map(({ id, address }) => `${id} at ${address}`).join(', ');
 
@@ -257,9 +253,11 @@ function checkUnresponsiveVoters(
   const silent = voters.filter((voter) => isUnresponsive(voter, view));
   if (silent.length === 0) return [];
   const advice = getAdvice(view.program);
+  const lostIds = silent.filter(({ trouble }) => !isMismatch(trouble)).map(({ id }) => id);
+  const spares = listReadySpares(view).map(({ address }) => address);
   const ifLost = areAllRunning(silent)
     ? []
-    : [`if a machine is permanently lost, ${advice.replaceMember(view)}`];
+    : [`if a machine is permanently lost, ${advice.replaceMember(view, lostIds, spares)}`];
   return [
     {
       name: 'voter-silent',

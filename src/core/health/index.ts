@@ -29,6 +29,13 @@ export {
 export type { MirrorRecord, MirrorStatus } from './etcd-mirror.ts';
 export { checkMirror, evaluateMirror, parseMirrorRecord } from './etcd-mirror.ts';
 export { shouldRankByMemory } from './fullest-quota.ts';
+export {
+  isCaughtUp,
+  isResponsive,
+  isUnresponsive,
+  listReadySpares,
+  type Pace,
+} from './member-liveness.ts';
 export type { NodeCapability, Obstacle } from './node-evaluation.ts';
 export {
   evaluateNode,

@@ -72,7 +72,9 @@ function updateAddress(
   id: NodeId,
   entry: RosterEntry,
 ): MembershipDecision | null {
-  const silentMs = view.otherMembers.get(id)?.silentMs ?? 0;
+  const member = view.otherMembers.get(id);
+  // Heartbeats may be further apart than the limit below.
+  const silentMs = member?.isResponsive ? 0 : (member?.silentMs ?? 0);
   // A member that has just announced its old address again needs time to respond there.
   if (Math.min(silentMs, view.sinceChangeMs) < limits.memberUnresponsiveMs) return null;
   const current = getAddress(state, id);

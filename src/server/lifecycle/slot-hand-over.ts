@@ -1,7 +1,7 @@
 // --hand-over-slot: a voter that is stopping changes places with a spare.
-import { ClusterError, isVoter, limits, type NodeId } from '../../base/index.ts';
+import { ClusterError, isVoter, type NodeId } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
-import { findObstacles, firstObstacle } from '../../core/health/index.ts';
+import { findObstacles, firstObstacle, isCaughtUp } from '../../core/health/index.ts';
 import { slotPath } from '../../core/paths/index.ts';
 import { findEntry, readRoster } from '../../core/roster/index.ts';
 import { pause } from '../../io/async/index.ts';
@@ -85,9 +85,8 @@ async function findReadySpare(
   members: readonly Member[],
   mayHaveSlot: boolean,
 ): Promise<NodeId> {
-  const isCurrent = ({ behindMs, silentMs }: Member): boolean =>
-    silentMs !== null && Math.max(silentMs, behindMs ?? 0) < limits.memberAvailableMs;
-  const others = members.filter((member) => member.id !== context.node.id && isCurrent(member));
+  const { node } = context;
+  const others = members.filter((member) => member.id !== node.id && isCaughtUp(member, node));
   const spares = others.filter(
     ({ part, slot, unlinked = [] }) =>
       part === 'spare' &&

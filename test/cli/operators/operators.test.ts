@@ -1,12 +1,13 @@
 // The operator commands, tested with fake responses and against a real three-node cluster in this
 // process.
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { formatByteSize, logIndex, term } from '../../../src/base/index.ts';
 import { summariseBackup } from '../../../src/cli/backup/status.ts';
+import { members as membersCommand } from '../../../src/cli/commands/cluster/members.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
-import { checkQuorum, findMember, isUnresponsive } from '../../../src/cli/operators/members.ts';
+import { checkQuorum, findMember } from '../../../src/cli/operators/members.ts';
 import { toSurvey } from '../../../src/cli/operators/survey.ts';
 import { formatElapsed, formatTable } from '../../../src/cli/operators/table.ts';
 import { wrapText } from '../../../src/cli/operators/wrap-text.ts';
@@ -229,20 +230,55 @@ test('status explains why a node does not respond and how to bring it back', () 
   // The node lost its data directory and rejoined under a new id.
   const rejoined = member(idD, 2, { part: 'spare', slot: null });
   const ownHealth = health(2, { nodeId: idD });
-  for (const members of [
-    [...silent, rejoined],
-    [...three, rejoined],
-  ]) {
-    const { problems } = summariseCluster(
-      createSurvey(health(0, { members }), health(1), ownHealth),
-    );
-    expect(problems).toMatchObject([
-      { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
-    ]);
-  }
+  const { problems } = summariseCluster(
+    createSurvey(health(0, { members: [...silent, rejoined] }), health(1), ownHealth),
+  );
+  expect(problems).toMatchObject([
+    { next: `if it is permanently lost, run \`doozer kick ${idC}\`` },
+  ]);
   // The leader still hears from the node, so it is running.
   const heard = summariseCluster(createSurvey(health(0), health(1), 'network is unreachable'));
   expect(heard.problems[0]?.next).toContain('is unreachable from here');
+});
+
+test('status advises a removal only if the leader reports the member as unresponsive', () => {
+  const advise = (silentMs: number, changes = {}, isLeaderReached = true) => {
+    const members = [...three, member(idD, 3, { part: 'spare', slot: null, silentMs })];
+    const [leader, ...others] = [0, 1, 2].map((i) => health(i, { members, ...changes }));
+    const survey = createSurvey(isLeaderReached ? leader : 'no answer', ...others, 'no answer');
+    return JSON.stringify(summariseCluster(survey).problems);
+  };
+  expect(advise(9000)).toContain(`doozer kick ${idD}`);
+  expect(advise(2000)).not.toContain('kick');
+  expect(advise(9000, { timeoutScale: 100 })).not.toContain('kick');
+  // A follower never hears from a spare.
+  expect(advise(9000, {}, false)).not.toContain('kick');
+  // Two members that list the same address may both be running.
+  const twins = [...three, member(idD, 2, { part: 'spare', slot: null })];
+  const responses = [health(0, { members: twins }), health(1), health(2, { nodeId: idD })];
+  expect(summariseCluster(createSurvey(...responses)).problems).toMatchObject([
+    { next: expect.stringContaining('is unreachable from here') },
+  ]);
+});
+
+test('status is healthy between heartbeats that are 10 s apart', () => {
+  const members = three.map((one, i) => ({ ...one, silentMs: i === 0 ? 0 : 9000 }));
+  const leader = health(0, { members, timeoutScale: 100 });
+  const found = summariseCluster(createSurvey(leader, health(1), health(2)));
+  expect(found).toMatchObject({ verdict: 'healthy', problems: [] });
+});
+
+test.each([
+  [1, [expect.stringContaining(`doozer kick ${idC}`)]],
+  [100, []],
+])('members judges 9 s of silence by the timeout scale %i', async (timeoutScale, expected) => {
+  const members = [...three.slice(0, 2), member(idC, 2, { silentMs: 9000 })];
+  const client = { health: async () => health(0, { members, timeoutScale }), close: () => {} };
+  const [connect, notices] = [async () => client, []];
+  const printNotice = (line) => notices.push(line);
+  const context = { uri: 'doozer:?ca=n0:1', connect, connectTo: connect, print() {}, printNotice };
+  await membersCommand.run(context, []);
+  expect(notices).toEqual(expected);
 });
 
 test('status is degraded if two clusters have the same name', () => {
@@ -277,13 +313,17 @@ describe.each([
     replicas: [{ address: 'theirs:1', index: logIndex(1) }],
   });
 
-  test.each([0, 9000])('is reported after %i ms, with advice that spares it', (silentMs) => {
+  test.each([
+    [0, 'is unreachable from here'],
+    [2000, `^start ${idC} .* another address$`],
+    [9000, `^start ${idC} .* another address; .*doozer kick ${idC}`],
+  ])('is reported after %i ms, with advice that spares it', (silentMs, advice) => {
     const members = [...three.slice(0, 2), member(idC, 2, { silentMs })];
     const found = summariseCluster(createSurvey(health(0, { members }), health(1), stranger));
     expect(found).toMatchObject({ cluster: 't', verdict: 'degraded', leader: idA, replicas: [] });
     expect(found.problems).toMatchObject([
       { name, next: expect.stringMatching(/leave (it|that cluster) running/) },
-      { next: expect.stringMatching(`^start ${idC} .* another address; .*doozer kick ${idC}`) },
+      { next: expect.stringMatching(advice) },
     ]);
   });
 
@@ -378,18 +418,18 @@ test('wraps text to 80 columns without breaking commands', () => {
 
 describe('finding a member', () => {
   test('accepts an id, a unique id prefix, or an address', () => {
-    expect(findMember(idB, three).id).toBe(idB);
-    expect(findMember('ab', three).id).toBe(idB);
-    expect(findMember('n2:1', three).id).toBe(idC);
+    expect(findMember(idB, { members: three }).id).toBe(idB);
+    expect(findMember('ab', { members: three }).id).toBe(idB);
+    expect(findMember('n2:1', { members: three }).id).toBe(idC);
     const usual = member(idD, 3, { address: 'db1.example:8046' });
-    expect(findMember('DB1.example', [...three, usual]).id).toBe(idD);
+    expect(findMember('DB1.example', { members: [...three, usual] }).id).toBe(idD);
   });
 
   test('prefers the member that fits the command if two members share an address', () => {
     const gone = member(idC, 1, { part: 'spare', silentMs: 7000 });
     const both = [gone, ...three.slice(0, 2)];
-    expect(findMember('n1:1', both, (one) => !isUnresponsive(one)).id).toBe(idB);
-    expect(() => findMember('n1:1', both)).toThrow(
+    expect(findMember('n1:1', { members: both }, (one) => one.part === 'voter').id).toBe(idB);
+    expect(() => findMember('n1:1', { members: both })).toThrow(
       `is ambiguous: it matches ${idC} at n1:1, unresponsive for 7s, ${idB} at n1:1; give the id`,
     );
   });
@@ -399,18 +439,19 @@ describe('finding a member', () => {
     ['', 'is ambiguous'],
     ['X', `no member "X"; the members are ${idA} at n0:1`],
   ])('rejects %j and lists the candidates', (text, words) => {
-    expect(() => findMember(text, three)).toThrow(words);
+    expect(() => findMember(text, { members: three })).toThrow(words);
   });
 });
 
 test('requires a majority of the resulting voters to respond, unless forced', () => {
   const silent = [member(idA, 0), member(idB, 1, { silentMs: 5000 })];
-  expect(() => checkQuorum('kick X', silent, false)).toThrow(
+  expect(() => checkQuorum('kick X', silent, {}, false)).toThrow(
     `cannot kick X: 2 of the resulting 2 voters must respond, but ${idB} at n1:1 is unresponsive; use --force`,
   );
-  checkQuorum('kick X', silent, true);
-  checkQuorum('kick X', [...silent, member(idC, 2)], false);
-  expect(() => checkQuorum('kick X', [], true)).toThrow('no voters would remain');
+  checkQuorum('kick X', silent, {}, true);
+  checkQuorum('kick X', silent, { timeoutScale: 100 }, false);
+  checkQuorum('kick X', [...silent, member(idC, 2)], {}, false);
+  expect(() => checkQuorum('kick X', [], {}, true)).toThrow('no voters would remain');
 });
 
 test('formats sizes, times and tables for display', () => {
@@ -530,6 +571,27 @@ describe('on a real cluster', () => {
       errors: 'Error: invalid log level "loud": expected one of error, info, debug\n',
     });
   });
+});
+
+test('kick does not warn of two voters if a spare is ready @slow', async () => {
+  const testNodes = new TestNodes();
+  onTestFinished(() => testNodes.end());
+  // This stretches the time for which the spare counts as ready to a minute.
+  const timing = { tickMs: 50, heartbeatTicks: 2, electionTimeoutTicks: 1200 };
+  const { address } = await testNodes.start('0', { timing });
+  const run = async (...words: string[]) => {
+    const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${address}` });
+    expect(await doozer(['-t', '60s', ...words], terminal)).toBe(0);
+    return terminal.errors;
+  };
+  const [second, third, spare] = await Promise.all(
+    ['1', '2', '3'].map((name) => testNodes.start(name, { timing, attach: [address] })),
+  );
+  for (const voter of [second, third]) await run('promote', voter.address);
+  await third.stop();
+  const notices = await run('kick', third.address);
+  expect(notices).toContain(`The spare at ${spare.address} is ready to take the slot.`);
+  expect(notices).not.toContain('Two voters');
 });
 
 test('with secrets, changes need write permission and status needs read permission', async () => {

@@ -126,8 +126,15 @@ test('the advice contains copyable commands in backquotes', () => {
   expect(next(starting, { emptySlots: ['1', '2'] })).toMatch(/^on a new machine/);
   const backup = { store: '/mnt/our backup', keyFingerprint: 'ab12' };
   expect(next([member(1), member(2)], { backup })).toContain(
-    "`doozerd --cluster '~prod' --listen HOST:8046 --join 10.0.0.1:8046 --backup '/mnt/our backup' --backup-key FILE`",
+    "secrets, backup key and TLS options: `doozerd --cluster '~prod' --listen HOST:8046 --join 10.0.0.1:8046 --backup '/mnt/our backup'`",
   );
+  const withSpare = (changes) =>
+    next([member(1), member(2), member(3, silent), member(4, { part: 'spare', ...changes })]);
+  expect(withSpare({})).toMatch(
+    /permanently lost, run `doozer kick N3`, and the spare at 10.0.0.4:8046 takes its place$/,
+  );
+  for (const unready of [silent, behind, { part: 'parked' }])
+    expect(withSpare(unready)).toContain('permanently lost, on a new machine');
 });
 
 test("if a spare cannot reach any voter, the advice starts with restarting it with a voter's new address", () => {

@@ -30,14 +30,14 @@ ${targetHelp}
 With --json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.`,
   run: async (context, [text = '']) => {
     const before = await getLeaderView(context);
-    const target = findMember(text, before.members, ({ part }) => part === 'voter');
+    const target = findMember(text, before, ({ part }) => part === 'voter');
     const { address, id, slot } = target;
     if (target.part !== 'voter') throw new CliError(`Error: ${id} is not a voter`, status.not);
     if (slot === null) {
       throw new CliError(`Error: ${id} has no slot, so it is already being demoted`);
     }
     const remaining = getVoters(before).filter((voter) => voter.id !== id);
-    checkQuorum(`demote ${id}`, remaining, context.isForced);
+    checkQuorum(`demote ${id}`, remaining, before, context.isForced);
     const client = await context.connect();
     const path = `${slotsDirectory}/${slot}`;
     const held = await client.get(path);

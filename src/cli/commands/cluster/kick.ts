@@ -1,11 +1,11 @@
 import { ClusterError, parseMembershipRefusal } from '../../../base/index.ts';
 import type { Health } from '../../../client/index.ts';
+import { isResponsive, listReadySpares } from '../../../core/health/index.ts';
 import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
   getVoters,
-  isRecentlyActive,
   type Member,
   printChange,
   RetryableCliError,
@@ -38,9 +38,10 @@ With --json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "vote
       'another membership change to finish',
       requireNoPendingChange,
     );
-    const target = findMember(text, before.members);
+    const target = findMember(text, before);
     const remaining = getVoters(before).filter(({ id }) => id !== target.id);
-    if (target.part === 'voter') checkQuorum(`kick ${target.id}`, remaining, context.isForced);
+    if (target.part === 'voter')
+      checkQuorum(`kick ${target.id}`, remaining, before, context.isForced);
     if (target.id === before.nodeId) await transferAndWait(context, before.nodeId, null);
     await remove(context, target);
     const after = await waitUntil(
@@ -51,8 +52,14 @@ With --json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "vote
     const { address, id, slot } = target;
     const line = `${id} at ${address} was removed${slot === null ? '' : `; slot ${slot} is empty`}`;
     const change = { kicked: id, address, emptySlot: slot };
-    await printChange(context, after, line, change, target.part === 'voter');
-    if (isRecentlyActive(target)) {
+    const isVoter = target.part === 'voter';
+    const spares = isVoter && slot !== null ? listReadySpares(before) : [];
+    await printChange(context, after, line, change, isVoter && spares.length === 0);
+    if (spares.length > 0) {
+      const addresses = spares.map((spare) => spare.address).join(' or ');
+      context.printNotice(`The spare at ${addresses} is ready to take the slot.`);
+    }
+    if (isResponsive(target, before)) {
       context.printNotice(
         'If its process is still running, it will rejoin as a spare under a new id. Stop it, then kick that id.',
       );

@@ -25,8 +25,8 @@ Prints the id, address and level of each node. With --json: {"node": ID, "addres
       await show(context, { id: nodeId, address }, await client.logLevel(level));
       return status.done;
     }
-    const { members } = (await surveyMembers(context)).freshestHealth;
-    const targets = nodeArgument === 'all' ? members : [findMember(nodeArgument, members)];
+    const { freshestHealth: view } = await surveyMembers(context);
+    const targets = nodeArgument === 'all' ? view.members : [findMember(nodeArgument, view)];
     let worst: number = status.done;
     for (const target of targets) {
       if (!(await setLevelAt(context, target, level))) worst = status.failed;

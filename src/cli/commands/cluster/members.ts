@@ -1,4 +1,4 @@
-import { isUnresponsive } from '../../operators/members.ts';
+import { isUnresponsive } from '../../../core/health/index.ts';
 import { surveyMembers } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import type { Subcommand } from '../../subcommand.ts';
@@ -27,11 +27,12 @@ With --json, each line is {"node": ID, "address": ADDRESS, "part": PART, "slot":
     }
     // Only the leader receives heartbeats from all members.
     const silent =
-      freshestHealth.role === 'leader' ? freshestHealth.members.filter(isUnresponsive) : [];
+      freshestHealth.role === 'leader'
+        ? freshestHealth.members.filter((member) => isUnresponsive(member, freshestHealth))
+        : [];
     for (const { address, id, silentMs } of silent) {
-      const since = silentMs === null ? '' : ` for ${formatElapsed(silentMs)}`;
       printNotice(
-        `doozer: ${id} at ${address} has not responded${since}; to remove it permanently, run: doozer kick ${id}`,
+        `doozer: ${id} at ${address} has not responded for ${formatElapsed(silentMs)}; to remove it permanently, run: doozer kick ${id}`,
       );
     }
   },

@@ -1,10 +1,10 @@
 import type { Client, Health } from '../../../client/index.ts';
+import { isResponsive } from '../../../core/health/index.ts';
 import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   checkQuorum,
   findMember,
   getVoters,
-  isRecentlyActive,
   isVoterIn,
   type Member,
   printChange,
@@ -38,7 +38,7 @@ With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or
       context,
       `${text} to join the cluster`,
       (health) => {
-        const found = findMember(text, health.members, isRecentlyActive);
+        const found = findMember(text, health, (member) => isResponsive(member, health));
         checkMayVote(context, found, health, requestedSlot);
         return { before: health, target: found };
       },
@@ -47,7 +47,7 @@ With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or
     const slot = requestedSlot ?? target.slot ?? (await findFreeSlot(client));
     const former = before.members.find((member) => member.slot === slot && member.id !== target.id);
     const others = getVoters(before).filter(({ id }) => id !== former?.id && id !== target.id);
-    checkQuorum(`promote ${target.id}`, [...others, target], context.isForced);
+    checkQuorum(`promote ${target.id}`, [...others, target], before, context.isForced);
     if (target.slot !== slot) {
       const path = `${slotsDirectory}/${slot}`;
       const held = await client.stat(path);
@@ -103,7 +103,7 @@ function checkMayVote(
       `Error: ${target.id} is a voter in slot ${target.slot ?? 'none'}; demote it first`,
     );
   }
-  if (!context.isForced && !isRecentlyActive(target)) {
+  if (!context.isForced && !isResponsive(target, before)) {
     throw new RetryableCliError(
       `Error: ${target.id} at ${target.address} is unresponsive and cannot become a voter; start it first, or use --force to assign the slot anyway`,
     );

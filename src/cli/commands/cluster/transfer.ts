@@ -1,8 +1,8 @@
+import { isUnresponsive } from '../../../core/health/index.ts';
 import { forceFlag, timeoutFlag } from '../../arguments/shared-flags.ts';
 import {
   findMember,
   getLeaderView,
-  isUnresponsive,
   type Member,
   targetHelp,
   transferAndWait,
@@ -25,14 +25,14 @@ ${targetHelp}
 With --json: {"leader": ID, "before": ID, "term": TERM}.`,
   run: async (context, [text = null]) => {
     const before = await getLeaderView(context);
-    const target = text === null ? null : findMember(text, before.members, isVoting);
+    const target = text === null ? null : findMember(text, before, isVoting);
     if (target !== null && target.part !== 'voter') {
       throw new CliError(`Error: ${target.id} is not a voter, so it cannot become the leader`);
     }
     if (
       target !== null &&
       target.id !== before.nodeId &&
-      isUnresponsive(target) &&
+      isUnresponsive(target, before) &&
       !context.isForced
     ) {
       throw new CliError(

@@ -27,7 +27,9 @@ export function toLiveStatus(
   const { voters } = raft.membership;
   const silentMs = new Map(status.peers.map((peer) => [peer.id, peer.silentMs]));
   const responsiveVoters = voters.filter(
-    (id) => id === status.id || (silentMs.get(id) ?? Number.POSITIVE_INFINITY) < reachableWithinMs,
+    (id) =>
+      id === status.id ||
+      (silentMs.get(id) ?? Number.POSITIVE_INFINITY) < reachableWithinMs * node.timeoutScale,
   );
   const serves = node.isServing();
   return {
