@@ -183,6 +183,8 @@ export const clusterLimits = {
   absentSeedPollMs: 1000,
   /** How long such a member, once it returns, lets the cluster that started without it give way. */
   giveWayMs: 10_000,
+  /** How often a node that has chosen its own address checks those of its machine. */
+  ownAddressCheckMs: 1000,
   /** How long the nodes behind a seed name must stay the same before they bootstrap a cluster. */
   seedSettleMs: 2000,
   /**

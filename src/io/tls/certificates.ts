@@ -11,6 +11,7 @@ import {
   type CertificateExpiry,
   type CertificateRequirements,
   findEarliest,
+  matchesAddress,
   type TlsMaterial,
   validateTlsMaterial,
 } from './material.ts';
@@ -80,7 +81,7 @@ const rejectionLogIntervalMs = 5000;
  */
 export class Certificates {
   readonly #deps: CertificatesDeps;
-  readonly #requirements: CertificateRequirements;
+  #requirements: CertificateRequirements;
   readonly #listeners = new Set<() => void>();
   readonly #dialAuthorities: readonly string[] | undefined;
   readonly #issued: IssuedCertificate | undefined;
@@ -162,6 +163,15 @@ export class Certificates {
     return (
       this.#material.leaf?.checkHost(host, { ...options, partialWildcards: false }) !== undefined
     );
+  }
+
+  /** Replaces the address that certificates must be valid for. Returns false if the current one is not. */
+  trySetAddress(address: string): boolean {
+    this.#renewIfDue();
+    const { leaf } = this.#material;
+    if (!leaf || !matchesAddress(leaf, address)) return false;
+    this.#requirements = { ...this.#requirements, address };
+    return true;
   }
 
   /** Returns the options for a TLS server. Call it again after `onChange` fires. */

@@ -147,6 +147,14 @@ export class CopierProcess {
     child.on('exit', (status, signal) => onExit(signal ?? status));
   }
 
+  /** Replaces a running copier with one that has the current configuration. */
+  restart(): void {
+    const child = this.#child;
+    if (child === null || this.#isStopped) return;
+    this.start();
+    if (child.connected) child.disconnect();
+  }
+
   send(message: MessageToCopier): void {
     // Ignore the error from a child that is exiting.
     this.#child?.send(message, () => {});

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { resolve } from 'node:path';
-import { createPrng, type HistogramView, limits } from '../../base/index.ts';
+import { ClusterError, createPrng, type HistogramView, limits } from '../../base/index.ts';
 import { type ConnectOptions, connect } from '../../client/connect/index.ts';
 import { connectByRoutes } from '../../client/connect/routed/index.ts';
 import {
@@ -86,6 +86,7 @@ export function createSystemEnvironment(
         acceptsPlaintext: tls?.isOptional === true,
         peerHelloTimeoutMs: limits.peerHelloTimeoutMs * getTimeoutScale(timing),
         listRoutes: (address) => peers.listRoutes(address, 'peer'),
+        explainPause: peers.explainPause,
         // A lost link starts an election early, so a silent one must outlast the election timeout.
         ...(timing && {
           peerIdleMs: Math.max(
@@ -159,14 +160,17 @@ export function createSystemEnvironment(
     },
     metrics: () => listener?.metrics ?? null,
     logWriteSeconds,
-    connect: ({ tls: files, via, ...options }) =>
-      files === undefined
+    connect: async ({ tls: files, via, ...options }) => {
+      const reason = peers.explainPause();
+      if (reason !== null) throw new ClusterError('ERR_UNREACHABLE', `Cannot connect: ${reason}`);
+      return files === undefined
         ? connectByRoutes((address) => peers.listRoutes(address, 'client'), {
             client: 'doozerd',
             ip: via && stripHostBrackets(getAddressHost(via)),
             ...options,
           })
-        : connect({ client: 'doozerd', ...options, tls: selectTls(files, tls) }),
+        : connect({ client: 'doozerd', ...options, tls: selectTls(files, tls) });
+    },
     host,
   };
 }

@@ -16,6 +16,24 @@ import {
 import { configuredAddresses, type HostNetwork } from '../lifecycle/index.ts';
 import type { DaemonOptions } from './options.ts';
 
+/** The network configuration of a machine. An interface without a carrier has no addresses. */
+export type Machine = {
+  readonly own: () => readonly string[];
+  /** Returns the address from which the system would reach the IP address `target`. */
+  readonly findSource: (target: string) => Promise<string | null>;
+  readonly findInterface: (ip: string) => string | null;
+};
+
+export const thisMachine: Machine = {
+  own: listLocalAddresses,
+  findSource: findSourceAddress,
+  findInterface: (ip) =>
+    Object.entries(networkInterfaces())
+      .find(([, entries]) => entries?.some(({ address }) => address === ip))?.[0]
+      // An alias such as eth0:1 belongs to eth0.
+      .replace(/:.*/, '') ?? null,
+};
+
 const lookupTimeoutMs = 1500;
 const discardPort = 9;
 /** A lookup cannot be cancelled and occupies a thread, so callers share one that is in progress. */
@@ -59,23 +77,34 @@ export async function listOwnCandidates(
   listen: string,
   members: readonly string[],
   mayChangeFamily: boolean,
-  { own, findSource } = { own: listLocalAddresses, findSource: findSourceAddress },
+  { own, findSource }: Machine,
 ): Promise<readonly string[]> {
   const host = getAddressHost(listen);
   if (!isWildcard(host)) return [];
   const all = own();
   const isAmbiguous = listReachableAddresses(listen, members, all).length > 1;
   if (!isAmbiguous && !(mayChangeFamily && host === '[::]')) return all;
-  const targets = (await Promise.all(members.map(lookUpAddress)))
-    .flat()
-    .map((address) => stripHostBrackets(getAddressHost(address)))
-    .filter((ip) => isIP(ip) === 4 || host === '[::]');
+  const targets = (await lookUpIps(members)).filter((ip) => isIP(ip) === 4 || host === '[::]');
   const named = all.filter((ip) => targets.includes(ip));
   if (named.length > 0) return named;
   const sources = await Promise.all(targets.map(findSource));
   const routed = all.filter((ip) => sources.includes(ip));
   return routed.length > 0 ? routed : all;
 }
+
+/** Returns true if the system would reach one of `addresses` through an interface that is up. */
+export async function hasRouteToAny(
+  addresses: readonly string[],
+  { own, findSource }: Machine,
+): Promise<boolean> {
+  const sources = await Promise.all((await lookUpIps(addresses)).map(findSource));
+  return own().some((ip) => sources.includes(ip));
+}
+
+const lookUpIps = async (addresses: readonly string[]): Promise<string[]> =>
+  (await Promise.all(addresses.map(lookUpAddress)))
+    .flat()
+    .map((address) => stripHostBrackets(getAddressHost(address)));
 
 /** Connecting a UDP socket only consults the routing table, and sends nothing. */
 function findSourceAddress(target: string): Promise<string | null> {
@@ -95,9 +124,7 @@ export function createHostNetwork(listen: string): HostNetwork {
     // Beside a node on a loopback address, the other loopback addresses are meant for other nodes.
     if (host.startsWith('127.') && listenHost.startsWith('127.')) return host === listenHost;
     if (host === listenHost || isLoopback(host)) return true;
-    return Object.values(networkInterfaces()).some((entries) =>
-      entries?.some((entry) => entry.address === stripHostBrackets(host)),
-    );
+    return thisMachine.findInterface(stripHostBrackets(host)) !== null;
   };
   return {
     lookUp: lookUpAddress,

@@ -1,8 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterError, diagnoseSecret, getAdvice, must } from '../../base/index.ts';
+import { forwardAbort, onAbort } from '../../io/async/index.ts';
 import {
   getAddressHost,
   getAddressPort,
+  isWildcard,
   LogOutput,
   openFilesMax,
   PortBinder,
@@ -24,12 +26,8 @@ import {
   ReplicaInstance,
   startNodeInstance,
 } from '../lifecycle/index.ts';
-import {
-  chooseAdvertisedAddress,
-  explainUnreachable,
-  resolveAdvertisedAddress,
-  startOnNextFreePort,
-} from './address.ts';
+import { explainUnreachable, resolveAdvertisedAddress, startOnNextFreePort } from './address.ts';
+import { AddressFollower, type AddressFollowerDeps } from './address-follower.ts';
 import { openBackupStore } from './backup-store.ts';
 import { type BudgetedOptions, withMemoryBudget } from './budget.ts';
 import { findClusterName } from './cluster-name.ts';
@@ -40,11 +38,12 @@ import { createSystemEnvironment, type SystemEnvironment } from './environment.t
 import { deriveClientUrls, listEtcdPorts, listUrlHosts, toEtcdEndpoint } from './etcd-ports.ts';
 import { logEtcdReady, waitForEtcd } from './etcd-readiness.ts';
 import { ProcessHost } from './host.ts';
-import { listMemberAddresses, listOwnCandidates } from './host-network.ts';
+import { listMemberAddresses, thisMachine } from './host-network.ts';
 import { verifyInstallation } from './installation.ts';
 import { LoadingListener } from './loading-listener.ts';
 import type { Daemon, DaemonOptions } from './options.ts';
-import { PeerNetwork } from './peers/peer-network.ts';
+import { PeerNetwork, type PeerNetworkDeps } from './peers/peer-network.ts';
+import { PeerRecord } from './peers/peer-record.ts';
 import { createForkedSearch } from './search-process.ts';
 import { NodeCertificates } from './tls.ts';
 
@@ -104,29 +103,24 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
   const [listen = options.listen] = claimed;
   const boundWeb = claimed[1 + etcdPorts.length] ?? web;
   const boundPorts = etcdPorts.map((port, i) => ({ ...port, boundAddress: claimed[i + 1] ?? '' }));
-  const { advertise: configured } = options;
+  const initialUrls = options.mixedSchemes?.initialUrls ?? [];
+  const record = new PeerRecord({ dataDirectory, initialUrls, logger });
+  await record.load();
+  const own = await chooseOwnAddress(options, listen, { record, logger });
   const members = await listMemberAddresses(options);
-  // A cluster from before `tls-authority` may depend on the IPv4 address that it has always had.
-  const mayChangeFamily = options.tls !== null && 'authority' in options.tls;
-  const address =
-    configured === undefined
-      ? chooseAdvertisedAddress(
-          listen,
-          members,
-          await listOwnCandidates(listen, members, mayChangeFamily),
-        )
-      : resolveAdvertisedAddress(configured, listen);
-  const reason = explainUnreachable(address, configured ?? options.listen, members, advice);
+  const { address } = own;
+  const reason = explainUnreachable(address, options.advertise ?? options.listen, members, advice);
   if (reason !== null)
     logger.error({ address, why: reason }, 'other machines cannot reach this node');
   const host = new ProcessHost({ clock: systemClock(), logger, dataDirectory, program });
-  const etcdAdvertisedUrls =
-    options.etcdAdvertisedUrls ?? deriveClientUrls(boundPorts, { listen, address }, logger, advice);
-  const etcdHosts = listUrlHosts(etcdAdvertisedUrls);
-  const peers: PeerNetwork = await PeerNetwork.open({
+  const deriveEtcdUrls = (): readonly string[] =>
+    options.etcdAdvertisedUrls ??
+    deriveClientUrls(boundPorts, { listen, address: own.address }, logger, advice);
+  const etcdAdvertisedUrls = deriveEtcdUrls();
+  const peers: PeerNetwork = new PeerNetwork({
     options,
-    address,
-    dataDirectory,
+    own,
+    record,
     getDialCertificates: options.tls
       ? () => must(tls.main, 'a TLS port has certificates').certificates.getDialCertificates()
       : null,
@@ -139,9 +133,12 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
     (!!options.etcdTls || !etcdPorts.some((port) => port.usesTls));
   const tls = await NodeCertificates.open({
     options,
-    address,
+    get address() {
+      return own.address;
+    },
     boundAddresses: claimed.filter((_, i) => etcdPorts[i - 1]?.isUnix !== true),
-    etcdHosts,
+    // The certificate has the advertised address anyway, and only while that is current.
+    etcdHosts: listUrlHosts(etcdAdvertisedUrls).filter((at) => at !== getAddressHost(address)),
     isMainUnused: () => servesOnlyPeers && peers.listedAddresses.length <= 1,
     logger,
     alarms: host.alarms,
@@ -164,16 +161,48 @@ async function startOnPorts(options: DaemonOptions, portBinder: PortBinder): Pro
     ? await findClusterName(options, peers)
     : options.clusterName;
   const etcdEndpoints = boundPorts.map((port) => toEtcdEndpoint(port, tls, logger));
-  const resources = { logger, host, limiter, tls, peers, etcdEndpoints, portBinder };
+  const resources = {
+    logger,
+    host,
+    limiter,
+    tls,
+    peers,
+    etcdEndpoints,
+    portBinder,
+    own,
+    deriveEtcdUrls,
+  };
   const secrets = { ...options.secrets, ...(options.backup && { copier: randomUUID() }) };
   const daemon = new RunningDaemon(
     { ...budgeted, clusterName, etcdAdvertisedUrls, secrets, web: boundWeb },
     resources,
     listen,
-    address,
   );
   await daemon.start();
   return daemon;
+}
+
+type OwnAddress = PeerNetworkDeps['own'];
+
+/** `listen` is the numeric address of the main port. */
+async function chooseOwnAddress(
+  options: DaemonOptions,
+  listen: string,
+  deps: Pick<AddressFollowerDeps, 'logger' | 'record'>,
+): Promise<OwnAddress> {
+  const { advertise, tls } = options;
+  if (advertise !== undefined)
+    return { address: resolveAdvertisedAddress(advertise, listen), isOutdated: false };
+  if (!isWildcard(getAddressHost(listen))) return { address: listen, isOutdated: false };
+  return AddressFollower.open({
+    ...deps,
+    listen,
+    listMembers: () => listMemberAddresses(options),
+    // A cluster from before `tls-authority` may depend on the IPv4 address that it has always had.
+    mayChangeFamily: tls !== null && 'authority' in tls,
+    machine: thisMachine,
+    clock: systemClock(),
+  });
 }
 
 /** Returns the data directory, unless the node keeps its data in memory. */
@@ -221,15 +250,19 @@ type ProcessResources = {
   readonly peers: PeerNetwork;
   readonly etcdEndpoints: readonly EtcdEndpoint[];
   readonly portBinder: PortBinder;
+  readonly own: OwnAddress;
+  readonly deriveEtcdUrls: () => readonly string[];
 };
 
 const keepAliveMs = 60_000;
 
 class RunningDaemon implements Daemon {
-  readonly address: string;
+  readonly #own: OwnAddress;
+  readonly #addressFollower: AddressFollower | null;
+  readonly #deriveEtcdUrls: () => readonly string[];
   /** The numeric address that was claimed. */
   readonly #listenAddress: string;
-  readonly #options: BudgetedOptions;
+  #options: BudgetedOptions;
   readonly #logger: ProcessLogger;
   readonly #host: ProcessHost;
   readonly #connectionLimiter: ConnectionLimiter;
@@ -245,6 +278,8 @@ class RunningDaemon implements Daemon {
   #instance: NodeInstance | ReplicaInstance | null = null;
   #supervising: Promise<void> = Promise.resolve();
   readonly #stopController = new AbortController();
+  /** Ends the current instance, or its start. Aborted without a stop if the address has changed. */
+  #instanceController = new AbortController();
   #pendingStop: Promise<void> | null = null;
   #resolveStopped!: () => void;
   #rejectStopped!: (error: unknown) => void;
@@ -252,16 +287,27 @@ class RunningDaemon implements Daemon {
 
   constructor(
     options: BudgetedOptions,
-    { logger, host, limiter, tls, peers, etcdEndpoints, portBinder }: ProcessResources,
+    {
+      logger,
+      host,
+      limiter,
+      tls,
+      peers,
+      etcdEndpoints,
+      portBinder,
+      own,
+      deriveEtcdUrls,
+    }: ProcessResources,
     listenAddress: string,
-    address: string,
   ) {
     this.#options = options;
     this.#logger = logger;
     this.#host = host;
     this.#connectionLimiter = limiter;
     this.#listenAddress = listenAddress;
-    this.address = address;
+    this.#own = own;
+    this.#addressFollower = own instanceof AddressFollower ? own : null;
+    this.#deriveEtcdUrls = deriveEtcdUrls;
     this.#tls = tls;
     this.#peers = peers;
     this.#etcdEndpoints = etcdEndpoints;
@@ -276,6 +322,10 @@ class RunningDaemon implements Daemon {
 
   readonly logLevel = () => this.#logger.level;
   readonly setLogLevel: Daemon['setLogLevel'] = (level) => this.#logger.setLevel(level);
+
+  get address(): string {
+    return this.#own.address;
+  }
 
   get webAddress(): string | null {
     return this.#web?.address() ?? null;
@@ -301,11 +351,17 @@ class RunningDaemon implements Daemon {
 
   async start(): Promise<void> {
     this.#tls.start();
+    this.#followAddress();
     try {
       this.#instance = await this.#startInstance([], false);
+      // A move restarts the instance, which would lose the data of a node in memory.
+      const { dataDirectory, disk, followsMemberList } = this.#options;
+      if (dataDirectory === null || disk !== undefined || followsMemberList)
+        this.#addressFollower?.stop();
       this.#web = await this.#startWeb(this.#instance);
       await this.#host.startMeasuringDisk();
     } catch (error) {
+      this.#addressFollower?.stop();
       await this.#instance?.stop();
       this.#tls.stop();
       clearInterval(this.#processKeepAliveTimer);
@@ -313,6 +369,7 @@ class RunningDaemon implements Daemon {
     }
     this.#copier?.start();
     const cleanUp = () => {
+      this.#addressFollower?.stop();
       this.#copier?.stop();
       this.#portBinder.release();
       clearInterval(this.#processKeepAliveTimer);
@@ -322,16 +379,30 @@ class RunningDaemon implements Daemon {
     this.#supervising = this.#supervise(this.#instance);
   }
 
+  #followAddress(): void {
+    this.#addressFollower?.start({
+      listPeers: () => this.#instance?.node.otherAddresses() ?? null,
+      prepareMove: (address) =>
+        this.#tls.main?.certificates.trySetAddress(address) === false
+          ? "this node's certificate is not valid for that address; replace it"
+          : null,
+      onMoved: () => {
+        this.#options = { ...this.#options, etcdAdvertisedUrls: this.#deriveEtcdUrls() };
+        this.#copier?.restart();
+        this.#instanceController.abort();
+      },
+    });
+  }
+
   #createCopier({ backup, clusterName, logFormat, secrets }: DaemonOptions): CopierProcess | null {
     if (backup === undefined) return null;
     this.#host.backupHealth = initialBackupHealth;
-    const { address } = this;
     const certificates = this.#tls.main?.certificates;
     const copier = new CopierProcess({
       getConfig: () => ({
         backup,
         listen: this.#listenAddress,
-        address,
+        address: this.address,
         clusterName,
         dataDirectory: getRealDirectory(this.#options),
         secret: secrets.rw || (secrets.copier ?? ''),
@@ -364,6 +435,7 @@ class RunningDaemon implements Daemon {
 
   async #stopAll(withAll: boolean): Promise<void> {
     this.#stopController.abort();
+    this.#addressFollower?.stop();
     this.#host.stop();
     this.#portBinder.release();
     this.#logger.info({ address: this.address }, 'stopping');
@@ -387,10 +459,35 @@ class RunningDaemon implements Daemon {
     return { ...browsers, hosts: [...browsers.hosts, ...advertised], program, webPort };
   }
 
+  /** Starts an instance that stops when the address changes. A change during the start repeats it. */
   async #startInstance(
     joinAddresses: readonly string[],
     isRejoining: boolean,
     rejoinNote: InstanceDeps['rejoinNote'] = null,
+  ): Promise<NodeInstance | ReplicaInstance> {
+    for (;;) {
+      this.#instanceController.abort();
+      this.#instanceController = new AbortController();
+      forwardAbort(this.#instanceController, this.#stopController.signal);
+      const { signal: shutdownSignal } = this.#instanceController;
+      const hasMoved = () => shutdownSignal.aborted && !this.#stopController.signal.aborted;
+      try {
+        const start = { joinAddresses, isRejoining, rejoinNote, shutdownSignal };
+        const instance = await this.#startAtCurrentAddress(start);
+        if (!hasMoved()) {
+          // The node is back within seconds, so it hands over nothing.
+          onAbort(shutdownSignal, () => void (hasMoved() && instance.stop(true)));
+          return instance;
+        }
+        await instance.stop(true);
+      } catch (error) {
+        if (!hasMoved()) throw error;
+      }
+    }
+  }
+
+  async #startAtCurrentAddress(
+    start: Pick<InstanceDeps, 'isRejoining' | 'joinAddresses' | 'rejoinNote' | 'shutdownSignal'>,
   ): Promise<NodeInstance | ReplicaInstance> {
     const copier = this.#copier;
     const { backup, disk } = this.#options;
@@ -429,13 +526,10 @@ class RunningDaemon implements Daemon {
     });
     const deps: InstanceDeps = {
       env: loading.attachTo(this.#environment),
-      options: isRejoining ? rejoinOptions : this.#options,
+      options: start.isRejoining ? rejoinOptions : this.#options,
       address: this.address,
       logger: this.#logger,
-      joinAddresses,
-      isRejoining,
-      rejoinNote,
-      shutdownSignal: this.#stopController.signal,
+      ...start,
     };
     const { onInstanceStarted, isReplica } = this.#options;
     const starting = isReplica === true ? ReplicaInstance.start(deps) : startNodeInstance(deps);
@@ -445,7 +539,7 @@ class RunningDaemon implements Daemon {
   }
 
   /**
-   * Starts a new instance whenever one ends without being stopped. A removed node rejoins as a
+   * Starts a new instance whenever one ends while the daemon runs. A removed node rejoins as a
    * spare under a new id.
    */
   async #supervise(first: NodeInstance | ReplicaInstance): Promise<void> {
@@ -454,11 +548,11 @@ class RunningDaemon implements Daemon {
       for (;;) {
         const end = await instance.ended;
         if (end.kind === 'stopped' && end.failure) return this.#rejectStopped(end.failure);
-        if (end.kind === 'stopped' || this.#stopController.signal.aborted) return;
+        if (this.#stopController.signal.aborted) return;
         this.#web?.stop();
-        instance = await (end.kind === 'restart'
-          ? this.#startInstance([], false, end.rejoinNote)
-          : this.#startInstance(end.joinAddresses, true));
+        instance = await (end.kind === 'removed'
+          ? this.#startInstance(end.joinAddresses, true)
+          : this.#startInstance([], false, end.kind === 'restart' ? end.rejoinNote : null));
         this.#instance = instance;
         // `stop` was called during the start and could not see this instance.
         if (this.#stopController.signal.aborted) return await instance.stop();

@@ -65,3 +65,4 @@ export type {
   NodeClientOptions,
 } from './types.ts';
 export { configuredAddresses, loadingReason } from './types.ts';
+export { WaitLogger } from './wait-logger.ts';

@@ -8,8 +8,8 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { limits } from '../../../base/index.ts';
 
 export type MemberCredentialsDeps = {
-  /** The advertised address of this node. */
-  readonly address: string;
+  /** Returns the advertised address of this node. */
+  readonly getAddress: () => string;
   readonly getSecret: () => string | null;
   readonly listNodeAddresses: () => readonly string[];
 };
@@ -56,7 +56,7 @@ export class MemberCredentials {
       ...(secret !== null && { [proofHeader]: sign(secret, recipient) }),
       ...(ticket !== undefined && { [ticketHeader]: ticket }),
       ...(role === 'peer' && {
-        [issuerHeader]: encode(this.#deps.address),
+        [issuerHeader]: encode(this.#deps.getAddress()),
         [issuedTicketHeader]: sign(this.#ticketKey, recipient),
       }),
     };
@@ -77,7 +77,8 @@ export class MemberCredentials {
   }
 
   isFromMember(headers: IncomingHttpHeaders, role: ConnectionRole): boolean {
-    const { address, getSecret, listNodeAddresses } = this.#deps;
+    const { getAddress, getSecret, listNodeAddresses } = this.#deps;
+    const address = getAddress();
     if (!(proofHeader in headers || ticketHeader in headers)) return false;
     const holder = verify(this.#ticketKey, headers[ticketHeader]);
     // This node would accept the same peer on the link that it has dialled.

@@ -11,16 +11,16 @@ import { type ConnectionPurpose, purposeHeader } from '../../../protocol/native/
 import type { MemberProof, Server } from '../../api/rpc/index.ts';
 import type { DaemonOptions } from '../options.ts';
 import { type ConnectionRole, MemberCredentials } from './member-credentials.ts';
-import { PeerRecord } from './peer-record.ts';
+import type { PeerRecord } from './peer-record.ts';
 
 export type PeerNetworkDeps = {
   readonly options: Pick<
     DaemonOptions,
     'followsMemberList' | 'isReplica' | 'mixedSchemes' | 'secrets' | 'tls' | 'tlsProtocol'
   >;
-  /** The advertised address of this node. */
-  readonly address: string;
-  readonly dataDirectory: string | null;
+  /** `isOutdated` is true while the advertised address is about to be chosen again. */
+  readonly own: { readonly address: string; readonly isOutdated: boolean };
+  readonly record: PeerRecord;
   /** `null` if this node's port is plain. */
   readonly getDialCertificates: (() => DialSettings) | null;
   readonly logger: Logger;
@@ -40,26 +40,24 @@ export class PeerNetwork {
   #loadDialFiles: (() => DialSettings) | undefined;
   #systemTrust: DialSettings | undefined;
 
-  private constructor(deps: PeerNetworkDeps) {
+  constructor(deps: PeerNetworkDeps) {
     this.#deps = deps;
-    const { isReplica, mixedSchemes, secrets } = deps.options;
-    this.#record = new PeerRecord({ ...deps, initialUrls: mixedSchemes?.initialUrls ?? [] });
+    const { isReplica, secrets } = deps.options;
+    this.#record = deps.record;
     this.#credentials =
       secrets.rw !== '' || isReplica
         ? null
         : new MemberCredentials({
-            address: deps.address,
+            getAddress: () => deps.own.address,
             getSecret: () => this.#record.secret,
             listNodeAddresses: () => this.#server?.nodeAdmission.nodeAddresses ?? [],
           });
+    this.#reportOtherSchemes();
   }
 
-  static async open(deps: PeerNetworkDeps): Promise<PeerNetwork> {
-    const network = new PeerNetwork(deps);
-    await network.#record.load();
-    network.#reportOtherSchemes();
-    return network;
-  }
+  /** Returns why this node must not dial at the moment, or `null`. */
+  readonly explainPause = (): string | null =>
+    this.#deps.own.isOutdated ? "this machine's addresses have just changed" : null;
 
   /** Follows the state of a node instance until `stop`. */
   start(server: Server): void {

@@ -1,5 +1,6 @@
 import { createHmac } from 'node:crypto';
 import { readFile, rename, writeFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { errorMessage, getErrorCode, isRecord, limits, parseRecord } from '../../../base/index.ts';
 import {
@@ -28,10 +29,14 @@ export type RecordedMember = {
   readonly hasPeers: boolean;
 };
 
+/** The address at which a node on a wildcard last worked, and its peers on other machines at that time. */
+type RecordedNetwork = { readonly ip: string; readonly peers: readonly string[] };
+
 type Contents = {
   readonly secret: string | null;
   readonly urls: readonly string[];
   readonly self?: RecordedMember | undefined;
+  readonly network?: RecordedNetwork | undefined;
 };
 
 const fileName = 'peers';
@@ -128,7 +133,22 @@ export class PeerRecord {
       secret: this.secret,
       urls: [...new Set(urls)].sort(),
       self: describeMember(server) ?? this.#contents.self,
+      network: this.network,
     };
+    return this.#queueSave();
+  }
+
+  get network(): RecordedNetwork | undefined {
+    return this.#contents.network;
+  }
+
+  /** Never rejects. */
+  recordNetwork(network: RecordedNetwork | undefined): Promise<void> {
+    this.#contents = { ...this.#contents, network };
+    return this.#queueSave();
+  }
+
+  #queueSave(): Promise<void> {
     this.#saving = this.#saving.then(() => this.#save());
     return this.#saving;
   }
@@ -182,11 +202,23 @@ function parseMember(value: unknown): RecordedMember | undefined {
   return { address, listedAddresses: listedAddresses.map(String), hasPeers: hasPeers === true };
 }
 
+function parseNetwork(value: unknown): RecordedNetwork | undefined {
+  if (!isRecord(value)) return undefined;
+  const { ip, peers } = value;
+  if (typeof ip !== 'string' || isIP(ip) === 0 || !Array.isArray(peers)) return undefined;
+  return { ip, peers: peers.map(String) };
+}
+
 function parseContents(text: string): Contents {
-  const { secret, self, urls } = parseRecord(text) ?? {};
+  const { network, secret, self, urls } = parseRecord(text) ?? {};
   if (!Array.isArray(urls) || (secret !== null && typeof secret !== 'string'))
     throw new Error('the file is damaged');
-  return { secret, urls: urls.filter((url) => typeof url === 'string'), self: parseMember(self) };
+  return {
+    secret,
+    urls: urls.filter((url) => typeof url === 'string'),
+    self: parseMember(self),
+    network: parseNetwork(network),
+  };
 }
 
 async function replaceFile(path: string, text: string): Promise<void> {

@@ -65,6 +65,8 @@ export class PeerTransport extends Links {
     super({
       ...options,
       dial: (address, checkHello, events) => {
+        const pause = options.explainPause?.() ?? null;
+        if (pause !== null) return pause;
         const [first = defaultRoute, second] = options.listRoutes?.(address) ?? [];
         const route = (failedFirstRoute.delete(address) && second) || first;
         if (second && route === first && failedFirstRoute.size < limits.peerAddressesMax)

@@ -2,7 +2,11 @@ import { expect, test } from 'vitest';
 import { MemberCredentials } from '../../../../src/server/daemon/peers/member-credentials.ts';
 
 const create = (address: string, getSecret: () => string | null) =>
-  new MemberCredentials({ address, getSecret, listNodeAddresses: () => ['a:1', 'b:1'] });
+  new MemberCredentials({
+    getAddress: () => address,
+    getSecret,
+    listNodeAddresses: () => ['a:1', 'b:1'],
+  });
 
 test('a proof needs the current secret, and must be addressed to a member', () => {
   const a = create('a:1', () => 'new');
