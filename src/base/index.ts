@@ -172,6 +172,7 @@ export {
   parseByteSize,
   quoteForShell,
   sanitiseProgramName,
+  suggestName,
   trimBlanks,
   truncateForMessage,
 } from './text.ts';

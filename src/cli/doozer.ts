@@ -1,3 +1,4 @@
+import { suggestName } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import { completeTlsFiles, uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
@@ -8,7 +9,6 @@ import { getDurationFlag } from './arguments/durations.ts';
 import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/flags.ts';
 import { getNumberFlag } from './arguments/numbers.ts';
 import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
-import { suggestName } from './arguments/suggest-name.ts';
 import { beginChange, describeCommand } from './begin-change.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
 import { CliError, status } from './output/cli-error.ts';

@@ -96,11 +96,12 @@ export async function* watchFromOldest(
   client: Client,
   glob: string,
   range: { from: number; readonly to: number },
+  previous = false,
 ): AsyncGenerator<Event> {
   const first = range.from;
   for (let hasYielded = false; ; ) {
     try {
-      for await (const event of client.watch(glob, { ...range })) {
+      for await (const event of client.watch(glob, { ...range, previous })) {
         hasYielded = true;
         yield event;
       }

@@ -1,5 +1,5 @@
 // Limits of the library's `config`, and of the checks that its programs make for `doozer config`.
-import { mib } from './units.ts';
+import { kib, mib } from './units.ts';
 
 export const configLimits = {
   /** The files of a directory. Each update validates all of them, in steps that block the program. */
@@ -11,6 +11,8 @@ export const configLimits = {
   documentValuesMax: 100_000,
   documentCharsMax: 16 * mib,
   documentDepthMax: 100,
+  /** A history or a plan names the changed settings of a document up to this size. YAML is slow to parse. */
+  documentComparedBytesMax: 128 * kib,
   /** The attempts of `doozer config` to write while other clients write first. It then fails. */
   documentWriteAttemptsMax: 100,
   /** How long a start waits for a majority before it uses `local`, then `cacheFile`, and before it warns. */
@@ -21,7 +23,7 @@ export const configLimits = {
   configStaleMs: 3000,
   /** The configurations that one connection reports on. A further one works, but is not surveyed. */
   configFollowersPerConnectionMax: 10_000,
-  /** A program's reason for a rejection. A longer one is truncated. */
+  /** A program's reason for a rejection. A longer one is truncated. A longer list of unread settings is not sent. */
   configProblemCharsMax: 1000,
   /** The surveys that a program handles at once. It stays silent in further ones. */
   configProbesMax: 64,

@@ -36,6 +36,7 @@ const numericFlags = {
   depth: whole,
   rev: whole,
   'if-revision': whole,
+  'min-programs': whole,
 } as const;
 
 const longNames: Readonly<Record<string, string>> = { r: 'revision', n: 'count' };

@@ -1,6 +1,8 @@
 // Parses the options of `doozer` by the GNU conventions: options may follow arguments, `--` ends
 // them, and one-letter switches can be combined. As in Go's `flag` package, a long option may also
 // have a single dash.
+
+import { suggestName } from '../../base/index.ts';
 import {
   type BadFlag,
   type Flag,
@@ -9,7 +11,6 @@ import {
   parseGoBoolean,
   spellFlag,
 } from './flags.ts';
-import { suggestName } from './suggest-name.ts';
 
 /** Which words can be options. */
 export type FlagPlacement =

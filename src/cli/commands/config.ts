@@ -20,7 +20,15 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'apply <path> [file]',
       argumentCounts: [1, 2],
-      flagNames: ['dry-run', 'force', 'if-revision', 'ignore-silent', 'message', 'wait'],
+      flagNames: [
+        'dry-run',
+        'force',
+        'if-revision',
+        'ignore-silent',
+        'message',
+        'min-programs',
+        'wait',
+      ],
       load: async () => (await import('../config/apply.ts')).applyFile,
     },
   ],
@@ -35,11 +43,30 @@ const actions: ReadonlyMap<string, Action> = new Map([
         'if-revision',
         'ignore-silent',
         'message',
+        'min-programs',
         'remove',
         'type',
         'wait',
       ],
       load: async () => (await import('../config/set.ts')).setSetting,
+    },
+  ],
+  [
+    'rollback',
+    {
+      usage: 'rollback <path> --to <when>',
+      argumentCounts: [1],
+      flagNames: [
+        'dry-run',
+        'force',
+        'if-revision',
+        'ignore-silent',
+        'message',
+        'min-programs',
+        'to',
+        'wait',
+      ],
+      load: async () => (await import('../config/rollback.ts')).rollBack,
     },
   ],
   [
@@ -56,7 +83,7 @@ const actions: ReadonlyMap<string, Action> = new Map([
     {
       usage: 'status [path]',
       argumentCounts: [0, 1],
-      flagNames: ['wait'],
+      flagNames: ['min-programs', 'wait'],
       load: async () => (await import('../config/status.ts')).showStatus,
     },
   ],
@@ -64,11 +91,13 @@ const actions: ReadonlyMap<string, Action> = new Map([
 
 // biome-ignore format: one table row per line.
 const flags: readonly Flag[] = [
-  { name: 'dry-run', valuePlaceholder: null, description: 'apply, set: print the changed settings and check them with the programs, but write nothing' },
-  { ...forceFlag, description: 'apply, set: write even if a program rejects the change or does not respond' },
-  { name: 'ignore-silent', valuePlaceholder: null, description: 'apply, set: write even if a program does not respond, provided that none rejects the change' },
+  { name: 'dry-run', valuePlaceholder: null, description: 'apply, set, rollback: print the changed settings and check them with the programs, but write nothing' },
+  { ...forceFlag, description: 'apply, set, rollback: write even if a program rejects the change or does not respond' },
+  { name: 'ignore-silent', valuePlaceholder: null, description: 'apply, set, rollback: write even if a program does not respond, provided that none rejects the change' },
+  { name: 'min-programs', valuePlaceholder: 'count', description: 'fail, and write nothing, unless at least this many programs follow <path> and respond', validate: numberValidator('min-programs') },
+  { name: 'to', valuePlaceholder: 'when', description: 'rollback: the state to return to: a revision, "10 minutes ago" or "2026-12-01 10:00"' },
   { name: 'wait', valuePlaceholder: 'duration', description: 'how long programs may take to respond', shownDefault: '5s' },
-  { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set: write only if the document was last written at this revision; 0 means that it must not exist', validate: numberValidator('if-revision') },
+  { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set, rollback: write only if the document was last written at this revision; 0 means that it must not exist', validate: numberValidator('if-revision') },
   { name: 'remove', valuePlaceholder: null, description: 'set: remove the setting or list item, and take no value' },
   { name: 'type', valuePlaceholder: 'type', description: "set: read the value as string or as json, whatever the setting's type" },
   messageFlag,
@@ -80,7 +109,7 @@ export const config: Subcommand = {
   outlivesReader: ([action]) => action !== 'get',
   argumentNames: ['action', '[path]', '[word...]'],
   choicesByArgument: { action: [...actions.keys()] },
-  usage: 'apply|set|get|status [path] [arguments]',
+  usage: 'apply|set|rollback|get|status [path] [arguments]',
   flags,
   summary: 'change a configuration, and check it with the running programs',
   help: `Keeps a configuration as one file, which the library's "config" reads. The ending of <path> gives the format: .json or
@@ -88,11 +117,13 @@ export const config: Subcommand = {
 
   apply <path> [file]           parses the local <file>, or standard input, and stores it with its comments
   set <path> <setting> <value>  changes or adds one setting, and leaves all other text as it is
+  rollback <path> --to <when>   returns to an earlier state, from the history or the backup
   get <path> [setting]          prints a string as it is, and any other value as JSON
   status [path]                 lists each program with its revision, or with what it rejects
 
-apply and set first offer the change to the programs that follow <path>, which validate it with their own schemas. If one
-rejects it or does not respond, nothing is written. After the write, they wait until each program confirms that it uses it.
+apply, set and rollback first offer the change to the programs that follow <path>, which validate it with their own schemas.
+If one rejects it or does not respond, nothing is written. After the write, they wait until each program confirms that it
+uses it. A setting that no program reads is written, with a warning.
 
 <path> can also be a directory with a file for each setting. apply then writes what "doozer import" would, in one transaction.
 
@@ -103,19 +134,21 @@ A string stays a string, and so does a new item in a list of strings, or a new s
 is valid JSON, and otherwise as a string. "-" reads the value from standard input. Put "--" before a value that starts with "-" and is not a
 number.
 
-apply and set print the changed settings with "-" and "+", and hide likely secrets. With --json, they print {"path",
+Each change prints the changed settings with "-" and "+", and hides likely secrets. With --json, it prints {"path",
 "revision", "written", "programs", "unchecked", "changes"}. Each change has "setting" and "change", and "previous" and "value"
 unless it is "hidden". Each program, and each line of status, is {"id", "name", "address", "node", "path", "isDocument",
-"revision", "verdict", "problem"}. get prints {"path", "revision", "value"}.
+"revision", "verdict", "problem"}, with "unread" if it can tell which settings it does not read. get prints
+{"path", "revision", "value"}.
 
 Exit status 1 if a program objects and nothing was written, if the document or the setting does not exist, if --if-revision
-fails, or if status finds a rejection. Exit status 3 if the command went ahead, but not every program has confirmed or a
+or --min-programs fails, or if status finds a rejection. Exit status 3 if the command went ahead, but not every program has confirmed or a
 node could not be checked.`,
   examples: [
     'doozer config apply /config/shop.yaml shop.yaml',
     'doozer config set /config/shop.yaml db.port 6432',
     "doozer config set /config/shop.yaml 'origins[]' https://shop.example",
     'doozer config set /config/shop.yaml db.pool --remove',
+    "doozer config rollback /config/shop.yaml --to '10 minutes ago'",
     'doozer config get /config/shop.yaml db.port',
     'doozer config status',
   ],
@@ -123,7 +156,7 @@ node could not be checked.`,
     const action = actions.get(name);
     if (action === undefined) {
       throw new CliError(
-        `doozer: unknown config action "${truncateForMessage(name)}"; use apply, set, set --remove, get or status`,
+        `doozer: unknown config action "${truncateForMessage(name)}"; use apply, set, set --remove, rollback, get or status`,
         status.usage,
       );
     }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { ClusterError, formatShellCommand, getErrorCode } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { FileContent } from '../../client/index.ts';
+import { compareDocuments, formatDifferences } from '../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
@@ -26,7 +27,8 @@ an existing one keeps its lease. If the value did not end with a newline, the on
 If another client writes or deletes the file meanwhile, nothing is written and the exit status is 1. After that or any
 other failure, your text remains in a local file, which the error names.
 
-Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
+Prints the new revision, and on standard error the changed settings of a configuration document.
+With --json: {"path": PATH, "revision": REV}.`,
   examples: ['doozer edit /config/nginx.conf', "EDITOR='code --wait' doozer edit /config/web.json"],
   run: async (context, [given = '']) => {
     const { printNotice, terminal } = context;
@@ -116,6 +118,8 @@ async function save(
     printNotice(`doozer: ${kept}`);
     throw error;
   });
+  const differences = await compareDocuments(path, original?.body ?? null, body);
+  for (const line of formatDifferences(differences ?? [])) printNotice(line);
   await print(`${revision}\n`, { path, revision });
   await warnIfRejected(context, [path]);
 }

@@ -1,8 +1,10 @@
 import type { Event } from '../../client/index.ts';
+import { formatOfDocument, outlineDifferences } from '../../core/documents/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
 import { allGiven, lastGiven } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { atFlag } from '../arguments/shared-flags.ts';
+import { readVersionNotes, type VersionNote } from '../config/history.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -37,7 +39,8 @@ export const history: Subcommand = {
   ],
   summary: 'show who changed what, and when',
   help: `Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
-also be a glob, as in "doozer history '/config/*'".
+also be a glob, as in "doozer history '/config/*'". If it is a configuration document, each line also has the changed
+settings, without likely secrets, and the change's message.
 
 --by selects the changes of one client, by name or address. --since selects those after a time: 1h, 2d, or a timestamp
 such as "2026-12-01 10:00".
@@ -50,7 +53,7 @@ that existed then. Write an etcd revision as etcd:REVISION. To return files to a
 
 The nodes' --history sets how much history is retained, by default a day. Standard error shows the oldest revision and its time.
 
-With --json, prints one line per change, in the format of "doozer watch".
+With --json, prints one line per change, in the format of "doozer watch". For a document, it adds "settings" and "message".
 ${byHelp}`,
   run: async (context, [given = '']) => {
     const { connect, isJson, printNotice, print } = context;
@@ -67,17 +70,20 @@ ${byHelp}`,
     const glob = isGlob ? path : `${root || '/'}**`;
     const matchesPath = (event: Pick<Event, 'kind' | 'path'>): boolean =>
       event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
+    const describe =
+      isGlob || formatOfDocument(root) === null ? null : await readVersionNotes(client, root);
     const rows: string[][] = [];
     let count = 0;
     const deletedPaths = new Set<string>();
-    for await (const event of watchFromOldest(client, glob, range)) {
+    for await (const event of watchFromOldest(client, glob, range, describe !== null)) {
       if (!matchesPath(event) || !matchesFilter(event)) continue;
       count++;
       // The cluster itself deletes only files with a lease, which must not be restored.
       if (event.kind === 'delete' && event.by) deletedPaths.add(event.path);
       else deletedPaths.delete(event.path);
-      if (isJson) await print('', recordJson(event));
-      else rows.push(toRow(event));
+      const note = (await describe?.(event)) ?? null;
+      if (isJson) await print('', { ...recordJson(event), ...(note && toNoteFields(note)) });
+      else rows.push([...toRow(event), ...(note === null ? [] : [formatNote(note)])]);
     }
     if (!isJson) await print(formatTable(rows), null);
     const { from } = range;
@@ -140,6 +146,16 @@ const parseSince = (text: string, printNotice: (line: string) => void): number =
     report: (line) => printNotice(`doozer: ${line}`),
     createError: (reason) => new CliError(`Error: ${reason}`),
   });
+
+const formatNote = ({ differences, message }: VersionNote): string =>
+  [differences && outlineDifferences(differences), message && JSON.stringify(message)]
+    .filter(Boolean)
+    .join(' ');
+
+const toNoteFields = ({ differences, message }: VersionNote) => ({
+  settings: differences?.map(({ setting }) => setting) ?? null,
+  message: message || null,
+});
 
 const toRow = ({ body, by, kind, path, revision }: Event): string[] => [
   by ? formatTimestamp(by.time) : '-',

@@ -23,6 +23,7 @@ import { formatOfFile } from '../formats/document.ts';
 import { isErrorResponse } from '../formats/error-response.ts';
 import { formatBody } from '../formats/format.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { maskBodies } from '../output/masked-bodies.ts';
 import { formatNames } from '../output/name-list.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import type { Subcommand } from '../subcommand.ts';
@@ -67,7 +68,7 @@ export const importTree: Subcommand = {
     {
       name: 'dry-run',
       valuePlaceholder: null,
-      description: 'print the changes as a diff, and write nothing',
+      description: 'print the changes as a diff that hides likely secrets, and write nothing',
     },
     {
       name: 'prune',
@@ -101,8 +102,8 @@ needs --yes for "/", and for a path with a trailing slash if the deletion could 
 an input that looks like a failure, such as [] or "404: Not Found". To delete everything, import {}.
 
 Prints "added", "changed" or "deleted" and the path for each change. With --json, each line is {"path": PATH,
-"change": WORD}, and --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Exit status 1 if
-another client writes an affected file meanwhile.`,
+"change": WORD}, and --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64", which hide
+nothing. Exit status 1 if another client writes an affected file meanwhile.`,
   examples: [
     'doozer import /config config.yaml --prune --dry-run',
     'doozer import /config/web .env',
@@ -228,7 +229,8 @@ function* formatDiff(changes: readonly ImportChange[], isJson: boolean): Generat
       yield jsonLine({ path, change: describeChange(change), ...bodies });
       continue;
     }
-    if (previousBody !== null) yield `- ${path} ${formatBody(previousBody)}\n`;
-    if (body !== null) yield `+ ${path} ${formatBody(body)}\n`;
+    const [before, after] = maskBodies(path, previousBody, body);
+    if (before !== null) yield `- ${path} ${formatBody(before)}\n`;
+    if (after !== null) yield `+ ${path} ${formatBody(after)}\n`;
   }
 }

@@ -83,8 +83,12 @@ The command prints its plan and asks before it writes, so a script needs --yes. 
 it. Exit status 1: another client wrote some files meanwhile, nothing could be undone with --change or --deleted, or
 Kubernetes deleted restored objects again.
 
+The plan hides likely secrets. If a program rejects the result as its configuration, the command only warns;
+"doozer config rollback" writes nothing in that case.
+
 With --json, each line of the plan is {"path", "action"}, where the action is restore, revert, delete, or skip with a
-"reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64". Each line of the list is {"change",
+"reason". --dry-run adds "previous" and "body", or "previousBase64" and "bodyBase64", with any secrets.
+Each line of the list is {"change",
 "event", "files", "path", "by", "id", "guess", "deleted", "client", "command", "undoes", "undone", "message"}. A change
 that both writes and deletes is preceded by a line, with "part": true, for its deletions.`,
   examples: [

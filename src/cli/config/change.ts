@@ -1,24 +1,32 @@
 // Offers a change to the programs, writes it with a guard, and reports who uses it.
 import { ClusterError, limits } from '../../base/index.ts';
-import { type ConfigQuery, type ConfigSurvey, findObjection } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { writeBuffered } from '../files/buffered-output.ts';
-import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import {
   type Difference,
   formatDifferenceAsJson,
   formatDifferences,
   summariseDifferences,
-} from './differences.ts';
+} from '../../core/documents/index.ts';
+import {
+  type ConfigQuery,
+  type ConfigSurvey,
+  describeUnread,
+  findObjection,
+} from '../../protocol/native/index.ts';
+import { isFlagOn } from '../arguments/flags.ts';
+import { writeBuffered } from '../files/buffered-output.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
 import {
   type Confirmation,
   confirm,
+  findShortage,
   formatFindings,
   formatShare,
+  getProgramsMin,
   getWaitMs,
   hasRejection,
   isUnanimous,
+  suggestFollowedPath,
   survey,
   toStatusQuery,
   trySurvey,
@@ -46,7 +54,8 @@ export async function makeChange(
 ): Promise<number> {
   const waitMs = getWaitMs(context);
   const isDryRun = isFlagOn(context.flags, 'dry-run');
-  const offerMs = context.isForced && !isDryRun ? Math.min(waitMs, forcedOfferMs) : waitMs;
+  const isOfferMoot = context.isForced && !isDryRun && getProgramsMin(context) === 0;
+  const offerMs = isOfferMoot ? Math.min(waitMs, forcedOfferMs) : waitMs;
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
     const change = await plan();
     const { files, write } = change;
@@ -58,6 +67,13 @@ export async function makeChange(
         : { files, isOffer: true, revision: change.revision, waitMs: offerMs },
     );
     const outcome = { path, change, revision: change.revision, isWritten: false };
+    const shortage = findShortage(context, offered);
+    if (shortage !== null) {
+      await printChange(context, outcome, offered);
+      context.printNotice(`not written: ${shortage}${formatFindings(offered)}`);
+      await suggestFollowedPath(context, path, offered);
+      return status.not;
+    }
     const isOverridden =
       context.isForced || (isFlagOn(context.flags, 'ignore-silent') && !hasRejection(offered));
     const objection = isOverridden ? null : findObjection(offered);
@@ -93,6 +109,19 @@ type Outcome = {
   readonly isWritten: boolean;
 };
 
+const listUnreadWarnings = (
+  path: string,
+  { differences }: ConfigChange,
+  result: ConfigSurvey,
+): string[] =>
+  describeUnread(
+    result,
+    path,
+    differences
+      .filter(({ value }) => value !== null)
+      .map(({ previous, setting }) => ({ setting, isNew: previous === null })),
+  );
+
 /** Prints the warnings and the changed settings or, with --json, the whole result. */
 async function printChange(
   { isJson, printNotice, terminal }: CommandContext,
@@ -100,7 +129,11 @@ async function printChange(
   { gone = [], programs, unchecked }: ConfigSurvey & Partial<Confirmation>,
 ): Promise<void> {
   for (const warning of warnings) printNotice(`doozer: warning: ${warning}`);
-  if (!isJson) return void (await writeBuffered(terminal, formatDifferences(differences)));
+  if (!isJson)
+    return void (await writeBuffered(
+      terminal,
+      formatDifferences(differences).map((line) => `${line}\n`),
+    ));
   const all = [
     ...programs,
     ...gone.map((program) => ({ ...program, verdict: 'gone', problem: null })),
@@ -141,7 +174,7 @@ async function reportDryRun(
     offered.programs.length === 0
       ? `${describeNoPrograms(outcome.path, offered)}, so no schema has checked it`
       : `it is accepted by ${formatShare(offered)}`;
-  return conclude(context, line, offered);
+  return conclude(context, outcome, line, offered);
 }
 
 async function reportUse(
@@ -159,14 +192,18 @@ async function reportUse(
     result.programs.length + result.gone.length === 0
       ? `${describeNoPrograms(path, result)}, so no schema has checked it`
       : `revision ${revision}${isSuperseded ? ' or a later one' : ''} is in use by ${formatShare(result)}`;
-  return conclude(context, line, result);
+  return conclude(context, outcome, line, result);
 }
 
 async function conclude(
   context: CommandContext,
+  { change, path }: Outcome,
   line: string,
   result: ConfigSurvey,
 ): Promise<number> {
   if (!context.isJson) await context.terminal.write(`${line}${formatFindings(result)}\n`);
+  for (const warning of listUnreadWarnings(path, change, result))
+    context.printNotice(`doozer: warning: ${warning}`);
+  await suggestFollowedPath(context, path, result);
   return isUnanimous(result) ? status.done : status.unconfirmed;
 }

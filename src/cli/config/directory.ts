@@ -6,6 +6,7 @@ import {
   formatSettingName,
   isCollection,
   isMapping,
+  listDifferences,
   type SettingKey,
 } from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
@@ -19,7 +20,6 @@ import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { type ConfigChange, makeChange } from './change.ts';
-import { listDifferences } from './differences.ts';
 import {
   describeNewSetting,
   type FoundSetting,
@@ -98,7 +98,7 @@ function describeBlanks(changes: readonly FileChange[]): string[] {
   ];
 }
 
-async function toConfigChange(
+export async function toConfigChange(
   context: CommandContext,
   directory: string,
   changes: readonly FileChange[],

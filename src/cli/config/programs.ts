@@ -1,7 +1,7 @@
 // Checks a change with the programs that follow its files, before and after it is written.
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, formatCount, limits } from '../../base/index.ts';
-import { type Path, parentPath } from '../../core/paths/index.ts';
+import { ClusterError, formatCount, limits, suggestName } from '../../base/index.ts';
+import { baseName, type Path, parentPath } from '../../core/paths/index.ts';
 import {
   type ConfigProgram,
   type ConfigQuery,
@@ -11,6 +11,7 @@ import {
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
+import { getNumberFlag } from '../arguments/numbers.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 export const getWaitMs = ({ flags }: CommandContext): number =>
@@ -18,6 +19,18 @@ export const getWaitMs = ({ flags }: CommandContext): number =>
     getDurationFlag(flags, 'wait', { minMs: 1, maxMs: limits.configSurveyMsMax }) ??
       limits.configSurveyMs,
   );
+
+export const getProgramsMin = ({ flags }: CommandContext): number =>
+  getNumberFlag(flags, 'min-programs') ?? 0;
+
+/** Returns why a survey does not satisfy --min-programs, or `null`. */
+export function findShortage(context: CommandContext, { programs }: ConfigSurvey): string | null {
+  const count = programs.filter(({ verdict }) => verdict !== 'silent').length;
+  const min = getProgramsMin(context);
+  return count < min
+    ? `${formatCount(count, 'program')} responded, but --min-programs is ${min}`
+    : null;
+}
 
 export async function survey(
   { connect }: CommandContext,
@@ -111,30 +124,96 @@ export function formatShare({
   return `${acceptingCount} of ${formatCount(programs.length + gone.length, noun)}`;
 }
 
-/** Advice is not worth a long wait. */
+/** Advice is not worth a long wait. A node that is down adds up to 2.5 s to it. */
 const adviceWaitMs = 500;
-const adviceTimeoutMs = 2500;
+const adviceTimeoutMs = 4000;
+
+/** Returns the programs that a query concerns, or none if it fails. */
+async function surveyForAdvice(context: CommandContext, query: ConfigQuery): Promise<ConfigSurvey> {
+  const { admin } = await context.connect();
+  try {
+    const { programs } = await admin.surveyConfig(query, { timeoutMs: adviceTimeoutMs });
+    return { programs, unchecked: [] };
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    return { programs: [], unchecked: [] };
+  }
+}
+
+/** If `result` has no program, names a followed path in the same directory that `path` may be a mistake for. */
+export async function suggestFollowedPath(
+  context: CommandContext,
+  path: string,
+  result: ConfigSurvey,
+): Promise<void> {
+  const parent = parentPath(path as Path);
+  if (result.programs.length > 0 || parent === null) return;
+  // The list includes the programs that have no time to respond.
+  const { programs } = await surveyForAdvice(context, toStatusQuery([parent], 0, 1));
+  const toStem = (one: string): string =>
+    baseName(one as Path)
+      .replace(/(?<=.)\.[^.]*$/, '')
+      .toLowerCase();
+  const siblings = programs.filter(
+    (one) => one.path !== path && parentPath(one.path as Path) === parent,
+  );
+  const stem = suggestName(
+    toStem(path),
+    siblings.map((one) => toStem(one.path)),
+  );
+  const near = siblings.find((one) => toStem(one.path) === stem)?.path;
+  if (near === undefined) return;
+  const followers = formatPrograms(siblings.filter((one) => one.path === near));
+  context.printNotice(`doozer: warning: did you mean ${near}? It is followed by ${followers}`);
+}
 
 /** On a terminal, warns if a program rejects the configuration that includes the files just written. */
 export async function warnIfRejected(
   context: CommandContext,
   paths: readonly string[],
 ): Promise<void> {
-  if (context.terminal.isOutputTty !== true || paths.length === 0) return;
-  const client = await context.connect();
+  if (context.terminal.isOutputTty === true)
+    await warnOfObjection(context, paths, '"doozer config set"');
+}
+
+/** Warns if a program rejects the files just written, or does not respond. `checked` is the better command. */
+export async function warnOfObjection(
+  context: CommandContext,
+  paths: readonly string[],
+  checked: string,
+): Promise<void> {
+  if (paths.length === 0) return;
+  const { floor } = await context.connect();
   const queried =
     paths.length <= limits.transactionOperationsMax ? paths : [findCommonDirectory(paths)];
-  try {
-    const query = toStatusQuery(queried, client.floor, adviceWaitMs);
-    const { programs } = await client.admin.surveyConfig(query, { timeoutMs: adviceTimeoutMs });
-    const result = { programs, unchecked: [] };
-    if (!hasRejection(result)) return;
+  const result = await surveyForAdvice(context, toStatusQuery(queried, floor, adviceWaitMs));
+  const objection = findObjection(result);
+  if (objection === null) return;
+  const advice = hasRejection(result)
+    ? ` and may fail at the next start; ${checked} checks before it writes`
+    : '; "doozer config status" waits longer';
+  context.printNotice(
+    `doozer: warning: the change is made, but ${objection}${advice}${formatFindings(result)}`,
+  );
+}
+
+/** Warns if a program would reject `files`. */
+export async function warnOfOffer(
+  context: CommandContext,
+  files: ConfigQuery['files'],
+): Promise<void> {
+  const { floor: revision } = await context.connect();
+  const result = await surveyForAdvice(context, {
+    files,
+    isOffer: true,
+    revision,
+    waitMs: adviceWaitMs,
+  });
+  const objection = findObjection(result);
+  if (objection !== null)
     context.printNotice(
-      `doozer: warning: the change is made, but ${findObjection(result)} and may fail at the next start; "doozer config set" checks before it writes${formatFindings(result)}`,
+      `doozer: warning: the result was offered to the programs, and ${objection}${formatFindings(result)}`,
     );
-  } catch (error) {
-    if (!(error instanceof ClusterError)) throw error;
-  }
 }
 
 function findCommonDirectory([first = '/', ...others]: readonly string[]): string {

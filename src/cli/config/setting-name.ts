@@ -1,7 +1,6 @@
 // Finds the setting that a name such as `db.port` or `hosts[0]` means in a document.
-import { limits, quoteForShell, truncateForMessage } from '../../base/index.ts';
+import { limits, quoteForShell, suggestName, truncateForMessage } from '../../base/index.ts';
 import { formatSettingName, isMapping, type SettingKey } from '../../core/documents/index.ts';
-import { suggestName } from '../arguments/suggest-name.ts';
 import { CliError, status } from '../output/cli-error.ts';
 
 /** Consecutive `bare` parts may form one key with dots. An `index` without text is a new last item. */

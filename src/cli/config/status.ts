@@ -1,9 +1,18 @@
-import { type ConfigProgram, listProblems } from '../../protocol/native/index.ts';
+import { type ConfigProgram, describeUnread, listProblems } from '../../protocol/native/index.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
+import { directoryPrefix } from '../files/listing.ts';
 import { formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { getWaitMs, hasRejection, isUnanimous, survey, toStatusQuery } from './programs.ts';
+import {
+  findShortage,
+  getWaitMs,
+  hasRejection,
+  isUnanimous,
+  suggestFollowedPath,
+  survey,
+  toStatusQuery,
+} from './programs.ts';
 
 const toSortKey = ({ address, name, path }: ConfigProgram): string =>
   `${path}\0${name}\0${address}`;
@@ -24,7 +33,9 @@ export async function showStatus(
   const revision = await (await context.connect()).revision();
   const result = await survey(context, toStatusQuery([path], revision, waitMs));
   const programs = [...result.programs].sort((a, b) => (toSortKey(a) < toSortKey(b) ? -1 : 1));
-  if (context.isJson) for (const program of programs) await context.print('', program);
+  if (context.isJson)
+    for (const { unread, ...program } of programs)
+      await context.print('', { ...program, ...(unread && { unread }) });
   else if (programs.length > 0) {
     const rows = programs.map((one) => [
       one.path,
@@ -46,6 +57,18 @@ export async function showStatus(
   }
   for (const { node, reason } of result.unchecked)
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
-  if (hasRejection(result)) return status.not;
+  await suggestFollowedPath(context, path, result);
+  for (const followed of new Set(programs.map((one) => one.path))) {
+    const related = programs.filter(
+      (one) =>
+        `${followed}/`.startsWith(directoryPrefix(one.path)) ||
+        one.path.startsWith(directoryPrefix(followed)),
+    );
+    for (const line of describeUnread({ ...result, programs: related }, followed))
+      context.printNotice(`doozer: ${followed}: ${line}`);
+  }
+  const shortage = findShortage(context, result);
+  if (shortage !== null) context.printNotice(`doozer: ${shortage}`);
+  if (shortage !== null || hasRejection(result)) return status.not;
   return isUnanimous(result) ? status.done : status.unconfirmed;
 }

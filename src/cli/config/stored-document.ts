@@ -5,13 +5,13 @@ import {
   DocumentError,
   type DocumentFormat,
   decodeDocument,
+  listDifferences,
   parseDocument,
 } from '../../core/documents/index.ts';
 import { getNumberFlag } from '../arguments/numbers.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { makeChange } from './change.ts';
-import { listDifferences } from './differences.ts';
+import { type ConfigChange, makeChange } from './change.ts';
 import type { DocumentName } from './target.ts';
 
 /** Returns the value of `body`, or the mistake in it. */
@@ -59,40 +59,47 @@ export type NextVersion = {
   readonly warnings: readonly string[];
 };
 
+type CreateVersion = (stored: StoredDocument | null) => NextVersion | Promise<NextVersion>;
+
 /** Writes what `create` makes of the stored document. Returns the exit status. */
-export function updateDocument(
+export const updateDocument = (
   context: CommandContext,
   name: DocumentName,
-  create: (stored: StoredDocument | null) => NextVersion | Promise<NextVersion>,
-): Promise<number> {
+  create: CreateVersion,
+): Promise<number> =>
+  makeChange(context, name.path, () => planDocumentUpdate(context, name, create));
+
+export async function planDocumentUpdate(
+  context: CommandContext,
+  name: DocumentName,
+  create: CreateVersion,
+): Promise<ConfigChange> {
   const { path } = name;
   const expected = getNumberFlag(context.flags, 'if-revision');
-  return makeChange(context, path, async () => {
-    const stored = await readStored(context, name);
-    const revision = stored?.revision ?? 0;
-    if (expected !== null && expected !== revision) {
-      const state = stored === null ? 'does not exist' : `was last written at revision ${revision}`;
-      throw new CliError(
-        `Error: ${path} ${state}, but --if-revision is ${expected}; nothing was written`,
-        status.mismatch,
-      );
-    }
-    const { body, document, warnings } = await create(stored);
-    const previous =
-      stored === null || stored.document instanceof DocumentError ? null : stored.document;
-    // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
-    const isOversized = 2 * path.length + body.length > limits.transactionBytesMax;
-    const terms = {
-      ...(isOversized ? { guard: revision } : { ifRevision: revision }),
-      ...(stored?.lease ? { lease: stored.lease } : {}),
-    };
-    const isSame = stored !== null && Buffer.compare(stored.body, body) === 0;
-    return {
-      files: [{ path, body }],
-      revision,
-      differences: listDifferences(path, previous, document),
-      warnings,
-      write: isSame ? null : async () => (await context.connect()).set(path, body, terms),
-    };
-  });
+  const stored = await readStored(context, name);
+  const revision = stored?.revision ?? 0;
+  if (expected !== null && expected !== revision) {
+    const state = stored === null ? 'does not exist' : `was last written at revision ${revision}`;
+    throw new CliError(
+      `Error: ${path} ${state}, but --if-revision is ${expected}; nothing was written`,
+      status.mismatch,
+    );
+  }
+  const { body, document, warnings } = await create(stored);
+  const previous =
+    stored === null || stored.document instanceof DocumentError ? null : stored.document;
+  // `ifRevision` needs a transaction, which the largest documents exceed. `guard` also accepts a deleted file.
+  const isOversized = 2 * path.length + body.length > limits.transactionBytesMax;
+  const terms = {
+    ...(isOversized ? { guard: revision } : { ifRevision: revision }),
+    ...(stored?.lease ? { lease: stored.lease } : {}),
+  };
+  const isSame = stored !== null && Buffer.compare(stored.body, body) === 0;
+  return {
+    files: [{ path, body }],
+    revision,
+    differences: listDifferences(path, previous, document),
+    warnings,
+    write: isSame ? null : async () => (await context.connect()).set(path, body, terms),
+  };
 }

@@ -1,10 +1,9 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import { AssertionError, ClusterError, limits } from '../../base/index.ts';
+import { AssertionError, ClusterError, limits, suggestName } from '../../base/index.ts';
 import type { Daemon, DaemonOptions } from '../../server/daemon/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
 import { parseGnuFlags } from '../arguments/parse.ts';
-import { suggestName } from '../arguments/suggest-name.ts';
 import type { RunNode } from '../doozer-etcd/main.ts';
 import { MessageLog } from '../doozer-etcd/message-log.ts';
 import { CliError } from '../output/cli-error.ts';

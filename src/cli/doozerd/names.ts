@@ -1,4 +1,6 @@
 // Derives the flags, variables and configuration keys of `doozerd` from the table of node options.
+
+import { suggestName } from '../../base/index.ts';
 import {
   type NumberSpec,
   nodeOptions,
@@ -6,7 +8,6 @@ import {
   optionEntries,
 } from '../../server/daemon/config/index.ts';
 import { type Flag, flagNames } from '../arguments/flags.ts';
-import { suggestName } from '../arguments/suggest-name.ts';
 
 /** Units for formatting, largest first. */
 const units = {

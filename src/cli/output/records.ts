@@ -19,7 +19,7 @@ export function formatRecord(event: Event): Uint8Array {
 }
 
 /** Converts a change for --json. Only a set has a body. */
-export function recordJson({ body, by, kind, path, revision }: Event): Json {
+export function recordJson({ body, by, kind, path, revision }: Event): Record<string, Json> {
   const what = { path, revision, event: words[kind] || 'nop' };
   return { ...what, ...(kind === 'set' && bytesField('body', body)), ...writtenByField(by) };
 }

@@ -1,6 +1,8 @@
+import { compareDocuments, formatDifferences } from '../../core/documents/index.ts';
 import { describeAction, type SkipReason, skipReasons } from '../../core/undo/index.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { formatBody, toText } from '../formats/format.ts';
+import { maskBodies } from '../output/masked-bodies.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { CommandPlan, PlannedChange } from './plan.ts';
@@ -76,18 +78,23 @@ async function formatChange(
       ...(before && bytesField('previous', before)),
       ...(after && bytesField('body', after)),
     });
-  const lines = await diffBodies(before, after);
+  const settings = formatDifferences((await compareDocuments(path, before, after)) ?? []);
+  const lines =
+    settings.length > 0 ? settings : await diffBodies(...maskBodies(path, before, after));
   return `${[`${action} ${path}`, ...(isDryRun ? lines : shorten(lines))].join('\n  ')}\n`;
 }
 
 async function formatKeptValues(
   { bodies }: CommandPlan,
-  { current, past }: PlannedChange,
+  { current, past, path }: PlannedChange,
   isDryRun: boolean,
 ): Promise<string> {
-  const format = async (version: PlannedChange['past']): Promise<string> =>
-    version === null ? 'no file' : formatBody(await bodies.read(version.body));
-  const lines = [`now: ${await format(current)}`, `was: ${await format(past)}`];
+  const [now, was] = maskBodies(
+    path,
+    current && (await bodies.read(current.body)),
+    past && (await bodies.read(past.body)),
+  ).map((body) => (body === null ? 'no file' : formatBody(body)));
+  const lines = [`now: ${now}`, `was: ${was}`];
   return (isDryRun ? lines : shorten(lines)).map((line) => `  ${line}\n`).join('');
 }
 

@@ -47,11 +47,7 @@ export async function parseUndoRequest(
       status.usage,
     );
   const change: ChangeReference | null = isLast ? { kind: 'id', id: await findLastId() } : named;
-  if (to !== null) {
-    rejectChangeId(to);
-    const bareRevision = isBareRevision(to) ? to.trim() : null;
-    return { selection, target: parseTarget(context, selection, to), change, bareRevision };
-  }
+  if (to !== null) return parseToRequest(context, selection, to);
   if (change !== null) {
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
     return { selection, target, change, bareRevision: null };
@@ -62,6 +58,17 @@ export async function parseUndoRequest(
     `doozer: --${unused} needs --to or --change, as in --to 1h${unused === 'yes' ? ', or --last' : ''}; omit it to list the recent changes`,
     status.usage,
   );
+}
+
+/** Returns the request for a value of --to. */
+export function parseToRequest(
+  context: CommandContext,
+  selection: Selection,
+  to: string,
+): UndoRequest {
+  rejectChangeId(to);
+  const bareRevision = isBareRevision(to) ? to.trim() : null;
+  return { selection, target: parseTarget(context, selection, to), change: null, bareRevision };
 }
 
 /** @throws CliError if `text`, which is not the value of --change, is the id of a change. */

@@ -1,9 +1,10 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
-import { formatChangeReference, isChangeId, undoActions } from '../../base/index.ts';
+import { formatChangeReference, isChangeId, limits, undoActions } from '../../base/index.ts';
 import { describeGaps } from '../../core/undo/index.ts';
+import { sizeOfConfigFiles } from '../../protocol/native/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
-import { warnIfRejected } from '../config/programs.ts';
+import { warnOfObjection, warnOfOffer } from '../config/programs.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -55,6 +56,7 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
     await checkKubernetesPlan(context, plan, revision);
+    if (isDryRun || (terminal.prompt && !isFlagOn(flags, 'yes'))) await offerPlan(context, plan);
     if (isDryRun) {
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
@@ -78,9 +80,10 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     const conflicts = await applyPlan(context, commands, plan);
     await applyRewrites(context, commands, plan).catch(rethrowWithUnknownEffect);
     reportOutcome(context, commands, plan, conflicts);
-    await warnIfRejected(
+    await warnOfObjection(
       context,
       plan.changes.map(({ path }) => path),
+      '"doozer config rollback"',
     );
     await verifyKubernetesObjects(context, plan, revision);
     checkNoneBlockedByLease(plan);
@@ -118,6 +121,17 @@ function adviseOnLaterFiles(
     );
 }
 
+/** Asks the programs in advance, if the plan fits into one offer. */
+async function offerPlan(context: CommandContext, { bodies, changes }: CommandPlan): Promise<void> {
+  if (changes.length === 0 || changes.length > limits.transactionOperationsMax) return;
+  const files = [];
+  for (const { past, path } of changes) {
+    files.push({ path, body: past && (await bodies.read(past.body)) });
+    if (sizeOfConfigFiles(files) > limits.valueBytesMax + limits.pathBytesMax) return;
+  }
+  await warnOfOffer(context, files);
+}
+
 async function confirm(
   { flags, terminal }: CommandContext,
   { changes }: CommandPlan,
@@ -144,7 +158,7 @@ async function confirmRewrites(
 }
 
 /** @param revision  the state that the plan returns to. */
-async function beginUndo(
+export async function beginUndo(
   { connect, flags, purpose }: CommandContext,
   { change }: UndoRequest,
   revision: number,

@@ -23,6 +23,7 @@ export type JsonSchema = {
   hasFallback?: boolean;
   isCoerced?: boolean;
   isOptional?: boolean;
+  isLoose?: boolean;
 };
 
 /** One alternative of a declared type, without references, unions and intersections. */
@@ -39,6 +40,8 @@ export type Option = {
   readonly hasFallback: boolean;
   readonly isCoerced: boolean;
   readonly isOptional: boolean;
+  /** True for an object that keeps other keys, although it declares no `rest`. */
+  readonly isLoose: boolean;
 };
 
 type ZodDefinition = {
@@ -71,6 +74,7 @@ function markValibot(context: { valibotSchema: ValibotSchema; jsonSchema: JsonSc
   const { jsonSchema, valibotSchema } = context;
   // Such a `lazy` chooses the type by the value.
   if (valibotSchema.getter?.length) jsonSchema.isUndeclared = true;
+  if (valibotSchema.type === 'loose_object') jsonSchema.isLoose = true;
   if ('fallback' in valibotSchema) jsonSchema.hasFallback = true;
   // valibot does not call this for a pipe, so the fallback of one shows only in its object.
   for (const [key, property] of Object.entries(jsonSchema.properties ?? {}))
@@ -164,6 +168,7 @@ function toOption(node: JsonSchema, type: string | null): Option {
     hasFallback: node.hasFallback === true,
     isCoerced: node.isCoerced === true,
     isOptional: node.isOptional === true,
+    isLoose: node.isLoose === true,
   };
 }
 
@@ -184,6 +189,7 @@ function intersect(a: Option, b: Option): Option[] {
       hasFallback: a.hasFallback || b.hasFallback,
       isCoerced: a.isCoerced || b.isCoerced,
       isOptional: a.isOptional || b.isOptional,
+      isLoose: a.isLoose || b.isLoose,
     },
   ];
 }

@@ -2,7 +2,7 @@
 import { ClusterError } from '../../base/index.ts';
 import { forwardAbort, pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { ConfigQuery } from '../../protocol/native/index.ts';
+import type { ConfigQuery, ConfigVerdict } from '../../protocol/native/index.ts';
 import type { PathPrefix } from '../arguments/path-prefix.ts';
 import type { WalkedFile } from '../data/bodies.ts';
 import { type FollowedFiles, getFollowedRevision } from '../data/follow.ts';
@@ -100,8 +100,8 @@ export class ConfigFeed<Value> {
     }
   }
 
-  /** Returns the reason for which the program rejects the offered or the stored files, or `null`. */
-  async respond({ files, isOffer, revision, waitMs }: ConfigQuery): Promise<string | null> {
+  /** Returns the program's verdict on the offered or the stored files. */
+  async respond({ files, isOffer, revision, waitMs }: ConfigQuery): Promise<ConfigVerdict> {
     const { clock, live, prefix, source } = this.#deps;
     const offered = files.map((file) => prefix.strip(file));
     const written = offered.flatMap(({ body, path }) =>
@@ -118,8 +118,13 @@ export class ConfigFeed<Value> {
       await this.catchUp(revision, expiry.signal).finally(() => timer.cancel());
     }
     const stored = live.settled?.files ?? [];
-    // The watch of a directory does not see a file that has taken its place.
-    if (!isOffer) return live.state.problem ?? (stored.length === 0 ? live.judge([]) : null);
+    if (!isOffer) {
+      const { problem } = live.state;
+      if (problem !== null) return { problem };
+      // The watch of a directory does not see a file that has taken its place.
+      if (stored.length === 0) return live.judge([]);
+      return { problem, unread: await source.listUnread(stored) };
+    }
     const replaced = new Set(offered.map(({ path }) => path));
     return live.judge([...stored.filter(({ path }) => !replaced.has(path)), ...written]);
   }

@@ -2,7 +2,7 @@
 import { ClusterError, errorMessage, truncateForMessage } from '../../base/index.ts';
 import { offAbort, onAbort } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import type { ConfigState } from '../../protocol/native/index.ts';
+import type { ConfigState, ConfigVerdict } from '../../protocol/native/index.ts';
 import { warnEachTime } from '../warnings.ts';
 import type { ConfigCache } from './cache.ts';
 import { type ConfigFile, findRevision, hasSameFiles, type Snapshot } from './snapshot.ts';
@@ -99,15 +99,15 @@ export class LiveConfig<Value> {
     for (const check of this.#waiters) check();
   };
 
-  /** Validates files that are not stored, and changes nothing. Returns the reason for a rejection. */
-  async judge(files: readonly ConfigFile[]): Promise<string | null> {
+  /** Validates files that are not stored, and changes nothing. */
+  async judge(files: readonly ConfigFile[]): Promise<ConfigVerdict> {
     const { closing, source } = this.#deps;
     try {
       await source.parse(files, { wasDocument: this.#wasDocument, onWarning: () => {} });
-      return null;
+      return { problem: null, unread: await source.listUnread(files) };
     } catch (error) {
       if (closing.signal.aborted) throw error;
-      return source.describeProblem(error, files);
+      return { problem: source.describeProblem(error, files) };
     }
   }
 

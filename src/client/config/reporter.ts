@@ -4,6 +4,7 @@ import type { Timer } from '../../io/interfaces/index.ts';
 import type {
   ConfigQuery,
   ConfigState,
+  ConfigVerdict,
   NativeReply,
   NativeRequest,
 } from '../../protocol/native/index.ts';
@@ -14,8 +15,8 @@ type Reported = {
   /** The path in the whole tree. */
   readonly path: string;
   readonly getState: () => ConfigState;
-  /** Resolves with the reason for a rejection, or `null`. Rejects if it cannot judge. */
-  readonly respond: (query: ConfigQuery) => Promise<string | null>;
+  /** Rejects if it cannot judge. */
+  readonly respond: (query: ConfigQuery) => Promise<ConfigVerdict>;
 };
 
 /** The response to a confirmation usually carries a new state sooner. */
@@ -70,7 +71,7 @@ export class ConfigReporter implements PendingRequest {
   }
 
   /** Sends the current state, with the verdict on a probe if there is one. */
-  #report(probeId = 0, problem: string | null = null): void {
+  #report(probeId = 0, verdict: ConfigVerdict = { problem: null }): void {
     this.#reportTimer?.cancel();
     this.#reportTimer = null;
     if (this.#request === null || !this.#isHeard) return;
@@ -80,7 +81,7 @@ export class ConfigReporter implements PendingRequest {
       tag,
       state: this.#reported.getState(),
       probeId,
-      problem,
+      ...verdict,
     });
   }
 
@@ -134,9 +135,9 @@ export class ConfigReporter implements PendingRequest {
     const request = this.#request;
     this.#openProbeCount++;
     try {
-      const problem = await this.#reported.respond(probe);
+      const verdict = await this.#reported.respond(probe);
       // The number of a probe means nothing to another node.
-      if (this.#request === request) this.#report(probe.probeId, problem);
+      if (this.#request === request) this.#report(probe.probeId, verdict);
     } catch {
       // The node reports the silence.
     } finally {

@@ -7,11 +7,13 @@ import {
   maskMessages,
 } from '../../core/documents/index.ts';
 import { findSecrets, secretMask } from '../../core/secrets/index.ts';
+import type { UnreadSetting } from '../../protocol/native/index.ts';
 import { DocumentParser, validateDocument } from './document.ts';
 import { parseDirectory } from './parse-directory.ts';
 import { InvalidValueError, type Schema } from './schema.ts';
 import type { ConfigFile } from './snapshot.ts';
 import type { NextTurn } from './turns.ts';
+import { listUnread, nestNames } from './unread.ts';
 
 type SourceDeps = {
   readonly nextTurn: NextTurn;
@@ -75,6 +77,17 @@ export class ConfigSource<Value> {
       );
     }
     return parseDirectory(this.#schema, path, files, { nextTurn, onWarning });
+  }
+
+  /** Returns the settings in valid files that the schema does not read, or `undefined` if that is unknown. */
+  listUnread(files: readonly ConfigFile[]): Promise<UnreadSetting[] | undefined> {
+    const [path, format, { nextTurn }] = [this.#path, this.#format, this.#deps];
+    const body = this.findDocument(files)?.body;
+    const readSettings = (): Promise<object> =>
+      format !== null && body !== undefined
+        ? this.#parser.parse({ path, body, format }, nextTurn)
+        : nestNames(path, files, nextTurn);
+    return listUnread(this.#schema, readSettings, nextTurn);
   }
 
   /** A document that does not exist yet is like an empty directory, which may have the same name. */

@@ -49,6 +49,49 @@ export function listSurveyFindings({ programs, unchecked }: ConfigSurvey): strin
   return findings;
 }
 
+/** Returns true if the setting `name` is `outer`, or inside it. */
+const isWithin = (name: string, outer: string): boolean =>
+  name.startsWith(outer) && ['', '.', '['].includes(name.charAt(outer.length));
+
+/**
+ * Returns a line for each setting of the configuration at `path` that no program is known to read. With
+ * `written`, only those settings count, and a new one that no program can judge gets a line too.
+ */
+export function describeUnread(
+  { programs, unchecked }: ConfigSurvey,
+  path: string,
+  written?: readonly { readonly setting: string; readonly isNew: boolean }[],
+): string[] {
+  // The names of a program that follows a directory around the path mean other settings.
+  const lists = programs.flatMap((one) => (one.path === path && one.unread ? [one.unread] : []));
+  const unsureCount = programs.length - lists.length;
+  if (lists.length === 0) {
+    const added = (written ?? []).filter(({ isNew }) => isNew).map(({ setting }) => setting);
+    if (added.length === 0 || unsureCount === 0) return [];
+    const names = listFirst(added, listedAddressesMax).join(', ');
+    return [escapeControls(`no program can tell whether it reads the newly added ${names}`)];
+  }
+  // Copies of one program send the same list.
+  const distinct = [...new Map(lists.map((list) => [JSON.stringify(list), list])).values()];
+  const similarBySetting = new Map<string, string | null>();
+  for (const { setting, similar } of distinct.flat())
+    similarBySetting.set(setting, similarBySetting.get(setting) ?? similar);
+  const lines = [...similarBySetting]
+    .filter(
+      ([name]) =>
+        distinct.every((list) => list.some(({ setting }) => isWithin(name, setting))) &&
+        (written?.some(({ setting }) => isWithin(setting, name)) ?? true),
+    )
+    .map(([name, similar]) => {
+      const finding =
+        unsureCount === 0
+          ? `no ${unchecked.length === 0 ? '' : 'known '}program reads ${name} through its schema`
+          : `${name} is not in the schema of ${formatCount(lists.length, 'program')}, and ${unsureCount} more cannot tell`;
+      return escapeControls(similar === null ? finding : `${finding}; did you mean ${similar}?`);
+    });
+  return listFirst(lines, listedLinesMax);
+}
+
 /** Returns why an offer must not be written, such as "2 of 3 programs reject it", or `null`. */
 export function findObjection({ programs }: ConfigSurvey): string | null {
   const count = (verdict: ConfigProgram['verdict']): number =>

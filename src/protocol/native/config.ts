@@ -6,6 +6,7 @@ import {
   flag,
   list,
   type MsgpackCodec,
+  optionalSince,
   orNull,
   record,
   text,
@@ -24,6 +25,12 @@ export type ConfigQuery = {
   readonly waitMs: number;
 };
 
+/** A setting that a program's schema does not declare, and the declared one that it may be a misspelling of. */
+export type UnreadSetting = { readonly setting: string; readonly similar: string | null };
+
+/** A program's response to a `ConfigQuery`. */
+export type ConfigVerdict = Pick<ConfigProgram, 'problem' | 'unread'>;
+
 /** A call of `config` in a running program. */
 export type ConfigProgram = {
   /** Stays the same when the program reconnects. */
@@ -40,6 +47,8 @@ export type ConfigProgram = {
   readonly verdict: 'accepts' | 'rejects' | 'silent';
   /** Why the program rejects the value, with a line for each issue. `null` also if you may not read all of `path`. */
   readonly problem: string | null;
+  /** The outermost settings that its schema does not read. Missing if the program cannot tell, or `problem` is withheld. */
+  readonly unread?: readonly UnreadSetting[] | undefined;
 };
 
 /** The responses to a `ConfigQuery`. It is complete only if `unchecked` is empty. */
@@ -69,6 +78,18 @@ export const configFiles = list(
   limits.requestItemsMax,
 );
 
+export const unreadSettings = optionalSince(
+  16,
+  list(record({ setting: text, similar: orNull(text) }), limits.configProblemCharsMax),
+);
+
+/** Returns the characters of a list, with a few for each item. */
+export const measureUnread = (unread: ConfigProgram['unread'] = []): number =>
+  unread.reduce(
+    (sum, { setting, similar }) => sum + 4 + setting.length + (similar?.length ?? 0),
+    0,
+  );
+
 export const configPrograms: MsgpackCodec<ConfigSurvey['programs']> = list(
   record({
     id: text,
@@ -80,6 +101,7 @@ export const configPrograms: MsgpackCodec<ConfigSurvey['programs']> = list(
     revision: whole,
     verdict: enumOf(['accepts', 'rejects', 'silent']),
     problem: orNull(text),
+    unread: unreadSettings,
   }),
 );
 
@@ -89,5 +111,5 @@ export const sizeOfConfigFiles = (files: ConfigQuery['files']): number =>
   files.reduce((sum, { body, path }) => sum + path.length + (body?.length ?? 0), 0);
 
 /** A character of text takes up to three bytes. */
-export const sizeOfConfigProgram = ({ name, path, problem }: ConfigProgram): number =>
-  150 + path.length + 3 * (name.length + (problem?.length ?? 0));
+export const sizeOfConfigProgram = ({ name, path, problem, unread }: ConfigProgram): number =>
+  150 + path.length + 3 * (name.length + (problem?.length ?? 0) + measureUnread(unread));

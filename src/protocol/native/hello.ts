@@ -44,8 +44,9 @@ import { memberAddress } from './values.ts';
  *   `usage` reports the bytes that are only on disk, and `health` includes warnings;
  *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; `revoke` can check
  *   that a file is gone; implies support for behaviour version 8.
+ * - 16: programs report the settings that they do not read.
  */
-export const nativeProtocol = { newest: 15, oldest: 4 } as const;
+export const nativeProtocol = { newest: 16, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;

@@ -5,9 +5,17 @@
 // Decoders accept untrusted input and throw ERR_BAD_FRAME if it is malformed. Released encodings
 // never change; newer versions only append fields.
 
-export type { ConfigProgram, ConfigQuery, ConfigState, ConfigSurvey } from './config.ts';
-export { sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
+export type {
+  ConfigProgram,
+  ConfigQuery,
+  ConfigState,
+  ConfigSurvey,
+  ConfigVerdict,
+  UnreadSetting,
+} from './config.ts';
+export { measureUnread, sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
 export {
+  describeUnread,
   findObjection,
   formatPrograms,
   listProblems,

@@ -22,7 +22,7 @@ import {
   whole,
   withDefault,
 } from './codecs.ts';
-import { configFiles, configState } from './config.ts';
+import { configFiles, configState, unreadSettings } from './config.ts';
 import {
   changeIdsVersion,
   entryEndsVersion,
@@ -292,7 +292,13 @@ const requests = {
    * Updates the state of the `followConfig` request `tag`. Unless `probeId` is 0, it also responds to that
    * probe, which it rejects if there is a `problem`. It has no reply.
    */
-  reportConfig: kind(46, { tag, state: configState, probeId: whole, problem: orNull(text) }),
+  reportConfig: kind(46, {
+    tag,
+    state: configState,
+    probeId: whole,
+    problem: orNull(text),
+    unread: unreadSettings,
+  }),
   /** See `ConfigQuery`. With `hopsLeft`, it covers only this node and that many levels of replicas. */
   surveyConfig: kind(47, {
     tag,

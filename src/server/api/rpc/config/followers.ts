@@ -7,6 +7,8 @@ import {
   type ConfigQuery,
   type ConfigState,
   type ConfigSurvey,
+  type ConfigVerdict,
+  measureUnread,
   type NativeReply,
   sizeOfConfigFiles,
 } from '../../../../protocol/native/index.ts';
@@ -31,7 +33,7 @@ export const maySee = (scope: Scope | null, path: Path): boolean =>
 const boundProblem = (problem: string | null): string | null =>
   (problem?.length ?? 0) > limits.configProblemCharsMax ? 'its message is too long' : problem;
 
-type ProbeResponse = Pick<ConfigProgram, 'verdict' | 'problem'>;
+type ProbeResponse = Pick<ConfigProgram, 'verdict' | 'problem' | 'unread'>;
 const silence: ProbeResponse = { verdict: 'silent', problem: null };
 
 export class Follower {
@@ -65,11 +67,15 @@ export class Follower {
     this.connection.sendReply({ kind: 'configNotice', tag: this.#tag, isStale });
   }
 
-  /** `probeId` is 0 unless the report responds to a probe, whose verdict is then `problem`. */
-  onReport(state: ConfigState, probeId: number, problem: string | null): void {
+  /** `probeId` is 0 unless the report responds to a probe, and only then is there a verdict. */
+  onReport(state: ConfigState, probeId: number, { problem, unread }: ConfigVerdict): void {
     this.#state = { ...state, problem: boundProblem(state.problem) };
     const verdict = problem === null ? 'accepts' : 'rejects';
-    this.#onResponseByProbe.get(probeId)?.({ verdict, problem: boundProblem(problem) });
+    this.#onResponseByProbe.get(probeId)?.({
+      verdict,
+      problem: boundProblem(problem),
+      unread: measureUnread(unread) > limits.configProblemCharsMax ? undefined : unread,
+    });
   }
 
   /** Sends a probe once there is memory for it. Returns a function that ends it as silent. */

@@ -196,5 +196,5 @@ function redact(program: ConfigProgram, scope: Scope | null): ConfigProgram[] {
   if (scope === null) return [program];
   if (!maySee(scope, path)) return [];
   const mayReadAll = program.isDocument ? scope.mayRead(path) : scope.mayReadAllIn(path);
-  return [mayReadAll ? program : { ...program, problem: null }];
+  return [mayReadAll ? program : { ...program, problem: null, unread: undefined }];
 }

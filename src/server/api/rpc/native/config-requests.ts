@@ -60,8 +60,8 @@ export class ConfigRequests {
     this.#deps.configFollowers.add(follower);
   }
 
-  report({ probeId, problem, state, tag }: OfKind<'reportConfig'>): void {
-    this.#followerByTag.get(tag)?.onReport(state, probeId, problem);
+  report({ probeId, problem, state, tag, unread }: OfKind<'reportConfig'>): void {
+    this.#followerByTag.get(tag)?.onReport(state, probeId, { problem, unread });
   }
 
   cancel(tag: number): void {

@@ -1,13 +1,16 @@
 // Compares two versions of a document setting by setting, and hides the secrets of both.
+import { limits, truncateForMessage } from '../../base/index.ts';
+import { secretMask } from '../secrets/index.ts';
+import { decodeDocument, formatOfDocument, parseDocument } from './document.ts';
+import { DocumentError } from './document-error.ts';
+import { findSecretSettings } from './secret-settings.ts';
 import {
-  findSecretSettings,
   formatSettingName,
   formatSettingValue,
   isMapping,
   listChildren,
   type SettingKey,
-} from '../../core/documents/index.ts';
-import { secretMask } from '../../core/secrets/index.ts';
+} from './settings.ts';
 
 /** The values are JSON, and `null` where the setting does not exist. */
 export type Difference = {
@@ -20,6 +23,7 @@ export type Difference = {
 
 /** Names are repeated for each setting below them, so a very long key is shortened. */
 const shownKeyLengthMax = 200;
+const outlinedMax = 3;
 
 function isSame(a: unknown, b: unknown): boolean {
   if (Array.isArray(a) && Array.isArray(b))
@@ -89,6 +93,28 @@ export function listDifferences(path: string, previous: object | null, next: obj
   return differences;
 }
 
+/**
+ * Compares two bodies of a file, of which `null` is a missing one. Returns `null` unless they are
+ * valid documents, and small enough to parse for a mere display.
+ */
+export async function compareDocuments(
+  path: string,
+  before: Uint8Array | null,
+  after: Uint8Array | null,
+): Promise<Difference[] | null> {
+  const format = formatOfDocument(path);
+  const bytes = Math.max(before?.length ?? 0, after?.length ?? 0);
+  if (format === null || bytes > limits.documentComparedBytesMax) return null;
+  try {
+    const previous = before && (await parseDocument(format, decodeDocument(before)));
+    const next = after && (await parseDocument(format, decodeDocument(after)));
+    return listDifferences(path, previous, next ?? (Array.isArray(previous) ? [] : {}));
+  } catch (error) {
+    if (error instanceof DocumentError) return null;
+    throw error;
+  }
+}
+
 const shorten = (key: SettingKey): SettingKey =>
   typeof key === 'string' && key.length > shownKeyLengthMax
     ? `${key.slice(0, shownKeyLengthMax)}...`
@@ -108,11 +134,23 @@ export function summariseDifferences(differences: readonly Difference[]): string
   return counts.join(', ') || 'no setting has changed';
 }
 
-export function* formatDifferences(differences: readonly Difference[]): Generator<string> {
-  for (const { previous, setting, value } of differences) {
-    if (previous !== null) yield `- ${setting}: ${previous}\n`;
-    if (value !== null) yield `+ ${setting}: ${value}\n`;
-  }
+/** Returns a line with "-" for each old value, and one with "+" for each new one. */
+export const formatDifferences = (differences: readonly Difference[]): string[] =>
+  differences.flatMap(({ previous, setting, value }) => [
+    ...(previous === null ? [] : [`- ${setting}: ${previous}`]),
+    ...(value === null ? [] : [`+ ${setting}: ${value}`]),
+  ]);
+
+/** Returns one short line, such as "changed db.port from 5432 to 6432, added debug: true". */
+export function outlineDifferences(differences: readonly Difference[]): string {
+  const shown = differences.slice(0, outlinedMax).map(({ isHidden, previous, setting, value }) => {
+    if (value === null) return `removed ${setting}`;
+    if (previous === null) return `added ${setting}: ${truncateForMessage(value)}`;
+    if (isHidden) return `changed ${setting} ${secretMask}`;
+    return `changed ${setting} from ${truncateForMessage(previous)} to ${truncateForMessage(value)}`;
+  });
+  const rest = differences.length - shown.length;
+  return `${shown.join(', ')}${rest > 0 ? ` and ${rest} more` : ''}` || 'changed no setting';
 }
 
 /** The values are already JSON, in which a large integer keeps its digits. */

@@ -1,0 +1,99 @@
+// `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
+import { DocumentError } from '../../core/documents/index.ts';
+import { describeGaps, skipReasons } from '../../core/undo/index.ts';
+import { lastGiven } from '../arguments/flags.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import type { CommandContext } from '../subcommand.ts';
+import { BodyStore } from '../undo/body-store.ts';
+import { CommandPlan } from '../undo/plan.ts';
+import { parseToRequest } from '../undo/request.ts';
+import { beginUndo } from '../undo/run.ts';
+import { parseSelection } from '../undo/selection.ts';
+import { fillPlan } from '../undo/sources.ts';
+import { checkArguments } from '../undo/unmatched-arguments.ts';
+import { type ConfigChange, makeChange } from './change.ts';
+import { toConfigChange } from './directory.ts';
+import { parseBody, planDocumentUpdate, requireValid } from './stored-document.ts';
+import { type DocumentName, findTarget } from './target.ts';
+
+export async function rollBack(
+  context: CommandContext,
+  [given = '']: readonly string[],
+): Promise<number> {
+  const to = lastGiven(context.flags, 'to');
+  if (to === null)
+    throw new CliError(
+      'doozer: rollback needs --to, with a time such as 1h or a revision from "doozer history"',
+      status.usage,
+    );
+  const target = await findTarget(context, given);
+  const { path } = target;
+  const selection = parseSelection(context, [path]);
+  const request = parseToRequest(context, selection, to);
+  const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
+  return makeChange(context, path, async () => {
+    const plan = new CommandPlan(await BodyStore.open(context.terminal), selection, options);
+    try {
+      const { revision } = await fillPlan(context, request, plan);
+      await checkArguments(context, request, plan);
+      if (plan.gapsEndRevision > 0)
+        context.printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
+      const [skipped] = plan.skipped;
+      if (skipped !== undefined)
+        throw new CliError(
+          `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
+        );
+      await beginUndo(context, request, revision, plan);
+      return await (target.format === null
+        ? planDirectory(context, path, plan)
+        : planDocument(context, target, plan, revision));
+    } finally {
+      await plan.bodies.close();
+    }
+  });
+}
+
+async function planDocument(
+  context: CommandContext,
+  name: DocumentName,
+  { bodies, changes }: CommandPlan,
+  revision: number,
+): Promise<ConfigChange> {
+  const { format, path } = name;
+  const fail = (problem: string): never => {
+    throw new CliError(
+      `Error: ${path} ${problem} at revision ${revision}, so nothing was written; choose another from "doozer history"`,
+      status.not,
+    );
+  };
+  if (changes.length === 0)
+    return planDocumentUpdate(context, name, (stored) => ({
+      ...requireValid(path, stored),
+      warnings: [],
+    }));
+  const past = changes.find((change) => change.path === path)?.past ?? fail('did not exist');
+  const body = await bodies.read(past.body);
+  const document = await parseBody(format, body);
+  if (document instanceof DocumentError) fail(`was invalid (${document.message})`);
+  return planDocumentUpdate(context, name, () => ({ body, document, warnings: [] }));
+}
+
+async function planDirectory(
+  context: CommandContext,
+  directory: string,
+  plan: CommandPlan,
+): Promise<ConfigChange> {
+  const changes = [];
+  for (const { file } of plan.listSteps()) {
+    const { current, past, path } = file;
+    const previousBody = current && (await plan.bodies.read(current.body));
+    changes.push({
+      path,
+      body: past && (await plan.bodies.read(past.body)),
+      existingRevision: current?.revision ?? 0,
+      previousBody,
+      previousBytes: previousBody?.length ?? 0,
+    });
+  }
+  return toConfigChange(context, directory, changes, []);
+}

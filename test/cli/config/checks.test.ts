@@ -1,0 +1,223 @@
+// What `doozer config` and `undo` say about misspelt settings and paths, rollbacks and secrets.
+import { writeFile } from 'node:fs/promises';
+import { type } from 'arktype';
+import * as v from 'valibot';
+import { expect, onTestFinished, test } from 'vitest';
+import { z } from 'zod';
+import { libraries } from '../../client/config/libraries.ts';
+import { until } from '../../support/until.ts';
+import { useRealNode } from '../real-node.ts';
+
+const { client, fill, read, run, terminal } = useRealNode();
+
+const countPrograms = async (path: string): Promise<number> =>
+  (await run(`config status ${path} --json`)).output.split('\n').length - 1;
+
+async function follow(path: string, schema) {
+  const count = await countPrograms(path);
+  const config = await client().config(path, schema, { onError: () => {} });
+  onTestFinished(config.close);
+  await until(async () => (await countPrograms(path)) > count);
+  return config;
+}
+
+const readText = async (path: string) => Buffer.from((await client().get(path)).body).toString();
+const unreadLine = (setting: string, similar: string): string =>
+  `no program reads ${setting} through its schema; did you mean ${similar}?`;
+
+test.each(['zod', 'valibot', 'wrapped valibot', 'ArkType'])(
+  'with %s, a misspelt setting is written, and named with the declared one',
+  async (name) => {
+    const { array, boolean, number, object, optional, record, string } = libraries[name];
+    const schema = object({
+      maintenance: optional(boolean()),
+      hosts: array(object({ port: optional(number()) })),
+      labels: record(string(), string()),
+    });
+    const path = `/${name.replace(' ', '')}.yaml`;
+    await client().set(path, 'hosts:\n  - port: 1\nlabels: {}\nold: 1\n');
+    await follow(path, schema);
+    const { errors, status } = await run(`config set ${path} maintenence true`);
+    expect([status, errors]).toEqual([
+      0,
+      expect.stringContaining(unreadLine('maintenence', 'maintenance')),
+    ]);
+    expect(errors).not.toContain('old');
+    expect(await readText(path)).toContain('maintenence: true');
+    expect((await run(`config set ${path} hosts[0].prot 2 --dry-run`)).errors).toContain(
+      unreadLine('hosts[0].prot', 'hosts[0].port'),
+    );
+    for (const words of ['maintenance true', 'labels.tier web', 'old --remove'])
+      expect((await run(`config set ${path} ${words} --dry-run`)).errors).not.toContain('reads');
+    expect((await run(`config status ${path}`)).errors).toContain('no program reads old through');
+  },
+);
+
+test('a misspelt file in a directory is named too', async () => {
+  await fill('/directory', { 'db/port': '1' });
+  await follow(
+    '/directory',
+    z.object({ db: z.object({ port: z.number(), pool: z.number().optional() }) }),
+  );
+  expect((await run('config set /directory db.pol 2')).errors).toContain(
+    unreadLine('db.pol', 'db.pool'),
+  );
+});
+
+test.each([
+  ['looseObject', z.looseObject({ a: z.number() })],
+  ['a union', z.union([z.object({ a: z.string() }), z.object({ b: z.number().optional() })])],
+  ['looseObject of valibot', v.pipe(v.looseObject({ a: v.number() }), v.check(Boolean))],
+  [
+    'a wrapped looseObject',
+    { '~standard': libraries['wrapped valibot'].looseObject({})['~standard'] },
+  ],
+  ['object of ArkType', type('object')],
+])('%s reads any setting', async (_, schema) => {
+  await client().set('/open.json', '{"a": 1}');
+  const config = await follow('/open.json', schema);
+  expect(await run('config set /open.json b 2')).toMatchObject({
+    status: 0,
+    errors: expect.not.stringContaining('warning'),
+  });
+  config.close();
+  await until(async () => (await countPrograms('/open.json')) === 0);
+});
+
+test('no setting is called unread while a program reads it, or cannot tell', async () => {
+  await client().set('/mixed.json', '{}');
+  await follow('/mixed.json', { '~standard': { validate: (value) => ({ value }) } });
+  const offer = async (setting: string) =>
+    (await run(`config set /mixed.json ${setting} 1 --dry-run`)).errors;
+  expect(await offer('a')).toContain('no program can tell whether it reads the newly added a');
+  await follow('/mixed.json', z.object({}));
+  await follow(
+    '/mixed.json',
+    z.object({ db: z.object({ port: z.number() }).partial().optional() }),
+  );
+  expect(await offer('db.port')).not.toContain('warning');
+  expect(await offer('db.prot')).toContain(
+    'db.prot is not in the schema of 2 programs, and 1 more cannot tell; did you mean db.port?',
+  );
+});
+
+test('a path that no program follows names its sibling, and --min-programs refuses it', async () => {
+  await client().set('/near/shop.yaml', 'a: 1');
+  await follow('/near/shop.yaml', z.object({ a: z.number() }));
+  const advice = expect.stringContaining('did you mean /near/shop.yaml? It is followed by');
+  for (const line of [
+    'apply /near/shop.yml',
+    'apply /near/shpo.yaml --force',
+    'status /near/shop.yml',
+  ])
+    expect(await run(`config ${line} --min-programs 1`, 'a: 2')).toMatchObject({
+      status: 1,
+      errors: advice,
+    });
+  expect(await run('config set /near/shop.yaml a 2 --min-programs 2')).toMatchObject({
+    status: 1,
+    errors: expect.stringContaining('not written: 1 program responded, but --min-programs is 2'),
+  });
+  expect(await read('/near')).toEqual({ 'shop.yaml': 'a: 1' });
+  expect((await run('config set /near/shop.yaml a 2 --min-programs 1')).status).toBe(0);
+  expect(await run('config apply /near/shop.yml', 'a: 2')).toMatchObject({
+    status: 0,
+    errors: advice,
+  });
+  expect((await run('config apply /near/billing.yml', 'a: 2')).errors).not.toContain(
+    'did you mean',
+  );
+});
+
+test.each([
+  ['document', '/back.yaml', '/back.yaml', 'name: a'],
+  ['directory', '/back', '/back/name', 'a'],
+])('the rollback of a %s is checked, whereas undo only warns', async (_, path, file, body) => {
+  const first = await client().set(file, body);
+  await run(`config set ${path} workers 4`);
+  const second = await client().revision();
+  await run(`config set ${path} workers 8`);
+  const config = await follow(path, z.object({ workers: z.number() }));
+  const latest = await client().stat(file);
+
+  const rejection = expect.stringMatching(/1 of 1 program rejects it.*\n {2}workers: /);
+  expect(await run(`config rollback ${path} --to ${first}`)).toMatchObject({
+    status: 1,
+    errors: rejection,
+  });
+  expect(await run(`undo ${path} --to ${first} --dry-run`)).toMatchObject({
+    status: 0,
+    errors: rejection,
+  });
+  expect([await client().stat(file), config.value]).toEqual([latest, { workers: 8 }]);
+
+  const { output, status } = await run(`config rollback ${path} --to ${second}`);
+  expect([status, config.value]).toEqual([0, { workers: 4 }]);
+  expect(output).toMatch(
+    /^- workers: "?8"?\n\+ workers: "?4"?\nrevision \d+ is in use by 1 of 1 program\n$/,
+  );
+  expect((await run(`undo ${path}`)).output).toContain('(undone)');
+  expect((await run(`config rollback ${path} --to ${second}`)).errors).toContain('is unchanged');
+
+  const undone = await run(`undo ${path} --to ${first} --yes`);
+  expect([undone.status, undone.errors]).toEqual([
+    0,
+    expect.stringContaining('the change is made, but 1 of 1 program'),
+  ]);
+});
+
+test('a rollback neither deletes a document nor restores an invalid one', async () => {
+  const invalid = await client().set('/young.toml', 'a = = 1');
+  await client().set('/young.toml', 'a = 1');
+  for (const [to, reason] of [
+    [invalid - 1, 'did not exist'],
+    [invalid, 'was invalid (line 1'],
+  ])
+    expect(await run(`config rollback /young.toml --to ${to} --force`)).toMatchObject({
+      status: 1,
+      errors: expect.stringContaining(reason),
+    });
+  expect((await run('config rollback /young.toml')).errors).toContain('rollback needs --to');
+  expect(await readText('/young.toml')).toBe('a = 1');
+});
+
+test('undo, history and import show what changes, but no secret', async () => {
+  const text = (port: number, password: string) =>
+    `db:\n  port: ${port}\n  password: ${password}\n`;
+  const first = await client().set('/hidden/shop.yaml', text(5432, 'hunter2'));
+  await client().set('/hidden/shop.conf', text(5432, 'hunter2'));
+  await client().set('/hidden/password', 'hunter2');
+  await run('config apply /hidden/shop.yaml --message pooling', text(6432, 'hunter3'));
+  await client().set('/hidden/shop.conf', text(6432, 'hunter2'));
+  await client().set('/hidden/password', 'hunter3');
+
+  const plan = (await run(`undo /hidden --to ${first + 2} --dry-run`)).output;
+  expect(plan).toContain(
+    'revert /hidden/shop.yaml\n  - db.port: 6432\n  + db.port: 5432\n  - db.password: (hidden)',
+  );
+  expect(plan).toContain('+   port: 5432');
+  const skipped = (await run(`undo /hidden --change ${first + 2} --dry-run`)).output;
+  expect(skipped).toContain('now: "(hidden)"');
+  const history = (await run('history /hidden/shop.yaml')).output;
+  expect(history.split('\n')).toEqual([
+    expect.stringMatching(/ added db.port: 5432, added db.password: \(hidden\)$/),
+    expect.stringMatching(
+      / changed db.port from 5432 to 6432, changed db.password \(hidden\) "pooling"$/,
+    ),
+    '',
+  ]);
+  const [, last] = (await run('history /hidden/shop.yaml --json')).output.split('\n');
+  expect(JSON.parse(last)).toMatchObject({
+    settings: ['db.port', 'db.password'],
+    message: 'pooling',
+  });
+  const imported = (await run('import /hidden --dry-run', 'password: hunter4\nport: 1')).output;
+  expect(imported).toContain('+ /hidden/password "(hidden, changed)"\n+ /hidden/port "1"');
+
+  const editor = Object.assign(terminal(), {
+    runEditor: (_, file: string) => writeFile(file, text(1, 'hunter5')).then(() => 0),
+  });
+  const { errors } = await run('edit /hidden/shop.yaml', editor);
+  expect(errors).toContain('- db.port: 6432\n+ db.port: 1\n');
+  expect(plan + skipped + history + imported + errors).not.toContain('hunter');
+});
