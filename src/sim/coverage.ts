@@ -137,6 +137,9 @@ const floorsWithSupervisor: CoverageCounts = {
   losses: 200,
   stopsUnsaved: 10,
   choices: 20,
+  refusals: 200,
+  unchangedStops: 10,
+  waitsLimited: 20,
 };
 
 const floorsWithImages: CoverageCounts = {

@@ -29,6 +29,8 @@ type SnapshotOptions = {
 const recordLength = 1024;
 export const statusLength = 64;
 
+const formatRecord = (run: LastRun): string => JSON.stringify(run).padEnd(recordLength);
+
 const bounds = { timeoutMs: 5000 };
 
 const isCurrent = (data: { revision: number } | null, record: { revision: number }): boolean =>
@@ -40,6 +42,27 @@ export async function hasCurrentRecord(client: Client, name: string): Promise<bo
   const data = await client.get(paths.data);
   const record = await client.get(paths.last);
   return record !== null && isCurrent(data, record);
+}
+
+/** Returns the record of the last run if it has unsaved changes, and a function that gives them up. */
+export async function readUnsavedRun(
+  client: Client,
+  name: string,
+): Promise<{ readonly last: LastRun; readonly giveUp: () => Promise<boolean> } | null> {
+  const paths = runPaths(name);
+  const data = await client.get(paths.data, bounds);
+  const record = await client.get(paths.last, bounds);
+  const last = record && isCurrent(data, record) ? parseLastRun(decodeUtf8(record.body)) : null;
+  if (data === null || record === null || last?.end !== 'unsaved') return null;
+  // Standbys of every release treat an open run as that of a lost machine.
+  const open = formatRecord({ ...last, version: last.version + 1, end: 'open' });
+  const compares = [
+    when.changed(paths.data, '=', data.revision),
+    when.changed(paths.last, '=', record.revision),
+  ];
+  const giveUp = async (): Promise<boolean> =>
+    (await client.transact({ compares, ifTrue: [put(paths.last, open)] }, bounds)).succeeded;
+  return { last, giveUp };
 }
 
 export async function readRunFiles(
@@ -78,7 +101,7 @@ export async function readRunFiles(
       const { succeeded } = await client.transact(
         {
           compares: token === null ? compares : [options.guard(token), ...compares],
-          ifTrue: [...start, put(paths.last, JSON.stringify(run).padEnd(recordLength))],
+          ifTrue: [...start, put(paths.last, formatRecord(run))],
         },
         bounds,
       );

@@ -117,6 +117,8 @@ export class SingletonLock {
   #lock: Lock | null = null;
   #client: Client | null = null;
   #clusterId = '';
+  /** Aborts to leave the queue. */
+  #waitController = new AbortController();
   #hasWaiters = false;
   #isDisconnected = false;
   /** The supervisor's latest state. */
@@ -171,6 +173,7 @@ export class SingletonLock {
 
   readonly update = (isWanted: boolean, problem: string | null): void => {
     this.#shown = { ...this.#shown, isWanted, problem };
+    if (!isWanted) this.#waitController.abort();
   };
 
   readonly release = (): void => {
@@ -295,13 +298,16 @@ export class SingletonLock {
     }
   }
 
-  /** Waits for the lock. Returns `null` if the position in the queue was lost. */
-  async #acquire(client: Client, signal: AbortSignal): Promise<Lock | null> {
+  /** Waits for the lock. Returns `null` if the position in the queue was lost or given up. */
+  async #acquire(client: Client, over: AbortSignal): Promise<Lock | null> {
     const { lockFileBody, lengthMs, name } = this.#options;
+    this.#waitController = new AbortController();
+    const signal = AbortSignal.any([over, this.#waitController.signal]);
     try {
       return await client.lock(runPaths(name).lock, { lengthMs, body: lockFileBody, signal });
     } catch (error) {
-      if (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST') return null;
+      if (signal.aborted || (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST'))
+        return null;
       throw error;
     }
   }

@@ -10,21 +10,27 @@ import {
   StoreEmpty,
 } from '../run-state/index.ts';
 import { DataViews, type DataViewsDeps, describeError, toFailureView } from './data-views.ts';
-import type { KeptData, LoadRequest, LoadResult, SaveName, SaveRequest } from './kept-data.ts';
+import type {
+  KeptData,
+  LoadRequest,
+  LoadResult,
+  SaveName,
+  SaveRequest,
+  SaveResult,
+} from './kept-data.ts';
+import { OptionsCheck, type OptionsCheckDeps } from './options-check.ts';
 import { RunRecords, type RunRecordsDeps } from './run-records.ts';
 import { SerialQueue } from './serial-queue.ts';
 
-export type DataSyncDeps = DataViewsDeps & {
-  readonly data: readonly KeptData[];
-  /** `null` if the run has no lock. */
-  readonly records: RunRecordsDeps | null;
-  readonly readAnswers: () => OperatorAnswers;
-  readonly clearAnswers: () => void;
-  /** Resolves early if `signal` aborts. */
-  readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>;
-  readonly wallMs: () => number;
-  readonly formatTime: (wallMs: number) => string;
-};
+export type DataSyncDeps = DataViewsDeps &
+  OptionsCheckDeps & {
+    /** `null` if the run has no lock. */
+    readonly records: RunRecordsDeps | null;
+    readonly readAnswers: () => OperatorAnswers;
+    readonly clearAnswers: () => void;
+    readonly wallMs: () => number;
+    readonly formatTime: (wallMs: number) => string;
+  };
 
 type StartPlan = Extract<DataPlan, { readonly kind: 'start' }>;
 
@@ -46,6 +52,7 @@ export class DataSync {
   readonly #deps: DataSyncDeps;
   readonly #views: DataViews;
   readonly #records: RunRecords | null;
+  readonly #options: OptionsCheck;
   /** A cancelled operation may still be using the data, so the next one waits for it. */
   readonly #queue = new SerialQueue();
   /** The data that this process has prepared or resumed. */
@@ -55,6 +62,8 @@ export class DataSync {
   /** True from a start until the first attempt of the final save. */
   #isInUse = false;
   #usedAnswers = '';
+  /** True if the open question is about the record of the last run, and not from a load. */
+  #isPlanAsking = false;
   /** Identifies the last start at the time of the latest `inspect`. */
   #inspectedNote: string | null | undefined;
 
@@ -62,6 +71,11 @@ export class DataSync {
     this.#deps = deps;
     this.#views = new DataViews(deps, deps.data);
     this.#records = deps.records && new RunRecords(deps.records, deps.data);
+    this.#options = new OptionsCheck(deps);
+  }
+
+  get hasQuestion(): boolean {
+    return this.#views.questionIds.length > 0;
   }
 
   /** Returns true once for each new answer to an open question. */
@@ -78,15 +92,21 @@ export class DataSync {
     return (await this.#records?.isSuperseded()) === true;
   }
 
+  /** Returns why the options do not fit the record that was read last, or `null`. */
+  findRefusal(): Promise<string | null> {
+    return this.#options.findRefusal(this.#records?.known ?? null);
+  }
+
   /** Withdraws the questions and problems of this machine if another one has since started. */
   clearOutdatedProblems(): void {
     if (this.#records?.note !== this.#inspectedNote) this.#views.clearProblems(this.#deps.data);
   }
 
   /** Gathers the facts for a start. A restart with intact data needs none. */
-  async inspect(isRestart: boolean, signal: AbortSignal): Promise<RunEvent> {
+  async inspect(isRestart: boolean, token: number, signal: AbortSignal): Promise<RunEvent> {
     const { data, wallMs } = this.#deps;
     return this.#attempt(signal, async () => {
+      if (data.length === 0) return this.#inspectWithoutData(token);
       if (isRestart && this.#isInUse && data.every((one) => one.isIntact())) {
         return { kind: 'prepared', isLoaded: false };
       }
@@ -100,7 +120,8 @@ export class DataSync {
           wallMs: wallMs(),
         };
         this.#inspectedNote = facts.cluster?.note;
-        return { kind: 'inspected', facts };
+        const refusal = await this.findRefusal();
+        return refusal === null ? { kind: 'inspected', facts } : { kind: 'compared', refusal };
       });
     });
   }
@@ -110,6 +131,8 @@ export class DataSync {
     return this.#attempt(signal, () =>
       this.#queue.run(async (): Promise<RunEvent> => {
         signal.throwIfAborted();
+        if (this.#isPlanAsking && plan.kind !== 'ask') this.#views.clearProblems(this.#deps.data);
+        this.#isPlanAsking = plan.kind === 'ask';
         if (plan.kind === 'ask') throw new ChoiceNeeded(plan.problem, plan.question);
         if (plan.kind === 'start') return this.#loadAndRecordStart(plan, token, signal);
         throw new Error(plan.problem);
@@ -117,11 +140,21 @@ export class DataSync {
     );
   }
 
-  save(request: Omit<SaveRequest, 'answers' | 'log'>): Promise<RunEvent> {
-    this.#isInUse = !request.isFinal;
-    if (request.isFinal) this.#views.showFinalSaveBegun();
+  /** Calls `onUnchanged` if the record has become final before the store was tried. */
+  async save(
+    request: Omit<SaveRequest, 'answers' | 'log'>,
+    onUnchanged: () => void,
+  ): Promise<RunEvent> {
+    const { isFinal, signal } = request;
+    this.#isInUse = !isFinal;
+    if (isFinal) this.#views.showFinalSaveBegun();
+    // Not in the queue, where an earlier save may be waiting for a store that hangs.
+    const equalSaves = isFinal ? await this.#recordIfUnchanged(signal) : [];
+    if (equalSaves.length > 0 && !signal.aborted) onUnchanged();
     const { log } = this.#deps;
-    return this.#queue.run(() => this.#saveAll({ ...request, answers: this.#takeAnswers(), log }));
+    return this.#queue.run(() =>
+      this.#saveAll({ ...request, answers: this.#takeAnswers(), log }, equalSaves),
+    );
   }
 
   markEnd(end: LastRun['end']): void {
@@ -129,7 +162,8 @@ export class DataSync {
   }
 
   async publish(token: number, hasLock: () => boolean): Promise<void> {
-    await this.#records?.publish(token, hasLock);
+    if (this.#deps.data.length > 0) await this.#records?.publish(token, hasLock);
+    else if (hasLock()) await this.#recordNoStores(token);
   }
 
   reportUnsaved(reason: string): void {
@@ -140,6 +174,35 @@ export class DataSync {
     const answers = this.#deps.readAnswers();
     this.#usedAnswers = JSON.stringify(answers);
     return answers;
+  }
+
+  async #inspectWithoutData(token: number): Promise<RunEvent> {
+    try {
+      await this.#records?.read();
+    } catch (error) {
+      // An account that may use only the lock cannot have run a program with data.
+      if (getErrorCode(error) !== 'ERR_ACCESS_DENIED') throw error;
+    }
+    const refusal = await this.findRefusal();
+    if (refusal !== null) return { kind: 'compared', refusal };
+    if (this.#records?.known) await this.#recordNoStores(token);
+    return { kind: 'prepared', isLoaded: false };
+  }
+
+  async #recordNoStores(token: number): Promise<void> {
+    await this.#records?.recordNoStores(token, (last) => this.#options.hasData(last));
+  }
+
+  /** Returns the save that each item equals, or none unless they all do and that is recorded. */
+  async #recordIfUnchanged(signal: AbortSignal): Promise<readonly SaveName[]> {
+    const saves: SaveName[] = [];
+    if (this.#records === null) return [];
+    for (const data of this.#deps.data) {
+      const save = this.#ready.has(data) ? await data.findEqualSave().catch(() => null) : null;
+      if (save === null || signal.aborted) return [];
+      saves.push(save);
+    }
+    return this.#records.recordUnchanged(saves, this.#deps.wallMs()) ? saves : [];
   }
 
   async #attempt(signal: AbortSignal, work: () => Promise<RunEvent>): Promise<RunEvent> {
@@ -238,6 +301,8 @@ export class DataSync {
         : null;
     }
     const { isFinal, save, savedAtMs } = loaded;
+    // The data did not change after a periodic save.
+    if (last?.end === 'final' && save !== null && save.name === last.saves[save.store]) return null;
     // A machine that has lost the cluster may have made its final save without recording it.
     const isUnrecorded = save !== null && save.name > (last?.saves[save.store] ?? '');
     const ranOn = last !== null && last.end !== 'final' && !(isFinal === true && isUnrecorded);
@@ -267,19 +332,19 @@ export class DataSync {
     }
   }
 
-  async #saveAll(request: SaveRequest): Promise<RunEvent> {
+  async #saveAll(request: SaveRequest, equalSaves: readonly SaveName[]): Promise<RunEvent> {
     const { clearAnswers, data: all, formatTime, wallMs } = this.#deps;
     const { isFinal, signal } = request;
     const startedAtMs = wallMs();
     const saves: SaveName[] = [];
     const errors: unknown[] = [];
     let isAllConsistent = true;
-    for (const data of all) {
+    for (const [i, data] of all.entries()) {
       const savedAt = formatTime(wallMs());
       try {
         signal.throwIfAborted();
         this.#assertReady(data);
-        const result = await data.save(request);
+        const result = await saveUnlessEqual(data, request, equalSaves[i]);
         // After a cancellation, the program may have been started or stopped.
         signal.throwIfAborted();
         if (result === null) continue;
@@ -326,6 +391,24 @@ export class DataSync {
     if (this.#ready.has(data) || data.resume()) return void this.#ready.add(data);
     const message = `"${data.view.folder}" does not contain the data that was loaded, so the program must be restarted`;
     throw new ClusterError('ERR_SUPERSEDED', message);
+  }
+}
+
+/** Data that equals a save needs no other, unless the store has shown that it lacks that one. */
+async function saveUnlessEqual(
+  data: KeptData,
+  request: SaveRequest,
+  save: SaveName | undefined,
+): Promise<SaveResult | null> {
+  try {
+    return await data.save(request);
+  } catch (error) {
+    const isConflict = error instanceof ChoiceNeeded || getErrorCode(error) === 'ERR_SUPERSEDED';
+    if (save === undefined || isConflict || request.signal.aborted) throw error;
+    request.log(
+      `${describeError(error)}; "${data.view.folder}" has not changed since its last save`,
+    );
+    return { save, isConsistent: true };
   }
 }
 

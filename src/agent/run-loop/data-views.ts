@@ -49,7 +49,8 @@ export class DataViews {
     for (const [data, view] of this.#views) {
       if (all.includes(data)) this.#views.set(data, { ...view, ...changes });
     }
-    this.#deps.writeViews([...this.#views.values()]);
+    // A run without data retains the views of the previous command, which name its directories.
+    if (this.#views.size > 0) this.#deps.writeViews([...this.#views.values()]);
   }
 
   /** Shows and logs why the program does not start yet. */
@@ -61,7 +62,7 @@ export class DataViews {
     if (problem === this.#loggedLoadProblem) return;
     this.#loggedLoadProblem = problem;
     const paths = all.map(({ view }) => `"${view.folder}"`).join(', ');
-    this.#logProblem(`${problem}; waiting for ${paths}`, all[0]);
+    this.#logProblem(`${problem}; ${paths === '' ? 'retrying' : `waiting for ${paths}`}`, all[0]);
   }
 
   logLosses(all: readonly KeptData[]): void {

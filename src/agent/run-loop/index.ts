@@ -11,6 +11,7 @@ export type {
   KeptData,
   LoadRequest,
   LoadResult,
+  SaveName,
   SaveRequest,
   SaveResult,
 } from './kept-data.ts';

@@ -1,4 +1,10 @@
-import type { KeptView, LastRun, LocalCopy, OperatorAnswers } from '../run-state/index.ts';
+import {
+  commandStore,
+  type KeptView,
+  type LastRun,
+  type LocalCopy,
+  type OperatorAnswers,
+} from '../run-state/index.ts';
 
 /** A save, by the id of its store and its name there. */
 export type SaveName = NonNullable<LocalCopy['save']>;
@@ -51,6 +57,10 @@ export type KeptData = {
   readonly writeStarts: (ids: readonly string[], last: LastRun | null) => Promise<void>;
   /** Returns false if the data was replaced or rolled back since this process last used it. */
   readonly isIntact: () => boolean;
+  /** Returns the store's id and that of a store that it replaces, or none if it is empty. */
+  readonly readStoreIds: () => Promise<readonly string[]>;
+  /** Returns the latest save if the local copy is known to equal it. Does not use the store. */
+  readonly findEqualSave: () => Promise<SaveName | null>;
   /** Asks the store whether it has a later save. Changes nothing. */
   readonly isBehindStore: () => Promise<boolean>;
   /** Continues with the local copy, without the store. Returns false if there is none. */
@@ -72,3 +82,7 @@ export type KeptData = {
   /** Reads back a part of the latest save, if that is due. Returns the problem that it found. */
   readonly verify: (signal: AbortSignal) => Promise<string | null>;
 };
+
+/** Returns the store's address for the record of the last run. */
+export const toAddress = ({ view }: KeptData): string =>
+  view.isCommand === true ? commandStore : view.store;

@@ -57,6 +57,7 @@ export class RunLoop {
   readonly #tasks = new Map<Lane, AbortController>();
   readonly #events: RunEvent[] = [];
   #state: RunState;
+  #comparisonCount = 0;
   #isStepping = false;
   #isPublishFailing = false;
   #fatalError: unknown = null;
@@ -92,10 +93,17 @@ export class RunLoop {
   /** Call after connecting to the cluster, and whenever the run's record there changes. */
   async observeRecord(): Promise<void> {
     const { data } = this.#deps;
-    const isSuperseded = await data?.isSuperseded().catch(() => false);
-    if (isSuperseded !== true || this.#state.phase.kind !== 'standby') return;
-    this.dispatch({ kind: 'superseded' });
-    data?.clearOutdatedProblems();
+    const isSuperseded = await data?.isSuperseded().catch(() => null);
+    if (data === null || isSuperseded === null || this.#state.phase.kind !== 'standby') return;
+    if (isSuperseded === true) {
+      this.dispatch({ kind: 'superseded' });
+      data.clearOutdatedProblems();
+    }
+    const count = ++this.#comparisonCount;
+    const refusal = await data.findRefusal();
+    // A machine that has the lock by now compares the options itself.
+    if (count === this.#comparisonCount && this.#state.phase.kind === 'standby')
+      this.dispatch({ kind: 'compared', refusal });
   }
 
   #process(first: StepResult | null): void {
@@ -130,7 +138,8 @@ export class RunLoop {
       case 'end':
         return this.#deps.onEnded(action.status, this.#fatalError);
       case 'inspect':
-        return this.#load((signal) => data?.inspect(action.isRestart, signal));
+        this.#comparisonCount++;
+        return this.#load((signal) => data?.inspect(action.isRestart, action.token, signal));
       case 'prepare':
         return this.#load((signal) => data?.prepare(action.plan, action.token, signal));
       case 'startProgram':
@@ -160,8 +169,14 @@ export class RunLoop {
       case 'save': {
         const { isFinal, token } = action;
         const hasLock = (): boolean => this.#hasLock(token);
-        return this.#run('save', async (signal) => data?.save({ token, isFinal, signal, hasLock }));
+        return this.#run('save', async (signal) =>
+          data?.save({ token, isFinal, signal, hasLock }, () =>
+            this.dispatch({ kind: 'unchanged' }),
+          ),
+        );
       }
+      case 'observeRecord':
+        return void this.observeRecord().catch(this.#deps.onCrash);
       case 'markEnd':
         return data?.markEnd(action.end);
       case 'publish':

@@ -6,7 +6,7 @@ import {
   isLatestCopy,
   type LastRun,
 } from '../run-state/index.ts';
-import type { KeptData, SaveName } from './kept-data.ts';
+import { type KeptData, type SaveName, toAddress } from './kept-data.ts';
 import { SerialQueue } from './serial-queue.ts';
 
 /** The run's files in the cluster at one moment. */
@@ -44,7 +44,7 @@ export class RunRecords {
   #note: string | null = null;
   #lineage: { readonly id: string | null; readonly sinceMs: number } = { id: null, sinceMs: 0 };
   /** The results of this process since the program started, which the record must include. */
-  #progress: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>> = {};
+  #progress: Partial<Pick<LastRun, 'saves' | 'stores' | 'savedAtMs' | 'end'>> = {};
   /**
    * True if the id of the start does not identify the latest data: a disk image has the id but not
    * the unsaved changes, and a directory that has lost its metadata has the data but not the id.
@@ -117,10 +117,45 @@ export class RunRecords {
       before !== null && saves.every(({ name, store }) => before.saves[store] === name);
     this.#update({
       saves: names,
+      stores: this.#data.map(toAddress),
       savedAtMs: isSame ? (before.savedAtMs ?? savedAtMs) : savedAtMs,
       end: isFinal ? 'final' : 'open',
     });
     this.#needsNewId = this.#known !== null && !this.#isOwn(this.#known);
+  }
+
+  /**
+   * Records that the stores have all data, because it equals these saves. Returns false if the
+   * record has a later one.
+   */
+  recordUnchanged(saves: readonly SaveName[], wallMs: number): boolean {
+    const run = this.#known;
+    if (run === null || !this.#isOwn(run)) return false;
+    if (saves.some(({ name, store }) => name < (run.saves[store] ?? ''))) return false;
+    this.recordSaves(saves, wallMs, true);
+    return true;
+  }
+
+  /**
+   * Records that the program continues here without being saved, if `hasData` accepts the last start.
+   * Its id stays, so that this machine can return to its earlier options.
+   */
+  recordNoStores(token: number, hasData: (last: LastRun) => boolean): Promise<void> {
+    return this.#queue.run(async () => {
+      const cluster = await this.#read();
+      const last = this.#known;
+      if (last === null || last.stores?.length === 0 || !hasData(last)) return;
+      const { lineage } = cluster;
+      const run = {
+        ...last,
+        lineage,
+        version: last.version + 1,
+        stores: [],
+        end: 'unsaved',
+      } as const;
+      await cluster.write(run, token);
+      this.#setKnown(run);
+    });
   }
 
   markEnd(end: LastRun['end']): void {
@@ -198,6 +233,7 @@ export class RunRecords {
       host,
       boot,
       saves: last?.saves ?? {},
+      stores: this.#data.map(toAddress),
       savedAtMs: last?.savedAtMs ?? null,
       end: isCurrent && last?.end === 'unsaved' ? 'unsaved' : 'open',
       ...this.#progress,
@@ -210,7 +246,7 @@ export class RunRecords {
     await this.#deps.known.flush();
   }
 
-  #update(changes: Partial<Pick<LastRun, 'saves' | 'savedAtMs' | 'end'>>): void {
+  #update(changes: Partial<Pick<LastRun, 'saves' | 'stores' | 'savedAtMs' | 'end'>>): void {
     this.#progress = { ...this.#progress, ...changes };
     const run = this.#known;
     if (run === null || !this.#mayUpdate(run)) return;

@@ -112,6 +112,13 @@ function advanceRecovering(run: Draft, { goal, healthySinceMs }: PhaseOf<'recove
 function advanceStandby(run: Draft, phase: PhaseOf<'standby'>): void {
   const { config, lease, nowMs, saves } = run;
   if (run.order !== 'run') return pursue(run, 'start');
+  if (run.refusal !== null) {
+    if (lease !== null) return releaseLock(run);
+    if (nowMs < run.refusal.checkAtMs) return;
+    run.refusal = { ...run.refusal, checkAtMs: nowMs + limits.runOptionsCheckMs };
+    run.actions.push({ kind: 'observeRecord' });
+    return;
+  }
   const token = config.needsLock ? lease?.token : 0;
   const isHeld = lease?.isConfirmed !== false && isLeaseAbove(run, token, 'stop', nowMs);
   const waitedMs = nowMs - phase.sinceMs;
@@ -130,7 +137,8 @@ function advanceStandby(run: Draft, phase: PhaseOf<'standby'>): void {
     return;
   }
   if (phase.isAnnounced || waitedMs < announceStandbyMs) return;
-  log(run, `${config.name} is on standby: another machine may be running it`);
+  if (!run.isTakingTurns)
+    log(run, `${config.name} is on standby: another machine may be running it`);
   run.phase = { ...phase, isAnnounced: true };
 }
 
@@ -143,7 +151,8 @@ function advanceLoading(run: Draft, phase: PhaseOf<'loading'>): void {
   const isStuck = phase.failureCount >= 2 && nowMs - phase.sinceMs >= turnMsMin;
   if (isStuck && !phase.keepsLock && lease?.hasWaiters === true) {
     const reason = 'its data is not ready and other machines are waiting';
-    log(run, `${config.name} does not start on this machine: ${reason}`);
+    if (!run.isTakingTurns) log(run, `${config.name} does not start on this machine: ${reason}`);
+    run.isTakingTurns = true;
     return releaseLock(run);
   }
   if (nowMs < phase.retryAtMs) return;

@@ -10,8 +10,10 @@ export { isBehind } from './holder-saves.ts';
 export type { ClusterRecord, LastRun } from './last-run.ts';
 export { describeAge, findLastRun, findRestore, formatSpan, parseLastRun } from './last-run.ts';
 export { isLeaseAbove, leaseFractions, mayResumeLock } from './lease.ts';
+export type { GivenStore } from './options.ts';
+export { commandStore, findOptionMismatch, isStoreOf } from './options.ts';
 export type { DataPlan, LocalCopy, StartFacts } from './plan-start.ts';
-export { isLatestCopy } from './plan-start.ts';
+export { describeUnsaved, isLatestCopy } from './plan-start.ts';
 export type { Inheritance } from './recover.ts';
 export { recover, toStoredPhase } from './recover.ts';
 export type { ClusterStatus, KeptView, ShownState } from './status.ts';
@@ -19,6 +21,7 @@ export {
   findClusterProblem,
   findRunProblem,
   findUnsaved,
+  holderProblems,
   toHolderProblem,
   toShownState,
   wantsLock,

@@ -15,6 +15,8 @@ export type LastRun = {
   readonly boot: string;
   /** The name of the latest save in each store, by the store's id. Later names sort later. */
   readonly saves: Readonly<Record<string, string>>;
+  /** The addresses of the stores on that machine. Release 0.7.0 does not record them. */
+  readonly stores?: readonly string[];
   /** The time of the latest save in Unix milliseconds, or `null` if there was none. */
   readonly savedAtMs: number | null;
   /**
@@ -81,10 +83,13 @@ export function findRestore(cluster: ClusterRecord, run: LastRun, isOwn: boolean
 export function parseLastRun(text: string): LastRun | null {
   const run = parseRecord(text);
   if (run?.['format'] !== 1) return null;
-  const { boot, end, host, id, lineage, number, savedAtMs, saves, version } = run;
+  const { boot, end, host, id, lineage, number, savedAtMs, saves, stores = [], version } = run;
   const isValid =
     isRecord(saves) &&
-    [id, lineage, host, boot, ...Object.values(saves)].every((one) => typeof one === 'string') &&
+    Array.isArray(stores) &&
+    [id, lineage, host, boot, ...Object.values(saves), ...stores].every(
+      (one) => typeof one === 'string',
+    ) &&
     [number, version, savedAtMs ?? 0].every(Number.isSafeInteger) &&
     (end === 'open' || end === 'final' || end === 'unsaved');
   return isValid ? (run as LastRun) : null;

@@ -54,6 +54,7 @@ export type StartContext = {
   readonly isFenced: boolean;
   readonly wasInterrupted: boolean;
   readonly owesSave: boolean;
+  readonly isUnsavedWaitOver: boolean;
   readonly offer: Offer | null;
 };
 
@@ -86,7 +87,8 @@ export function planStart(
     }
   }
   if (isOwn || last.end === 'final') return start;
-  if (last.end === 'unsaved') return askAboutUnsaved(facts, context, last, start);
+  if (last.end === 'unsaved' && !context.isUnsavedWaitOver)
+    return askAboutUnsaved(facts, context, last, start);
   // One of the waiting machines may be the last one, back from a reboot or a partition.
   const id = `${cluster.lineage} ${last.id}`;
   const offered = context.offer?.id === id ? context.offer.waiters : [];
@@ -120,19 +122,24 @@ function planWithoutRecord(
   return askWhichIsLater(facts, context, facts.copies[0]?.starts.at(-1) ?? ownNote ?? '', start);
 }
 
+/** Describes the wait for the machine of `last`, and the effect of the choice `newest`. */
+export const describeUnsaved = (name: string, last: LastRun, wallMs: number) => ({
+  problem: `${last.host} has changes that it could not save; start ${name} there, or make a choice`,
+  effect: `load the latest save, which is ${describeAge(last.savedAtMs, wallMs)}, and lose the later changes`,
+});
+
 function askAboutUnsaved(
   { answers, copies, wallMs }: StartFacts,
   { isFenced, name }: StartContext,
   last: LastRun,
   start: DataPlan & { readonly kind: 'start' },
 ): DataPlan {
-  const effect = `load the latest save, which is ${describeAge(last.savedAtMs, wallMs)}, and lose the later changes`;
+  const { effect, problem } = describeUnsaved(name, last, wallMs);
   // The data of commands may be here although its record, in the state directory, is not.
   const options = [{ choice: 'newest', effect } as const, ...(isFenced ? [] : [useLocal])];
   const question = { id: `unsaved ${last.id}`, options };
   const choice = findChoice(question, answers);
   if (choice !== null) return { ...start, isCurrent: copies.map(() => choice === 'local') };
-  const problem = `${last.host} has changes that it could not save; start ${name} there, or make a choice`;
   return { kind: 'ask', problem, question };
 }
 

@@ -1,5 +1,6 @@
 // Converts between the state and the phase that a supervisor stores for its successor.
 import { limits } from '../../base/index.ts';
+import { requestPublication } from './saves.ts';
 import { configErrorStatus, type StepResult, settle } from './step.ts';
 import { stop } from './transitions.ts';
 import type {
@@ -72,6 +73,7 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
         ? null
         : { token, unhealthySinceMs: nowMs },
     areVariablesKnown: !config.hasVariables,
+    refusal: null,
     saves: {
       isOwed: hasData && (isAdopted || found.stored?.owesSave === true),
       token: program === 'other' ? null : ((isAdopted ? token : null) ?? stored?.saveToken ?? null),
@@ -79,6 +81,7 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
       dueAtMs: isAdopted ? nowMs : nowMs + owedSaveDelayMs,
       failureCount: found.stored?.isSaveFailing === true ? 1 : 0,
       isHopeless: false,
+      isUnchanged: false,
       savedAtMs: null,
       isConsistent: true,
       publication: { dueAtMs: null, isBusy: false },
@@ -89,11 +92,15 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
     loadFailureCount: 0,
     handoverAtMs: 0,
     offer: null,
+    isTakingTurns: false,
+    unsavedWait: null,
     cluster: found.stored?.cluster ?? null,
     newCluster: null,
     wasInterrupted: false,
     exitStatus: goal === 'end' && order !== 'stop' ? configErrorStatus : 0,
   };
+  // The program continues under the same lock, so no start will record that it is no longer saved.
+  if (!hasData && lease !== null && stored?.owesSave === true) requestPublication(run);
   if (isAdopted) return settle(run);
   // The predecessor may have registered the program as passing, under the same lease.
   if (lease !== null) run.instance = { state: 'failing', reason: 'it is not running' };

@@ -58,15 +58,24 @@ export function toShownState({ order, phase }: RunState): ShownState {
 }
 
 /** A machine that cannot start the program must not queue for the lock. */
-export const wantsLock = ({ areVariablesKnown, order }: RunState): boolean =>
-  areVariablesKnown && order !== 'stop';
+export const wantsLock = ({ areVariablesKnown, order, refusal }: RunState): boolean =>
+  areVariablesKnown && refusal === null && order !== 'stop';
+
+/** The reports of a holder that cannot start. Release 0.7.0 reports an open choice as `noData`. */
+export const holderProblems = {
+  choice: 'it needs a choice',
+  noData: 'it is waiting for its data',
+} as const;
 
 /**
  * Returns the problem that the holder of the lock publishes, or `null` if all is well. It has no
  * details, because those of a command may contain secrets.
  */
-export function toHolderProblem({ areVariablesKnown, instance, phase, saves }: RunState) {
-  if (phase.kind === 'loading') return 'it is waiting for its data';
+export function toHolderProblem(state: RunState, hasQuestion: boolean): string | null {
+  const { areVariablesKnown, config, instance, phase, saves } = state;
+  if (hasQuestion && (phase.kind === 'loading' || phase.kind === 'standby'))
+    return holderProblems.choice;
+  if (phase.kind === 'loading' && config.data !== 'none') return holderProblems.noData;
   if (phase.kind !== 'running' && phase.kind !== 'recovering') {
     return areVariablesKnown ? 'it is not running' : 'it is waiting for its variables';
   }
@@ -103,6 +112,8 @@ export type LocalStatus = {
   readonly isQueued: boolean;
   /** True from a failed save until one succeeds, across restarts. */
   readonly isSaveFailing?: boolean | undefined;
+  /** Why the options of this machine do not let it run the program. */
+  readonly refusal?: string | null | undefined;
   readonly kept: readonly KeptView[];
   /** The reason if the cluster cannot be queried, and `null` for a local run. */
   readonly others: ClusterStatus | string | null;
@@ -116,7 +127,8 @@ export function findRunProblem(status: LocalStatus): string | null {
     return state === 'standby' ? 'this standby has no supervisor' : 'it is not running';
   }
   if (status.isSuspended) return 'one of its processes is suspended';
-  if (kept.some(({ question }) => question)) return 'it needs a choice';
+  if (status.refusal) return status.refusal;
+  if (kept.some(({ question }) => question)) return holderProblems.choice;
   if (state === 'standby' && others !== null) {
     if (typeof others === 'string') return `the cluster ${others}`;
     return (

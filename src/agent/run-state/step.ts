@@ -1,11 +1,13 @@
 import { backoffMs, limits } from '../../base/index.ts';
 import { advance } from './advance.ts';
+import { findLastRun, formatSpan } from './last-run.ts';
 import { planStart, type StartFacts } from './plan-start.ts';
 import {
   cancelSave,
   onPublished,
   onSaved,
   onSaveFailed,
+  requestPublication,
   scheduleSaves,
   updateSaves,
 } from './saves.ts';
@@ -88,6 +90,8 @@ function apply(run: Draft, event: RunEvent): void {
       return;
     case 'superseded':
       return onSuperseded(run);
+    case 'compared':
+      return onCompared(run, event.refusal);
     case 'inspected':
       return onInspected(run, event.facts);
     case 'prepared':
@@ -110,6 +114,9 @@ function apply(run: Draft, event: RunEvent): void {
     case 'terminated':
       if (phase.kind === 'stopping') pursue(run, phase.goal);
       return;
+    case 'unchanged':
+      updateSaves(run, { isUnchanged: true });
+      return requestPublication(run);
     case 'saved':
       return onSaved(run, event.isConsistent);
     case 'saveFailed':
@@ -160,6 +167,36 @@ function onSuperseded(run: Draft): void {
   updateSaves(run, { isOwed: false, token: null, failureCount: 0 });
 }
 
+function onCompared(run: Draft, reason: string | null): void {
+  const { config, nowMs, phase, refusal } = run;
+  if (phase.kind !== 'standby' && phase.kind !== 'loading') return;
+  run.refusal = reason === null ? null : { reason, checkAtMs: nowMs + limits.runOptionsCheckMs };
+  if ((reason === null) === (refusal === null)) return;
+  log(
+    run,
+    reason === null
+      ? `the options of ${config.name} now match those of its last start`
+      : `${config.name} refuses to run or stand by on this machine: ${reason}`,
+  );
+  standBy(run);
+}
+
+/** Returns true once this machine has waited `--unsaved-wait` for the changes of the last start. */
+function updateUnsavedWait(run: Draft, { cluster, known }: StartFacts): boolean {
+  const { config, nowMs } = run;
+  const last = cluster && findLastRun(cluster, known);
+  if (last?.end !== 'unsaved' || config.unsavedWaitMs === null) return false;
+  const id = `${last.id} ${last.number} ${last.version}`;
+  const wait = run.unsavedWait?.id === id ? run.unsavedWait : { id, sinceMs: nowMs, isOver: false };
+  const isOver = nowMs - wait.sinceMs >= config.unsavedWaitMs;
+  if (isOver && !wait.isOver) {
+    const span = formatSpan(config.unsavedWaitMs);
+    log(run, `${last.host} has not saved its changes within ${span} (--unsaved-wait)`);
+  }
+  run.unsavedWait = { ...wait, isOver };
+  return isOver;
+}
+
 function onInspected(run: Draft, facts: StartFacts): void {
   const { config, offer, phase, tenure, wasInterrupted } = run;
   if (phase.kind !== 'loading' || tenure === null) return;
@@ -168,6 +205,7 @@ function onInspected(run: Draft, facts: StartFacts): void {
     isFenced: config.data === 'fenced',
     wasInterrupted,
     owesSave: run.saves.isOwed,
+    isUnsavedWaitOver: updateUnsavedWait(run, facts),
     offer,
   });
   if (plan.kind === 'giveWay') {

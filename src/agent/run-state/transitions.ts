@@ -28,9 +28,11 @@ export function releaseLock(run: Draft): void {
 }
 
 export function load(run: Draft, token: number): void {
-  const { nowMs, saves } = run;
-  if (run.tenure?.token !== token) run.tenure = { token, unhealthySinceMs: nowMs };
-  if (run.config.data === 'none') return start(run, token);
+  const { config, nowMs, saves, tenure } = run;
+  if (tenure?.token !== token) run.tenure = { token, unhealthySinceMs: nowMs };
+  // A run without data checks once per lock that the other machines have none either.
+  const isChecked = !config.needsLock || (tenure?.token === token && saves.token === token);
+  if (config.data === 'none' && isChecked) return start(run, token);
   const isRestart = saves.isOwed && saves.token === token;
   if (!isRestart || saves.attempt?.isFinal === true) cancelSave(run);
   run.phase = {
@@ -44,8 +46,10 @@ export function load(run: Draft, token: number): void {
 }
 
 export function start(run: Draft, token: number): void {
-  if (run.config.data !== 'none') updateSaves(run, { isOwed: true, token, isHopeless: false });
+  const isOwed = run.config.data !== 'none';
+  updateSaves(run, { isOwed, token, isHopeless: false, isUnchanged: false });
   run.phase = { kind: 'starting' };
+  run.isTakingTurns = false;
   run.wasInterrupted = false;
   run.actions.push({ kind: 'startProgram', token });
 }
@@ -146,6 +150,7 @@ export function abandonSave(run: Draft, goal: Departure, reason: string): void {
   }
   run.actions.push({ kind: 'reportUnsaved', reason });
   const isForced = run.stop?.isForced === true;
-  if (isOnlyCopy) markEnd(run, isForced ? 'open' : 'unsaved');
-  leave(run, goal, isOnlyCopy && !isForced && config.needsLock);
+  const hasChanges = isOnlyCopy && !saves.isUnchanged;
+  if (hasChanges) markEnd(run, isForced ? 'open' : 'unsaved');
+  leave(run, goal, hasChanges && !isForced && config.needsLock);
 }

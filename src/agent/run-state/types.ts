@@ -21,6 +21,8 @@ export type RunConfig = {
   readonly stopMs: number;
   /** A program that stays unhealthy this long is handed over to a waiting machine. */
   readonly unhealthyHandoverMs: number;
+  /** How long to wait for a machine that has unsaved changes; `null` waits for the operator. */
+  readonly unsavedWaitMs: number | null;
 };
 
 /** The lease of the lock. It is guaranteed to last until `endMs`, in milliseconds since boot. */
@@ -116,6 +118,8 @@ export type Saves = {
   readonly failureCount: number;
   /** True after a failure that no retry can fix. */
   readonly isHopeless: boolean;
+  /** True if the program has exited, and its data is known to equal the latest save. */
+  readonly isUnchanged: boolean;
   /** When the store last had all data, or `null` if that is unknown. */
   readonly savedAtMs: number | null;
   readonly isConsistent: boolean;
@@ -140,6 +144,8 @@ export type RunState = {
   readonly lease: Lease | null;
   readonly tenure: Tenure | null;
   readonly areVariablesKnown: boolean;
+  /** Why this machine's options do not let it run the program, and when to compare them again. */
+  readonly refusal: { readonly reason: string; readonly checkAtMs: number } | null;
   readonly saves: Saves;
   /** `null` until there is something to report. */
   readonly instance: InstanceHealth | null;
@@ -152,6 +158,14 @@ export type RunState = {
   /** The earliest time for a handover, after one has failed. */
   readonly handoverAtMs: number;
   readonly offer: Offer | null;
+  /** True once this machine has passed the lock on for lack of data. Further turns are not logged. */
+  readonly isTakingTurns: boolean;
+  /** The wait for the unsaved changes of one start. */
+  readonly unsavedWait: {
+    readonly id: string;
+    readonly sinceMs: number;
+    readonly isOver: boolean;
+  } | null;
   /** The cluster whose leases this machine can account for, and one that has since replaced it. */
   readonly cluster: string | null;
   readonly newCluster: { readonly id: string; readonly sinceMs: number } | null;
@@ -190,6 +204,8 @@ export type RunEvent =
   | { readonly kind: 'answered' }
   /** Another machine has started the program. */
   | { readonly kind: 'superseded' }
+  /** The options were compared with those of the last start. */
+  | { readonly kind: 'compared'; readonly refusal: string | null }
   | { readonly kind: 'inspected'; readonly facts: StartFacts }
   /** `isLoaded` is true if all data comes from a save, so the stores have it. */
   | { readonly kind: 'prepared'; readonly isLoaded: boolean }
@@ -204,6 +220,8 @@ export type RunEvent =
       readonly random: number;
     }
   | { readonly kind: 'terminated' }
+  /** The final save has nothing to add, and the record says so. */
+  | { readonly kind: 'unchanged' }
   | { readonly kind: 'saved'; readonly isConsistent: boolean }
   | { readonly kind: 'saveFailed'; readonly isHopeless: boolean }
   | { readonly kind: 'published'; readonly isDone: boolean };
@@ -236,6 +254,7 @@ export type RunAction =
   | { readonly kind: 'killProgram' }
   | { readonly kind: 'adoptProgram' }
   // The data.
+  | { readonly kind: 'observeRecord' }
   | { readonly kind: 'save'; readonly token: number; readonly isFinal: boolean }
   | { readonly kind: 'markEnd'; readonly end: LastRun['end'] }
   | { readonly kind: 'publish'; readonly token: number }

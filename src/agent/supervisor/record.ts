@@ -33,6 +33,8 @@ export type RunRecord = {
   } | null;
   /** Why the variables of `--env-from` are missing, outdated or rejected by the program. */
   readonly envProblem?: string | null;
+  /** Why the options of this machine do not let it run the program. */
+  readonly refusal?: string | null;
   /** The time of the next start during a backoff; otherwise `null`. */
   readonly nextStart: string | null;
   /** How often the program has died since the run was started. */

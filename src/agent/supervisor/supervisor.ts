@@ -1,4 +1,4 @@
-import { RunLoop } from '../run-loop/index.ts';
+import { type DataSync, RunLoop } from '../run-loop/index.ts';
 import {
   configErrorStatus,
   type Inheritance,
@@ -15,7 +15,7 @@ import { identifyBoot, sinceBootMs } from './boot.ts';
 import type { ClusterListener, RunCluster } from './cluster.ts';
 import { originalEnvironment } from './environment.ts';
 import { isSuccessor, toInheritedPhase } from './inheritance.ts';
-import { createDataSync, type DataOptions } from './keep/create-data-sync.ts';
+import { createDataSync, type DataOptions, noData } from './keep/create-data-sync.ts';
 import { readKeptViews } from './keep/views.ts';
 import { LeaseWatchdog } from './lease-watchdog.ts';
 import { defaultStopOptions, readOrder, readStopOptions, writeOrder } from './orders.ts';
@@ -30,7 +30,7 @@ import { ProgramVariables, type VariableSource } from './variables.ts';
 import { crashSupervisor, Watchdog } from './watchdog.ts';
 
 export type RunPlan = ProgramOptions &
-  Pick<RunConfig, 'stopGraceMs' | 'stopMs' | 'unhealthyHandoverMs'> & {
+  Pick<RunConfig, 'stopGraceMs' | 'stopMs' | 'unhealthyHandoverMs' | 'unsavedWaitMs'> & {
     /**
      * The command line and the systemd unit that started the run, so that the status can show how to
      * start it again.
@@ -78,6 +78,7 @@ export class Supervisor {
     readonly heartbeatAtMs: number;
   };
   #loop: RunLoop | null = null;
+  #data: DataSync | null = null;
   #stopRequestedAtMs: number | null = null;
   #pollCount = 0;
   #heartbeatAtMs = Number.NEGATIVE_INFINITY;
@@ -189,11 +190,22 @@ export class Supervisor {
       stopGraceMs,
       stopMs,
       unhealthyHandoverMs,
+      unsavedWaitMs: this.#plan.unsavedWaitMs,
     };
     // A predecessor with --one may have left its watchdog, whose lease no process renews any more.
     if (lock === null) this.#leaseWatchdog.kill();
     const found = this.#inherit();
     this.#recordPredecessorsDeath();
+    // A run with a lock but no data reads the record too, in case the other machines have data.
+    if (data !== null || lock !== null) {
+      this.#data = createDataSync(data ?? noData, {
+        runDirectory,
+        boot: this.#boot,
+        log: this.#log,
+        createEnv: (token) => ({ ...clusterEnv, ...lock?.createEnv(token) }),
+        readCluster: lock?.readCluster ?? null,
+      });
+    }
     const loop = new RunLoop(config, found, {
       nowMs: sinceBootMs,
       random: Math.random,
@@ -205,15 +217,7 @@ export class Supervisor {
       },
       releaseLock: () => lock?.release(),
       program: this.#program,
-      data:
-        data &&
-        createDataSync(data, {
-          runDirectory,
-          boot: this.#boot,
-          log: this.#log,
-          createEnv: (token) => ({ ...clusterEnv, ...lock?.createEnv(token) }),
-          readCluster: lock?.readCluster ?? null,
-        }),
+      data: this.#data,
       onEnded,
       onCrash: (error) => void crashSupervisor(error),
     });
@@ -258,11 +262,13 @@ export class Supervisor {
     this.#record.update({
       state: shown,
       phase: toStoredPhase(state, this.#boot),
+      refusal: state.refusal?.reason ?? null,
       ...(shown === 'standby' && { health: null }),
       ...(phase.kind !== 'backingOff' && { nextStart: null }),
     });
     this.#cluster?.reportHealth(instance);
-    this.#cluster?.lock?.update(wantsLock(state), toHolderProblem(state));
+    const problem = toHolderProblem(state, this.#data?.hasQuestion === true);
+    this.#cluster?.lock?.update(wantsLock(state), problem);
     if (phase.kind === 'starting') this.#watchLease();
   }
 

@@ -41,6 +41,8 @@ export const supervisorLimits = {
   runVariablesWaitMs: 10_000,
   /** How long machines have to bring their records of a run to a cluster that has replaced theirs. */
   runRecordSettleMs: 10_000,
+  /** How often a machine whose options differ from those of the last start compares them again. */
+  runOptionsCheckMs: 10_000,
   /** How long the leftover processes of a dead program have to exit before SIGKILL. */
   runLeftoverGraceMs: 2000,
   /** The size of a program's output file, and how much of its tail is kept when it is truncated. */

@@ -34,6 +34,7 @@ import { chooseDataVersion } from '../run/choose.ts';
 import { checkCluster, createClusterPlan } from '../run/cluster.ts';
 import {
   type ClusterRunState,
+  choiceRows,
   clusterRunRows,
   isEmpty,
   readClusterRunState,
@@ -41,7 +42,7 @@ import {
 } from '../run/cluster-state.ts';
 import { createVariableSource } from '../run/env-from.ts';
 import { parseEnvOption, warnAboutNodeOptions } from '../run/env-option.ts';
-import { parseDataOptions } from '../run/kept.ts';
+import { parseDataOptions, parseUnsavedWait } from '../run/kept.ts';
 import { forgetRun, printLogs, signalProgram } from '../run/manage.ts';
 import { parseRunAction } from '../run/options.ts';
 import { checkProgram } from '../run/program-file.ts';
@@ -170,6 +171,12 @@ export const run: Subcommand = {
         'if the run is waiting for a decision, which data to use for its --keep directory: consistent, newest, local or store',
     },
     {
+      name: 'unsaved-wait',
+      valuePlaceholder: 'duration',
+      description:
+        'with --one, how long to wait for a machine that could not save its changes, before starting without them (default: until a choice is made)',
+    },
+    {
       name: 'before-save',
       valuePlaceholder: 'command',
       description:
@@ -256,8 +263,9 @@ A kept directory moves between machines with the program, through a store (a dir
 
 The directory is loaded before the program starts, unless this machine has the latest data. It is saved every minute and
 after a stop. With --one, you can use your own commands instead: --save CMD and --load CMD. If the final save keeps failing,
---stop prints NOT SAVED, and the standbys wait. If every way to continue would discard data, the run prints the choices,
-and "doozer run --choose CHOICE NAME" selects one.
+--stop prints NOT SAVED, and the standbys wait for the changes, at most for --unsaved-wait. If every way to continue would
+discard data, the run prints the choices, and "doozer run --choose CHOICE NAME" selects one. A machine whose --keep or --save
+differs from that of the last start refuses to stand by, so change these options first where the program ran last.
 
 The program has no terminal, and its standard input is empty. Its standard output and standard error are printed
 separately, and the most recent output is kept in a file.
@@ -361,6 +369,7 @@ async function start(
   const checks = await createChecks(flags, cluster.serviceAddress, cwd);
   const variables = await createVariableSource(context, runDirectory.name, times.stopMs);
   const data = await parseDataOptions(context, runDirectory);
+  const unsavedWaitMs = parseUnsavedWait(flags, data);
   const {
     hasProcFileSystem,
     isSupervised,
@@ -403,6 +412,7 @@ async function start(
       variables,
       connectToCluster: cluster.connectToCluster,
       unhealthyHandoverMs: Math.max(limits.runUnhealthyMs, givenStartMs(flags) ?? 0),
+      unsavedWaitMs,
       stopMs: times.stopMs,
       clusterEnv: cluster.env,
       data,
@@ -522,6 +532,7 @@ async function show(
       typeof others !== 'string' &&
       view.keepers.some((pid) => others?.queue.some((entry) => entry.endsWith(` ${pid}`))),
     isSaveFailing: view.record?.phase?.isSaveFailing,
+    refusal: view.record?.refusal,
     kept: view.kept,
     others,
   });
@@ -543,11 +554,13 @@ async function showRemoteRun(
   name: string,
   others: ClusterRunState,
 ): Promise<number> {
-  const next = ['next', `on the machine that runs it: \`doozer run ${name}\``] as const;
+  const step = `on the machine that runs it: \`doozer run ${name}\``;
+  const next = ['next', others.choice ? 'see the choice above' : step] as const;
   const text = `${name} is not supervised on ${hostname()}, but on other machines\n\n`;
   const problem = findClusterProblem(others);
   const rows = [
     ...clusterRunRows(others),
+    ...choiceRows(others),
     ...(problem === null ? [] : [['problem', problem] as const]),
     next,
   ];

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { decodeUtf8 } from '../../base/index.ts';
+import { describeUnsaved, holderProblems } from '../../agent/run-state/index.ts';
+import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parseInstance, serviceDirectory } from '../../core/services/index.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -16,6 +17,8 @@ export type ClusterRunState = {
   }[];
   /** The problem that the holder of the lock reports, or `null`. */
   readonly problem?: string | null;
+  /** Set while the standbys wait for a machine that has unsaved changes. */
+  readonly choice?: { readonly problem: string; readonly effect: string; readonly command: string };
 };
 
 /** The connection timeout. It is short, because a user is waiting for the status. */
@@ -56,12 +59,45 @@ export async function readClusterRunState(client: Client, name: string): Promise
     const { address, reason, state } = instance;
     instances.push({ id: path.slice(path.lastIndexOf('/') + 1), address, state, reason });
   }
-  if (status !== null)
-    return { queue, instances, problem: decodeUtf8(status.body).trimEnd() || null };
+  if (status !== null) {
+    const problem = decodeUtf8(status.body).trimEnd() || null;
+    const unsaved = await findAwaitedRun(client, name, problem);
+    const command = `doozer run --choose newest ${name}`;
+    const choice = unsaved && { ...describeUnsaved(name, unsaved.last, Date.now()), command };
+    return {
+      queue,
+      instances,
+      problem: choice ? holderProblems.choice : problem,
+      ...(choice && { choice }),
+    };
+  }
   // A release up to 0.6.0 would have made the record outdated before it started the program.
   const isSilent = queue.length > 0 && (await hasCurrentRecord(client, name));
   return { queue, instances, ...(isSilent && { problem: 'its supervisor has not reported' }) };
 }
+
+/** Returns the run whose unsaved changes a holder with this problem is waiting for, or `null`. */
+export async function findAwaitedRun(
+  client: Client,
+  name: string,
+  problem: string | null | undefined,
+) {
+  if (problem !== holderProblems.choice && problem !== holderProblems.noData) return null;
+  const { readUnsavedRun } = await import('../../agent/registration/index.ts');
+  return readUnsavedRun(client, name).catch((error: unknown) => {
+    if (error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED') return null;
+    throw error;
+  });
+}
+
+/** Returns the titled status rows of the choice that any machine can make. */
+export const choiceRows = ({ choice }: ClusterRunState): readonly (readonly [string, string])[] =>
+  choice === undefined
+    ? []
+    : [
+        ['waiting', choice.problem],
+        ['choice', `to ${choice.effect}: \`${choice.command}\``],
+      ];
 
 export const isEmpty = ({ instances, queue }: ClusterRunState): boolean =>
   queue.length + instances.length === 0;

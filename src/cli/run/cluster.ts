@@ -15,7 +15,7 @@ import { CliError } from '../output/cli-error.ts';
 import { describeThisProcess, validateLeaseLength } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { mainPort } from './checks.ts';
-import { handleRestartRequests } from './restarts.ts';
+import { handleRestartRequests, isRestartDenied } from './restarts.ts';
 import { runUsageError } from './usage-error.ts';
 
 const singletonLeaseMs = 15_000;
@@ -48,19 +48,31 @@ export async function createClusterPlan(
   const serviceAddress = service?.checkAddress ?? null;
   const { sendOrder } = await import('../../agent/supervisor/index.ts');
   const restart = () => sendOrder(runDirectory, 'restart', times);
-  const onRegistered: RegisterPlan['onRegistered'] = (client, id, over) =>
-    void handleRestartRequests(client, { name, id }, restart, over);
+  let isWarned = false;
+  const followRestarts =
+    (log: (line: string) => void): NonNullable<RegisterPlan['onRegistered']> =>
+    (client, id, over) => {
+      void handleRestartRequests(client, { name, id }, restart, over);
+      if (isWarned) return;
+      void isRestartDenied(client, { name, id }, over).then((isDenied) => {
+        isWarned = isDenied;
+        if (isDenied)
+          log(
+            `this account may not write /run/${name}, so "doozer run --restart" and the restarts of --env-from cannot be coordinated between machines; give it --write /run/${name}`,
+          );
+      });
+    };
   if (!isSingleton) {
     if (service === null) throw new Error('a run without --one must have a port');
     return {
       serviceAddress,
-      connectToCluster: ({ log }) => startRegistration({ ...service, cluster, onRegistered, log }),
+      connectToCluster: ({ log }) =>
+        startRegistration({ ...service, cluster, onRegistered: followRestarts(log), log }),
       env,
     };
   }
   const plan = {
     cluster,
-    onAcquired: onRegistered,
     name,
     lengthMs: validateLeaseLength(leaseLengthMs ?? singletonLeaseMs),
     lockFileBody: describeThisProcess(),
@@ -71,7 +83,11 @@ export async function createClusterPlan(
     },
   };
   const connectToCluster = (listener: ClusterListener): RunCluster => {
-    const lock = new registrar.SingletonLock({ ...plan, ...listener });
+    const lock = new registrar.SingletonLock({
+      ...plan,
+      ...listener,
+      onAcquired: followRestarts(listener.log),
+    });
     return { reportHealth: lock.reportHealth, lock, close: lock.close };
   };
   return { serviceAddress, connectToCluster, env };

@@ -3,9 +3,10 @@ import { readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
 import type { DataOptions, KeptDirectorySpec, RunDirectory } from '../../agent/supervisor/index.ts';
 import { truncateForMessage } from '../../base/index.ts';
+import { getDurationFlag } from '../arguments/durations.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { runUsageError } from './usage-error.ts';
+import { runDurationRule, runUsageError } from './usage-error.ts';
 
 /**
  * Describes the program's data from `--keep`, `--from`, `--exclude`, `--before-save`, `--backup-key`, `--save`
@@ -87,6 +88,16 @@ export async function parseDataOptions(
     commands: null,
     beforeSaveCommand,
   };
+}
+
+/** Returns `--unsaved-wait`, or `null` if it was not given. @throws CliError */
+export function parseUnsavedWait(
+  flags: CommandContext['flags'],
+  data: DataOptions | null,
+): number | null {
+  const waitMs = getDurationFlag(flags, 'unsaved-wait', runDurationRule);
+  if (waitMs === null || (data !== null && isFlagOn(flags, 'one'))) return waitMs;
+  throw runUsageError('--unsaved-wait needs --one, and --keep or --save');
 }
 
 /**

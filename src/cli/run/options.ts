@@ -18,6 +18,7 @@ const startOptions = [
     'local',
   ],
   ...['load', 'meta', 'one', 'port', 'save', 'start', 'stop-signal', 'tag', 'unit', 'watchdog'],
+  'unsaved-wait',
   ...[...checkFlags, ...aliveFlags].map(({ name }) => name),
 ];
 /** The start options that apply only with a cluster. */

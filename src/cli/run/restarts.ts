@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, decodeUtf8, limits } from '../../base/index.ts';
-import type { Client, Lease } from '../../client/index.ts';
+import { type Client, type Lease, put, when } from '../../client/index.ts';
 import { singletonId } from '../../core/services/index.ts';
 import { durationText } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -17,6 +17,20 @@ const probeText = 'does anybody keep it alive?';
 const failed = 'failed: ';
 const responseTimeoutMs = 3000;
 const pollIntervalMs = 200;
+
+/** Returns true if the cluster denies this client the file of its restart requests. Changes nothing. */
+export async function isRestartDenied(
+  client: Client,
+  { id, name }: { readonly id: string; readonly name: string },
+  signal: AbortSignal,
+): Promise<boolean> {
+  const file = restartRequestPath(name, id);
+  const never = [when.absent(file), when.changed(file, '>', 0)];
+  return client.transact({ compares: never, ifTrue: [put(file, '')] }, { signal }).then(
+    () => false,
+    (error: unknown) => error instanceof ClusterError && error.code === 'ERR_ACCESS_DENIED',
+  );
+}
 
 /**
  * Restarts the program on each request, until `signal` aborts. `restart` returns the reason for a

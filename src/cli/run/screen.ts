@@ -3,7 +3,7 @@ import type { choiceCommands, RunView } from '../../agent/supervisor/index.ts';
 import { formatShellCommand } from '../../base/index.ts';
 import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
-import { type ClusterRunState, clusterRunRows } from './cluster-state.ts';
+import { type ClusterRunState, choiceRows, clusterRunRows } from './cluster-state.ts';
 
 type ProgramExit = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 
@@ -45,6 +45,7 @@ export function formatRunStatus(
     for (const { command, effect } of keepers.length > 0 ? listChoices(folder, one) : [])
       rows.push(['choice', `to ${effect}: \`${command}\``]);
   }
+  if (hasRemoteChoice(run)) rows.push(...choiceRows(run.others));
   if (run.problem) rows.push(['problem', run.problem]);
   rows.push(['next', isSuccessorOverdue ? overdueStep : formatNextStep(run)]);
   const program = record === null ? '' : `program      ${formatShellCommand(record.program)}\n`;
@@ -56,6 +57,13 @@ export function formatRunStatus(
     parts.push(block('output before the last exit', last.lines));
   if (lines.length > 0) parts.push(block(`the end of ${join(folder, 'output')}`, lines));
   return parts.join('\n');
+}
+
+/** Returns true if the standbys wait for a choice that no supervisor on this machine shows. */
+function hasRemoteChoice(run: RunStatus): run is RunStatus & { readonly others: ClusterRunState } {
+  const { keepers, kept, others } = run;
+  const isShown = keepers.length > 0 && kept.some(({ question }) => question);
+  return !isShown && typeof others !== 'string' && others?.choice !== undefined;
 }
 
 const overdueStep =
@@ -75,6 +83,7 @@ export function formatRunState({ keepers, kept, program, record, stopped }: RunV
     return record?.state === 'stopping' ? `is being stopped, process ${program.pid}` : is;
   }
   if (keepers.length > 0) {
+    if (record?.refusal) return 'DOES NOT RUN or stand by: its options differ';
     if (record?.state === 'standby') return 'stands by: another machine may run it';
     if (record?.phase?.kind === 'saving') return 'has stopped, and is making its final save';
     const next = record?.nextStart ?? null;
@@ -104,7 +113,10 @@ function formatNextStep({
     return `resume its suspended processes (${stopped.length}): \`kill -CONT ${stopped.join(' ')}\``;
   }
   if (keepers.length > 0) {
-    if (kept.some(({ question }) => question)) return 'see the choices above';
+    if (record?.refusal)
+      return `run \`doozer run --stop ${name}\`, and start it with the right options`;
+    const hasChoice = typeof others !== 'string' && others?.choice !== undefined;
+    if (hasChoice || kept.some(({ question }) => question)) return 'see the choices above';
     if (record?.phase?.kind === 'saving') {
       return record.phase.isSaveFailing
         ? `fix the problem with its data before --stop-time elapses, or give up the changes: \`doozer run --stop --force ${name}\``

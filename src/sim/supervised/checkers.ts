@@ -36,6 +36,9 @@ export class RunCheckers implements Observer {
     'stopsReported',
     'stopsUnsaved',
     'choices',
+    'refusals',
+    'unchangedStops',
+    'waitsLimited',
     'excused',
   ]);
   readonly #site: () => Site;
@@ -44,6 +47,7 @@ export class RunCheckers implements Observer {
   /** The latest data that was saved under the lock, and the latest of which the cluster knows that. */
   #saved: Contents = noContents;
   #recorded: Contents = noContents;
+  readonly #recordedAtLoad = new Map<Machine, Contents>();
   readonly #savesByName = new Map<string, Contents>();
   readonly #damage = new Set<Damage>();
   /** The machines on which the operator has agreed to a loss. */
@@ -54,6 +58,8 @@ export class RunCheckers implements Observer {
   readonly #wasWaiting = new Set<Machine>();
   /** The token with which each machine first had the lock since the last start. */
   readonly #firstTokens = new Map<Machine, { readonly token: number; readonly cluster: number }>();
+  /** When the cluster first learnt of unsaved changes. */
+  #unsavedAtMs: number | null = null;
   #isWarned = false;
   #isEndUnrecorded = false;
   /** The tokens of two locks, in different clusters, under which the program has run at once. */
@@ -89,6 +95,12 @@ export class RunCheckers implements Observer {
     this.#permitted.add(host);
   }
 
+  /** The operator lets any machine start from the latest save. */
+  onUnsavedGivenUp(): void {
+    this.counts.choices++;
+    this.#isForced = true;
+  }
+
   onForcedStop(): void {
     this.#isForced = true;
   }
@@ -96,6 +108,12 @@ export class RunCheckers implements Observer {
   onLogged(host: Machine, line: string): void {
     if (line.includes('NOT FINAL')) this.#isWarned = true;
     if (line.includes('could not be recorded')) this.#isEndUnrecorded = true;
+    if (line.includes('has not changed since')) {
+      this.counts.unchangedStops++;
+      if (host === this.#turn?.host) this.#hasSaveFailed = false;
+    }
+    if (line.includes('refuses to run')) this.counts.refusals++;
+    if (line.includes('--unsaved-wait')) this.#onWaitOver(host);
     const { supervisor } = host;
     if (host === this.#turn?.host && line.includes('were NOT SAVED')) {
       this.#turn.isLossReported ||=
@@ -119,6 +137,7 @@ export class RunCheckers implements Observer {
 
   onLoadBegun(host: Machine): void {
     const { cluster, leaseMs, world } = this.#site();
+    this.#recordedAtLoad.set(host, this.#recorded);
     const last = this.#turn?.host;
     const entry = cluster.find(last?.supervisor?.token ?? null);
     const hasData =
@@ -150,9 +169,9 @@ export class RunCheckers implements Observer {
     if (host.program !== null)
       throw this.#violate('single', `${host.name} releases the lock while its program runs`);
     if (turn?.host !== host || host.disk.run.lock?.token !== turn.token) return;
-    const { config, store } = this.#site();
+    const { store } = this.#site();
     const isSaved =
-      config.data === 'none' || contains(store.latest?.contents ?? noContents, turn.contents);
+      host.config.data === 'none' || contains(store.latest?.contents ?? noContents, turn.contents);
     if (
       !isSaved &&
       host.disk.run.order !== 'stop' &&
@@ -203,6 +222,14 @@ export class RunCheckers implements Observer {
     this.counts.starts++;
     if (turn !== null && turn.host !== host)
       this.counts[turn.isPlannedEnd ? 'plannedMoves' : 'moves']++;
+    if (
+      host.mistake !== null &&
+      turn !== null &&
+      !contains(contents, this.#saved) &&
+      !this.#damage.has('cluster') &&
+      !this.#damage.has('options')
+    )
+      throw this.#violate('options', `${host.name} starts with other options and without the data`);
     if (config.data !== 'none' && turn !== null) {
       if (!contents.isWhole)
         throw this.#violate('whole', `${host.name} starts with the remains of a load`);
@@ -225,6 +252,7 @@ export class RunCheckers implements Observer {
     this.#isWarned = false;
     this.#isEndUnrecorded = false;
     this.#firstTokens.clear();
+    this.#recordedAtLoad.clear();
     this.#wasWaiting.clear();
     if (!isSameTenure) this.#isForced = false;
   }
@@ -258,6 +286,8 @@ export class RunCheckers implements Observer {
 
   onRecorded(run: LastRun): void {
     const turn = this.#turn;
+    if (run.stores?.length === 0) this.#damage.add('options');
+    if (run.end === 'unsaved') this.#unsavedAtMs ??= this.#site().world.nowMs;
     if (turn !== null && run.host !== turn.host.name && run.isSelfReported === undefined)
       turn.successors.add(run.host);
     const contents = this.#savesByName.get(run.saves['store'] ?? '');
@@ -281,11 +311,11 @@ export class RunCheckers implements Observer {
 
   /** `usedFraction` is the part of `--stop-time` that the stop took. */
   onStopReported(host: Machine, isSaved: boolean, usedFraction: number): void {
-    const { config, store } = this.#site();
+    const { store } = this.#site();
     const turn = this.#turn;
     this.counts[isSaved ? 'stopsReported' : 'stopsUnsaved']++;
     host.trace(isSaved ? 'is stopped' : 'is stopped, NOT SAVED');
-    if (config.data === 'none' || turn?.host !== host || turn.boot !== host.boot?.id) return;
+    if (host.config.data === 'none' || turn?.host !== host || turn.boot !== host.boot?.id) return;
     if (this.#damage.size > 0) return;
     if (!isSaved && turn.isPlannedEnd && !this.#isForced && usedFraction < 0.6) {
       throw this.#violate(
@@ -309,6 +339,18 @@ export class RunCheckers implements Observer {
     return violation;
   }
 
+  #onWaitOver(host: Machine): void {
+    const { nowMs } = this.#site().world;
+    const waitedMs = nowMs - (this.#unsavedAtMs ?? nowMs);
+    if (
+      waitedMs < (host.config.unsavedWaitMs ?? Number.POSITIVE_INFINITY) &&
+      this.#damage.size === 0
+    )
+      throw this.#violate('handover', `${host.name} gives up unsaved changes after ${waitedMs} ms`);
+    this.counts.waitsLimited++;
+    this.#isForced = true;
+  }
+
   #checkStart(host: Machine, contents: Contents, turn: Turn): void {
     const lostMs = turn.contents.workMs - commonPrefix(contents, turn.contents).workMs;
     const isPermitted = this.#permitted.has(host);
@@ -317,7 +359,11 @@ export class RunCheckers implements Observer {
     if (isPermitted) return;
     const loss = `${host.name} starts without the last ${lostMs} ms of the orders on ${turn.host.name}`;
     const isJustReplaced = this.#checkedInodes.get(host) !== host.disk.directory.inode;
-    if (isJustReplaced || this.#isUndetectable(contents)) return void this.counts.excused++;
+    // The machine that had the data has dropped its options, as if on purpose.
+    const isDropped =
+      this.#damage.has('options') && (host.mistake !== null || this.#damage.has('image'));
+    if (isJustReplaced || isDropped || this.#isUndetectable(host, contents))
+      return void this.counts.excused++;
     if (!contains(contents, this.#saved))
       throw this.#violate('newer', `${loss}, some of which were saved`);
     const isIntact =
@@ -344,12 +390,14 @@ export class RunCheckers implements Observer {
   }
 
   /** Returns true if no record that has survived shows that this data lacks a save. */
-  #isUndetectable(contents: Contents): boolean {
+  #isUndetectable(host: Machine, contents: Contents): boolean {
     const damage = this.#damage;
     const isFenced = this.#site().config.data === 'fenced';
     if (damage.has('store') && (!isFenced || damage.has('cluster'))) return true;
     if (damage.has('cluster') && damage.has('image')) return true;
     if (contains(contents, this.#saved)) return damage.has('store');
-    return (damage.has('store') || damage.has('image')) && contains(contents, this.#recorded);
+    if (damage.has('store') && contains(contents, this.#recordedAtLoad.get(host) ?? this.#recorded))
+      return true;
+    return damage.has('image') && contains(contents, this.#recorded);
   }
 }

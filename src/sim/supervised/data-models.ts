@@ -24,6 +24,8 @@ import { formatSaveName, type Save, type StoreModel } from './store-model.ts';
 export type DataEffects = {
   readonly boot: string;
   readonly store: StoreModel;
+  /** True if `--keep` has the address of a store that does not exist. */
+  readonly isMistyped: boolean;
   readonly nowMs: () => number;
   readonly directory: () => Directory;
   readonly write: (changes: Partial<Directory>) => Promise<void>;
@@ -53,17 +55,20 @@ function ask(problem: string, choices: readonly Choice[], answers: OperatorAnswe
 }
 
 export class DirectoryModel implements KeptData {
-  readonly view = view;
+  readonly view: KeptData['view'];
   readonly #effects: DataEffects;
   #held: Mark | null = null;
   #prepared: Mark | null = null;
   #preparedInode = 0;
   #loaded: Save | null = null;
+  /** The save that this process has last made or loaded. */
+  #latest: Save | null = null;
   #isBehind = false;
   /** The attempts that this process has seen on the disk. */
   #counts: Directory['counts'] = {};
 
   constructor(effects: DataEffects) {
+    this.view = effects.isMistyped ? { ...view, store: 'mistyped' } : view;
     this.#effects = effects;
   }
 
@@ -85,8 +90,21 @@ export class DirectoryModel implements KeptData {
     return !this.#isReplaced() && !this.#isBehind;
   }
 
-  isBehindStore(): Promise<boolean> {
-    const { call, directory, store } = this.#effects;
+  readStoreIds(): Promise<readonly string[]> {
+    return this.#effects.call(() => ['store']);
+  }
+
+  async findEqualSave(): Promise<SaveResult['save'] | null> {
+    const save = this.#latest;
+    if (save?.contents !== this.#effects.directory().contents || !this.isIntact()) return null;
+    const attempted = this.#attempted();
+    const isLatest = attempted.count === 0 || formatSaveName(attempted) === formatSaveName(save);
+    return isLatest ? toSaveName(save) : null;
+  }
+
+  async isBehindStore(): Promise<boolean> {
+    const { call, directory, isMistyped, store } = this.#effects;
+    if (isMistyped) return true;
     return call(() => {
       const stored = store.latestNumber;
       return (
@@ -149,6 +167,7 @@ export class DirectoryModel implements KeptData {
     await write({ contents: latest.contents, mark: { holder, state: 'loaded', boot } });
     this.#prepared = { holder, state: 'held', boot };
     this.#loaded = latest;
+    this.#latest = latest;
     const isFinal = latest.isFinal && latest.holder === latestNumber.holder;
     return {
       line: 'loaded',
@@ -248,6 +267,7 @@ export class DirectoryModel implements KeptData {
       store.add(save);
       onStored(save);
     });
+    this.#latest = save;
     return save;
   }
 
@@ -322,6 +342,8 @@ export class CommandsModel implements KeptData {
 
   readonly isIntact = (): boolean => true;
   readonly resume = (): boolean => true;
+  readonly readStoreIds = async (): Promise<readonly string[]> => [];
+  readonly findEqualSave = async (): Promise<null> => null;
   readonly isBehindStore = async (): Promise<boolean> => false;
   readonly markUnchecked = async (): Promise<void> => undefined;
   readonly findNewerSave = async (): Promise<null> => null;

@@ -22,6 +22,7 @@ export type RunFiles = {
   readonly stopOptions: StopOptions;
   readonly state: ShownState | null;
   readonly phase: StoredPhase | null;
+  readonly refusal: string | null;
   readonly lock: StoredLock | null;
   readonly known: LastRun | null;
   readonly views: readonly KeptView[];
@@ -55,6 +56,7 @@ export const emptyDisk: Disk = {
     stopOptions: { stopMs: null, isForced: false },
     state: null,
     phase: null,
+    refusal: null,
     lock: null,
     known: null,
     views: [],

@@ -15,6 +15,8 @@ type Snapshot = {
 /** Injects a fault, and returns the function that ends it. */
 type Fault = (host: Host) => (() => void) | undefined;
 
+const frozenMs = 30_000;
+
 /** The things that happen to machines, stores and clusters. */
 export class Faults {
   readonly #site: Site;
@@ -61,6 +63,46 @@ export class Faults {
     unhealthy: (host) => this.#impose('unhealthy', [host]),
     crashing: (host) => this.#impose('crashing', [host]),
     diskFull: (host) => this.#impose('diskFull', [host]),
+    diskFrozen: (host) => {
+      // A synchronous call blocks the supervisor, and each of its successors.
+      const blocked = this.#site.prng.below(2) === 0 ? host.supervisor : null;
+      const ends = [this.#impose('diskFrozen', [host])];
+      if (blocked !== null) ends.push(this.#impose('noSuccessor', [host]), () => blocked.resume());
+      blocked?.suspend();
+      const thaw = (): void => {
+        for (const end of ends.splice(0)) end();
+      };
+      this.#site.world.after(frozenMs, thaw);
+      return thaw;
+    },
+    diskUnmounted: (host) => {
+      const { checkers, config, prng } = this.#site;
+      // doozer does not know where the data of `--save` is, so its state must be on the same disk.
+      if (config.data === 'fenced' && prng.below(2) === 0) {
+        const { directory } = host.disk;
+        checkers.onDamage('directory');
+        const inode = (): number => host.disk.directory.inode + 1;
+        host.writeDirectory({ ...emptyDisk.directory, inode: inode() });
+        return () => host.writeDirectory({ ...directory, inode: inode() });
+      }
+      host.powerOff();
+      const { disk } = host;
+      this.#reboot(host, emptyDisk)();
+      return () => this.#bootImage(host, disk)();
+    },
+    otherOptions: (host) => this.#useOtherOptions(host),
+    otherOptionsOnStandby: (host) =>
+      this.#useOtherOptions(this.#pick(this.#hosts.filter((other) => other !== host))),
+    idle: () => this.#impose('idle', this.#hosts),
+    idleStopWithoutStore: (host) => {
+      const ends = [this.#impose('idle', this.#hosts)];
+      this.#site.world.after(this.#site.prng.below(100_000), () => {
+        if (ends.length > 0) ends.push(this.#stopWithoutStore(host));
+      });
+      return () => {
+        for (const end of ends.splice(0)) end();
+      };
+    },
     partition: (host) => this.#impose('partitioned', [host]),
     storeAway: (host) => {
       const condition = this.#pick([
@@ -72,14 +114,7 @@ export class Faults {
       return this.#impose(condition, this.#pick([[host], this.#hosts]));
     },
     storeUnmounted: (host) => this.#impose('storeRefuses', [host]),
-    stopWithoutStore: (host) => {
-      const mount = this.#impose('storeRefuses', [host]);
-      host.stopRun({ stopMs: 20_000, isForced: false });
-      return () => {
-        mount();
-        host.startRun();
-      };
-    },
+    stopWithoutStore: (host) => this.#stopWithoutStore(host),
     powerLoss: (host) => this.#reboot(host, null),
     diskLost: (host) => this.#reboot(host, emptyDisk),
     oldImage: (host) =>
@@ -165,6 +200,27 @@ export class Faults {
     for (const host of hosts) host.count(condition, 1);
     return () => {
       for (const host of hosts) host.count(condition, -1);
+    };
+  }
+
+  #stopWithoutStore(host: Host): () => void {
+    const mount = this.#impose('storeRefuses', [host]);
+    host.stopRun({ stopMs: 20_000, isForced: false });
+    return () => {
+      mount();
+      host.startRun();
+    };
+  }
+
+  /** Reboots the machine with a wrong command, which the operator corrects once faults have ended. */
+  #useOtherOptions(host: Host): (() => void) | undefined {
+    const { data } = this.#site.config;
+    if (data === 'none') return;
+    host.nextMistake = data === 'fenced' ? this.#pick(['noData', 'otherStore'] as const) : 'noData';
+    host.trace(`gets the mistake ${host.nextMistake}`);
+    this.#reboot(host, null)();
+    return () => {
+      host.nextMistake = null;
     };
   }
 

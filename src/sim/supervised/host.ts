@@ -2,11 +2,19 @@ import {
   findRunProblem,
   findUnsaved,
   leaseFractions,
+  type RunConfig,
   type StopOptions,
 } from '../../agent/run-state/index.ts';
 import { addOrder } from './contents.ts';
 import { type Directory, type Disk, emptyDisk, type RunFiles } from './disk.ts';
-import { type Condition, type Machine, type Program, type Site, tickMs } from './site.ts';
+import {
+  type Condition,
+  type Machine,
+  type Mistake,
+  type Program,
+  type Site,
+  tickMs,
+} from './site.ts';
 import { SupervisorModel } from './supervisor-model.ts';
 
 /** The watchdog replaces a supervisor that has been unresponsive for this long. */
@@ -20,6 +28,10 @@ export class Host implements Machine {
   readonly #site: Site;
   readonly #conditions = new Map<Condition, number>();
   disk: Disk = emptyDisk;
+  config: RunConfig;
+  mistake: Mistake | null = null;
+  /** The mistake in the command with which the operator starts the run from now on. */
+  nextMistake: Mistake | null = null;
   boot: { readonly id: string; readonly atMs: number } | null = null;
   supervisor: SupervisorModel | null = null;
   hasWatchdog = false;
@@ -36,6 +48,8 @@ export class Host implements Machine {
   constructor(site: Site, name: string) {
     this.#site = site;
     this.name = name;
+    const unsavedWaitMs = [null, null, null, null, 30_000, 120_000][site.prng.below(6)] ?? null;
+    this.config = { ...site.config, unsavedWaitMs };
   }
 
   get uptimeMs(): number {
@@ -74,6 +88,11 @@ export class Host implements Machine {
   startRun(): void {
     this.boot ??= { id: `${this.name}${++this.#bootCount}`, atMs: this.#site.world.nowMs };
     if (this.supervisor !== null) return;
+    if (this.program === null && !this.hasWatchdog) this.mistake = this.nextMistake;
+    this.config = {
+      ...this.config,
+      data: this.mistake === 'noData' ? 'none' : this.#site.config.data,
+    };
     this.#stopRequestedAtMs = null;
     this.writeRun({ order: 'run', stopOptions: emptyDisk.run.stopOptions });
     this.#startSupervisor(false);
@@ -88,7 +107,7 @@ export class Host implements Machine {
 
   /** Returns the problem that `doozer run NAME` would report. */
   readProblem(): string | null {
-    const { phase, state, views } = this.disk.run;
+    const { phase, refusal, state, views } = this.disk.run;
     return findRunProblem({
       state,
       isRunning: this.program !== null,
@@ -97,6 +116,7 @@ export class Host implements Machine {
       isFailing: this.has('unhealthy'),
       isQueued: this.#site.cluster.queue.some(({ host }) => host === this.name),
       isSaveFailing: phase?.isSaveFailing,
+      refusal,
       kept: views,
       others: this.isConnected ? this.#site.cluster.status : 'does not respond',
     });
@@ -170,6 +190,7 @@ export class Host implements Machine {
     if (program === null) return;
     const hasCrashed = this.has('crashing') && nowMs - program.startedAtMs > 2000;
     if (hasCrashed || nowMs >= program.exitsAtMs) return this.killProgram();
+    if (this.has('idle') || this.has('diskFrozen')) return;
     this.writeDirectory({ contents: addOrder(this.disk.directory.contents, tickMs) });
     this.#site.checkers.onOrderTaken(this);
   }

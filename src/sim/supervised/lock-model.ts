@@ -66,6 +66,11 @@ export class LockModel {
         : null;
       return;
     }
+    if (!isWanted && this.#stored === null) {
+      cluster.leave(entry.token);
+      this.#queued = null;
+      return;
+    }
     const isDue = entry.endMs - world.nowMs <= (leaseMs * 2) / 3;
     const isNew = cluster.queue[0] === entry && this.lease?.isConfirmed !== true;
     if (!isDue && !isNew) return;

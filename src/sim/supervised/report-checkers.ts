@@ -7,7 +7,12 @@ import type { Condition, Site } from './site.ts';
 const registryLagMs = 2000;
 /** A standby without faults takes over within this time from a machine that runs nothing. */
 const takeoverMs = 150_000;
-const storeFaults: readonly Condition[] = ['storeRefuses', 'storeHangs', 'storeLosesResponses'];
+const storeFaults: readonly Condition[] = [
+  'storeRefuses',
+  'storeHangs',
+  'storeLosesResponses',
+  'diskFrozen',
+];
 const machineFaults: readonly Condition[] = ['diskFull', 'noVariables', 'crashing'];
 
 /** `--save` runs only under the lock of a start, so a holder that cannot start keeps the only copy. */
@@ -69,11 +74,16 @@ export class ReportCheckers {
   #couldTakeOver(): boolean {
     const isBlocked = (host: Host): boolean =>
       isUnableToSave(host) ||
+      // It has the latest data, so it tries to move that to the other store.
+      (host.mistake === 'otherStore' && !host.disk.run.refusal && host.isSupervised) ||
       storeFaults.some((fault) => host.has(fault)) ||
       Boolean(host.disk.run.views[0]?.question) ||
       (host.isSupervised && host.disk.run.order === 'stop');
     const isReady = (host: Host): boolean =>
-      host.supervisor?.isConnected === true && !machineFaults.some((fault) => host.has(fault));
+      host.supervisor?.isConnected === true &&
+      host.mistake === null &&
+      !host.disk.run.refusal &&
+      !machineFaults.some((fault) => host.has(fault));
     const { config, store } = this.#site;
     if (config.data !== 'none' && store.latest === null) return false;
     return !this.#hosts.some(isBlocked) && this.#hosts.some(isReady);

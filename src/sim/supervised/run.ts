@@ -6,6 +6,7 @@ import { Violation } from '../witness.ts';
 import { RunCheckers } from './checkers.ts';
 import { ClusterModel } from './cluster-model.ts';
 import { contains, noContents } from './contents.ts';
+import { emptyDisk } from './disk.ts';
 import { Faults } from './faults.ts';
 import { Host } from './host.ts';
 import { ReportCheckers } from './report-checkers.ts';
@@ -31,6 +32,11 @@ const combinations: readonly (readonly string[])[] = [
   ['stop', 'diskFull'],
   ['partition', 'clusterReplacedAtOnce'],
   ['directoryReplaced', 'killSupervisor'],
+  ['otherOptionsOnStandby', 'stop'],
+  ['otherOptionsOnStandby', 'powerLoss'],
+  ['idleStopWithoutStore'],
+  ['diskFrozen', 'stop'],
+  ['diskUnmounted', 'stop'],
 ];
 
 /**
@@ -62,6 +68,7 @@ export class SupervisedRun extends Simulation {
         stopGraceMs: 10_000,
         stopMs: 90_000,
         unhealthyHandoverMs: limits.runUnhealthyMs,
+        unsavedWaitMs: null,
       },
       leaseMs,
       transferMsMax: this.#pick([200, 2000, 8000]),
@@ -146,12 +153,18 @@ export class SupervisedRun extends Simulation {
     const isWell = (): boolean =>
       !this.#checkers.hasSaveFailed &&
       this.#hosts.some(({ program }) => program !== null) &&
-      this.#hosts.every((host) => host.readProblem() === null && host.disk.run.order === 'run') &&
+      this.#hosts.every(
+        (host) =>
+          host.mistake === null && host.readProblem() === null && host.disk.run.order === 'run',
+      ) &&
       (config.data === 'none' ||
         this.#hosts.some(({ disk, program }) => program && disk.run.views[0]?.savedAt));
     for (let answerCount = 0; answerCount < 4; answerCount++) {
       for (let endMs = this.world.nowMs + recoveryMs; this.world.nowMs < endMs; ) {
-        for (const host of this.#hosts) if (!host.isSupervised) host.startRun();
+        for (const host of this.#hosts) {
+          if (!host.isSupervised) host.startRun();
+          else if (host.mistake !== null) host.stopRun(emptyDisk.run.stopOptions);
+        }
         await sleep(this.world, 2000);
         if (isWell()) return;
         // An armed fault can still stop a run.
@@ -190,9 +203,21 @@ export class SupervisedRun extends Simulation {
     this.world.trace(
       () => `-- the operator chooses ${option?.choice ?? 'a restart'} on ${host.name}`,
     );
+    if (option?.choice === 'newest' && this.#prng.below(2) === 0 && this.#giveUpInCluster())
+      return true;
     if (option === undefined) host.writeRun({ order: 'restart' });
     else host.writeRun({ answers: { ...host.disk.run.answers, [question.id]: option.choice } });
     if (option !== undefined) this.#checkers.onChoice(host);
+    return true;
+  }
+
+  /** Acts as `--choose newest` does on a machine that has no question. */
+  #giveUpInCluster(): boolean {
+    const { cluster } = this.#site;
+    const { last } = cluster;
+    if (last?.end !== 'unsaved') return false;
+    cluster.write({ ...last, version: last.version + 1, end: 'open' });
+    this.#checkers.onUnsavedGivenUp();
     return true;
   }
 

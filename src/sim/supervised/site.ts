@@ -16,10 +16,15 @@ export type Condition =
   | 'storeHangs'
   | 'storeLosesResponses'
   | 'diskFull'
+  | 'diskFrozen'
+  | 'idle'
   | 'unhealthy'
   | 'crashing'
   | 'noVariables'
   | 'noSuccessor';
+
+/** How the command on a machine differs from that on the others. */
+export type Mistake = 'noData' | 'otherStore';
 
 export type Program = { readonly startedAtMs: number; exitsAtMs: number };
 
@@ -27,6 +32,9 @@ export type Program = { readonly startedAtMs: number; exitsAtMs: number };
 export type Machine = {
   readonly name: string;
   readonly disk: Disk;
+  /** The options of the run that was started last, which its successors inherit. */
+  readonly config: RunConfig;
+  readonly mistake: Mistake | null;
   /** `null` while the machine is off. */
   readonly boot: { readonly id: string; readonly atMs: number } | null;
   readonly uptimeMs: number;
@@ -54,7 +62,7 @@ export type Machine = {
 };
 
 /** A fault that removes the evidence by which a machine could tell older data from newer. */
-export type Damage = 'store' | 'cluster' | 'image' | 'directory';
+export type Damage = 'store' | 'cluster' | 'image' | 'directory' | 'options';
 
 /** Receives what really happens. The checkers implement it. */
 export type Observer = {
@@ -76,6 +84,7 @@ export type Observer = {
 export type Site = {
   readonly world: World;
   readonly prng: Prng;
+  /** The options that the operator means to use. */
   readonly config: RunConfig;
   readonly leaseMs: number;
   /** The longest transfer of a save or a load. */

@@ -15,7 +15,7 @@ import {
 import { CommandsModel, type DataEffects, DirectoryModel } from './data-models.ts';
 import type { RunFiles } from './disk.ts';
 import { LockModel } from './lock-model.ts';
-import type { Machine, Site } from './site.ts';
+import { type Machine, type Site, tickMs } from './site.ts';
 
 const storeTimeoutMs = 30_000;
 
@@ -26,6 +26,7 @@ export class SupervisorModel {
   readonly #boot: string;
   readonly #lock: LockModel;
   #loop: RunLoop | null = null;
+  #data: DataSync | null = null;
   #isDead = false;
   #suspended: { readonly sinceMs: number; readonly pending: (() => void)[] } | null = null;
   #doom: { effectsLeft: number; readonly strike: () => void } | null = null;
@@ -63,7 +64,7 @@ export class SupervisorModel {
   }
 
   begin(isSuccessor: boolean): void {
-    const { checkers, config, fail, prng } = this.#site;
+    const { checkers, fail, prng } = this.#site;
     const host = this.#host;
     const { order, phase, stopOptions } = host.disk.run;
     const { lease } = this.#lock;
@@ -78,7 +79,8 @@ export class SupervisorModel {
       order,
       stopOptions,
     } as const;
-    this.#loop = new RunLoop(config, found, {
+    this.#data = this.#createDataSync();
+    this.#loop = new RunLoop(host.config, found, {
       nowMs: () => host.uptimeMs,
       random: () => prng.below(1000) / 1000,
       show: (state) => this.#show(state),
@@ -90,7 +92,7 @@ export class SupervisorModel {
         this.#lock.release();
       },
       program: this.#createProgramControl(),
-      data: config.data === 'none' ? null : this.#createDataSync(),
+      data: this.#data,
       onEnded: () => void this.#end(),
       onCrash: fail,
     });
@@ -174,12 +176,14 @@ export class SupervisorModel {
     const before = this.#host.disk.run;
     const phase = toStoredPhase(state, this.#boot);
     const shown = toShownState(state);
+    const refusal = state.refusal?.reason ?? null;
     const isSame =
       shown === before.state &&
+      refusal === before.refusal &&
       (Object.keys(phase) as (keyof typeof phase)[]).every(
         (key) => phase[key] === before.phase?.[key],
       );
-    if (isSame || !this.#write({ phase, state: shown })) return;
+    if (isSame || !this.#write({ phase, refusal, state: shown })) return;
     if (phase.kind === 'loading')
       this.#site.checkers.onLoading(this.#host, state.tenure?.token ?? 0);
     if (phase.kind !== before.phase?.kind) this.#host.trace(`phase ${phase.kind}`);
@@ -189,7 +193,7 @@ export class SupervisorModel {
     const [holder] = this.#site.cluster.queue;
     const { lease } = this.#lock;
     if (!this.isConnected || lease?.isConfirmed !== true || holder?.token !== lease.token) return;
-    holder.problem = toHolderProblem(state);
+    holder.problem = toHolderProblem(state, this.#data?.hasQuestion === true);
     if (state.instance !== null) holder.instance = state.instance;
   }
 
@@ -247,8 +251,12 @@ export class SupervisorModel {
     const { config, prng, world } = this.#site;
     const host = this.#host;
     const effects = this.#createDataEffects();
+    const model =
+      config.data === 'fenced' ? new DirectoryModel(effects) : new CommandsModel(effects);
+    const hadData = host.disk.run.views.length > 0;
     return new DataSync({
-      data: [config.data === 'fenced' ? new DirectoryModel(effects) : new CommandsModel(effects)],
+      data: host.config.data === 'none' ? [] : [model],
+      readEarlierCopies: () => (hadData ? [model.readCopy()] : []),
       records: {
         readCluster: () => this.#readCluster(),
         known: {
@@ -311,14 +319,18 @@ export class SupervisorModel {
   #createDataEffects(): DataEffects {
     const { checkers, prng, store, transferMsMax, world } = this.#site;
     const host = this.#host;
-    const isStoreAway = (): boolean => host.has('storeRefuses') || host.has('storeHangs');
+    const isMistyped = host.mistake === 'otherStore';
+    const isStoreAway = (): boolean =>
+      isMistyped || host.has('storeRefuses') || host.has('storeHangs');
     const isResponseLost = (): boolean => host.has('storeLosesResponses') && prng.below(4) === 0;
     return {
       boot: this.#boot,
       store,
+      isMistyped,
       nowMs: () => Math.floor(world.nowMs),
       directory: () => host.disk.directory,
       write: async (changes) => {
+        while (host.has('diskFrozen')) await this.#wait(tickMs);
         if (this.#effect()) host.writeDirectory(changes);
         await this.#wait(1);
       },

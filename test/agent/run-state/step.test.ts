@@ -12,6 +12,7 @@ const config = {
   stopGraceMs: 10_000,
   stopMs: 90_000,
   unhealthyHandoverMs: 60_000,
+  unsavedWaitMs: null,
 };
 const options = { stopMs: null, isForced: false };
 const nothing = {
@@ -187,4 +188,53 @@ it('cancels a save command when the lock is lost, and makes no final one', () =>
   send('terminated');
   pass(60_000, null);
   expect(take('save')).toEqual([]);
+});
+
+it('lets standbys start after a final save that hangs, if the data has not changed', () => {
+  const { pass, send, take } = running();
+  send('order', { order: 'stop', options });
+  send('terminated');
+  send('unchanged');
+  expect(pass(90_000)).toBe('leaving');
+  expect(take('markEnd')).toEqual([]);
+});
+
+it.each([
+  [null, ['ask', 'ask', 'ask']],
+  [300_000, ['ask', 'ask', 'start']],
+])('waits for unsaved changes with --unsaved-wait %s', (unsavedWaitMs, expected) => {
+  const { pass, send, take } = supervise({}, { unsavedWaitMs });
+  const last = { id: 'x', number: 1, version: 1, lineage: 'c', saves: {}, end: 'unsaved' };
+  const cluster = { lineage: 'c', note: 'note', last, waiters: [] };
+  const facts = { cluster, known: null, copies: [null], answers: {}, connectedMs: 0, wallMs: 0 };
+  const planAfter = (ms) => {
+    pass(ms);
+    send('inspected', { facts });
+    return take('prepare')[0].plan.kind;
+  };
+  expect([planAfter(600_000), planAfter(299_000), planAfter(1000)]).toEqual(expected);
+});
+
+it('logs only the first of its turns with the lock', () => {
+  const { pass, send, take } = supervise();
+  const countLines = (token) => {
+    pass(0, token);
+    send('prepareFailed');
+    pass(40_000, token);
+    send('prepareFailed');
+    pass(2000, null);
+    return take('log').length;
+  };
+  expect([countLines(1), countLines(2), countLines(3)]).toEqual([1, 0, 0]);
+});
+
+it('gives up the lock while its options differ, and compares them again', () => {
+  const { pass, send, take } = supervise({}, { data: 'none' });
+  expect(pass(0)).toBe('loading');
+  expect(send('compared', { refusal: 'it lacks --keep' })).toBe('standby');
+  expect(take('releaseLock')).toHaveLength(1);
+  pass(limits.runOptionsCheckMs, null);
+  expect(take('observeRecord')).toHaveLength(1);
+  send('compared', { refusal: null });
+  expect([pass(0, 2), send('prepared', { isLoaded: false })]).toEqual(['loading', 'starting']);
 });

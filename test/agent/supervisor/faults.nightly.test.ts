@@ -97,10 +97,11 @@ describe.runIf(isLinux).concurrent.each(dataKinds)('a run whose data moves by %s
     expect(b.orders).toEqual(['first']);
   });
 
-  it.for(['--choose', '--force', 'a start'])(
+  it.for(['--choose', '--unsaved-wait', '--force', 'a start'])(
     'continues after a failed final save with %s',
     async (way, context) => {
-      const { site, a, b } = await createPair(context, [...options, '--stop-time', '6s']);
+      const limit = way === '--unsaved-wait' ? [way, '5s'] : [];
+      const { site, a, b } = await createPair(context, [...options, ...limit, '--stop-time', '6s']);
       site.removeStore();
       const result = await a.stop(...(way === '--force' ? [way] : []));
       expect(result).toMatchObject({ code: 0, json: { notSaved: [expect.any(String)] } });

@@ -86,6 +86,61 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     expect([a.orders, site.startCount]).toEqual([['first'], 2]);
   });
 
+  it('refuses to stand by without --keep or with a mistyped store', async (context) => {
+    const site = await createSite(context);
+    const a = await site
+      .machine('a')
+      .start(...keep)
+      .serving();
+    const b = await site.machine('b').start().logs('refuses to run or stand by');
+    const c = await site
+      .machine('c')
+      .start('--keep', 'data=../mount/stroe')
+      .logs('stroe, and that store');
+    await a.stop();
+    for (const one of [b, c]) {
+      const problem = expect.stringContaining(`with --keep DIR=${site.path('mount/store')}, but`);
+      expect(await one.status()).toMatchObject({
+        code: 1,
+        json: { problem, others: { queue: [] } },
+      });
+    }
+    expect(site.startCount).toBe(1);
+  });
+
+  it('takes over from a machine that had nothing to save while the store was away', async (context) => {
+    const site = await createSite(context, ...keep);
+    const a = site.machine('a');
+    writeFileSync(a.path('data/orders'), 'first\n');
+    await a.start().serving();
+    const b = await site.machine('b').start().standingBy();
+    site.removeStore();
+    expect((await a.stop()).json).toEqual({ name: 'shop', stopped: true });
+    site.restoreStore();
+    await b.running();
+    expect(b.orders).toEqual(['first']);
+    expect(b.log).not.toContain('NOT FINAL');
+  });
+
+  it('shows the wait for unsaved changes on any machine, and ends it from there', async (context) => {
+    const { site, a, b } = await createPair(context, keep);
+    site.removeStore();
+    a.started.child.kill('SIGTERM');
+    await a.logs('NOT SAVED');
+    // A repeated signal ends the retries.
+    await a.until(() => a.state === 'ended' || void a.started.child.kill('SIGTERM'));
+    site.restoreStore();
+    await b.logs('has changes that it could not save');
+    const desk = site.machine('desk');
+    const out = expect.stringContaining('doozer run --choose newest shop');
+    await expect.poll(() => desk.run()).toMatchObject({ code: 1, out });
+    expect(await desk.doozer('status')).toMatchObject({ code: 1, out });
+    expect([(await desk.run('--choose', 'local')).code, b.pid]).toEqual([1, 0]);
+    expect((await desk.run('--choose', 'newest')).code).toBe(0);
+    await b.running();
+    await b.logs('NOT FINAL');
+  });
+
   it('joins the queue again before it passes the lock on', async (context) => {
     const site = await createSite(context, '--save', 'true', '--load', 'false');
     await site.machine('a').start().logs('--load failed');

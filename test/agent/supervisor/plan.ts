@@ -19,6 +19,7 @@ export function createPlan() {
     port: null,
     connectToCluster: null,
     unhealthyHandoverMs: 60_000,
+    unsavedWaitMs: null,
     stopMs: 90_000,
     clusterEnv: {},
     data: null,

@@ -109,16 +109,18 @@ class Machine {
 
   start(...options) {
     const words = ['--one', ...this.#site.options, ...options, 'shop', '--', 'sh', '-c', shop];
-    this.started = this.#launch(words);
+    this.started = this.#launch(['run', '--state', this.path('state'), ...words]);
     return this;
   }
 
   /** Runs `doozer run OPTIONS shop` to completion. */
-  async run(...options) {
-    const started = this.#launch([...options, 'shop']);
+  run = (...options) => this.doozer('run', '--state', this.path('state'), ...options, 'shop');
+
+  async doozer(...words) {
+    const started = this.#launch(words);
     const [code] = await started.closed;
     const { err, out } = started;
-    return { code, out, err, json: options.includes('--json') && out ? JSON.parse(out) : null };
+    return { code, out, err, json: words.includes('--json') && out ? JSON.parse(out) : null };
   }
 
   status = () => this.run('--json');
@@ -177,7 +179,7 @@ class Machine {
   #launch(words) {
     const script = this.path('doozer/bin/doozer.js');
     const env = { ...process.env, DOOZER_URI: `doozer:?ca=${this.#site.address}`, ...this.env };
-    const argv = [...this.runtime, script, 'run', '--state', this.path('state'), ...words];
+    const argv = [...this.runtime, script, ...words];
     return launch(argv, { cwd: this.path(), env });
   }
 }

@@ -1,5 +1,9 @@
 import { expect, it } from 'vitest';
-import { handleRestartRequests, restartAll } from '../../../src/cli/run/restarts.ts';
+import {
+  handleRestartRequests,
+  isRestartDenied,
+  restartAll,
+} from '../../../src/cli/run/restarts.ts';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, serve } from '../../client/fake-server.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
@@ -39,3 +43,15 @@ it.each([0.5, 1500.5, 400 * 86_400_000])(
     stop.abort();
   },
 );
+
+it('finds out whether the account may answer restart requests, without writing', async () => {
+  const cluster = new FakeCluster();
+  const server = await serve(cluster);
+  const client = await connected({ addresses: [server.address] });
+  const isDenied = () =>
+    isRestartDenied(client, { id: 'a', name: 'web' }, new AbortController().signal);
+  expect([await isDenied(), cluster.events]).toEqual([false, []]);
+  server.node.refuse = (request) =>
+    JSON.stringify(request).includes('/run/web') ? 'ERR_ACCESS_DENIED' : null;
+  expect(await isDenied()).toBe(true);
+});

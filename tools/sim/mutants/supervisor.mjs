@@ -78,7 +78,19 @@ const bugs = [
     id: 'standby-ignores-unsaved',
     bug: 'a standby starts although the last machine has reported unsaved changes',
     file: state('plan-start'),
-    edits: [["if (last.end === 'unsaved')", 'if (false)']],
+    edits: [["if (last.end === 'unsaved' &&", 'if (false &&']],
+  },
+  {
+    id: 'options-ignored',
+    bug: 'a standby without --keep runs the program without its data',
+    file: state('options'),
+    edits: [['!isSameKind || recorded.length !== given.length', 'false']],
+  },
+  {
+    id: 'unsaved-wait-ignored',
+    bug: 'a standby with --unsaved-wait does not wait at all',
+    file: state('step'),
+    edits: [['nowMs - wait.sinceMs >= config.unsavedWaitMs', 'true']],
   },
   {
     id: 'partial-load-is-saved',

@@ -8,7 +8,7 @@ import type {
   SaveRequest,
   SaveResult,
 } from '../../run-loop/index.ts';
-import type { LastRun, LocalCopy } from '../../run-state/index.ts';
+import { commandStore, type LastRun, type LocalCopy } from '../../run-state/index.ts';
 import { readLineFile, toStrings, writeLineFile } from '../line-file.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import type { CommandRunner } from './command.ts';
@@ -24,13 +24,23 @@ type Progress = { readonly starts: readonly string[]; readonly count: number };
 
 /** The file in which releases up to 0.6.0 stored the cluster's note of their last start. */
 const noteFile = 'data';
-/** The commands' store has no id of its own. */
-const store = 'command';
 
 const toSave = (count: number): SaveResult['save'] => ({
-  store,
+  store: commandStore,
   name: String(count).padStart(12, '0'),
 });
+
+const progressPath = (run: RunDirectory): string => join(run.path, 'progress');
+
+function readProgress(run: RunDirectory): Progress {
+  const { count, starts } = readLineFile(progressPath(run)) ?? {};
+  return { starts: toStrings(starts), count: Number.isSafeInteger(count) ? Number(count) : 0 };
+}
+
+export const readCommandCopy = (
+  run: RunDirectory,
+  { count, starts }: Progress = readProgress(run),
+): LocalCopy => ({ starts, note: run.readFirstLine(noteFile) || null, save: toSave(count) });
 
 /**
  * Data that the user's `--load` and `--save` commands transfer. doozer only decides when and on which
@@ -48,26 +58,17 @@ export class CommandSyncedData implements KeptData {
     this.#runDirectory = runDirectory;
     this.#commands = commands;
     this.#runCommand = runCommand;
-    const { count, starts } = readLineFile(this.#path) ?? {};
-    this.#progress = {
-      starts: toStrings(starts),
-      count: Number.isSafeInteger(count) ? Number(count) : 0,
-    };
+    this.#progress = readProgress(runDirectory);
   }
 
   readCopy(): LocalCopy {
-    const { count, starts } = this.#progress;
-    return {
-      starts,
-      note: this.#runDirectory.readFirstLine(noteFile) || null,
-      save: toSave(count),
-    };
+    return readCommandCopy(this.#runDirectory, this.#progress);
   }
 
   writeStarts(starts: readonly string[], last: LastRun | null): Promise<void> {
     return this.#write({
       starts,
-      count: Math.max(this.#progress.count, Number(last?.saves[store] ?? 0)),
+      count: Math.max(this.#progress.count, Number(last?.saves[commandStore] ?? 0)),
     });
   }
 
@@ -97,18 +98,16 @@ export class CommandSyncedData implements KeptData {
   // doozer knows neither where the data is, nor what the commands have stored.
   readonly isIntact = (): boolean => true;
   readonly resume = (): boolean => true;
+  readonly readStoreIds = async (): Promise<readonly string[]> => [];
+  readonly findEqualSave = async (): Promise<null> => null;
   readonly isBehindStore = async (): Promise<boolean> => false;
   readonly markUnchecked = async (): Promise<void> => undefined;
   readonly findNewerSave = async (): Promise<null> => null;
   readonly recordStart = async (): Promise<void> => undefined;
   readonly verify = async (): Promise<null> => null;
 
-  get #path(): string {
-    return join(this.#runDirectory.path, 'progress');
-  }
-
   async #write(changes: Partial<Progress>): Promise<void> {
-    await writeLineFile(this.#path, { ...this.#progress, ...changes });
+    await writeLineFile(progressPath(this.#runDirectory), { ...this.#progress, ...changes });
     this.#progress = { ...this.#progress, ...changes };
   }
 

@@ -70,6 +70,8 @@ export class CopiedDirectory implements KeptData {
   readonly readCopy = (): null => null;
   readonly isIntact = (): boolean => true;
   readonly writeStarts = async (): Promise<void> => undefined;
+  readonly readStoreIds = async (): Promise<readonly string[]> => [];
+  readonly findEqualSave = async (): Promise<null> => null;
   readonly isBehindStore = async (): Promise<boolean> => false;
   readonly markUnchecked = async (): Promise<void> => undefined;
   readonly findNewerSave = async (): Promise<null> => null;

@@ -9,9 +9,9 @@ import { findWrapperShell } from '../program.ts';
 import type { RunDirectory } from '../run-directory.ts';
 import { clearAnswers, readAnswers } from './choices.ts';
 import { type CommandRunner, runCommand } from './command.ts';
-import { CommandSyncedData, type SaveCommands } from './command-synced-data.ts';
+import { CommandSyncedData, readCommandCopy, type SaveCommands } from './command-synced-data.ts';
 import { CopiedDirectory } from './copied-directory.ts';
-import { DirectoryData, type DirectoryDataDeps } from './directory-data.ts';
+import { DirectoryData, type DirectoryDataDeps, readDirectoryCopy } from './directory-data.ts';
 import type { KeptLocation } from './saver.ts';
 import { choiceCommands, readKeptViews, writeKeptViews } from './views.ts';
 
@@ -25,6 +25,12 @@ export type DataOptions = {
   /** Shell commands that save and load the data instead of `directories`, or `null`. */
   readonly commands: SaveCommands | null;
   readonly beforeSaveCommand: string | null;
+};
+
+export const noData: DataOptions = {
+  directories: () => [],
+  commands: null,
+  beforeSaveCommand: null,
 };
 
 export type DataSyncContext = {
@@ -62,8 +68,13 @@ export function createDataSync(options: DataOptions, context: DataSyncContext): 
     );
   if (options.commands !== null)
     data.push(new CommandSyncedData(run, options.commands, runUserCommand));
+  const earlierViews = readKeptViews(run);
   return new DataSync({
     data,
+    readEarlierCopies: () =>
+      earlierViews.map(({ folder, isCommand }) =>
+        isCommand === true ? readCommandCopy(run) : readDirectoryCopy(folder),
+      ),
     records: readCluster && {
       readCluster,
       known: {

@@ -5,6 +5,7 @@ import {
   type KeptData,
   type LoadRequest,
   type LoadResult,
+  type SaveName,
   type SaveRequest,
   type SaveResult,
 } from '../../run-loop/index.ts';
@@ -29,6 +30,17 @@ export type DirectoryDataDeps = {
   readonly findProgram: () => () => readonly ProcessInfo[];
 };
 
+const readStarts = (root: string): readonly string[] =>
+  toStrings(readLineFile(metadataPath(root, 'starts'))?.['starts']);
+
+export function readDirectoryCopy(root: string): LocalCopy | null {
+  const mark = readMark(root);
+  if (mark?.state !== 'held') return null;
+  const { count, holder } = latestAttempt(readAttempts(root, mark));
+  const save = { store: mark.store, name: saveName(holder, count) };
+  return { starts: readStarts(root), note: mark.note ?? null, save };
+}
+
 /** The data of one `--keep` option. */
 export class DirectoryData implements KeptData {
   readonly view: KeptData['view'];
@@ -48,12 +60,7 @@ export class DirectoryData implements KeptData {
   }
 
   readCopy(): LocalCopy | null {
-    const { root } = this.#location;
-    const mark = readMark(root);
-    if (mark?.state !== 'held') return null;
-    const { count, holder } = latestAttempt(readAttempts(root, mark));
-    const save = { store: mark.store, name: saveName(holder, count) };
-    return { starts: this.#readStarts(), note: mark.note ?? null, save };
+    return readDirectoryCopy(this.#location.root);
   }
 
   async writeStarts(starts: readonly string[]): Promise<void> {
@@ -63,6 +70,19 @@ export class DirectoryData implements KeptData {
 
   isIntact(): boolean {
     return this.#directory.isIntact();
+  }
+
+  async readStoreIds(): Promise<readonly string[]> {
+    const identity = await readIdentity(this.#location, this.#deps.runName);
+    return identity === null ? [] : [identity.id, identity.replaces ?? identity.id];
+  }
+
+  async findEqualSave(): Promise<SaveName | null> {
+    // The command may fetch changes from outside the saved files.
+    if (this.#deps.beforeSaveCommand !== null) return null;
+    const directory = this.#directory;
+    const name = await directory.findEqualSave();
+    return name === null ? null : { store: directory.storeId, name };
   }
 
   async isBehindStore(): Promise<boolean> {
@@ -80,7 +100,7 @@ export class DirectoryData implements KeptData {
 
   resume(): boolean {
     this.#reset(null);
-    this.#starts = this.#readStarts();
+    this.#starts = readStarts(this.#location.root);
     return this.#directory.tryResume();
   }
 
@@ -135,14 +155,15 @@ export class DirectoryData implements KeptData {
     );
   }
 
-  #readStarts(): readonly string[] {
-    return toStrings(readLineFile(metadataPath(this.#location.root, 'starts'))?.['starts']);
-  }
-
   /** Without its latest start, the directory would not be recognised as the one that ran last. */
   async #restoreStarts(): Promise<void> {
     const latest = this.#starts.at(-1);
-    if (latest === undefined || this.#readStarts().includes(latest) || !this.isIntact()) return;
+    if (
+      latest === undefined ||
+      readStarts(this.#location.root).includes(latest) ||
+      !this.isIntact()
+    )
+      return;
     await this.writeStarts(this.#starts);
   }
 

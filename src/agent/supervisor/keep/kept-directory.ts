@@ -30,6 +30,7 @@ import {
 import { countMax, parseHolder, parseSaveNumber, saveName } from './names.ts';
 import { pruneSaves } from './prune.ts';
 import { replaceContents } from './replace-contents.ts';
+import { equalsSave } from './replaced.ts';
 import { readSaveRecord, type SaveRecord, writeSaveRecord } from './save-record.ts';
 import { type KeptLocation, type SaveRequest, saveDirectory } from './saver.ts';
 import { selectSave } from './select-save.ts';
@@ -226,6 +227,17 @@ export class KeptDirectory {
   /** Returns false if the contents are known not to be the latest. */
   isIntact(): boolean {
     return this.#guard !== null && this.#guard.check() !== 'replaced' && !this.#isBehind;
+  }
+
+  /** Returns the name of the latest save if the contents equal it, without using the store. */
+  async findEqualSave(): Promise<string | null> {
+    const saved = this.#latestSave;
+    if (this.#guard === null || !saved?.isConsistent || saved.isContested) return null;
+    if (this.#verifier.damagedObjects.size > 0) return null;
+    // An attempt that seemed to fail may have left other contents in the store.
+    const { count, holder } = latestAttempt(this.#guard.attempts);
+    if (count > 0 && saveName(holder, count) !== saved.name) return null;
+    return (await equalsSave(this.#location, saved)) && this.isIntact() ? saved.name : null;
   }
 
   /**

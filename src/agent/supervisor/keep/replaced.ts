@@ -1,4 +1,5 @@
-// Decides how long the contents that a load replaces are retained.
+// Compares a directory with its latest save, and decides by that how long the contents that a load
+// replaces are retained.
 import { existsSync, readdirSync, renameSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -15,7 +16,8 @@ import {
 } from './metadata.ts';
 import { hashPart } from './packs.ts';
 import type { LocalSaveEntry } from './save-list.ts';
-import { readSaveRecord } from './save-record.ts';
+import { readSaveRecord, type SaveRecord } from './save-record.ts';
+import type { KeptLocation } from './saver.ts';
 import { joinRawPath, type ScannedFile, scanDirectory } from './scan.ts';
 
 /**
@@ -46,6 +48,21 @@ export async function classifyContents(
     // Unreadable contents must not prevent the load.
     return 'unsaved';
   }
+}
+
+/** Returns true if no entry was added, removed or changed since the save. Times do not count. */
+export async function equalsSave(
+  { excludedPaths, root }: KeptLocation,
+  saved: SaveRecord,
+): Promise<boolean> {
+  const known = new Map(saved.known.map((entry) => [entry.path, entry]));
+  const files = await scanDirectory(root, excludedPaths);
+  if (files.length !== known.size) return false;
+  for (const file of files) {
+    const entry = known.get(file.path);
+    if (entry?.mode !== file.mode || !(await isSaved(root, file, entry))) return false;
+  }
+  return true;
 }
 
 async function isSaved(

@@ -60,7 +60,7 @@ export async function inspectStore(
   let identity = await readIdentity(location, run);
   const { save: baseSave, latestHolder } = await readLatestState(store);
   if (baseSave === null && lastRanElsewhere && !(await hasLaterClaim(store, latestHolder))) {
-    const advice = `to start with the local data, run: doozer del /run/${run}/data -1`;
+    const advice = `mount it or correct its address, or start ${run} on ${last?.host ?? 'that machine'}`;
     throw new Error(`${store.name} is empty, though another machine ran ${run} last; ${advice}`);
   }
   if (identity === null && baseSave === null && expected !== null) {

@@ -68,10 +68,17 @@ it('moves to a new store if its address is changed on the machine that has the d
   expect([await moved.start(), await moved.save()]).toEqual([true, true]);
 });
 
-it('asks before it loads a kept directory after a run with --save', async () => {
+it('asks before it loads a kept directory after a run of 0.7.0 with --save', async () => {
   const { cluster, machine, started } = site();
   await started('a', 1);
-  cluster.last = { ...cluster.last, id: 'other', number: 9, saves: { command: '1' }, end: 'final' };
+  cluster.last = {
+    ...cluster.last,
+    id: 'other',
+    number: 9,
+    saves: { command: '1' },
+    stores: undefined,
+    end: 'final',
+  };
   const b = machine('b');
   expect([await b.start(), b.view().problem]).toEqual([
     false,

@@ -57,14 +57,14 @@ export function supervisor(state: string, options) {
   const hasLock = () => token === (cluster?.token ?? 0);
   const view = () => readKeptViews(run)[0];
   const prepare = async (isRestart, signal) => {
-    const event = await data.inspect(isRestart, signal);
+    const event = await data.inspect(isRestart, token, signal);
     if (event.kind !== 'inspected') return event.kind === 'prepared';
     const context = { name: 'shop', isFenced: commands === null, owesSave: false };
     const plan = planStart(event.facts, { ...context, wasInterrupted: false, offer: null });
     return (await data.prepare(plan, token, signal)).kind === 'prepared';
   };
   const save = async (isFinal) => {
-    const { kind } = await data.save({ token, isFinal, signal: never, hasLock });
+    const { kind } = await data.save({ token, isFinal, signal: never, hasLock }, () => {});
     if (kind === 'saved') await data.publish(token, hasLock).catch(() => undefined);
     return kind === 'saved';
   };
