@@ -33,7 +33,7 @@ export async function checkFiles({ connect }: CommandContext): Promise<FileCheck
       if (!(error instanceof ClusterError)) throw error;
       if (error.code === 'ERR_ACCESS_DENIED') return [];
       const cause = `the files in ${what} could not be checked: ${error.message}`;
-      unchecked.push(problem('files-unchecked', cause, 'retry: `doozer status`'));
+      unchecked.push(toProblem('files-unchecked', cause, 'retry: `doozer status`'));
       return [];
     }
   };
@@ -49,7 +49,7 @@ export async function checkFiles({ connect }: CommandContext): Promise<FileCheck
   };
 }
 
-const problem = (name: string, cause: string, next: string): StatusProblem => ({
+export const toProblem = (name: string, cause: string, next: string): StatusProblem => ({
   name,
   cause: escapeControls(cause),
   next,
@@ -63,7 +63,7 @@ function invalidAccess({ name, invalidReason }: NamedClient): StatusProblem[] {
   const next = isAccessName(name)
     ? `set its permissions again: \`doozer access change ${name} --read GLOB --write GLOB\``
     : 'remove the client: `doozer access remove NAME`';
-  return [problem('invalid-access', cause, next)];
+  return [toProblem('invalid-access', cause, next)];
 }
 
 async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
@@ -73,7 +73,7 @@ async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
   for await (const { path, body } of client.walk(`${routesDirectory}/*`, { timeoutMs })) {
     if (++count > limits.routeHostsMax) {
       const cause = `${routesDirectory} has more than ${limits.routeHostsMax} hosts, so gateways ignore the rest`;
-      problems.unshift(problem('invalid-routes', cause, 'delete the routes of unused hosts'));
+      problems.unshift(toProblem('invalid-routes', cause, 'delete the routes of unused hosts'));
       break;
     }
     const routes = parseRouteFile(path.slice(routesDirectory.length + 1), body);
@@ -81,7 +81,7 @@ async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
     if (typeof routes === 'string') {
       const cause = `${truncateForMessage(path)} is invalid, so gateways have no routes for this host: ${routes}`;
       const next = 'correct the file, or delete it and add the routes again with `doozer route`';
-      problems.push(problem('invalid-routes', cause, next));
+      problems.push(toProblem('invalid-routes', cause, next));
     }
   }
   if (usesRoutes || problems.length === 0) return problems;

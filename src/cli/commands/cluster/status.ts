@@ -15,6 +15,7 @@ import { formatOptionalSecurity } from '../../operators/optional-security.ts';
 import type { ReplicaStatus } from '../../operators/replicas.ts';
 import { surveyCluster } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
+import { addWaitingRuns } from '../../operators/waiting-runs.ts';
 import { formatTitledRows, wrapText } from '../../operators/wrap-text.ts';
 import type { Subcommand } from '../../subcommand.ts';
 
@@ -35,9 +36,9 @@ clients without a secret may do, and names replicas that have disappeared withou
 exit status, unless such a replica is seen running. Nor do warnings, which are alarms that concern single applications.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
-there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, or an access or route
-file is invalid. 2: writes fail, because no leader can serve, too few voters keep up, no node responds, or a quota
-is reached.
+there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, an access or route
+file is invalid, or a program of "doozer run --one" waits for a choice. 2: writes fail, because no leader can serve, too
+few voters keep up, no node responds, or a quota is reached.
 
   STATE   "ready", or the reason that the member's /readyz gives
   LAG     the number of committed entries that the member is behind
@@ -60,7 +61,9 @@ With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommit
     const nodes = summariseCluster(surveyed);
     // Files cannot be read without a leader.
     const canRead = nodes.writes && surveyed.isConnectedToOtherCluster !== true;
-    const found = canRead ? addFileProblems(nodes, await checkFiles(context)) : nodes;
+    const found = canRead
+      ? await addWaitingRuns(context, addFileProblems(nodes, await checkFiles(context)))
+      : nodes;
     await context.print(formatStatus(found), found);
     return exitStatuses[found.verdict];
   },
