@@ -133,7 +133,8 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     await b.logs('has changes that it could not save');
     const desk = site.machine('desk');
     const out = expect.stringContaining('doozer run --choose newest shop');
-    await expect.poll(() => desk.run()).toMatchObject({ code: 1, out });
+    await desk.until(async () => (await desk.run()).out.includes('--choose'));
+    expect(await desk.run()).toMatchObject({ code: 1, out });
     expect(await desk.doozer('status')).toMatchObject({ code: 1, out });
     expect([(await desk.run('--choose', 'local')).code, b.pid]).toEqual([1, 0]);
     expect((await desk.run('--choose', 'newest')).code).toBe(0);
