@@ -47,8 +47,8 @@ export async function runEtcdScenario(
   reporter: Reporter,
   { name, limitMib, valueBytes, isLimitHidden = false }: EtcdScenario,
 ): Promise<void> {
-  const via = isLimitHidden ? limitMemory(limitMib) : limitToPod(limitMib);
-  const pods = await Pods.start(scratch, reporter, via);
+  const limit = isLimitHidden ? limitMemory : limitToPod;
+  const pods = await Pods.start(scratch, reporter, limit(limitMib));
   const step = async (title: string, action: () => Promise<void>): Promise<void> => {
     await Promise.race([action(), pods.crashed]);
     reporter.result(`${name}: peak resident memory ${title}: ${pods.takePeaks()}`);
@@ -69,11 +69,13 @@ export async function runEtcdScenario(
     const { logFile } = await pods.kill(2);
     const logBytes = statSync(logFile).size;
     await overwrite(pods, valueBytes, [...transactions, ...transactions]);
+    pods.setLimit(2, limit(Math.floor(0.98 * limitMib)));
     await pods.restart([2]);
     await pods.expectKeys(keyCount());
     const isBySnapshot = readFileSync(logFile).includes('snapshot installed', logBytes);
     expect(isBySnapshot, 'the member installed a snapshot while its own tree was at the quota');
   });
+  pods.setLimit(2, limit(limitMib));
   await step('while backing up', async () => {
     const store = mkdtempSync(join(scratch.folder, 'store-'));
     await pods.backUp(store);
@@ -222,6 +224,11 @@ class Pods {
     if (node.isRunning) this.#recordPeak(index, node);
     await node.kill();
     return node;
+  }
+
+  /** Takes effect at the member's next start. */
+  setLimit(index: number, via: string[]): void {
+    this.#cluster.viaAt.set(index, via);
   }
 
   async restart(indexes: readonly number[]): Promise<void> {

@@ -97,7 +97,13 @@ export function memoryBudget(
     quotaBytes: quota,
     diskQuotaBytes: null,
     replicaTreeBytesMax: 2 * Math.max(quota, defaultQuota),
-    treeAndSnapshotBytes: Math.max(3 * quota, 0.75 * buffers),
+    // Each tree may have the quota, half as much etcd history, and the writes that were in flight. The
+    // data may also date from a larger quota, so the bound must not fall in steps as the quota does.
+    treeAndSnapshotBytes: Math.max(
+      3.5 * quota,
+      0.75 * buffers,
+      isDiskless ? 0 : 3.5 * ((processBytes - idleProcessBytes) / 4 + smallNodeQuotaBytes),
+    ),
     historyBytes: share(Math.min(heap / 8, buffers / 12), limits.historyBytesMax, writeBytes),
     historyEventBytes: share(both / 32, limits.historyEventBytesMax),
     valueCacheBytes: share(buffers / 16, limits.valueCacheBytes, writeBytes),

@@ -15,6 +15,17 @@ test('machines of almost the same size get the same quota', () => {
   expect(quotaMib(4096, 3901)).toBe(quotaMib(4096, 3899));
 });
 
+test.each([256, 384, 512, 1024])(
+  'a full member of %i MiB that returns with 2 %% less memory has room for a snapshot',
+  (process) => {
+    const quota = quotaMib(4096, process) * mib;
+    const inFlight = Math.max(2 * mib, quota / 16);
+    const smaller = memoryBudget({ heapBytes: 4096 * mib, processBytes: 0.98 * process * mib });
+    expect(smaller.treeAndSnapshotBytes).toBeGreaterThan(2 * (1.5 * quota + inFlight));
+    expect(smaller.treeAndSnapshotBytes).toBeLessThan((0.98 * process - 128) * mib);
+  },
+);
+
 test('a node without a data directory gets a smaller quota, and the option overrides the default', () => {
   expect(quotaMib(4096, 600, { isDiskless: true })).toBe(64);
   expect(quotaMib(64, 600, { quotaBytes: 500 * mib })).toBe(500);
