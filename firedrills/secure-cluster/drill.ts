@@ -8,10 +8,12 @@ import type { Reporter } from '../support/reporter.ts';
 import { exitWithParent, runInside } from '../support/run-inside.ts';
 import { expect, pause, until } from '../support/wait.ts';
 import { canary, checkProtocols, checkStrangers, verifyCertificate } from './access.ts';
+import { cutPower, loseWatcher, movedHost } from './network-faults.ts';
+import { checkPrometheus } from './prometheus.ts';
 import { readCommands, Site } from './site.ts';
 
 export const drillPlan: DrillPlan = {
-  needs: ['root', 'ip', 'curl', 'etcdctl', 'openssl', 'minio'],
+  needs: ['root', 'ip', 'curl', 'etcdctl', 'openssl', 'minio', 'prometheus'],
   inAll: 'omitted',
   timeoutMs: () => 20 * minuteMs,
 };
@@ -51,7 +53,10 @@ export const drill: Drill = async (scratch, reporter) => {
   const { applicationUri, keptFile } = await setUp(site, reporter);
   const stopWriting = await startApplication(applicationUri, reporter);
   const first = await verifyCertificate(site, toHost(1));
-  await checkProtocols(site, readSecret(keptFile), reporter);
+  const secret = readSecret(keptFile);
+  const waitForWatcherClosed = await loseWatcher(site, network, { machine: 8, secret }, reporter);
+  await checkProtocols(site, secret, reporter);
+  await checkPrometheus(site, scratch, reporter);
   await checkStrangers(site, 5, reporter);
 
   site.lose(3);
@@ -66,7 +71,20 @@ export const drill: Drill = async (scratch, reporter) => {
   await site.run('application', `doozer cat ${canary.path}`, { DOOZER_URI: applicationUri });
   reporter.result('new connections succeed after the first certificate has expired');
 
+  await waitForWatcherClosed();
   const count = await stopWriting();
+
+  const listIds = async () =>
+    (await site.run('operator', '. ./prod.env; doozer members')).match(/^\w+/gm)?.sort().join();
+  const ids = await listIds();
+  await cutPower(site, network, keptFile);
+  const powered = await waitForVoters(site, [1, 2, 4]);
+  reporter.result(`after a power cut, healthy ${powered.tookMs} ms after the late network`);
+  network.setHost(3, movedHost);
+  const moved = await waitForVoters(site, [1, 2, movedHost]);
+  expect((await listIds()) === ids, 'the members keep their ids');
+  reporter.result(`a running server followed its address after ${moved.tookMs} ms`);
+
   await waitForBackup(site);
   await restore(site, keptFile, applicationUri, count, reporter);
 };

@@ -15,13 +15,16 @@ export const certificateLifetimeMs = 30_000;
 const commandTimeoutMs = 120_000;
 
 /** Returns the one shell block of a page of the manual that contains `text`. */
-export function readCommands(page: string, text: string): string {
-  const blocks = readFileSync(join(top, 'docs', page), 'utf8').matchAll(/^```sh\n(.*?)^```$/gms);
+export const readCommands = (page: string, text: string): string => readBlock(page, 'sh', text);
+
+export function readBlock(page: string, language: string, text: string): string {
+  const pattern = new RegExp(`^\`{3}${language}\\n(.*?)^\`{3}$`, 'gms');
+  const blocks = readFileSync(join(top, 'docs', page), 'utf8').matchAll(pattern);
   const [block, ...more] = Array.from(blocks, ([, body = '']) => body).filter((body) =>
     body.includes(text),
   );
   if (block === undefined || more.length > 0)
-    throw new Error(`docs/${page} must have exactly one shell block with "${text}"`);
+    throw new Error(`docs/${page} must have exactly one ${language} block with "${text}"`);
   return block;
 }
 

@@ -111,6 +111,26 @@ export class Network {
     killProcessesIn(this.#namespace(nodeIndex));
   }
 
+  /** Connects or disconnects a node's cable at the switch. */
+  setCarrier(nodeIndex: number, isUp: boolean): void {
+    run('ip', '-n', this.hub, 'link', 'set', `v${nodeIndex}`, isUp ? 'up' : 'down');
+  }
+
+  /** Replaces the last number of a node's address, or removes the address. */
+  setHost(nodeIndex: number, host: number | null): void {
+    const ip = ['ip', '-n', this.#namespace(nodeIndex), 'address'] as const;
+    run(...ip, 'flush', 'dev', 'eth0');
+    if (host !== null) run(...ip, 'add', `${this.#subnet}.${host}/24`, 'dev', 'eth0');
+  }
+
+  /** Adds an interface with Docker's address, which leads to no other machine. */
+  addContainerBridge(nodeIndex: number): void {
+    const ip = ['ip', '-n', this.#namespace(nodeIndex)] as const;
+    run(...ip, 'link', 'add', 'docker0', 'type', 'veth', 'peer', 'name', 'container');
+    run(...ip, 'address', 'add', '172.17.0.1/16', 'dev', 'docker0');
+    for (const name of ['docker0', 'container']) run(...ip, 'link', 'set', name, 'up');
+  }
+
   #ipAddress(nodeIndex: number): string {
     return `${this.#subnet}.${nodeIndex + 1}`;
   }

@@ -17,6 +17,7 @@ const packages = {
   minio: 'minio-server from conda-forge',
   openssl: 'openssl',
   patroni: "Debian's patroni, postgresql and python3-etcd",
+  prometheus: "Debian's prometheus",
   'systemd-nspawn': "Debian's systemd-container",
   traefik: "conda-forge's traefik",
   unshare: 'util-linux',
