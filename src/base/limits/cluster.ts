@@ -183,6 +183,10 @@ export const clusterLimits = {
   absentSeedPollMs: 1000,
   /** How long such a member, once it returns, lets the cluster that started without it give way. */
   giveWayMs: 10_000,
+  /** The timeouts for finding and joining a cluster double whenever they expire, up to this factor. */
+  joinTimeoutFactorMax: 8,
+  /** Timeouts that include a DNS lookup grow by twice the duration of recent ones, counted up to this. */
+  slowLookupMsMax: 6000,
   /** How often a node that has chosen its own address checks those of its machine. */
   ownAddressCheckMs: 1000,
   /** How long the nodes behind a seed name must stay the same before they bootstrap a cluster. */

@@ -6,6 +6,8 @@ import type { CommandContext } from '../subcommand.ts';
 
 /** The timeout for each node. Nodes are queried in parallel. */
 const queryTimeoutMs = 2000;
+/** TCP, TLS, the upgrade, the hello and a ping, each of which may be slower than the one that was measured. */
+const roundTripsPerConnection = 8;
 
 /** A node's response, or the reason why there was none. */
 export type NodeResponse =
@@ -39,8 +41,9 @@ export async function withNodeClient<T>(
   context: CommandContext,
   address: string,
   work: (client: Client) => Promise<T>,
+  timeoutMs = queryTimeoutMs,
 ): Promise<T> {
-  const client = await context.connectTo(address, queryTimeoutMs);
+  const client = await context.connectTo(address, timeoutMs);
   try {
     return await work(client);
   } finally {
@@ -63,14 +66,16 @@ const roundsMax = 8;
  */
 export async function surveyCluster(context: CommandContext): Promise<ClusterSurvey> {
   const answer = await queryHealth(await context.connect(), {});
-  const { health: first } = answer;
+  const { health: first, clockOffset } = answer;
+  const roundTripMs = 2 * (clockOffset?.uncertaintyMs ?? 0);
+  const timeoutMs = Math.max(queryTimeoutMs, roundTripsPerConnection * roundTripMs);
   const responses = new Map<string, NodeResponse>([[first.address, answer]]);
   const uri = parseUri(context.uri);
   const { addresses: given = [], clusterName = null } = uri.kind === 'uri' ? uri : {};
   const query = async (addresses: readonly string[]): Promise<boolean> => {
     const unqueried = new Set(addresses.filter((address) => !responses.has(address)));
     const queries = [...unqueried].map(
-      async (address) => [address, await queryNode(context, address)] as const,
+      async (address) => [address, await queryNode(context, address, timeoutMs)] as const,
     );
     for (const [address, answer] of await Promise.all(queries)) responses.set(address, answer);
     return unqueried.size > 0;
@@ -147,10 +152,17 @@ export function toSurvey(
 export const collectHealth = (answers: ReadonlyMap<string, NodeResponse>): Health[] =>
   [...answers.values()].flatMap((answer) => (answer.kind === 'health' ? [answer.health] : []));
 
-export async function queryNode(context: CommandContext, address: string): Promise<NodeResponse> {
+export async function queryNode(
+  context: CommandContext,
+  address: string,
+  timeoutMs = queryTimeoutMs,
+): Promise<NodeResponse> {
   try {
-    return await withNodeClient(context, address, (client) =>
-      queryHealth(client, { timeoutMs: queryTimeoutMs }),
+    return await withNodeClient(
+      context,
+      address,
+      (client) => queryHealth(client, { timeoutMs }),
+      timeoutMs,
     );
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;

@@ -23,7 +23,7 @@ import {
 import { type Environment, getTimeoutScale, type NodeClientOptions } from '../lifecycle/index.ts';
 import { PeerTransport } from '../peer/websocket/index.ts';
 import type { ProcessHost } from './host.ts';
-import { createHostNetwork } from './host-network.ts';
+import { createHostNetwork, getLookupAllowanceMs } from './host-network.ts';
 import type { ListenAddresses } from './loading-listener.ts';
 import type { DaemonOptions } from './options.ts';
 import { MemberMachines } from './peers/member-machines.ts';
@@ -85,6 +85,7 @@ export function createSystemEnvironment(
         tls: tls?.certificates ?? null,
         acceptsPlaintext: tls?.isOptional === true,
         peerHelloTimeoutMs: limits.peerHelloTimeoutMs * getTimeoutScale(timing),
+        getLookupAllowanceMs,
         listRoutes: (address) => peers.listRoutes(address, 'peer'),
         explainPause: peers.explainPause,
         // A lost link starts an election early, so a silent one must outlast the election timeout.

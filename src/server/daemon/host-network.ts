@@ -3,6 +3,7 @@ import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
+import { limits } from '../../base/index.ts';
 import {
   formatHostPort,
   getAddressHost,
@@ -39,6 +40,13 @@ const discardPort = 9;
 /** A lookup cannot be cancelled and occupies a thread, so callers share one that is in progress. */
 const pendingByHost = new Map<string, Promise<string[]>>();
 
+/** The duration of each name's last successful lookup. */
+const lookupMsByHost = new Map<string, number>();
+
+/** Returns the time to add to a timeout that includes a lookup. It is negligible unless DNS is slow. */
+export const getLookupAllowanceMs = (): number =>
+  Math.round(2 * Math.max(0, ...lookupMsByHost.values()));
+
 /** See `HostNetwork.lookUp`. */
 async function lookUpAddress(address: string): Promise<string[]> {
   const host = stripHostBrackets(getAddressHost(address));
@@ -46,14 +54,20 @@ async function lookUpAddress(address: string): Promise<string[]> {
   const pending =
     pendingByHost.get(host) ?? lookUpHost(host).finally(() => pendingByHost.delete(host));
   pendingByHost.set(host, pending);
-  const ips = await Promise.race([pending, setTimeout(lookupTimeoutMs, [], { ref: false })]);
+  const timeoutMs = lookupTimeoutMs + getLookupAllowanceMs();
+  const ips = await Promise.race([pending, setTimeout(timeoutMs, [], { ref: false })]);
   return ips.map((ip) => formatHostPort(ip, getAddressPort(address)));
 }
 
 async function lookUpHost(host: string): Promise<string[]> {
+  const startMs = performance.now();
   try {
-    return [...new Set((await lookup(host, { all: true })).map(({ address }) => address))];
+    const answers = await lookup(host, { all: true });
+    if (lookupMsByHost.size >= limits.peerAddressesMax) lookupMsByHost.clear();
+    lookupMsByHost.set(host, Math.min(performance.now() - startMs, limits.slowLookupMsMax));
+    return [...new Set(answers.map(({ address }) => address))];
   } catch {
+    lookupMsByHost.delete(host);
     return [];
   }
 }

@@ -8,7 +8,7 @@ import type { InstanceDeps, NodeClientOptions } from './types.ts';
 
 /** The addresses to query, and the timeouts. */
 export type QueryTarget = Omit<NodeClientOptions, 'clusterName' | 'secret' | 'client'>;
-type QueryDeps = Pick<InstanceDeps, 'env' | 'options'>;
+type QueryDeps = Pick<InstanceDeps, 'env' | 'options' | 'patience'>;
 
 /** Timeout for a node to report whether it knows a leader. */
 const leaderProbeTimeoutMs = 1500;
@@ -16,6 +16,20 @@ const leaderProbeTimeoutMs = 1500;
 /** Stretches a timeout for a cluster whose disks or links are slow. */
 export const scaleTimeout = ({ options }: Pick<InstanceDeps, 'options'>, ms: number): number =>
   ms * getTimeoutScale(options.timing);
+
+/** Like `scaleTimeout`, for a timeout that also grows with the node's `Patience`. */
+export const stretchTimeout = (deps: QueryDeps, ms: number): number =>
+  scaleTimeout(deps, ms) * (deps.patience?.factor ?? 1);
+
+/** Runs `query` with a stretched timeout, which is longer next time if it expires. */
+export function withGrowingTimeout<T>(
+  deps: QueryDeps,
+  ms: number,
+  query: (timeoutMs: number) => Promise<T>,
+): Promise<T> {
+  const run = () => query(stretchTimeout(deps, ms));
+  return deps.patience?.observe(run) ?? run();
+}
 
 const connect = (deps: QueryDeps, self: NodeId, target: QueryTarget): Promise<Client> =>
   connectAs(`doozerd ${self}`, deps, target);
@@ -109,7 +123,9 @@ export async function queryWithLeader<T>(
   const probes = target.addresses.map(async (address) =>
     keepFirstClient(
       toDialTargets(address, await lookUp(deps.env, address)).map(({ via }) =>
-        connectIfLeaderKnown(deps, self, { ...target, addresses: [address], via }),
+        withGrowingTimeout(deps, leaderProbeTimeoutMs, (timeoutMs) =>
+          connectIfLeaderKnown(deps, self, { ...target, addresses: [address], via }, timeoutMs),
+        ),
       ),
     ),
   );
@@ -132,9 +148,10 @@ async function connectIfLeaderKnown(
   deps: QueryDeps,
   self: NodeId,
   target: QueryTarget,
+  timeoutMsMax: number,
 ): Promise<Client> {
   const { signal, openTimeoutMs = Number.POSITIVE_INFINITY } = target;
-  const timeoutMs = Math.min(scaleTimeout(deps, leaderProbeTimeoutMs), openTimeoutMs);
+  const timeoutMs = Math.min(timeoutMsMax, openTimeoutMs);
   const timeouts = { openTimeoutMs: timeoutMs, connectTimeoutMs: timeoutMs };
   const client = await connect(deps, self, { ...target, ...timeouts });
   try {

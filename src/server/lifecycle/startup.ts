@@ -9,6 +9,7 @@ import type { BootstrapPermission } from './bootstrap/discovery.ts';
 import { vetoRestoreEarly } from './cluster-checks.ts';
 import { NodeInstance } from './node-instance.ts';
 import { type NodeStore, openStore } from './node-store.ts';
+import { Patience } from './patience.ts';
 import { loadState, loadStateAtStart } from './recovery.ts';
 import { type JoinPlan, planStart } from './start-plan.ts';
 import type { InstanceDeps } from './types.ts';
@@ -19,7 +20,8 @@ import type { InstanceDeps } from './types.ts';
  * @throws if the data directory or the address is unusable, or the cluster rejects the node.
  * Nothing is left running.
  */
-export async function startNodeInstance(deps: InstanceDeps): Promise<NodeInstance> {
+export async function startNodeInstance(given: InstanceDeps): Promise<NodeInstance> {
+  const deps = { ...given, patience: new Patience() };
   const store = await openStore(deps);
   try {
     vetoRestoreEarly(deps, store);
@@ -85,7 +87,8 @@ async function startEmpty(
       const { restoredState: _, ...granted } = permission;
       return startFromLog(deps, bootstrapped, granted);
     }
-    // The permission expired while the process was paused, so discovery runs again.
+    // The permission expired, because the process was paused or the round was slow.
+    deps.patience?.grow();
     await permission.bootClusterLease?.client.close();
   }
 }

@@ -17,6 +17,7 @@ import type { ControllerOptions, EtcdListing, EtcdRetention } from '../autopilot
 import type { BackupStore, ValueSearch } from '../backup/index.ts';
 import type { LocalCopier, NodeOptions } from '../node/index.ts';
 import type { RejoinNote, WalOptions } from '../wal/index.ts';
+import type { Patience } from './patience.ts';
 import type { ProgramProfile } from './profile.ts';
 
 /** Options that are passed unchanged to the node's components. */
@@ -254,7 +255,9 @@ export type InstanceDeps = {
   readonly isRejoining: boolean;
   /** The previous instance's note, which a replica without a data directory cannot store. */
   readonly rejoinNote?: RejoinNote | null;
-  /** Aborted when the process is shutting down. Cancels a start in progress. */
+  /** If absent, timeouts do not grow. */
+  readonly patience?: Patience;
+  /** Aborted when the process shuts down or changes its address. Cancels a start in progress. */
   readonly shutdownSignal: AbortSignal;
 };
 

@@ -8,7 +8,7 @@ import {
 } from '../../../client/discovery/index.ts';
 import type { Client } from '../../../client/index.ts';
 import type { TlsFiles } from '../../../io/interfaces/index.ts';
-import { scaleTimeout } from '../query.ts';
+import { stretchTimeout, withGrowingTimeout } from '../query.ts';
 import type { InstanceOptions } from '../types.ts';
 import { claimBootstrap } from './claim.ts';
 import {
@@ -66,7 +66,9 @@ export async function discoverByBootCluster(
   let client = null as Client | null;
   const poll = async (): Promise<DiscoveryResult> => {
     try {
-      client ??= await deps.env.connect({ ...boot, ...identity, openTimeoutMs: connectTimeoutMs });
+      client ??= await withGrowingTimeout(deps, connectTimeoutMs, (openTimeoutMs) =>
+        deps.env.connect({ ...boot, ...identity, openTimeoutMs }),
+      );
       return await pollBootCluster(client, context, attachOnly, signal);
     } catch (error) {
       throwIfAborted(signal);
@@ -110,7 +112,8 @@ async function pollBootCluster(
     responses,
   );
   if (decision.kind === 'attach' || decision.kind === 'wait') return decision;
-  const isOutdated = env.clock.now() - startMs > scaleTimeout(deps, responseAgeMsMax);
+  const isOutdated = env.clock.now() - startMs > stretchTimeout(deps, responseAgeMsMax);
+  if (isOutdated) deps.patience?.grow();
   if (isOutdated || !mayBootstrap()) return { kind: 'retry' };
   if (decision.kind === 'bootstrap')
     return { kind: 'bootstrap', permission: { isValid: () => true } };

@@ -6,7 +6,7 @@ import { pause } from '../../../io/async/index.ts';
 import type { SeedReport } from '../../../protocol/native/index.ts';
 import type { SeedVote } from '../../wal/index.ts';
 import type { DialTarget } from '../host-names.ts';
-import { queryNode, scaleTimeout } from '../query.ts';
+import { queryNode, withGrowingTimeout } from '../query.ts';
 import type { BootClusterLease, InstanceDeps } from '../types.ts';
 import { WaitLogger } from '../wait-logger.ts';
 
@@ -192,15 +192,11 @@ export async function probeNode(
   target: DialTarget,
   signal: AbortSignal,
 ): Promise<DiscoveryResponse> {
-  const timeoutMs = scaleTimeout(deps, queryTimeoutMs);
   try {
-    const { belongs, ...identity } = await queryNode(
-      deps,
-      nodeId,
-      target,
-      timeoutMs,
-      signal,
-      (client) => client.home({ timeoutMs, signal }),
+    const { belongs, ...identity } = await withGrowingTimeout(deps, queryTimeoutMs, (timeoutMs) =>
+      queryNode(deps, nodeId, target, timeoutMs, signal, (client) =>
+        client.home({ timeoutMs, signal }),
+      ),
     );
     return { kind: 'responded', ...identity, belongsToCluster: belongs };
   } catch (error) {

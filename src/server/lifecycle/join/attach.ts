@@ -15,7 +15,7 @@ import {
 import type { Health, Members } from '../../../client/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import type { NodeQuotas } from '../../node/index.ts';
-import { queryWithLeader, scaleTimeout } from '../query.ts';
+import { queryWithLeader, scaleTimeout, stretchTimeout } from '../query.ts';
 import type { InstanceDeps } from '../types.ts';
 import { checkMayJoin, OccupiedAddressError } from './join-checks.ts';
 import { PermanentRemovalError } from './removal.ts';
@@ -81,7 +81,7 @@ export async function attach(
       const leftMs = Math.ceil(deadlineMs - clock.now());
       const timeoutMs = Math.max(
         attemptTimeoutMsMin,
-        Math.min(scaleTimeout(deps, attemptTimeoutMsMax), leftMs),
+        Math.min(stretchTimeout(deps, attemptTimeoutMsMax), leftMs),
       );
       return await join(deps, plan, addresses, timeoutMs, signal);
     } catch (cause) {

@@ -143,7 +143,8 @@ export class Joiner {
     return run({
       deps,
       nodeId: node.id,
-      attach: (addresses) => this.#attach(attachAttemptMs, () => addresses),
+      attach: (addresses) =>
+        this.#attach(attachAttemptMs * (deps.patience?.factor ?? 1), () => addresses),
       belongsToCluster,
       // Any other term means that another node treats this one as a member and will replicate to it.
       mayBootstrap: () => node.status().raft.term === ownTerm,

@@ -48,6 +48,8 @@ export type PeerTransportOptions = {
   readonly logger: Logger;
   /** Overrides for tests. Each defaults to `limits.<name>`. */
   readonly peerHelloTimeoutMs?: number;
+  /** Returns the time that slow DNS adds to `peerHelloTimeoutMs`. */
+  readonly getLookupAllowanceMs?: () => number;
   /** Returns why no link may be dialled at the moment, or `null`. */
   readonly explainPause?: () => string | null;
   readonly peerIdleMs?: number;

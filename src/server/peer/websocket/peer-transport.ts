@@ -173,7 +173,9 @@ function createHandshakeOptions(options: PeerTransportOptions, provers: readonly
     clock: options.clock,
     createHello: () => createHello(options, nonce),
     provers,
-    helloTimeoutMs: options.peerHelloTimeoutMs,
+    helloTimeoutMs:
+      (options.peerHelloTimeoutMs ?? limits.peerHelloTimeoutMs) +
+      (options.getLookupAllowanceMs?.() ?? 0),
   };
 }
 

@@ -1,5 +1,5 @@
 import { limits } from '../../../../base/index.ts';
-import { scaleTimeout } from '../../query.ts';
+import { stretchTimeout } from '../../query.ts';
 import {
   type BootstrapPermission,
   type DiscoveryContext,
@@ -36,7 +36,7 @@ export function discoverBySeeds(
     ? () => group.poll(context, plan, signal)
     : createListRound(context, plan, signal);
   const poll = async (): Promise<DiscoveryResult> => {
-    const startMs = env.clock.now();
+    const expiryMs = env.clock.now() + stretchTimeout(deps, responseAgeMsMax);
     const decision = await decide();
     throwIfAborted(signal);
     if (belongsToCluster()) return { kind: 'joined' };
@@ -44,7 +44,7 @@ export function discoverBySeeds(
     if (decision.kind !== 'bootstrap') return decision;
     if (!mayBootstrap())
       return waitDecision('for the cluster that has already contacted this node');
-    const isValid = () => env.clock.now() < startMs + scaleTimeout(deps, responseAgeMsMax);
+    const isValid = () => env.clock.now() < expiryMs;
     return { kind: 'bootstrap', permission: { isValid, absentSeeds: decision.absentSeeds ?? [] } };
   };
   return discover(context, poll, signal);

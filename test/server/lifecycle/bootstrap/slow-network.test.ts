@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import { ClusterError, limits } from '../../../../src/base/index.ts';
+import { Patience } from '../../../../src/server/lifecycle/patience.ts';
+import { calmSettings } from '../../../../src/sim/net/network.ts';
+import { ScriptedFleet } from '../../../sim/scripted-fleet.ts';
+
+// A simulated connection has no TLS, so it needs a longer round trip to take as long as a real one.
+test('seeds form a cluster although a query takes longer than its first timeout @slow', async () => {
+  const script = new ScriptedFleet('complete', { seedCount: 3 });
+  script.fleet.net.settings = { ...calmSettings, delayMs: 260 };
+  script.start(3);
+  await script.untilMembers(3);
+});
+
+test('timeouts double once for parallel queries, up to a limit, and not after a refusal', async () => {
+  const patience = new Patience();
+  const fail = (reason: string) =>
+    patience
+      .observe(() => Promise.reject(new ClusterError('ERR_UNREACHABLE', reason)))
+      .catch(() => {});
+  await fail('Cannot reach a:1: connection refused');
+  expect(patience.factor).toBe(1);
+  await Promise.all([fail('Cannot reach a:1: no response'), fail('no connection within 1500 ms')]);
+  expect(patience.factor).toBe(2);
+  for (let i = 0; i < 5; i++) await fail('Cannot reach a:1: no response');
+  expect(patience.factor).toBe(limits.joinTimeoutFactorMax);
+});
