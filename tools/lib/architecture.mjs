@@ -67,7 +67,7 @@ export const modules = {
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml', 'pino', 'koffi'] },
-  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/secrets', 'server/api/web'], npm: ['preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
+  web:                      { kind: 'browser', may: ['base', 'core/paths', 'core/services', 'core/health', 'core/secrets', 'core/documents', 'server/api/web'], npm: ['preact', 'diff', 'yaml', '@codemirror/commands', '@codemirror/lang-json', '@codemirror/lang-yaml', '@codemirror/language', '@codemirror/lint', '@codemirror/search', '@codemirror/state', '@codemirror/view', '@lezer/highlight'] },
   sim:                      { kind: 'ported', may: ['base', 'core/paths', 'core/health', 'core/raft', 'core/tree', 'core/roster', 'protocol', 'protocol/http2', 'io/interfaces', 'io/async', 'client', 'server/peer', 'server/node', 'server/backup', 'server/api/rpc', 'server/api/etcd', 'server/api/etcd/grpc', 'server/lifecycle', 'server/values', 'agent/run-state', 'agent/run-loop'], npm: [] },
 };
 
@@ -90,6 +90,8 @@ const names = Object.keys(modules);
 /** The directories with a public index.ts. The extra ones let a program load a part without its whole module. */
 export const entryPoints = [
   ...names.filter((name) => modules[name].kind !== 'browser'),
+  'core/documents/json-syntax',
+  'core/documents/yaml-syntax',
   'protocol/native',
   'protocol/legacy',
   'protocol/etcd',

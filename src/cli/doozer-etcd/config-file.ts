@@ -1,4 +1,4 @@
-import { parse, YAMLError } from 'yaml';
+import { readYaml } from '../../core/documents/yaml-syntax/index.ts';
 import { badUsageError } from '../doozerd/setting.ts';
 import { type EtcdFlag, findEtcdFlag } from './flags.ts';
 
@@ -58,19 +58,21 @@ export function parseEtcdConfig(text: string, file: string): GivenEntry[] {
 }
 
 function parseMapping(text: string, file: string): Record<string, unknown> {
+  const [document, second] = readYaml(text, {
+    schema: 'failsafe',
+    customTags: ['null'],
+    merge: true,
+    logLevel: 'error',
+  });
+  // The parser's message may quote the file, which may contain a password.
+  const offset = document?.errors[0]?.pos[0] ?? second?.range[0];
+  if (offset !== undefined)
+    throw badUsageError(`${file}, line ${text.slice(0, offset).split('\n').length}: invalid YAML`);
   let root: unknown;
   try {
-    root = parse(text, {
-      schema: 'failsafe',
-      customTags: ['null'],
-      merge: true,
-      uniqueKeys: false,
-      logLevel: 'error',
-    });
-  } catch (error) {
-    // The parser's message quotes the file, which may contain a password.
-    const line = error instanceof YAMLError ? `, line ${error.linePos?.[0].line ?? 1}` : '';
-    throw badUsageError(`${file}${line}: invalid YAML`);
+    root = document?.toJS();
+  } catch {
+    throw badUsageError(`${file}: invalid YAML`);
   }
   if (isMapping(root)) return root;
   throw badUsageError(`${file}: expected lines of the form "key: value"`);

@@ -1,6 +1,7 @@
-// Parses YAML in stages, because the library's trees take over a hundred times the size of the text.
-import { Composer, CST, type Document, Lexer, Parser } from 'yaml';
+// Bounds the memory for reading YAML, because the library's trees take over a hundred times the size of the text.
+import { CST, type Document, Lexer, type Parser } from 'yaml';
 import { limits } from '../../base/index.ts';
+import { readYaml, textScalars } from '../../core/documents/yaml-syntax/index.ts';
 import { bytesPerStringPiece, checkMemory } from '../files/memory-check.ts';
 import { tooDeepError, tooManyKeysError } from './format.ts';
 
@@ -51,38 +52,18 @@ export function checkYamlKeyCount(text: string): void {
   checkMemory(count * heapBytes.keyMin);
 }
 
-/** Yields the syntax tree of each document, and the tokens between them. */
-function* parseTokens(text: string): Generator<CST.Token> {
-  const parser = new Parser();
-  for (const lexeme of new Lexer().lex(text)) {
-    yield* parser.next(lexeme);
-    const top = parser.stack.at(-1);
-    if (parser.stack.length > limits.importDepthMax) throw tooDeepError(parser.offset);
-    // The parser rewrites all items of a [list] in the step after its end.
-    const isListEnd = lexeme === ']' && top?.type === 'flow-collection';
-    checkMemory(isListEnd ? top.items.length * heapBytes.flowItem : 0);
-  }
-  yield* parser.end();
+function checkParser(lexeme: string, parser: Parser): void {
+  const top = parser.stack.at(-1);
+  if (parser.stack.length > limits.importDepthMax) throw tooDeepError(parser.offset);
+  // The parser rewrites all items of a [list] in the step after its end.
+  const isListEnd = lexeme === ']' && top?.type === 'flow-collection';
+  checkMemory(isListEnd ? top.items.length * heapBytes.flowItem : 0);
 }
 
 /** Returns the documents, with at least the first error. Every scalar is text. @throws InputError */
-export function parseYamlDocuments(text: string): Document.Parsed[] {
-  // The library's check for duplicate keys takes quadratic time, so the caller checks them.
-  const composer = new Composer({ schema: 'failsafe', resolveKnownTags: false, uniqueKeys: false });
-  // The library would retain an Error for each mistake and warning, and has no option against that.
-  const reporter = composer as unknown as { onError: (...details: unknown[]) => void };
-  const { onError } = reporter;
-  let hasFailed = false;
-  reporter.onError = (source, code, message, isWarning) => {
-    if (isWarning || hasFailed) return;
-    hasFailed = true;
-    onError(source, code, message);
-  };
-  const documents: Document.Parsed[] = [];
-  for (const token of parseTokens(text)) {
-    if (token.type === 'document') checkMemory(measureNode(token.value));
-    documents.push(...composer.next(token));
-    if (token.type === 'error') break;
-  }
-  return [...documents, ...composer.end()];
-}
+export const parseYamlDocuments = (text: string): Document.Parsed[] =>
+  readYaml(text, {
+    ...textScalars,
+    onLexeme: checkParser,
+    onDocument: ({ value }) => checkMemory(measureNode(value)),
+  });

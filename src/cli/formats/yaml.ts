@@ -1,5 +1,11 @@
-import { type Alias, isAlias, isMap, isScalar, isSeq, type Node, type Scalar, visit } from 'yaml';
+import { type Alias, isAlias, isMap, isScalar, isSeq, type Node, type Scalar } from 'yaml';
 import { limits } from '../../base/index.ts';
+import {
+  isBlank,
+  offsetOf,
+  resolveAliases,
+  yamlCauses,
+} from '../../core/documents/yaml-syntax/index.ts';
 import { checkMemory } from '../files/memory-check.ts';
 import type { DocumentCollector } from './collector.ts';
 import { anyMarker, yamlMarkers } from './export-markers.ts';
@@ -27,17 +33,10 @@ const standardTag = /^tag:yaml\.org,2002:(?:str|int|float|bool|null|timestamp|bi
 /** YAML allows a key of at most 1,024 characters, with its quotes, before a colon. */
 const implicitKeyLengthMax = 1000;
 
-const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
-
 const causes: Readonly<Record<string, string>> = {
-  MULTILINE_IMPLICIT_KEY: 'expected "name: value", with a space after the colon',
+  ...yamlCauses,
   RESOURCE_EXHAUSTION: 'the document is nested too deeply',
-  BLOCK_AS_IMPLICIT_KEY:
-    'check the indentation of the next line, and put a value that contains ": " in quotes',
 };
-
-/** Returns true for the contents of a document that has only `---` and comments. */
-const isBlank = (node: Node): boolean => isScalar(node) && node.range?.[0] === node.range?.[1];
 
 const isNull = ({ tag, type, value }: Scalar): boolean =>
   tag === undefined
@@ -54,7 +53,7 @@ function parse(text: string, collector: DocumentCollector): void {
   if (collector.documentNumber === null) checkYamlKeyCount(text);
   const documents = parseYamlDocuments(text);
   const [error] = documents.flatMap(({ errors }) => errors);
-  const roots = documents.flatMap(({ contents: root }) => (root && !isBlank(root) ? [root] : []));
+  const roots = documents.flatMap((one) => (one.contents && !isBlank(one) ? [one.contents] : []));
   const contents = error === undefined ? collector.selectDocument(roots, offsetOf) : undefined;
   const noBreakSpace = isMap(contents) ? -1 : text.search(/:\u00a0/);
   if (noBreakSpace >= 0) {
@@ -100,30 +99,21 @@ type YamlChild = { readonly key: string; readonly value: Node | null; readonly o
 /** Reads the children of mappings and sequences, following aliases and merge keys. */
 class MappingReader {
   readonly #collector: DocumentCollector;
-  readonly #targetsByAlias = new Map<Alias, Node>();
+  readonly #targetsByAlias: ReadonlyMap<Alias, Node>;
   /** Aliases can make a small document expand exponentially. */
   #childBudget: number = limits.importKeysMax;
 
-  /** Resolves all aliases in one pass, since the library searches the document for each. */
   constructor(root: Node, collector: DocumentCollector) {
     this.#collector = collector;
-    const anchors = new Map<string, Node>();
-    visit(root, {
-      Alias: (_, alias, ancestors) => {
-        const target = anchors.get(alias.source);
-        if (target !== undefined && !ancestors.includes(target))
-          return void this.#targetsByAlias.set(alias, target);
-        const cause = target
-          ? 'is inside its own anchor'
-          : 'has no anchor; put text that starts with "*" in quotes';
-        throw new InputError(offsetOf(alias), `the alias *${alias.source} ${cause}`);
+    this.#targetsByAlias = resolveAliases(root, {
+      onProblem: (alias, problem) => {
+        throw new InputError(offsetOf(alias), `the alias *${alias.source} ${problem}`);
       },
-      Value: (_, node) => {
-        if (node.anchor !== undefined) anchors.set(node.anchor, node);
-        if (node.tag === undefined || standardTag.test(node.tag)) return;
+      onTag: (node, tag) => {
+        if (standardTag.test(tag)) return;
         throw new InputError(
           offsetOf(node),
-          `the tag ${node.tag} is not supported; put text that starts with "!" in quotes`,
+          `the tag ${tag} is not supported; put text that starts with "!" in quotes`,
         );
       },
     });

@@ -12,7 +12,6 @@ export {
 } from './differences.ts';
 export { decodeDocument, documentEndings, formatOfDocument, parseDocument } from './document.ts';
 export { DocumentError } from './document-error.ts';
-export { explainJsonError } from './json-errors.ts';
 export { findSecretSettings, maskMessages } from './secret-settings.ts';
 export {
   copySettings,

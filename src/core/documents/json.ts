@@ -1,5 +1,4 @@
-import { printParseErrorCode, visit } from 'jsonc-parser';
-import { explainJsonError } from './json-errors.ts';
+import { explainJsonError, visitJson } from './json-syntax/index.ts';
 import { defineKey, ValueChecker } from './value-checker.ts';
 
 type OpenValue = {
@@ -24,7 +23,7 @@ export function parseJson(text: string): unknown {
     add(value, offset);
     open.push({ value, offsetByKey: new Map() });
   };
-  visit(
+  visitJson(
     text,
     {
       onObjectBegin: (offset) => begin({}, offset),
@@ -40,15 +39,15 @@ export function parseJson(text: string): unknown {
         const source = isUnsafe ? text.slice(offset, offset + length) : '';
         add(/^-?\d+$/.test(source) ? BigInt(source) : value, offset);
       },
-      onError: (code, offset) => {
-        const cause = explainJsonError(text, printParseErrorCode(code), offset);
-        throw checker.createError(
-          offset,
-          `invalid JSON: ${cause ?? 'keys and text need double quotes'}`,
-        );
-      },
     },
-    { allowTrailingComma: true, allowEmptyContent: true },
+    {
+      allowsEmpty: true,
+      createError: ({ code, offset }) =>
+        checker.createError(
+          offset,
+          `invalid JSON: ${explainJsonError(text, code, offset) ?? 'keys and text need double quotes'}`,
+        ),
+    },
   );
   return root;
 }

@@ -1,17 +1,14 @@
 import {
   type Alias,
-  Composer,
   CST,
   type Document,
   isAlias,
   isMap,
   isScalar,
   isSeq,
-  Lexer,
   type Node,
-  Parser,
+  type Parser,
   type Scalar,
-  visit,
   type YAMLError,
   type YAMLMap,
 } from 'yaml';
@@ -24,8 +21,16 @@ import {
   tooManyValues,
   ValueChecker,
 } from './value-checker.ts';
+import {
+  isBlank,
+  offsetOf,
+  readKeyName,
+  readYamlInSteps,
+  resolveAliases,
+  typedScalars,
+  yamlCauses,
+} from './yaml-syntax/index.ts';
 
-const lexemesPerTurn = 5000;
 /** As in `key: value,`. The syntax tree needs far more memory than the values, so it is bounded first. */
 const tokensPerValueMax = 4;
 
@@ -34,26 +39,19 @@ const standardTag =
 
 /** Replaces the library's messages that are unclear, or that quote the document. */
 const causes: Readonly<Partial<Record<YAMLError['code'], string>>> = {
+  ...yamlCauses,
   BAD_DQ_ESCAPE:
     'a string contains an invalid escape; write a backslash as \\\\, or use single quotes',
   BAD_SCALAR_START: 'a value starts with a reserved character; put it in quotes',
-  BLOCK_AS_IMPLICIT_KEY:
-    'check the indentation of the next line, and put a value that contains ": " in quotes',
-  MULTILINE_IMPLICIT_KEY: 'expected "name: value", with a space after the colon',
   TAG_RESOLVE_FAILED: 'the tag is not supported here; put text that starts with "!" in quotes',
   UNEXPECTED_TOKEN:
     'there is unexpected text; check the indentation, and put a value with special characters in quotes',
 };
 
-const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
-
 /** Parses YAML 1.2 with merge keys. @throws DocumentError */
 export async function parseYaml(text: string, nextTurn: NextTurn): Promise<unknown> {
   const checker = new ValueChecker(text);
-  const tokens = await readTokens(text, checker, nextTurn);
-  // The library's check for duplicate keys takes quadratic time.
-  const composer = new Composer({ intAsBigInt: true, merge: true, uniqueKeys: false });
-  const documents = [...composer.compose(tokens, true, text.length)];
+  const documents = await readDocuments(text, checker, nextTurn);
   const [problem] = documents.flatMap(({ errors, warnings }) => [
     ...errors,
     // The library would drop the tag, and with it the start of a value such as `!secret`.
@@ -76,55 +74,39 @@ export async function parseYaml(text: string, nextTurn: NextTurn): Promise<unkno
   return new NodeReader(first.contents, checker).read(first.contents, 0);
 }
 
-/** Returns true for a document that has only `---` and comments. */
-const isBlank = ({ contents }: Document): boolean =>
-  contents === null || (isScalar(contents) && contents.range?.[0] === contents.range?.[1]);
-
-async function readTokens(
+async function readDocuments(
   text: string,
   checker: ValueChecker,
   nextTurn: NextTurn,
-): Promise<CST.Token[]> {
-  const parser = new Parser();
-  const tokens: CST.Token[] = [];
-  let lexemeCount = 0;
+): Promise<Document.Parsed[]> {
   let tokensLeft = tokensPerValueMax * (limits.documentValuesMax + 1);
-  for (const lexeme of new Lexer().lex(text)) {
-    for (const token of parser.next(lexeme)) tokens.push(token);
+  const onLexeme = (lexeme: string, parser: Parser): void => {
     if (lexeme !== CST.SCALAR && !/^[\s#]/.test(lexeme) && tokensLeft-- < 0)
       throw checker.createError(parser.offset, tooManyValues);
     // The stack also has the document and the current scalar.
     if (parser.stack.length > limits.documentDepthMax + 2)
       throw checker.createError(parser.offset, tooDeep);
-    if (++lexemeCount % lexemesPerTurn === 0) await nextTurn();
+  };
+  for (const steps = readYamlInSteps(text, { ...typedScalars, onLexeme }); ; await nextTurn()) {
+    const step = steps.next();
+    if (step.done) return step.value;
   }
-  return [...tokens, ...parser.end()];
 }
 
 /** Like the library's `toJS`, which searches the document for each alias and allows only 100 of them. */
 class NodeReader {
   readonly #checker: ValueChecker;
-  readonly #targetByAlias = new Map<Alias, Node>();
+  readonly #targetByAlias: ReadonlyMap<Alias, Node>;
   #charactersLeft: number = limits.documentCharsMax;
 
   constructor(root: Node, checker: ValueChecker) {
     this.#checker = checker;
-    const nodeByAnchor = new Map<string, Node>();
-    visit(root, {
-      Alias: (_, alias, ancestors) => {
-        const target = nodeByAnchor.get(alias.source);
-        if (target !== undefined && !ancestors.includes(target))
-          return void this.#targetByAlias.set(alias, target);
-        throw checker.createError(
-          offsetOf(alias),
-          target === undefined
-            ? 'an alias has no anchor; put text that starts with "*" in quotes'
-            : 'an alias is inside its own anchor',
-        );
+    this.#targetByAlias = resolveAliases(root, {
+      onProblem: (alias, problem) => {
+        throw checker.createError(offsetOf(alias), `an alias ${problem}`);
       },
-      Value: (_, node) => {
-        if (node.anchor !== undefined) nodeByAnchor.set(node.anchor, node);
-        if (node.tag !== undefined && !standardTag.test(node.tag))
+      onTag: (node, tag) => {
+        if (!standardTag.test(tag))
           throw checker.createError(offsetOf(node), `invalid YAML: ${causes.TAG_RESOLVE_FAILED}`);
       },
     });
@@ -140,14 +122,16 @@ class NodeReader {
     this.#checker.countValue(node && offsetOf(node), depth);
     if (isSeq(node)) return node.items.map((item) => this.read(item, depth + 1));
     if (isMap(node)) return this.#readMapping(node, depth);
-    const value = isScalar(node) ? this.#readScalar(node) : null;
+    if (!isScalar(node)) return null;
+    this.#countCharacters(node);
+    const { value } = node;
     if (typeof value === 'symbol') return value.description;
     return typeof value === 'bigint' ? toInteger(value) : value;
   }
 
-  #readScalar({ source = '', value }: Scalar): unknown {
+  #countCharacters({ source = '' }: Scalar): void {
     this.#charactersLeft -= source.length;
-    if (this.#charactersLeft >= 0) return value;
+    if (this.#charactersLeft >= 0) return;
     throw this.#checker.createError(
       null,
       `the aliases expand to more than ${limits.documentCharsMax} characters`,
@@ -171,7 +155,8 @@ class NodeReader {
         this.#merge(mapping, pair.value, offset, depth);
         continue;
       }
-      const name = String((this.#readScalar(key) as string | null) ?? '');
+      this.#countCharacters(key);
+      const name = readKeyName(key);
       this.#checker.addKey(offsetByKey, name, offset);
       defineKey(mapping, name, this.read(pair.value, depth + 1));
     }

@@ -1,26 +1,23 @@
-import { isAlias, LineCounter, parseAllDocuments, visit } from 'yaml';
+import {
+  offsetOf,
+  readYaml,
+  resolveAliases,
+  typedScalars,
+} from '../../core/documents/yaml-syntax/index.ts';
 
 /** Returns the first error in a text of any number of YAML documents, or `null`. */
 export function findYamlError(text: string): { message: string; offset: number } | null {
-  const lineCounter = new LineCounter();
-  for (const document of parseAllDocuments(text, { lineCounter, prettyErrors: false })) {
+  for (const document of readYaml(text, { ...typedScalars, uniqueKeys: true })) {
     const errors = document.errors.map(({ message, pos }) => ({ message, offset: pos[0] }));
-    // The parser reports a missing anchor only when it expands the aliases, which can take very long.
-    const anchors = new Set();
-    visit(document, {
-      Node(_, node) {
-        if (!isAlias(node)) anchors.add(node.anchor);
-        else if (!anchors.has(node.source))
-          errors.push({
-            message: `The alias *${node.source} has no anchor`,
-            offset: node.range?.[0] ?? 0,
-          });
-      },
+    resolveAliases(document.contents, {
+      onProblem: (alias, problem) =>
+        errors.push({ message: `The alias *${alias.source} ${problem}`, offset: offsetOf(alias) }),
     });
     if (errors[0] === undefined) continue;
     const { message, offset } = errors[0];
-    const { line, col } = lineCounter.linePos(offset);
-    return { message: `${message} (line ${line} column ${col})`, offset };
+    const lines = text.slice(0, offset).split('\n');
+    const column = (lines.at(-1)?.length ?? 0) + 1;
+    return { message: `${message} (line ${lines.length} column ${column})`, offset };
   }
   return null;
 }

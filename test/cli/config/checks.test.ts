@@ -221,3 +221,11 @@ test('undo, history and import show what changes, but no secret', async () => {
   expect(errors).toContain('- db.port: 6432\n+ db.port: 1\n');
   expect(plan + skipped + history + imported + errors).not.toContain('hunter');
 });
+
+test('a YAML key keeps its spelling, although it looks like a number', async () => {
+  await run('config apply /keys.yaml', '1.10: new\n1.1: old\n007: bond\nnull: none\n');
+  expect((await run('config set /keys.yaml ["1.10"] newer')).status).toBe(0);
+  expect(await readText('/keys.yaml')).toBe('1.10: newer\n1.1: old\n007: bond\nnull: none\n');
+  const { value } = await follow('/keys.yaml', z.any());
+  expect(value).toEqual({ '1.10': 'newer', '1.1': 'old', '007': 'bond', null: 'none' });
+});

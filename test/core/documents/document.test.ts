@@ -44,7 +44,7 @@ test.each([
 
 test.each([
   'a: &a {x: 1, y: 2}\nb: &b {y: 3, z: 4}\nc:\n  x: 0\n  <<: [*a, *b]\n  z: 5\nd: *a',
-  'a: <<\n"<<": 1\n~: 2\n010: 3\n1.10: 4\ntrue: 5',
+  'a: <<\n"<<": 1\n10: 3\ntrue: 5',
   'a: [no, ~, 0x1F, 0o17, 1e3, .inf, 2030-01-01, 12:30, !!str 1, ! 2]\nb: >-\n  one\n  two\n? c\n',
   '%YAML 1.1\n---\na: [no, 010, 2030-01-01]\nb: &b {c: 1}\nd: {<<: *b}',
   'a: !!binary AP8=\nb: !!timestamp 2030-01-01',

@@ -11,12 +11,12 @@ import {
   isSeq,
   type Pair,
   type ParsedNode,
-  parseAllDocuments,
   visit,
   type YAMLMap,
   type YAMLSeq,
 } from 'yaml';
 import { must } from '../../../base/index.ts';
+import { readYaml, typedScalars } from '../../../core/documents/yaml-syntax/index.ts';
 import { lineStart, type Range } from './splices.ts';
 
 export type Collection = YAMLMap.Parsed | YAMLSeq.Parsed;
@@ -50,13 +50,7 @@ export const isBlockCollection = (node: ParsedNode | null): boolean =>
 export const isMergeKey = (key: unknown): boolean => isScalar(key) && typeof key.value === 'symbol';
 
 export function readSource(text: string): Source {
-  // The text is known to be valid, and the library's check for duplicate keys is quadratic.
-  const documents = parseAllDocuments(text, {
-    keepSourceTokens: true,
-    intAsBigInt: true,
-    merge: true,
-    uniqueKeys: false,
-  });
+  const documents = readYaml(text, { ...typedScalars, keepSourceTokens: true });
   const document = must(
     documents.find(({ contents }) => isCollection(contents)),
     'one document has settings',

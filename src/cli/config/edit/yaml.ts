@@ -4,6 +4,7 @@ import { isAlias, isCollection, isMap, isScalar, isSeq, type ParsedNode } from '
 import { must } from '../../../base/index.ts';
 import type { SettingKey } from '../../../core/documents/index.ts';
 import { isMapping } from '../../../core/documents/index.ts';
+import { readKeyName } from '../../../core/documents/yaml-syntax/index.ts';
 import { appendEntry, findLayout, isBlank, removeEntries } from './brackets.ts';
 import { EditError, type Editor, nest } from './edit.ts';
 import {
@@ -99,7 +100,7 @@ const resolve = ({ aliases }: Source, node: ParsedNode | null): ParsedNode | nul
 
 function hasName(source: Source, key: ParsedNode | null, name?: SettingKey): boolean {
   const node = resolve(source, key);
-  return isScalar(node) && !isMergeKey(node) && String(node.value ?? '') === name;
+  return isScalar(node) && !isMergeKey(node) && readKeyName(node) === name;
 }
 
 const lineOf = ({ text }: Source, node: ParsedNode): number =>
