@@ -1,13 +1,13 @@
 // Parses the configuration file of `doozerd`. Values stay text, so that `007` and `1e3` mean the
 // same as on the command line.
+import { isAlias, isMap, isScalar, isSeq } from 'yaml';
+import { isTooDeep, jsonTooDeepMessage, must } from '../../base/index.ts';
 import {
-  type Node as JsonNode,
-  type ParseError,
-  parseTree,
-  printParseErrorCode,
-} from 'jsonc-parser';
-import { isAlias, isMap, isScalar, isSeq, parseDocument } from 'yaml';
-import { isTooDeep, jsonTooDeepMessage } from '../../base/index.ts';
+  type JsonMistake,
+  type JsonNode,
+  readJsonTree,
+} from '../../core/documents/json-syntax/index.ts';
+import { readYaml } from '../../core/documents/yaml-syntax/index.ts';
 
 type ConfigEntry = {
   readonly key: string;
@@ -35,41 +35,39 @@ const toList = (items: readonly ConfigEntry['value'][]): ConfigEntry['value'] =>
 
 function parseJson(text: string, lineAt: (offset: number) => number): ParsedConfig {
   if (isTooDeep(text)) return invalid(1, jsonTooDeepMessage);
-  const errors: ParseError[] = [];
-  const root = parseTree(text, errors, { allowTrailingComma: true });
-  const [error] = errors;
-  if (error !== undefined) {
-    const code = printParseErrorCode(error.error);
+  let root: JsonNode;
+  try {
+    root = readJsonTree(text, { createError: (cause) => new SyntaxError('', { cause }) });
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const { code, offset } = error.cause as JsonMistake;
     const cause = code.replace(/(?<=.)[A-Z]/g, ' $&').toLowerCase();
     const hint = code === 'InvalidEscapeCharacter' ? '; write a backslash as \\\\' : '';
-    return invalid(lineAt(error.offset), `invalid JSON: ${cause}${hint}`);
+    return invalid(lineAt(offset), `invalid JSON: ${cause}${hint}`);
   }
-  if (root?.type !== 'object') return invalid(1, 'expected an object, such as {"cluster": "prod"}');
-  const toValue = (node: JsonNode | undefined): ConfigEntry['value'] => {
-    if (node === undefined || node.type === 'null') return null;
-    if (node.type === 'object') return undefined;
-    if (node.type === 'array') return toList((node.children ?? []).map(toValue));
-    return node.type === 'string' ? node.value : text.slice(node.offset, node.offset + node.length);
+  if (root.type !== 'object') return invalid(1, 'expected an object, such as {"cluster": "prod"}');
+  const toValue = ({ children = [], text: own, type }: JsonNode): ConfigEntry['value'] => {
+    if (type === 'null') return null;
+    if (type === 'object') return undefined;
+    return type === 'array' ? toList(children.map(toValue)) : own;
   };
-  const entries = (root.children ?? []).map(({ children: [key, value] = [], offset }) => ({
-    key: String(key?.value),
-    line: lineAt(offset),
-    value: toValue(value),
+  const entries = (root.children ?? []).map((child) => ({
+    key: String(child.key),
+    line: lineAt(child.keyOffset),
+    value: toValue(child),
   }));
   return { kind: 'entries', entries };
 }
 
 function parseYaml(text: string, lineAt: (offset: number) => number): ParsedConfig {
-  const document = parseDocument(text, {
-    schema: 'failsafe',
-    prettyErrors: false,
-    uniqueKeys: false,
-  });
+  const [first, second] = readYaml(text, { schema: 'failsafe' });
+  const document = must(first, 'a text has at least one document');
+  if (second !== undefined && document.errors.length === 0)
+    return invalid(lineAt(second.range[0]), 'expected only one YAML document');
   // An unknown tag is only a warning, but would remove the start of a value such as `!abc def`.
   const [error] = [...document.errors, ...document.warnings];
   if (error !== undefined) {
     const line = lineAt(error.pos[0]);
-    if (error.code === 'MULTIPLE_DOCS') return invalid(line, 'expected only one YAML document');
     const [cause = ''] = error.message.split(/: | "|(?<=^Invalid escape sequence) /);
     const hint = /^[^:]*:\s+[^\w\s]/.test(text.split('\n')[line - 1] ?? '')
       ? '; put a value that starts with punctuation or contains a backslash in single quotes'
