@@ -18,6 +18,8 @@ export const renderNote = ({ description, message, name, undone }: ChangeNote) =
         {escapeControls(message.replace(/\s+/g, ' '))}
       </q>
     )}
-    <span class="dim mono">{name}</span>
+    <span class="dim">
+      (change <span class="mono">{name}</span>)
+    </span>
   </span>
 );

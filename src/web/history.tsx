@@ -10,6 +10,7 @@ import type {
 } from '../server/api/web/page-types/index.ts';
 import { getJson } from './api.ts';
 import { describeFiles, formatUndoLabel, renderNote } from './change-note.tsx';
+import { ChangedSettings } from './changed-settings.tsx';
 import { Diff } from './diff.tsx';
 import { canEdit, renderButton } from './editing/file-actions.tsx';
 import { revert } from './editing/revert.tsx';
@@ -23,6 +24,7 @@ import { readChange } from './stored.ts';
 /** The minimum interval between requests for new changes, and the delay before a retry. */
 const pollMs = 500;
 const retryMs = 3000;
+const recentRowsMax = 20;
 const entriesMax = limits.webHistoryRowsMax;
 const noChanges: ChangesPage = { changes: [], notes: [], undoRevisions: [] };
 
@@ -63,6 +65,8 @@ type ChangeProps = {
   readonly note: ChangeNote | undefined;
   readonly isUndo: boolean;
   readonly isRevertible: boolean;
+  /** True for the latest rows, which read their versions at once to name the changed settings. */
+  readonly isRecent: boolean;
   readonly onReverted: () => void;
   readonly go: (path: string) => void;
 };
@@ -112,6 +116,9 @@ class Change extends Component<ChangeProps, ChangeState> {
             </span>
             <span class={`kind ${kind}`}>{kind}</span>
             {renderAuthor(by)}
+            {(this.props.isRecent || bodies !== null) && (
+              <ChangedSettings path={path} read={() => bodies ?? readChange(revision)} />
+            )}
             {note && renderNote(note)}
           </summary>
           <div class="change">
@@ -299,6 +306,9 @@ export class History extends Component<HistoryProps, HistoryState> {
       );
     const renderEntry = (entry: HistoryEntry) => (
       <Change
+        isRecent={
+          entry.path === path && entry.revision >= (page?.entries[recentRowsMax - 1]?.revision ?? 0)
+        }
         key={entry.revision}
         entry={entry}
         note={noteByRevision.get(entry.revision)}

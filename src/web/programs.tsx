@@ -86,13 +86,13 @@ function renderGroup(path: string, group: ProgramGroup) {
 }
 
 function renderReport(path: string, result: Result, report: ProgramReport) {
-  const { groups, objection, programs, unchecked } = report;
+  const { groups, objection, programs, unchecked, unread } = report;
   const { gone } = result;
   const goneListed = gone.slice(0, limits.webProgramGroups);
   const listedCount = groups.reduce((sum, { count }) => sum + count, goneListed.length);
   const unlistedCount = programs.length + gone.length - listedCount;
   const isRejected = programs.some(({ verdict }) => verdict === 'rejects');
-  const isUnanimous = objection === null && gone.length + unchecked.length === 0;
+  const isUnanimous = objection === null && gone.length + unchecked.length + unread.length === 0;
   return (
     <div class={isUnanimous ? '' : `message${isRejected ? ' bad' : ''}`}>
       <b>{summarise(path, result, report)}</b>
@@ -102,7 +102,7 @@ function renderReport(path: string, result: Result, report: ProgramReport) {
           <li>{label}: no longer found, so it has not confirmed the save</li>
         ))}
         {unlistedCount > 0 && <li>and {formatNumber(unlistedCount)} more</li>}
-        {unchecked.map((line) => (
+        {[...unread, ...unchecked].map((line) => (
           <li>{line}</li>
         ))}
       </ul>

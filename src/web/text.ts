@@ -90,6 +90,6 @@ export function findJsonError(text: string): string | null {
  * start with one too.
  */
 export const expectsJson = (path: string, original: string, text: string): boolean =>
-  /\.json=?$/i.test(path) ||
+  /\.json=$/i.test(path) ||
   (/^\s*[[{]/.test(original) && findJsonError(toEditorText(original)) === null) ||
   /^\s*(\{(?!\{)|\[\s*[[{"])/.test(text);

@@ -361,7 +361,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await page.click('dialog .confirm');
     await waitFor('.bulk:has-text("import") .undone');
     expect(await page.locator('.bulk').allTextContents()).toEqual([
-      expect.stringMatching(new RegExp(`^web undo of ${id}.*Redo$`)),
+      expect.stringMatching(new RegExp(`^undid change ${id} in the web view.*Redo$`)),
       `importundone<img src=x onerror=alert(1)>\\u202e${id}`,
     ]);
     await page.click('.history li:not(.bulk) > button:text-is("Redo")');

@@ -495,6 +495,78 @@ describe.runIf(hasBrowser)('the console', () => {
     await waitForPrograms(page, 'No program follows this file.');
   });
 
+  test('gives the verdict of doozer config on a document', async () => {
+    const page = await open('/');
+    for (const [path, text, verdict] of [
+      ['/verdict.json', '{"a": 1, // one\n}', 'Valid JSON'],
+      ['/twice.json', '{"a": 1, "a": 2}', 'Invalid JSON: line 1: the key'],
+      ['/verdict.toml', 'a = = 1', 'Invalid TOML: line 1: invalid value'],
+      ['/verdict.yaml', 'a: !secret b', 'Invalid YAML: line 1: the tag'],
+    ]) {
+      await set(path, '');
+      await visit(page, path);
+      await press(page, 'Edit');
+      await page.waitForSelector('#editor:focus');
+      await page.keyboard.insertText(text);
+      await page.waitForSelector(`#editor-check:has-text("${verdict}")`);
+      await page.keyboard.press('Control+Enter');
+      await confirm(page, verdict.startsWith('Valid') ? 'Save' : 'Save anyway');
+      await waitForNotice(page, `Saved ${path} `);
+    }
+  });
+
+  test("names a document's changed and unread settings, and asks its programs before a revert, rename or deletion", async () => {
+    await set('/asked/shop.yaml', 'password: hunter2');
+    const text = 'password: hunter3\nworkers: 4';
+    const revision = await set('/asked/shop.yaml', text);
+    await follow('/asked/shop.yaml', 'asked');
+    const page = await open('/asked/shop.yaml/');
+    await waitForPrograms(page, 'no program reads password through its schema');
+    const row = `.history li[data-revision="${revision}"]`;
+    expect(await page.textContent(`${row} .settings`)).toBe(
+      'changed password (hidden), added workers: 4',
+    );
+
+    const cancel = async (reason: string): Promise<void> => {
+      await page.waitForSelector(`dialog:has(.objection:has-text("${reason}")) .cancel:focus`);
+      await page.keyboard.press('Enter');
+      await page.waitForSelector('dialog', { state: 'detached' });
+      expect(await readText('/asked/shop.yaml')).toBe(text);
+    };
+    await page.click(`${row} > button`);
+    await cancel('1 of 1 program rejects it');
+    await press(page, 'Delete');
+    await confirm(page, 'Delete');
+    await cancel('the document was deleted');
+    await press(page, 'Rename');
+    await page.fill('dialog input', '/asked/shop.yml');
+    await confirm(page, 'Rename');
+    await page.waitForSelector('dialog .objection');
+    await expectAccessible(page);
+    await cancel('the document was deleted');
+
+    const removeDirectory = async (): Promise<void> => {
+      await press(page, 'Delete directory');
+      await page.fill('dialog input', 'asked');
+      await confirm(page, 'Delete');
+    };
+    await visit(page, '/asked');
+    await removeDirectory();
+    await cancel('the document was deleted');
+    await Promise.all(Array.from({ length: 128 }, (_, i) => set(`/asked/${i}`, '')));
+    await removeDirectory();
+    await cancel('too large for 1 program to check');
+
+    await visit(page, '/asked/shop.yaml');
+    await page.click(`${row} > button`);
+    await confirm(page, 'Revert anyway');
+    await waitForNotice(page, 'Reverted /asked/shop.yaml');
+    expect(await readText('/asked/shop.yaml')).toBe('password: hunter2');
+    await page.waitForSelector(
+      `.history .action:text-is("undid revision ${revision} in the web view")`,
+    );
+  });
+
   test('surveys a file without programs only once, and lets the user save if the check fails', async () => {
     await set('/ordinary', '0');
     const page = await chromium.page({});

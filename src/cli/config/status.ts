@@ -59,6 +59,8 @@ export async function showStatus(
     context.printNotice(`doozer: cannot check the programs on the node ${node}: ${reason}`);
   await suggestFollowedPath(context, path, result);
   for (const followed of new Set(programs.map((one) => one.path))) {
+    // The survey lacks the programs that follow other parts of a directory above `path`.
+    if (!directoryPrefix(followed).startsWith(directoryPrefix(path))) continue;
     const related = programs.filter(
       (one) =>
         `${followed}/`.startsWith(directoryPrefix(one.path)) ||

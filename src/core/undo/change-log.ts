@@ -111,13 +111,30 @@ export function formatUndoneName({ target, undoneChange }: LoggedChange): string
   return target?.kind === 'id' || target?.kind === 'range' ? formatChangeReference(target) : null;
 }
 
-/** Returns text such as `rm -r` or `undo of 41:0a1b2c3d`, or an empty string if nothing is recorded. */
+const webVerbByAction: ReadonlyMap<string, string> = new Map([
+  ['', 'edited'],
+  ['edit', 'edited'],
+  ['delete', 'deleted'],
+  ['rename', 'renamed'],
+]);
+
+function describeUndo(change: LoggedChange, place: string): string {
+  const name = formatUndoneName(change);
+  const what =
+    name === null
+      ? 'a change'
+      : name.includes(':')
+        ? `change ${name}`
+        : `revision${name.includes('-') ? 's' : ''} ${name}`;
+  return `undid ${what}${place}${change.action === undoActions.forced ? ', overwriting later writes' : ''}`;
+}
+
+/** Returns text such as `rm -r` or `undid change 41:0a1b2c3d`, or an empty string if nothing is recorded. */
 export function describeIntent(change: LoggedChange): string {
   const { action, client, target } = change;
-  const name = formatUndoneName(change);
-  const undo = `${action === undoActions.forced ? 'forced ' : ''}undo${name === null ? '' : ` of ${name}`}`;
-  const text = target === null ? action : undo;
-  if (client === 'web') return `web ${text || 'edit'}`;
+  const place = client === 'web' ? ' in the web view' : '';
+  const plain = client === 'web' ? `${webVerbByAction.get(action) ?? action}${place}` : action;
+  const text = target === null ? plain : describeUndo(change, place);
   // A program chooses its action freely, and must not pass for a command.
   return client === 'program' && text !== '' ? `program: ${text}` : text;
 }

@@ -62,6 +62,8 @@ export function describeUnread(
   path: string,
   written?: readonly { readonly setting: string; readonly isNew: boolean }[],
 ): string[] {
+  // A rejection says more, and comes without a list.
+  if (programs.some(({ verdict }) => verdict === 'rejects')) return [];
   // The names of a program that follows a directory around the path mean other settings.
   const lists = programs.flatMap((one) => (one.path === path && one.unread ? [one.unread] : []));
   const unsureCount = programs.length - lists.length;

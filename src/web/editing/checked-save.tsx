@@ -1,13 +1,16 @@
 // Confirms a save, and first offers the value to the programs that follow the file.
-import { errorMessage } from '../../base/index.ts';
 import type { ProgramReport } from '../../server/api/web/page-types/index.ts';
 import { postBytes } from '../api.ts';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
-import { expectConfirmation, renderLines } from '../programs.tsx';
+import { expectConfirmation } from '../programs.tsx';
+import {
+  type Objection,
+  rejectionWarning,
+  renderObjection,
+  toFailedCheck,
+  toObjection,
+} from './ask-programs.tsx';
 import { type Confirmation, confirmAction } from './confirm.tsx';
-
-/** Why a value was not saved. */
-export type Objection = { readonly summary: string; readonly details: readonly string[] };
 
 /** `report` is `null` if the check itself failed. */
 type Check = { readonly report: ProgramReport | null; readonly objection: Objection | null };
@@ -30,21 +33,11 @@ async function offer({ bytes, path }: Save): Promise<Check> {
   try {
     const url = `/$offer?path=${encodeURIComponent(path)}`;
     const report = await postBytes<ProgramReport>(url, bytes);
-    const { findings, objection: summary, unchecked } = report;
-    const details = [...findings, ...unchecked];
-    return { report, objection: summary === null ? null : { summary, details } };
+    return { report, objection: toObjection(report) };
   } catch (error) {
-    const summary = 'the check with the programs that may follow this file failed';
-    return { report: null, objection: { summary, details: [errorMessage(error)] } };
+    return { report: null, objection: toFailedCheck(error) };
   }
 }
-
-export const renderObjection = ({ details, summary }: Objection) => (
-  <div class="message bad objection">
-    <b>Not saved: {summary}.</b>
-    {renderLines(details)}
-  </div>
-);
 
 /** Resolves when the last dialog has closed, with the objection if that is why nothing was saved. */
 export async function confirmCheckedSave(
@@ -78,7 +71,7 @@ export async function confirmCheckedSave(
     body: (
       <>
         {renderObjection(check.objection)}
-        <p>A program that rejects the value keeps its last one, and may fail at its next start.</p>
+        <p>{rejectionWarning}</p>
       </>
     ),
     action: 'Save anyway',

@@ -58,6 +58,8 @@ type DialogState = { readonly error: string; readonly progress: string; readonly
 class Dialog extends Component<DialogProps, DialogState> {
   override state = { error: '', progress: '', isBusy: false };
   dialog = createRef<HTMLDialogElement>();
+  /** A dialog may open another. */
+  titleId = `dialog-title-${document.querySelectorAll('dialog').length}`;
   isRunning = false;
   isInDoubt = false;
   cluster = session.cluster;
@@ -100,12 +102,12 @@ class Dialog extends Component<DialogProps, DialogState> {
       <dialog
         ref={this.dialog}
         class={isWide ? 'wide' : ''}
-        aria-labelledby="dialog-title"
+        aria-labelledby={this.titleId}
         onCancel={(event) => this.isRunning && event.preventDefault()}
         onClose={() => onClose(this.dialog.current?.returnValue === 'done')}
       >
         <form onSubmit={this.submit} onKeyDown={ignoreRepeat}>
-          <h2 id="dialog-title">{title}</h2>
+          <h2 id={this.titleId}>{title}</h2>
           <div class="dialog-body">{typeof body === 'string' ? <p>{body}</p> : body}</div>
           <p class="message bad" role="alert">
             {error}

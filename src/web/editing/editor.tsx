@@ -7,14 +7,14 @@ import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { formatJson } from '../format.ts';
 import type { CodeEditor } from '../on-demand/code-editor.ts';
 import { isSameBody, readPath } from '../stored.ts';
-import { describeControlCharacter, describeEncoding, fromEditorText } from '../text.ts';
 import {
-  confirmCheckedSave,
-  type Objection,
-  renderObjection,
-  type Saved,
-  toSaved,
-} from './checked-save.tsx';
+  describeControlCharacter,
+  describeEncoding,
+  findJsonError,
+  fromEditorText,
+} from '../text.ts';
+import { type Objection, renderObjection } from './ask-programs.tsx';
+import { confirmCheckedSave, type Saved, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { type Draft, drafts } from './drafts.ts';
 import { checkSyntax, renderSyntaxWarning, type SyntaxCheck, unchecked } from './syntax.tsx';
@@ -31,6 +31,8 @@ type EditorProps = {
 };
 type EditorState = {
   readonly check: SyntaxCheck;
+  /** False for JSON with comments, too. */
+  readonly isFormattable: boolean;
   readonly problem: string;
   /** Stays until the next review, so that the user can read it while correcting the text. */
   readonly objection: Objection | null;
@@ -38,7 +40,12 @@ type EditorState = {
 
 export class Editor extends Component<EditorProps, EditorState> {
   editor = createRef<CodeEditor>();
-  override state: EditorState = { check: unchecked('Checking…'), problem: '', objection: null };
+  override state: EditorState = {
+    check: unchecked('Checking…'),
+    isFormattable: false,
+    problem: '',
+    objection: null,
+  };
   encoding = describeEncoding(this.draft.original);
   timer = 0;
   isReviewing = false;
@@ -54,7 +61,11 @@ export class Editor extends Component<EditorProps, EditorState> {
   async check(): Promise<void> {
     const { text } = this.draft;
     const check = await checkSyntax(this.draft);
-    if (text === this.draft.text) this.setState({ check });
+    if (text === this.draft.text)
+      this.setState({
+        check,
+        isFormattable: check.language === 'JSON' && findJsonError(text) === null,
+      });
   }
 
   override componentWillUnmount(): void {
@@ -104,7 +115,7 @@ export class Editor extends Component<EditorProps, EditorState> {
     this.isReviewing = true;
     // The first check may wait for its parser, while the user goes on typing.
     await this.check();
-    const check = await checkSyntax(draft);
+    const check = await checkSyntax(draft, true);
     this.isReviewing = false;
     const bytes = fromEditorText(draft.text, draft.original);
     if (bytes.length > limits.valueBytesMax) {
@@ -221,7 +232,7 @@ export class Editor extends Component<EditorProps, EditorState> {
   render() {
     const { base, isInDoubt, path, replaced } = this.draft;
     const start = replaced ?? base;
-    const { check, objection, problem } = this.state;
+    const { check, isFormattable, objection, problem } = this.state;
     const { language, error, summary } = check;
     const { card } = this.props;
     const isOutdated =
@@ -266,7 +277,7 @@ export class Editor extends Component<EditorProps, EditorState> {
             Review changes
           </button>
           {language === 'JSON' && (
-            <button type="button" disabled={error !== null} onClick={this.format}>
+            <button type="button" disabled={!isFormattable} onClick={this.format}>
               Format
             </button>
           )}

@@ -1,5 +1,6 @@
 // The buttons of the selected file or directory, and their dialogs.
 import { formatByteSize, limits } from '../../base/index.ts';
+import { formatOfDocument } from '../../core/documents/index.ts';
 import type { FileCard } from '../../server/api/web/page-types/index.ts';
 import { callApi, deleteFile, RequestError, writeFile } from '../api.ts';
 import { Diff } from '../diff.tsx';
@@ -8,15 +9,16 @@ import { formatCount } from '../format.ts';
 import { baseName, isControlPath, isPath, joinPath } from '../paths.ts';
 import { toReportUrl } from '../reports/reports.ts';
 import { canWrite, canWriteBelow, session } from '../session.ts';
-import { readPath, type Version } from '../stored.ts';
+import { readDirectory, readPath, type Version } from '../stored.ts';
 import { decodeExactly, toEditorText } from '../text.ts';
+import { askPrograms } from './ask-programs.tsx';
 import { confirmCheckedSave, toSaved } from './checked-save.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 import { Draft, drafts } from './drafts.ts';
 import { exportDirectory, saveAs } from './export.tsx';
 import { checkNewPath, parseTypedPath, renderPathField } from './new-paths.tsx';
 import { renameDirectory, renameFile } from './rename.tsx';
-import { checkSyntax, renderSyntaxWarning, unchecked } from './syntax.tsx';
+import { checkDocument, checkSyntax, renderSyntaxWarning, unchecked } from './syntax.tsx';
 
 /** How actions affect the page: `go` opens a path, `navigate` a URL, and `redraw` shows a new draft at once. */
 export type Page = {
@@ -91,10 +93,11 @@ async function confirmUpload(
   bytes: Uint8Array<ArrayBuffer>,
 ): Promise<boolean> {
   const [original, text] = [base.bytes && decodeExactly(base.bytes), decodeExactly(bytes)];
-  const check =
-    text === null
-      ? unchecked('')
-      : await checkSyntax({ path, original: original ?? '', text: toEditorText(text) });
+  const format = formatOfDocument(path);
+  let check = unchecked('');
+  if (format !== null) check = await checkDocument(format, bytes);
+  else if (text !== null)
+    check = await checkSyntax({ path, original: original ?? '', text: toEditorText(text) });
   const { error } = check;
   const { isSaved } = await confirmCheckedSave({
     path,
@@ -173,6 +176,7 @@ async function remove(path: string): Promise<void> {
     action: 'Delete',
     isDestructive: true,
     run: async () => {
+      if (!(await askPrograms('Delete', path, [{ path, bodyBase64: null }]))) return null;
       await deleteFile(path, version);
       return `Deleted ${formatPath(path)}.`;
     },
@@ -206,6 +210,12 @@ async function removeDirectory(path: string): Promise<void> {
     run: async (form) => {
       if (String(form.get('name')).trim() !== baseName(path))
         throw new RequestError('rejected', `Type "${baseName(path)}" to confirm`);
+      const isOfferable = count <= limits.transactionOperationsMax;
+      const list = async () =>
+        isOfferable
+          ? (await readDirectory(path)).files.map((file) => ({ ...file, bodyBase64: null }))
+          : null;
+      if (!(await askPrograms('Delete', path, list))) return null;
       const { deleted } = await callApi<{ deleted: number }>('DELETE', url);
       return `Deleted ${formatCount(deleted, 'file')} below ${path}.`;
     },

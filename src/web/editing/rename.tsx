@@ -7,6 +7,7 @@ import { formatCount, formatNumber } from '../format.ts';
 import { parentPath } from '../paths.ts';
 import { canWrite } from '../session.ts';
 import { readDirectory, readPath, type Version } from '../stored.ts';
+import { askPrograms } from './ask-programs.tsx';
 import { splitIntoBatches, toPartialFailure } from './batches.ts';
 import { confirmAction } from './confirm.tsx';
 import { checkNewPath, parseTypedPath, reject, renderPathField } from './new-paths.tsx';
@@ -16,12 +17,13 @@ const objectPrefix = 'azhzA';
 /** Each file takes a compare, a deletion and a write. */
 const stepFilesMax = Math.floor(limits.transactionOperationsMax / 3);
 
+/** Resolves with false if a program objects, and the user then cancels. */
 async function move(
   files: readonly EncodedFile[],
   from: string,
   to: string,
   showProgress: (text: string) => void,
-): Promise<void> {
+): Promise<boolean> {
   const toTarget = (path: string) => to + path.slice(from.length);
   const batches = splitIntoBatches(files, ({ path }) => [path, path, toTarget(path)]);
   const tooLarge = batches.find(({ isTooLarge }) => isTooLarge)?.files[0];
@@ -29,6 +31,11 @@ async function move(
     throw reject(`${formatPath(tooLarge.path)} is too large to rename in a transaction`);
   const denied = files.map(({ path }) => toTarget(path)).find((path) => !canWrite(path));
   if (denied) throw reject(`You have no permission to write ${formatPath(denied)}`);
+  const offered = files.flatMap(({ bodyBase64, path }) => [
+    { path, bodyBase64: null },
+    { path: toTarget(path), bodyBase64 },
+  ]);
+  if (!(await askPrograms('Rename', from, offered, to))) return false;
   const change = beginChange('rename');
   let movedCount = 0;
   const formatProgress = () =>
@@ -54,6 +61,7 @@ async function move(
       movedCount += batch.files.length;
       showProgress(formatProgress());
     }
+    return true;
   } catch (error) {
     throw movedCount === 0 ? error : toPartialFailure(error, formatProgress());
   }
@@ -92,7 +100,7 @@ export function renameFile(
     run: async (form, showProgress) => {
       const target = parseTypedPath(String(form.get('path')), isKey);
       await checkNewPath(target);
-      await move(files, path, target, showProgress);
+      if (!(await move(files, path, target, showProgress))) return null;
       go(target);
       return `Renamed ${formatPath(path)} to ${formatPath(target)}.`;
     },
@@ -135,7 +143,7 @@ export async function renameDirectory(path: string, go: (path: string) => void):
       const { files } = await readDirectory(path);
       checkUnleased(files);
       startedTarget = target;
-      await move(files, path, target, showProgress);
+      if (!(await move(files, path, target, showProgress))) return null;
       go(target);
       return `Moved ${formatCount(files.length, 'file')} to ${formatPath(target)}.`;
     },

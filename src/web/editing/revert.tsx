@@ -5,10 +5,18 @@ import {
   formatRevisionRange,
 } from '../../base/index.ts';
 import type { HistoryEntry } from '../../server/api/web/page-types/index.ts';
-import { beginUndo, deleteFile, describeFailure, RequestError, writeFile } from '../api.ts';
+import {
+  beginUndo,
+  deleteFile,
+  describeFailure,
+  RequestError,
+  toBinaryString,
+  writeFile,
+} from '../api.ts';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { isSameBody, readChange, readPath } from '../stored.ts';
+import { askPrograms } from './ask-programs.tsx';
 import { confirmAction, notify } from './confirm.tsx';
 
 export const redoWarning = 'This change is itself an undo. Taking it back restores what it undid.';
@@ -28,7 +36,16 @@ export async function revert(
     const name = formatPath(path);
     if (isSameBody(before, version.bytes)) return notify(`${name} already has ${state}.`);
     const isLatest = version.revision === (kind === 'deleted' ? 0 : revision);
+    const action = isUndo
+      ? 'Redo'
+      : before === null
+        ? 'Delete'
+        : kind === 'deleted'
+          ? 'Restore'
+          : 'Revert';
     const run = async () => {
+      const bodyBase64 = before && btoa(toBinaryString(before));
+      if (!(await askPrograms(action, path, [{ path, bodyBase64 }]))) return null;
       const nonce = createChangeNonce('webRevert', Math.floor(Math.random() * changeNonceLimit));
       const last = Math.max(revision, version.revision);
       const change = beginUndo(
@@ -43,7 +60,10 @@ export async function revert(
       return kind === 'deleted' ? `Restored ${name}.` : `Reverted ${name} to ${state}.`;
     };
     const losesLease = wasLeased && version.lease === 0;
-    if (isLatest && before !== null && !losesLease && !isUndo) return notify(await run());
+    if (isLatest && before !== null && !losesLease && !isUndo) {
+      const notice = await run();
+      return notice === null ? undefined : notify(notice);
+    }
     await confirmAction({
       title: `Return ${name} to ${state}?`,
       body: (
@@ -64,13 +84,7 @@ export async function revert(
           <Diff path={path} before={version.bytes} after={before} />
         </>
       ),
-      action: isUndo
-        ? 'Redo'
-        : before === null
-          ? 'Delete'
-          : kind === 'deleted'
-            ? 'Restore'
-            : 'Revert',
+      action,
       isDestructive: true,
       isWide: true,
       run,

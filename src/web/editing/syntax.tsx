@@ -1,9 +1,18 @@
-import { errorMessage } from '../../base/index.ts';
+import { errorMessage, utf8 } from '../../base/index.ts';
+import {
+  DocumentError,
+  type DocumentFormat,
+  decodeDocument,
+  formatOfDocument,
+  parseDocument,
+} from '../../core/documents/index.ts';
 import { formatNumber } from '../format.ts';
 import { expectsJson, findJsonError, toEditorText } from '../text.ts';
 
+type Language = Uppercase<DocumentFormat>;
+
 export type SyntaxCheck = {
-  readonly language: 'JSON' | 'YAML' | null;
+  readonly language: Language | null;
   readonly error: string | null;
   /** The position of the error in the text, if the parser reports it. */
   readonly errorOffset?: number | undefined;
@@ -12,14 +21,14 @@ export type SyntaxCheck = {
 
 type CheckedText = { readonly path: string; readonly original: string; readonly text: string };
 
-/** The search for duplicate keys takes quadratic time, and blocks the page. */
+/** Parsing more YAML would block the page after each key. */
 const yamlLengthMax = 128_000;
 
 /** Returns true if the first line that is not a comment starts a document or a mapping. */
 const startsLikeYaml = (text: string): boolean =>
   /^(---|[\w./-]+:)(\s|$)/.test(/^[^#\n].*/m.exec(text)?.[0] ?? '') && text.trim().includes('\n');
 
-const toResult = (language: 'JSON' | 'YAML', error: string | null): SyntaxCheck => ({
+const toResult = (language: Language, error: string | null): SyntaxCheck => ({
   language,
   error,
   summary: error === null ? `Valid ${language}` : `Invalid ${language}: ${error}`,
@@ -31,9 +40,39 @@ export const unchecked = (summary: string): SyntaxCheck => ({
   summary,
 });
 
-/** Checks a text if its name, its start or the file's `original` text suggests JSON or YAML. */
-export async function checkSyntax({ path, original, text }: CheckedText): Promise<SyntaxCheck> {
-  const hasYamlName = /\.ya?ml=?$/i.test(path);
+/** Gives the verdict of `doozer config`, and of the programs that follow the document. */
+export async function checkDocument(
+  format: DocumentFormat,
+  bytes: Uint8Array,
+): Promise<SyntaxCheck> {
+  const language = format.toUpperCase() as Language;
+  let text = '';
+  try {
+    text = decodeDocument(bytes);
+    await parseDocument(format, text);
+    return toResult(language, null);
+  } catch (error) {
+    if (!(error instanceof DocumentError))
+      return unchecked(`Cannot check the ${language}: ${errorMessage(error)}`);
+    const before = text.split('\n').slice(0, (error.line ?? 1) - 1);
+    const errorOffset = before.reduce((sum, line) => sum + line.length + 1, 0);
+    return {
+      ...toResult(language, error.message.replace(`invalid ${language}: `, '')),
+      errorOffset,
+    };
+  }
+}
+
+/** Checks a document, or a text whose name, start or `original` suggests JSON or YAML. */
+export async function checkSyntax(
+  { path, original, text }: CheckedText,
+  isFinal = false,
+): Promise<SyntaxCheck> {
+  const format = formatOfDocument(path);
+  if (format === 'yaml' && text.length > yamlLengthMax && !isFinal)
+    return unchecked('This YAML is large, so it is checked when you review the changes');
+  if (format !== null) return checkDocument(format, utf8(text));
+  const hasYamlName = /\.ya?ml=$/i.test(path);
   if (!hasYamlName && expectsJson(path, original, text))
     return toResult('JSON', findJsonError(text));
   const before = toEditorText(original);

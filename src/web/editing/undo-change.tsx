@@ -74,6 +74,7 @@ async function apply(
     const total = run.steps.length - run.listPaths('excluded').length + countSkipped(undo);
     return `Undid ${formatNumber(countApplied())} of ${formatCount(total, 'file')}`;
   };
+  if (!(await run.askPrograms(excludedPaths))) return null;
   try {
     await run.apply(excludedPaths, () => showProgress(formatProgress()));
   } catch (error) {

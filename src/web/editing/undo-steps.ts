@@ -2,6 +2,7 @@
 import { formatShellCommand, listAttempts } from '../../base/index.ts';
 import type { ReplacedPage, UndoSummary } from '../../server/api/web/page-types/index.ts';
 import { beginUndo, type Change, getJson, RequestError, transact } from '../api.ts';
+import { askPrograms } from './ask-programs.tsx';
 import { splitIntoBatches } from './batches.ts';
 import { canEdit } from './file-actions.tsx';
 
@@ -38,6 +39,23 @@ export class UndoRun {
     return this.steps
       .filter((step) => outcomes.includes(this.outcomes.get(step)))
       .map(({ path }) => path);
+  }
+
+  /** Resolves with false if a program objects, and the user then cancels. */
+  async askPrograms(excludedPaths: ReadonlySet<string>): Promise<boolean> {
+    if (this.#rewrites === null) await this.#read();
+    const files = this.steps
+      .filter(
+        (step) =>
+          this.outcomes.get(step) !== 'applied' &&
+          !excludedPaths.has(step.path) &&
+          canEdit(step.path),
+      )
+      .map(({ bodyBase64, isDeletion, path }) => ({
+        path,
+        bodyBase64: isDeletion ? null : bodyBase64,
+      }));
+    return askPrograms('Change', this.#undo.directory, files);
   }
 
   async apply(excludedPaths: ReadonlySet<string>, onProgress: () => void): Promise<void> {

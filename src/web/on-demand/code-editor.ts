@@ -17,7 +17,7 @@ import { tags } from '@lezer/highlight';
 import type { SyntaxCheck } from '../editing/syntax.tsx';
 
 const parseMsMax = 200;
-const languages = { JSON: json(), YAML: yaml() };
+const languages = { JSON: json(), YAML: yaml(), TOML: [] };
 
 /** Mod-Enter belongs to the page, which reviews the changes. Tab is not bound, so it moves the focus. */
 const keys = [

@@ -3,6 +3,7 @@ import { escapeControls, limits } from '../../../base/index.ts';
 import {
   type ConfigProgram,
   type ConfigSurvey,
+  describeUnread,
   findObjection,
   formatPrograms,
   listProblems,
@@ -21,7 +22,7 @@ function toGroup(programs: readonly [ConfigProgram, ...ConfigProgram[]]): Progra
 }
 
 /** The groups keep the survey's order, in which rejections come first. */
-export function toProgramReport(survey: ConfigSurvey): ProgramReport {
+export function toProgramReport(survey: ConfigSurvey, queriedPath: string): ProgramReport {
   const { programs, unchecked } = survey;
   const programsByState = new Map<string, [ConfigProgram, ...ConfigProgram[]]>();
   for (const program of programs) {
@@ -37,6 +38,7 @@ export function toProgramReport(survey: ConfigSurvey): ProgramReport {
     groups: [...programsByState.values()].slice(0, limits.webProgramGroups).map(toGroup),
     objection: findObjection(survey),
     findings: listSurveyFindings({ programs, unchecked: [] }),
+    unread: describeUnread(survey, queriedPath),
     unchecked: listSurveyFindings({ programs: [], unchecked }),
   };
 }

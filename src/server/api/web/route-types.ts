@@ -47,7 +47,7 @@ export type ChangeNote = {
   readonly name: string;
   /** Its last write in the requested range. */
   readonly lastRevision: number;
-  /** Text such as `rm -r` or `undo of 41:0a1b2c3d`. Empty if nothing is recorded. */
+  /** Text such as `rm -r` or `undid change 41:0a1b2c3d`. Empty if nothing is recorded. */
   readonly description: string;
   readonly message: string;
   readonly isUndo: boolean;
@@ -149,6 +149,8 @@ export type ProgramReport = {
   /** Why an offer must not be saved, with the details in `findings`. */
   readonly objection: string | null;
   readonly findings: readonly string[];
+  /** A line for each setting that no program is known to read. */
+  readonly unread: readonly string[];
   /** A line for each node whose programs are unknown. */
   readonly unchecked: readonly string[];
 };

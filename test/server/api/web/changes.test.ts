@@ -121,7 +121,7 @@ test('the history describes each change, and marks one whose undo follows the re
   ]);
   expect(await get(`/$changes?path=/log/a&min=${min + 1}&max=${last}`)).toMatchObject({
     changes: [],
-    notes: [{ undone: 'all' }, { description: `undo of ${undoes}`, undone: 'none' }],
+    notes: [{ undone: 'all' }, { description: `undid change ${undoes}`, undone: 'none' }],
     undoRevisions: [last],
   });
 });

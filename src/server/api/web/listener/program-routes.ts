@@ -1,6 +1,6 @@
 // The routes with which the web view asks the programs that follow a file, on every node.
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { ClusterError, limits } from '../../../../base/index.ts';
+import { ClusterError, decodeUtf8, isRecord, limits, parseRecord } from '../../../../base/index.ts';
 import { rootPath } from '../../../../core/paths/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
 import type { ConfigQuery } from '../../../../protocol/native/index.ts';
@@ -12,7 +12,10 @@ import { readPath, readRevision } from './json-route.ts';
 
 /** `GET ?path&revision` returns what the programs have made of the stored file, as of that revision. */
 export const programsPath = '/$programs';
-/** `POST ?path` has them validate the request's body as the file's next value. It writes nothing. */
+/**
+ * `POST ?path` has them validate the request's body as the file's next value. Without a path, the body is
+ * `{"files": [{"path", "bodyBase64"}]}`, where `null` is a deletion. It writes nothing.
+ */
 export const offerPath = '/$offer';
 
 const waitMs = limits.configSurveyMs;
@@ -21,16 +24,32 @@ async function readQuery(client: ClientConnection, response: ServerResponse): Pr
   const { req: request } = response;
   const target = parseTarget(request);
   const parameters = new URLSearchParams(target.query);
-  const path = readPath(parameters);
   if (target.path === programsPath) {
-    const revision = readRevision(parameters, 'revision');
+    const [path, revision] = [readPath(parameters), readRevision(parameters, 'revision')];
     return { files: [{ path, body: null }], isOffer: false, revision, waitMs };
   }
-  const refusal = client.getWriteRefusal(path);
+  const path = parameters.has('path') ? readPath(parameters) : null;
+  const refusal = path === null ? null : client.getWriteRefusal(path);
   if (refusal !== null) throw refusal;
-  const body = await readBody(request, response, limits.valueBytesMax);
+  const body = await readBody(request, response, (path === null ? 2 : 1) * limits.valueBytesMax);
+  const files = path === null ? parseFiles(body) : [{ path, body }];
   // A directory's programs combine the offer with its other files, as of this revision.
-  return { files: [{ path, body }], isOffer: true, revision: client.node.view().revision, waitMs };
+  return { files, isOffer: true, revision: client.node.view().revision, waitMs };
+}
+
+function parseFiles(json: Uint8Array): ConfigQuery['files'] {
+  const invalid = new Problem(
+    'ERR_BAD_ARGUMENT',
+    `Expected {"files": [{"path", "bodyBase64"}]} with up to ${limits.transactionOperationsMax} files`,
+  );
+  const files = parseRecord(decodeUtf8(json))?.['files'];
+  if (!Array.isArray(files) || files.length > limits.transactionOperationsMax) throw invalid;
+  return files.map((file: unknown) => {
+    const { bodyBase64, path } = isRecord(file) ? file : {};
+    if (typeof path !== 'string' || (bodyBase64 !== null && typeof bodyBase64 !== 'string'))
+      throw invalid;
+    return { path, body: bodyBase64 === null ? null : Buffer.from(bodyBase64, 'base64') };
+  });
 }
 
 async function respond(
@@ -51,9 +70,10 @@ async function respond(
   const program = request.headers['user-agent'];
   const client = server.createClient(permissions, () => {}, remoteAddress, program, memory.shares);
   response.once('close', () => client.close());
-  const survey = await server.configSurveyor.survey(client, await readQuery(client, response));
+  const query = await readQuery(client, response);
+  const survey = await server.configSurveyor.survey(client, query);
   if (client.isClosed) return;
-  const text = `${JSON.stringify(toProgramReport(survey))}\n`;
+  const text = `${JSON.stringify(toProgramReport(survey, query.files[0]?.path ?? ''))}\n`;
   await memory.reserveOutput(text.length);
   sendText(response, 200, text, 'application/json');
 }

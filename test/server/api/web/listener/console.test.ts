@@ -121,7 +121,7 @@ test('an offer needs the console, a known host name and a value that could be st
 });
 
 test("the programs' answers follow the user's permissions", async () => {
-  const { client, send, get } = await start({ webEdit: true, secrets });
+  const { client, node, send, get } = await start({ webEdit: true, secrets });
   await client.set(
     '/ctl/access/app',
     accessFile({ write: ['/shop/workers'], read: ['/shop/workers'] }, 'app.one'),
@@ -140,6 +140,17 @@ test("the programs' answers follow the user's permissions", async () => {
   expect(text).not.toContain('a private reason');
   expect((await offer(secrets.ro)).status).toBe(403);
   expect((await offer('app.one', '/shop/other')).status).toBe(403);
+  const offerFiles = (files) =>
+    fetch(`http://${node.webAddress}/$offer`, {
+      method: 'POST',
+      headers: bearer('app.one'),
+      body: JSON.stringify({ files }),
+    });
+  const deletion = { path: '/shop/workers', bodyBase64: null };
+  expect(await (await offerFiles([deletion])).text()).toContain('1 of 1 program rejects it');
+  expect((await offerFiles([deletion, { ...deletion, path: '/shop/other' }])).status).toBe(403);
+  for (const files of [null, [null], [{ path: '/shop/workers' }], [{ ...deletion, path: 'a' }]])
+    expect((await offerFiles(files)).status).toBe(400);
   expect((await send('GET', list.replace('workers', 'other'), bearer('app.one'))).status).toBe(403);
   expect((await send('GET', list, fromConsole)).status).toBe(401);
 });
