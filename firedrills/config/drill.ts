@@ -9,6 +9,7 @@ import type { Doozerd, Scratch } from '../support/processes.ts';
 import { Program } from '../support/programs.ts';
 import type { Reporter } from '../support/reporter.ts';
 import { expect, nowMs, pause, until } from '../support/wait.ts';
+import { makeMistakes } from './mistakes.ts';
 
 export const drillPlan: DrillPlan = {
   needs: [],
@@ -220,6 +221,7 @@ export async function drill(
       await change(name, prng.below(places.length), prng.below(4) === 0 ? 'four' : undefined);
   } while (nowMs() < endMs);
 
+  await makeMistakes(scratch, cluster, places);
   await restartInTrouble(shop);
   const count = (status: number): number =>
     results.filter((result) => result.status === status).length;
