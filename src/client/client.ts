@@ -20,7 +20,11 @@ import { KeySpaces } from './data/keys.ts';
 import type { ClientEvents, ClientListener } from './events.ts';
 import type { Lease } from './leases/lease.ts';
 import { Namespace } from './namespace.ts';
-import { type ListReachable, resolveInstanceAddress } from './services/instance-address.ts';
+import {
+  followInstanceAddress,
+  type OwnAddresses,
+  unknownOwnAddresses,
+} from './services/instance-address.ts';
 import {
   ActiveRegistration,
   type InstanceOptions,
@@ -73,7 +77,7 @@ export class Client extends Namespace {
   readonly #keySpaces: KeySpaces;
   readonly #registrations = new Set<ActiveRegistration>();
   readonly #onClosed: (() => void) | undefined;
-  readonly #listReachable: ListReachable;
+  readonly #ownAddresses: OwnAddresses;
   readonly #hasAbortListener: ClientDeps['hasAbortListener'];
   #drainPromise: Promise<void> | null = null;
   #closePromise: Promise<void> | null = null;
@@ -92,7 +96,7 @@ export class Client extends Namespace {
     this.#keySpaces = new KeySpaces(components.requests);
     this.admin = new Admin(components.requests);
     this.#onClosed = deps.closed;
-    this.#listReachable = deps.listReachable ?? ((address) => [address]);
+    this.#ownAddresses = deps.ownAddresses ?? unknownOwnAddresses;
     this.#hasAbortListener = deps.hasAbortListener;
   }
 
@@ -203,14 +207,14 @@ export class Client extends Namespace {
     options: WaitOptions = {},
   ): Promise<Registration> {
     const captured = captureOptions(options, callRules);
-    const listReachable = this.#listReachable;
-    const address = resolveInstanceAddress(instance, listReachable);
+    const ownAddresses = this.#ownAddresses;
+    const getAddress = followInstanceAddress(instance, ownAddresses);
     checkOptionNames(instance, instanceRules);
-    const checked = validateInstance(service, instance, address);
+    const checked = validateInstance(service, instance, getAddress());
     const { keepAlives, leases } = this.#components;
     const hasAbortListener = this.#hasAbortListener;
-    const deps = { ...this.#requests.deps, keepAlives, leases, listReachable, hasAbortListener };
-    const registered = new ActiveRegistration(this, deps, service, checked);
+    const deps = { ...this.#requests.deps, keepAlives, leases, ownAddresses, hasAbortListener };
+    const registered = new ActiveRegistration(this, deps, service, checked, getAddress);
     this.#registrations.add(registered);
     onAbort(registered.ended, () => this.#registrations.delete(registered));
     const action = `Cannot register ${service}`;

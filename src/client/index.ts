@@ -52,7 +52,7 @@ export type { Namespace } from './namespace.ts';
 export type { InstanceOptions, Registration } from './services/registration.ts';
 export { validateInstance } from './services/registration.ts';
 export type { Service, ServiceOptions } from './services/service.ts';
-export { applyServiceChange, pickByWeight } from './services/service.ts';
+export { applyServiceChange, pickByWeight, toServiceFile } from './services/service.ts';
 export { oldestRevision } from './transport/reply-errors.ts';
 export type {
   CallOptions,

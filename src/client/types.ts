@@ -10,7 +10,7 @@ import type {
 } from '../protocol/native/index.ts';
 import type { FileContent } from './data/bodies.ts';
 import type { LockContext } from './locks/held-locks.ts';
-import type { ListReachable } from './services/instance-address.ts';
+import type { OwnAddresses } from './services/instance-address.ts';
 
 /** The dependencies of a client: network, clock and randomness. */
 export type ClientDeps = {
@@ -27,7 +27,7 @@ export type ClientDeps = {
   /** Without it, a nested `withLock` is not detected. */
   readonly lockContext?: LockContext;
   /** Without it, `register` publishes a wildcard address as it is. */
-  readonly listReachable?: ListReachable;
+  readonly ownAddresses?: OwnAddresses;
   /** Without it, a program that has read a registration's `lost` signal counts as listening to it. */
   readonly hasAbortListener?: (signal: AbortSignal) => boolean;
   /** Says how to give a secret. It is appended to a denial if the client has none. */

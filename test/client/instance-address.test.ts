@@ -1,11 +1,13 @@
 import { expect, test } from 'vitest';
-import { listReachableAddresses } from '../../src/io/addresses/index.ts';
+import { followOwnAddress, listReachableAddresses } from '../../src/io/addresses/index.ts';
 import { collectWarnings } from './warnings.ts';
 import { opened } from './world.ts';
 
 async function registerOn(hosts: string[], instance) {
   const listReachable = (address) => listReachableAddresses(address, [], hosts);
-  const { client, world } = await opened(1, {}, 1, { listReachable });
+  const follow = (address) => followOwnAddress(address, listReachable);
+  const ownAddresses = { listReachable, follow, identify: () => undefined };
+  const { client, world } = await opened(1, {}, 1, { ownAddresses });
   const registration = await client.register('web', instance);
   const readAddress = async () => (await client.getJson(`/service/web/${registration.id}`)).address;
   return { registration, readAddress, world };
@@ -62,4 +64,20 @@ test('with several addresses, a port is rejected and a wildcard gets the first',
   const { readAddress } = await registerOn(hosts, { address: '0.0.0.0:80' });
   expect(await readAddress()).toBe('10.0.0.5:80');
   expect(warnings).toEqual([expect.stringMatching(choice)]);
+});
+
+test('follows the machine to a new address, but not to loopback or a bridge', async () => {
+  const hosts = [];
+  const { readAddress, world } = await registerOn(hosts, { port: 3000 });
+  const changeTo = async (...next) => {
+    hosts.splice(0, hosts.length, ...next);
+    await world.clock.advance(5000);
+    return readAddress();
+  };
+  expect(await changeTo()).toBe('127.0.0.1:3000');
+  expect(await changeTo('10.0.0.5')).toBe('10.0.0.5:3000');
+  expect(await changeTo()).toBe('10.0.0.5:3000');
+  expect(await changeTo('10.0.0.5', '172.17.0.1')).toBe('10.0.0.5:3000');
+  expect(await changeTo('172.17.0.1')).toBe('10.0.0.5:3000');
+  expect(await changeTo('10.0.0.9', '172.17.0.1')).toBe('10.0.0.9:3000');
 });

@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { createPrng } from '../../src/base/index.ts';
 import type { InstanceOptions } from '../../src/client/index.ts';
+import { unknownOwnAddresses } from '../../src/client/services/instance-address.ts';
 import { ActiveRegistration, validateInstance } from '../../src/client/services/registration.ts';
 import type { Path } from '../../src/core/paths/index.ts';
 import { collectWarnings } from './warnings.ts';
@@ -327,9 +328,16 @@ describe('an invalid or cancelled registration', () => {
       prng: createPrng(1),
       keepAlives: { add() {}, remove() {} },
       leases: { async release() {} },
+      ownAddresses: unknownOwnAddresses,
     };
     const instance = validateInstance('web', { address: '10.0.0.5:80' });
-    const registered = new ActiveRegistration(world.client(), parts, 'web', instance);
+    const registered = new ActiveRegistration(
+      world.client(),
+      parts,
+      'web',
+      instance,
+      () => '10.0.0.5:80',
+    );
     const started = registered.startCancellable('Cannot register web', AbortSignal.abort());
     await expect(started).rejects.toMatchObject({ code: 'ERR_CANCELLED' });
     expect(registered.lost.aborted).toBe(true);

@@ -71,6 +71,8 @@ export class AdminPort {
         return sendText(response, 200, await this.#registry.metrics(), this.#registry.contentType);
       case '/services':
         return this.#sendServices(response);
+      case '/inherited':
+        return this.#sendInherited(response);
       default:
         return sendText(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
     }
@@ -96,6 +98,16 @@ export class AdminPort {
       if (!(error instanceof CatalogError)) throw error;
       sendText(response, error.status, `${error.message}\n`);
     }
+  }
+
+  /** Uses the format of `doozer export --format consul`, which has whole paths. */
+  #sendInherited(response: ServerResponse): void {
+    const files = [...this.#table.inherited.values()].map(({ body, path }) => ({
+      key: path.slice(1),
+      flags: 0,
+      value: Buffer.from(body).toString('base64'),
+    }));
+    sendText(response, 200, `${JSON.stringify(files)}\n`, 'application/json');
   }
 
   #sendServices(response: ServerResponse): void {

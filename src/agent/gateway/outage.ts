@@ -1,7 +1,7 @@
 import { limits } from '../../base/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
-import { probePort } from './probe-port.ts';
+import { type ProbeResult, probePort } from './probe-port.ts';
 import type { GatewayTable } from './table.ts';
 
 const pollIntervalMs = 1000;
@@ -12,54 +12,69 @@ type OutageDeps = {
   readonly logger: Logger;
   /** Returns the reason why the cluster cannot be followed, if known. */
   readonly getOutageReason: () => string | null;
+  readonly adminAddress: string;
+  /** Tests replace the probe, because loopback cannot drop packets. */
+  readonly probePort?: typeof probePort;
 };
 
 /**
- * Maintains the service table during cluster outages, until `signal` aborts. Falls back to the
- * table cached on disk if the cluster does not respond at startup, and logs when the table becomes
- * stale or current. After a long outage, probes the instances' addresses to find those that still
- * accept connections.
+ * Maintains the service table while the cluster or a registrar fails, until `signal` aborts. Falls back
+ * to the table on disk if the cluster does not respond at startup, probes the addresses that no lease
+ * vouches for, and logs each change of the table's condition.
  */
 export async function handleOutages(deps: OutageDeps, signal: AbortSignal): Promise<void> {
   const { clock, table } = deps;
   await pause(clock, limits.tableWaitMs, signal);
-  let probeAtMs = 0;
-  let wasCurrent = true;
+  let probeAllAtMs = 0;
+  let loggedReason: string | null = null;
+  let hadInherited = false;
   while (!signal.aborted) {
-    if (table.isStale && clock.now() >= probeAtMs) {
-      table.restrictToReachable(await findReachable(table.instanceAddresses(), signal));
-      probeAtMs = clock.now() + limits.tableProbeMs;
-    }
+    const probesAll = table.isStale && clock.now() >= probeAllAtMs;
+    table.review(await probeEach(deps, table.listAddressesToProbe(probesAll), signal), probesAll);
+    if (probesAll) probeAllAtMs = clock.now() + limits.tableProbeMs;
     if (!table.isLoaded) table.startServingSaved();
     const isCurrent = table.ageMs !== null && table.ageMs < limits.tableStaleMs;
-    if (isCurrent !== wasCurrent) logFreshness(deps, isCurrent);
-    wasCurrent = isCurrent;
+    const reason: string | null = isCurrent
+      ? null
+      : (deps.getOutageReason() ?? loggedReason ?? 'no response yet');
+    if (reason !== loggedReason) logFreshness(deps, reason);
+    loggedReason = reason;
+    if (table.inherited.size > 0 && !hadInherited) logInherited(deps);
+    hadInherited = table.inherited.size > 0;
     await pause(clock, pollIntervalMs, signal);
   }
 }
 
-function logFreshness({ logger, getOutageReason, table }: OutageDeps, isCurrent: boolean): void {
-  if (isCurrent) return logger.info({}, 'the table is current again');
+function logInherited({ adminAddress, logger, table }: OutageDeps): void {
+  logger.error(
+    { files: table.inherited.size, examples: [...table.inherited.keys()].slice(0, 3) },
+    `the cluster was founded again and lacks routes or static instances of the earlier one, which the gateway keeps using; put them back with: curl -s http://${adminAddress}/inherited | doozer import /`,
+  );
+}
+
+function logFreshness({ logger, table }: OutageDeps, reason: string | null): void {
+  if (reason === null) return logger.info({}, 'the table is current again');
   const ageSeconds = table.ageMs === null ? null : Math.round(table.ageMs / 1000);
   const message = table.isLoaded
     ? 'the cluster is not responding; using the last known table'
     : 'the cluster is not responding and there is no table yet';
-  logger.error({ ageSeconds, reason: getOutageReason() ?? 'no response yet' }, message);
+  logger.error({ ageSeconds, reason }, message);
 }
 
-/** Returns the addresses that accept connections. */
-async function findReachable(
+async function probeEach(
+  { probePort: probe = probePort }: OutageDeps,
   addresses: ReadonlySet<string>,
   signal: AbortSignal,
-): Promise<ReadonlySet<string>> {
-  const reachable = new Set<string>();
+): Promise<ReadonlyMap<string, ProbeResult>> {
+  const results = new Map<string, ProbeResult>();
   const remaining = addresses.values();
   const probeRemaining = async (): Promise<void> => {
     for (const address of remaining) {
       if (signal.aborted) return;
-      if ((await probePort(address, limits.tableProbeTimeoutMs)) === 'open') reachable.add(address);
+      results.set(address, await probe(address, limits.tableProbeTimeoutMs));
     }
   };
-  await Promise.all(Array.from({ length: limits.tableProbesMax }, probeRemaining));
-  return reachable;
+  const length = Math.min(addresses.size, limits.tableProbesMax);
+  await Promise.all(Array.from({ length }, probeRemaining));
+  return results;
 }

@@ -1,6 +1,8 @@
 import { connect } from 'node:net';
 import { parseHostPort } from '../../io/system/index.ts';
 
+export type ProbeResult = 'open' | 'closed' | 'silent';
+
 /** Error codes that indicate that the host itself is down. */
 const hostDownCodes: ReadonlySet<string | undefined> = new Set([
   'EHOSTDOWN',
@@ -13,7 +15,7 @@ const hostDownCodes: ReadonlySet<string | undefined> = new Set([
  * unreachable or does not respond within `ms`, and `closed` after any other error, such as a
  * refusal.
  */
-export function probePort(address: string, ms: number): Promise<'open' | 'closed' | 'silent'> {
+export function probePort(address: string, ms: number): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const socket = connect({ ...parseHostPort(address), timeout: ms });
     const end = (result: 'open' | 'silent') => () => {

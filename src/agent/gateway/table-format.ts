@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { decodeText, utf8 } from '../../base/index.ts';
+import { decodeText, isRecord, utf8 } from '../../base/index.ts';
 import type { ServiceFile } from '../../core/services/index.ts';
 
 /** Identifies the cluster that a table came from. */
@@ -18,6 +18,10 @@ export type SavedTable = {
   /** Instances that were recently deleted, and are still used while their service has no others. */
   readonly lapsing: readonly ServiceFile[];
   readonly routes: readonly ServiceFile[];
+  /** For each path in `lapsing`, how long after `confirmedAtMs` it may be held. Since 0.8.0. */
+  readonly holdMsByPath: Readonly<Record<string, number>>;
+  /** The paths in `services` and `routes` that only an earlier cluster had. Since 0.8.0. */
+  readonly inherited: readonly string[];
 };
 
 const format = 'doozer gateway table';
@@ -27,10 +31,9 @@ type FileLine = readonly [path: string, body: string, lease: number | null, atMs
 
 /** Serialises a table as a header line (format, version and checksum) and a line of JSON. */
 export function formatTable(table: SavedTable): string {
-  const { cluster, confirmedAtMs, lapsing, routes, services } = table;
+  const { lapsing, routes, services } = table;
   const rest = JSON.stringify({
-    cluster,
-    confirmedAtMs,
+    ...table,
     services: toFileLines(services),
     lapsing: toFileLines(lapsing),
     routes: toFileLines(routes),
@@ -53,10 +56,12 @@ export function parseTable(text: string): SavedTable | string {
   if (header.crc32 !== crc32(rest)) return 'the file is corrupt';
   const table = tryParseJson(rest);
   if (!isStoredTable(table)) return 'its checksum is correct, but its contents are malformed';
-  const { cluster, confirmedAtMs, ...files } = table;
+  const { cluster, confirmedAtMs, holdMsByPath = {}, inherited = [], ...files } = table;
   return {
     cluster,
     confirmedAtMs,
+    holdMsByPath,
+    inherited,
     services: files.services.map(toServiceFile),
     lapsing: files.lapsing.map(toServiceFile),
     routes: files.routes.map(toServiceFile),
@@ -64,15 +69,27 @@ export function parseTable(text: string): SavedTable | string {
 }
 
 type StoredTable = Pick<SavedTable, 'cluster' | 'confirmedAtMs'> &
+  Partial<Pick<SavedTable, 'holdMsByPath' | 'inherited'>> &
   Readonly<Record<'services' | 'lapsing' | 'routes', readonly FileLine[]>>;
 
 function isStoredTable(value: unknown): value is StoredTable {
-  const { cluster, confirmedAtMs, lapsing, routes, services } = asRecord(value);
+  const {
+    cluster,
+    confirmedAtMs,
+    holdMsByPath = {},
+    inherited = [],
+    lapsing,
+    routes,
+    services,
+  } = asRecord(value);
   const { epoch, id, name } = asRecord(cluster);
   return (
     [name, id, epoch].every((field) => typeof field === 'string') &&
     typeof confirmedAtMs === 'number' &&
     Number.isFinite(confirmedAtMs) &&
+    isRecord(holdMsByPath) &&
+    Object.values(holdMsByPath).every(Number.isFinite) &&
+    Array.isArray(inherited) &&
     [services, lapsing, routes].every((lines) => Array.isArray(lines) && lines.every(isFileLine))
   );
 }

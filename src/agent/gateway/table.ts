@@ -1,11 +1,17 @@
 import { InternalErrors, limits } from '../../base/index.ts';
-import { applyServiceChange, type ListingOrEvent, type WalkedFile } from '../../client/index.ts';
+import {
+  applyServiceChange,
+  type ListingOrEvent,
+  toServiceFile,
+  type WalkedFile,
+} from '../../client/index.ts';
 import { baseName, parsePath } from '../../core/paths/index.ts';
 import {
   anyHost,
   type Endpoint,
   type HostRoutes,
   inferServiceFromHost,
+  instanceFile,
   type ListedInstance,
   matchRoute,
   parseRoutes,
@@ -16,7 +22,10 @@ import {
   wildcardLabel,
 } from '../../core/services/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
+import { missedProbesMax } from './claim-rule.ts';
+import { AddressClaims, noHold } from './claims.ts';
 import { findLostAddresses } from './lost-instances.ts';
+import type { ProbeResult } from './probe-port.ts';
 import type { ServiceDirectory } from './service-directory.ts';
 import type { SavedTable, TableCluster } from './table-format.ts';
 
@@ -29,6 +38,9 @@ type TableDeps = {
   readonly domain: string;
 };
 
+/** A longer gap between two confirmations was an outage. */
+const confirmedStepMsMax = 3000;
+
 type HostFile = { readonly file: ServiceFile; readonly routes: HostRoutes };
 type TableSection = 'services' | 'routes';
 
@@ -40,6 +52,13 @@ export class GatewayTable implements ServiceDirectory {
   readonly #deps: TableDeps;
   readonly #errors: InternalErrors;
   #services: ServiceTable;
+  #claims: AddressClaims;
+  /** The routes and static instances that an earlier cluster had, and this one has never had. */
+  readonly #inheritedByPath = new Map<string, ServiceFile>();
+  /** True if the services in the table come from a cluster with another name than the current one. */
+  #isFromOtherCluster = false;
+  /** A clock that runs only while the cluster confirms the table. */
+  #clusterMs = 0;
   readonly #routeFileByHost = new Map<string, HostFile>();
   readonly #listeners = new Set<() => void>();
   readonly #lossListenersByService = new Map<string, Set<(address: string) => void>>();
@@ -52,18 +71,24 @@ export class GatewayTable implements ServiceDirectory {
    * never has.
    */
   #confirmedAtMs: number | null = null;
-  /**
-   * The addresses that responded to the last probe. `null` if no probe applies, so all addresses
-   * are used.
-   */
-  #reachableAddresses: ReadonlySet<string> | null = null;
-  /** Caches endpoint lists filtered by `#reachableAddresses`. */
-  #reachableEndpointsCache = new WeakMap<readonly Endpoint[], readonly Endpoint[]>();
+  /** True if all addresses have been probed since the table became stale. */
+  #isProbed = false;
 
   constructor(deps: TableDeps) {
     this.#deps = deps;
     this.#errors = deps.errors ?? new InternalErrors(deps);
-    this.#services = new ServiceTable(this.#errors);
+    [this.#services, this.#claims] = this.#createEmpty();
+  }
+
+  #createEmpty(): [ServiceTable, AddressClaims] {
+    const { clock, logger } = this.#deps;
+    const table = new ServiceTable(this.#errors);
+    const getContext = () => ({
+      nowMs: clock.now(),
+      clusterMs: this.#clusterMs,
+      isStale: this.#isProbed,
+    });
+    return [table, new AddressClaims({ table, logger, getContext })];
   }
 
   get isLoaded(): boolean {
@@ -81,23 +106,26 @@ export class GatewayTable implements ServiceDirectory {
 
   endpoints(service: string): readonly Endpoint[] | null {
     // A recent probe is better evidence than a stale health state.
-    if (this.#reachableAddresses !== null) return this.usableEndpoints(service, null);
+    if (this.#isProbed) return this.usableEndpoints(service, null);
     return this.#services.endpoints(service, this.#deps.clock.now());
   }
 
   usableEndpoints(service: string, tag: string | null): readonly Endpoint[] | null {
-    const all = this.#services.usableEndpoints(service, this.#deps.clock.now(), tag);
-    if (all === null || this.#reachableAddresses === null) return all;
-    const used =
-      this.#reachableEndpointsCache.get(all) ??
-      all.filter(({ address }) => this.#isReachable(address));
-    this.#reachableEndpointsCache.set(all, used);
-    return used;
+    return this.#services.usableEndpoints(service, this.#deps.clock.now(), tag);
   }
 
   instanceAddress(service: string, instance: string): string | null {
-    const address = this.#services.findInstanceAddress(service, instance);
-    return address !== null && this.#isReachable(address) ? address : null;
+    return this.#services.findInstanceAddress(service, instance);
+  }
+
+  /** The number of instances that are used although their leases have expired. */
+  get heldCount(): number {
+    return this.#claims.held.size;
+  }
+
+  /** The inherited files. It is empty while it is unknown which of them the cluster has. */
+  get inherited(): ReadonlyMap<string, ServiceFile> {
+    return this.#pendingSections.size > 0 ? new Map() : this.#inheritedByPath;
   }
 
   /**
@@ -150,16 +178,18 @@ export class GatewayTable implements ServiceDirectory {
   /**
    * Loads a saved table. It is not served until the cluster has updated it or `startServingSaved` is called.
    */
-  loadSaved({ cluster, confirmedAtMs, lapsing, routes, services }: SavedTable, atMs: number): void {
-    const now = this.#deps.clock.now();
+  loadSaved(saved: SavedTable, atMs: number): void {
+    const { cluster, confirmedAtMs, holdMsByPath, lapsing, routes, services } = saved;
+    const confirmedAt = this.#deps.clock.now() - Math.max(0, atMs - confirmedAtMs);
     this.#cluster = cluster;
-    this.#confirmedAtMs = now - Math.max(0, atMs - confirmedAtMs);
-    for (const file of services) this.#services.set(file);
-    for (const file of lapsing) {
-      this.#services.set(file);
-      this.#services.delete(file.path, this.#confirmedAtMs);
-    }
+    this.#confirmedAtMs = confirmedAt;
+    for (const file of [...services, ...lapsing]) this.#services.set(file);
+    for (const { path } of lapsing) this.#services.delete(path, confirmedAt);
+    for (const { path } of sortByTime([...services, ...lapsing]))
+      this.#observe(path, confirmedAt + (holdMsByPath[path] ?? noHold));
     for (const file of routes) this.#setHostRoutes(file);
+    const inherited = new Set(saved.inherited);
+    this.#inherit([...services, ...routes].filter(({ path }) => inherited.has(path)));
   }
 
   /**
@@ -179,7 +209,15 @@ export class GatewayTable implements ServiceDirectory {
     const { ageMs } = this;
     if (this.#cluster === null || ageMs === null || !this.#isLoaded) return null;
     this.#expireInstances();
+    const confirmedAt = this.#confirmedAtMs ?? 0;
+    const holds = [...this.#claims.all].flatMap(({ gone, id, missedProbeCount, service }) =>
+      gone === null || gone.holdEndMs === noHold || missedProbeCount >= missedProbesMax
+        ? []
+        : [[instanceFile(service, id), Math.round(gone.holdEndMs - confirmedAt)] as const],
+    );
     return {
+      holdMsByPath: Object.fromEntries(holds),
+      inherited: [...this.#inheritedByPath.keys()],
       cluster: this.#cluster,
       confirmedAtMs: Math.round(atMs - ageMs),
       services: [...this.#services.files()],
@@ -196,17 +234,17 @@ export class GatewayTable implements ServiceDirectory {
     return (this.ageMs ?? 0) > limits.tableTrustMs;
   }
 
-  instanceAddresses(): ReadonlySet<string> {
-    const all = this.list().flatMap(([, instances]) => instances);
-    return new Set(all.flatMap(({ instance }) => (instance === null ? [] : [instance.address])));
+  /** Returns the addresses that `review` needs probes of. `includesAll` is for a stale table. */
+  listAddressesToProbe(includesAll: boolean): ReadonlySet<string> {
+    return this.#claims.listAddressesToProbe(includesAll);
   }
 
-  /** Restricts a stale table to these addresses until the cluster confirms it again. */
-  restrictToReachable(reachable: ReadonlySet<string>): void {
-    if (!this.isStale) return;
-    this.#reachableAddresses = reachable;
-    this.#reachableEndpointsCache = new WeakMap();
-    this.#notify();
+  /** Decides again on the instances whose use depends on time or on probes. */
+  review(probes: ReadonlyMap<string, ProbeResult>, includesAll: boolean): void {
+    // The cluster may have responded during the probes.
+    const isProbed = includesAll && this.isStale;
+    this.#isProbed ||= isProbed;
+    if (this.#claims.review(probes, isProbed) || isProbed) this.#notify();
   }
 
   /** Starts following this cluster, from which nothing has been received yet. */
@@ -218,6 +256,11 @@ export class GatewayTable implements ServiceDirectory {
         { cluster: name, id, epoch },
         'switching the table to another cluster',
       );
+      this.#isFromOtherCluster ||= before.name !== name;
+      // No program writes these files again, so the gateway may have the last copy.
+      const isRefounded = before.name === name && before.id !== id && before.id !== '';
+      if (before.name !== name) this.#inheritedByPath.clear();
+      if (isRefounded) this.#inherit(this.#listPermanentFiles());
     }
     this.#cluster = cluster;
     this.#pendingSections = new Set(['services', 'routes']);
@@ -227,11 +270,14 @@ export class GatewayTable implements ServiceDirectory {
     const before = new Map(
       this.#watchedServices(change).map((name) => [name, this.instances(name)]),
     );
-    // Start empty, so that the instances of a stale table do not get the grace period of recently
-    // deleted ones.
-    if (change.kind === 'all' && this.isStale) this.#services = new ServiceTable(this.#errors);
-    applyServiceChange(this.#services, change, this.#deps.clock.now());
     const isAuthorlessDelete = change.kind === 'delete' && (change.by ?? null) === null;
+    if (change.kind === 'all') this.#replaceServices(change.files.map(toServiceFile));
+    else {
+      const nowMs = this.#deps.clock.now();
+      this.#inheritedByPath.delete(change.path);
+      applyServiceChange(this.#services, change, nowMs);
+      this.#observe(change.path, isAuthorlessDelete ? nowMs + limits.serviceHoldMs : noHold);
+    }
     for (const [name, instances] of before) {
       for (const address of findLostAddresses(instances, this.instances(name), isAuthorlessDelete))
         this.#notifyLoss(name, address);
@@ -239,12 +285,57 @@ export class GatewayTable implements ServiceDirectory {
     this.#onApplied('services', change);
   }
 
+  #replaceServices(listed: readonly ServiceFile[]): void {
+    const nowMs = this.#deps.clock.now();
+    // Start empty, so that the instances of a stale table do not get the grace period of recently
+    // deleted ones.
+    if (this.isStale) [this.#services, this.#claims] = this.#createEmpty();
+    const files = this.#withInherited(listed, '/service/');
+    const seenAtMs = this.#isFromOtherCluster ? null : this.#confirmedAtMs;
+    const holdEndMs = seenAtMs === null ? noHold : seenAtMs + limits.serviceHoldMs;
+    this.#isFromOtherCluster = false;
+    this.#services.replace(files, nowMs);
+    for (const { path } of sortByTime(files)) this.#observe(path);
+    for (const { id, service } of [...this.#claims.all])
+      this.#claims.observe(service, id, holdEndMs);
+  }
+
+  #observe(file: string, holdEndMs = noHold): void {
+    const path = parsePath(file);
+    const parsed = path && parseServicePath(path);
+    if (parsed?.isWeight === false) this.#claims.observe(parsed.service, parsed.id, holdEndMs);
+  }
+
+  #listPermanentFiles(): readonly ServiceFile[] {
+    const claims = [...this.#claims.all].filter(({ instance }) => instance.isStatic);
+    const statics = new Set<string>(claims.map(({ id, service }) => instanceFile(service, id)));
+    return [
+      ...[...this.#services.files()].filter(({ lease, path }) => !lease && statics.has(path)),
+      ...[...this.#routeFileByHost.values()].map(({ file }) => file),
+    ];
+  }
+
+  #inherit(files: readonly ServiceFile[]): void {
+    for (const file of files) this.#inheritedByPath.set(file.path, file);
+  }
+
+  /** Adds the inherited files below `prefix` to a listing, whose own files replace them for good. */
+  #withInherited(listed: readonly ServiceFile[], prefix: string): readonly ServiceFile[] {
+    for (const { path } of listed) this.#inheritedByPath.delete(path);
+    const inherited = [...this.#inheritedByPath.values()];
+    return [...listed, ...inherited.filter(({ path }) => path.startsWith(prefix))];
+  }
+
   applyRoutes(change: ListingOrEvent): void {
     if (change.kind === 'all') {
       this.#routeFileByHost.clear();
-      for (const file of change.files) this.#setHostRoutes(toRouteFile(file));
-    } else if (change.kind === 'set') this.#setHostRoutes(toRouteFile(change));
-    else this.#routeFileByHost.delete(routeFileHost(change.path));
+      for (const file of this.#withInherited(change.files.map(toRouteFile), '/route/'))
+        this.#setHostRoutes(file);
+    } else {
+      this.#inheritedByPath.delete(change.path);
+      if (change.kind === 'set') this.#setHostRoutes(toRouteFile(change));
+      else this.#routeFileByHost.delete(routeFileHost(change.path));
+    }
     this.#onApplied('routes', change);
   }
 
@@ -254,8 +345,13 @@ export class GatewayTable implements ServiceDirectory {
    */
   markCurrentAt(atMs: number): void {
     if (this.#pendingSections.size > 0) return;
+    const elapsedMs = Math.max(0, atMs - (this.#confirmedAtMs ?? atMs));
+    this.#clusterMs += Math.min(elapsedMs, confirmedStepMsMax);
     this.#confirmedAtMs = Math.max(atMs, this.#confirmedAtMs ?? atMs);
-    this.#reachableAddresses = null;
+    if (!this.#isProbed) return;
+    this.#isProbed = false;
+    this.#claims.review(new Map(), true);
+    this.#notify();
   }
 
   /**
@@ -264,10 +360,6 @@ export class GatewayTable implements ServiceDirectory {
   #expireInstances(): void {
     const now = this.#deps.clock.now();
     for (const name of this.#services.serviceNames()) this.#services.endpoints(name, now);
-  }
-
-  #isReachable(address: string): boolean {
-    return this.#reachableAddresses?.has(address) ?? true;
   }
 
   #onApplied(section: TableSection, { kind }: ListingOrEvent): void {
@@ -331,6 +423,9 @@ export class GatewayTable implements ServiceDirectory {
     if (!isTooMany) this.#routeFileByHost.set(host, { file, routes: isValid ? read : new Map() });
   }
 }
+
+const sortByTime = (files: readonly ServiceFile[]): readonly ServiceFile[] =>
+  [...files].sort((a, b) => (a.atMs ?? 0) - (b.atMs ?? 0));
 
 const toRouteFile = ({
   body,

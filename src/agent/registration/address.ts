@@ -18,7 +18,7 @@ import {
 
 /**
  * Parses a service's HOST:PORT from user input. A bare port or a wildcard address means this
- * machine: its externally reachable address, or loopback if `localOnly` is set.
+ * machine: loopback if `localOnly` is set, and otherwise a wildcard for `followOwnAddress`.
  *
  * @throws TypeError that explains what is wrong and what to use instead.
  */
@@ -43,9 +43,8 @@ export function parseServiceAddress(input: string, localOnly = false): string {
   const address = isPort ? `0.0.0.0:${port}` : parseAddress(text);
   if (address === null) throw invalid('use HOST:PORT, or just a port for this machine');
   if (localOnly && isWildcard(getAddressHost(address))) return `127.0.0.1:${port}`;
-  const [only, ...more] = listReachableAddresses(address);
-  if (more.length === 0) return only;
-  const all = [only, ...more];
+  const all = listReachableAddresses(address);
+  if (all.length === 1) return address;
   throw invalid(`this machine has ${all.length} addresses; use one of them: ${all.join(', ')}`);
 }
 

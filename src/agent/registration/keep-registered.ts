@@ -2,6 +2,7 @@ import { type ClusterError, errorMessage } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import type { Client, InstanceOptions, Registration } from '../../client/index.ts';
 import { onAbort } from '../../io/async/index.ts';
+import { followOwnAddress } from '../../io/system/index.ts';
 import { reachabilityWarning, resolveAddress } from './address.ts';
 import { monitorHealth, type ScheduledCheck } from './monitor-health.ts';
 import { stayConnected } from './stay-connected.ts';
@@ -36,11 +37,13 @@ export type RegisterPlan = {
  * `watchHealth`, ClusterError for a permanent rejection.
  */
 export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): Promise<void> {
-  const { advertisedAddress, check, cluster, instance, log, service } = plan;
-  let current: Pick<InstanceOptions, 'address' | 'state' | 'reason'> = {
-    address: await resolveAddress(advertisedAddress),
+  const { check, cluster, instance, log, service } = plan;
+  const getAdvertised = followOwnAddress(plan.advertisedAddress);
+  const getChecked = followOwnAddress(plan.checkAddress);
+  let current: Pick<InstanceOptions, 'address' | 'state' | 'reason' | 'portTaken'> = {
+    address: await resolveAddress(getAdvertised()),
   };
-  let checkAddress = await resolveAddress(plan.checkAddress);
+  let checkAddress = await resolveAddress(getChecked());
   const explanation = reachabilityWarning(current.address);
   if (explanation !== null) log(explanation);
   let registration: Registration | null = null;
@@ -50,14 +53,15 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
 
   const checkOnce = async (): Promise<string | null> => {
     try {
-      checkAddress = await resolveAddress(plan.checkAddress, checkAddress);
-      const address = await resolveAddress(advertisedAddress, current.address);
+      const checkName = getChecked();
+      checkAddress = await resolveAddress(checkName, checkAddress);
+      const address = await resolveAddress(getAdvertised(), current.address);
       if (address !== current.address) {
         current = { ...current, address };
         registration?.move(address);
         log(`${service} moved to ${address}`);
       }
-      return check && (await check.probe(checkAddress, plan.checkAddress, ended));
+      return check && (await check.probe(checkAddress, checkName, ended));
     } catch (error) {
       return errorMessage(error);
     }
@@ -72,7 +76,7 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
     registration = own;
     // The address and state may have changed during the request.
     own.move(current.address);
-    own.report(current.state ?? 'passing', current.reason);
+    own.report(current.state ?? 'passing', current.reason, current);
     wasRegistered = true;
     log(`${service} is registered as ${own.id} at ${current.address}`);
     plan.onRegistered?.(client, own.id, AbortSignal.any([connectionSignal, own.lost]));
@@ -96,11 +100,12 @@ export async function keepRegistered(plan: RegisterPlan, signal: AbortSignal): P
 
   // Wait for the first result, so that a service that is not up yet is never registered as passing.
   const firstResult = new Promise<void>((resolveFirst) => {
-    const report: Registration['report'] = (state, reason = '') => {
+    const report: Registration['report'] = (state, reason = '', more) => {
       const isFirst = current.state === undefined;
-      const shouldLog = state === 'failing' || (state === 'passing' && !isFirst);
-      current = { ...current, state, reason };
-      registration?.report(state, reason);
+      const isNew = state !== current.state || reason !== current.reason;
+      const shouldLog = isNew && (state === 'failing' || (state === 'passing' && !isFirst));
+      current = { ...current, state, reason, portTaken: more?.portTaken === true };
+      registration?.report(state, reason, more);
       if (shouldLog)
         log(state === 'failing' ? `${service} is failing: ${reason}` : `${service} is healthy`);
       resolveFirst();

@@ -12,6 +12,7 @@ import {
   when,
 } from '../../client/index.ts';
 import { formatInstance, instanceFile, singletonId } from '../../core/services/index.ts';
+import { followOwnAddress, identifyMachineAt } from '../../io/system/index.ts';
 import type { ClusterSnapshot } from '../run-loop/index.ts';
 import { type InstanceHealth, type Lease, mayResumeLock } from '../run-state/index.ts';
 import { resolveAddress } from './address.ts';
@@ -122,6 +123,8 @@ export class SingletonLock {
   #hasWaiters = false;
   #isDisconnected = false;
   /** The supervisor's latest state. */
+  readonly #getAddress: (() => string) | null;
+  #machine: string | undefined;
   #shown = {
     isWanted: false,
     problem: null as string | null,
@@ -134,6 +137,7 @@ export class SingletonLock {
     const { boot, cluster, hasSurvivor, localRecord, onFatal } = options;
     const stored = parseStoredLock(localRecord.read());
     this.#options = options;
+    this.#getAddress = options.service && followOwnAddress(options.service.advertisedAddress);
     this.#storedLock = stored && mayResumeLock(stored.boot, boot, hasSurvivor) ? stored : null;
     this.#lockPath = this.#storedLock?.path ?? '';
     // A later successor would take the lock of an earlier release for its own.
@@ -339,7 +343,10 @@ export class SingletonLock {
         }
         if (nowMs() - checkedAtMs > fileCheckIntervalMs) {
           checkedAtMs = nowMs();
-          if (service !== null) address = await resolveAddress(service.advertisedAddress, address);
+          if (this.#getAddress !== null) {
+            address = await resolveAddress(this.#getAddress(), address);
+            this.#machine = identifyMachineAt(address) ?? this.#machine;
+          }
           if (!(await this.#isPublished(client, lock))) published = '';
         }
         const text = this.#instanceText(address);
@@ -367,7 +374,10 @@ export class SingletonLock {
     const { lengthMs, service } = this.#options;
     if (service === null || address === null || this.#shown.health === null) return '';
     const options = { ...service.instance, ...this.#shown.health, address, lengthMs };
-    return formatInstance({ ...validateInstance(service.name, options).instance, isSingle: true });
+    return formatInstance(
+      { ...validateInstance(service.name, options).instance, isSingle: true },
+      this.#machine,
+    );
   }
 
   /** The path is the same on every machine, so that there are never two instances. */

@@ -15,9 +15,11 @@ export type ClusterListener = {
   readonly onFatal: (error: unknown) => void;
 };
 
+export type ReportedHealth = InstanceHealth & { readonly portTaken: boolean };
+
 /** The connection through which other machines see the state of the supervised program. */
 export type RunCluster = {
-  readonly reportHealth: (health: InstanceHealth | null) => void;
+  readonly reportHealth: (health: ReportedHealth | null) => void;
   /** `null` if several machines may run the program at once. */
   readonly lock: RunLock | null;
   /** Deregisters the run after its program has exited. */

@@ -30,6 +30,10 @@ export class ProgramHealth {
     this.#portOwnerCheck = port === null ? null : new PortOwnerCheck(port);
   }
 
+  get isPortTaken(): boolean {
+    return this.#portOwnerCheck?.isTaken ?? false;
+  }
+
   async probePortBeforeStart(): Promise<void> {
     await this.#portOwnerCheck?.probeBeforeStart();
   }

@@ -6,7 +6,7 @@
 // watchdog restart each other, and the program outlives both, but not its lease. They share state
 // only through the files of the run directory, whose format must stay compatible with release 0.2.0.
 export { runCheckCommand } from './check-command.ts';
-export type { ClusterListener, RunCluster } from './cluster.ts';
+export type { ClusterListener, ReportedHealth, RunCluster } from './cluster.ts';
 export type { RunView } from './control.ts';
 export {
   isSuccessorOverdue,

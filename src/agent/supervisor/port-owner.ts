@@ -24,6 +24,8 @@ const mayServeProgram = ({ isInContainer, name }: ListeningProcess): boolean =>
 
 /** Verifies that a successful health check was answered by the program, not by another process. */
 export class PortOwnerCheck {
+  /** True if another process had the port at the last check, or before the program's last start. */
+  isTaken = false;
   readonly #port: number;
   /** The port accepted connections before the program started, and has done so since. */
   #wasTakenBeforeStart = false;
@@ -41,6 +43,7 @@ export class PortOwnerCheck {
   async probeBeforeStart(): Promise<void> {
     this.#isStillOurs = null;
     this.#wasTakenBeforeStart = await acceptsConnections(this.#port);
+    this.isTaken = this.#wasTakenBeforeStart;
   }
 
   /** Takes the result of a check, and returns why the program is unhealthy, or null. */
@@ -48,11 +51,18 @@ export class PortOwnerCheck {
     failure: string | null,
     findOwn: () => readonly ProcessInfo[],
   ): Promise<string | null> {
-    if (failure !== null) {
+    if (failure !== null && !(await acceptsConnections(this.#port))) {
       this.#isStillOurs = null;
-      this.#wasTakenBeforeStart &&= await acceptsConnections(this.#port);
+      this.#wasTakenBeforeStart = false;
+      this.isTaken = false;
       return failure;
     }
+    const otherOwner = await this.#describeOtherOwner(findOwn);
+    this.isTaken = otherOwner !== null;
+    return failure ?? otherOwner;
+  }
+
+  async #describeOtherOwner(findOwn: () => readonly ProcessInfo[]): Promise<string | null> {
     if (this.#isStillOurs?.() === true) return null;
     const listeners = await findListeners(this.#port);
     const processes = findOwn();

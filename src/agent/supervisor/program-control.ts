@@ -60,6 +60,10 @@ export class ProgramProcesses implements ProgramControl {
     this.#program = deps.inheritedShell && adoptProgram(deps.inheritedShell, options.runDirectory);
   }
 
+  get isPortTaken(): boolean {
+    return this.#health.isPortTaken;
+  }
+
   start(token: number, signal: AbortSignal, mayStart: () => boolean): Promise<void> {
     const { output, record } = this.#deps;
     record.update({ health: null });

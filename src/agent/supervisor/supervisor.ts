@@ -257,7 +257,7 @@ export class Supervisor {
   }
 
   #show(state: RunState): void {
-    const { instance, phase } = state;
+    const { phase } = state;
     const shown = toShownState(state);
     this.#record.update({
       state: shown,
@@ -266,10 +266,15 @@ export class Supervisor {
       ...(shown === 'standby' && { health: null }),
       ...(phase.kind !== 'backingOff' && { nextStart: null }),
     });
-    this.#cluster?.reportHealth(instance);
+    this.#reportHealth(state);
     const problem = toHolderProblem(state, this.#data?.hasQuestion === true);
     this.#cluster?.lock?.update(wantsLock(state), problem);
     if (phase.kind === 'starting') this.#watchLease();
+  }
+
+  #reportHealth({ instance }: RunState): void {
+    const portTaken = instance?.state === 'failing' && this.#program.isPortTaken;
+    this.#cluster?.reportHealth(instance && { ...instance, portTaken });
   }
 
   #watchLease(): void {
@@ -287,6 +292,7 @@ export class Supervisor {
     if (lock) loop.dispatch({ kind: 'lease', lease: lock.lease, cluster: lock.cluster });
     if (order !== 'run') loop.dispatch({ kind: 'order', order, options });
     loop.tick();
+    this.#reportHealth(loop.state);
     this.#watchLease();
   }
 

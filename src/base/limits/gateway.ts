@@ -50,6 +50,13 @@ export const gatewayLimits = {
   tableProbeMs: 30_000,
   tableProbesMax: 200,
   tableProbeTimeoutMs: 1000,
+  /**
+   * How long a gateway uses the last instances of a service after their leases have expired, if they
+   * keep accepting connections.
+   */
+  serviceHoldMs: 3_600_000,
+  /** Instances at one address among which a gateway looks for conflicts. It ignores further ones. */
+  serviceRivalsMax: 32,
   /** Connections to a gateway's admin port. Further ones are closed. */
   adminConnectionsMax: 5100,
   /**
@@ -112,6 +119,8 @@ export const gatewayLimits = {
    * 504.
    */
   proxyResponseTimeoutMs: 300_000,
+  /** The time without a response after which the gateway probes the instance's port. */
+  proxyOverdueMs: 1500,
   /** How long a request waits for an available instance before it gets 503. */
   proxyWaitMs: 5000,
   /** Waiting requests per service. Further ones get 503 immediately. */

@@ -1,6 +1,7 @@
 import { limits, truncateForMessage } from '../../base/index.ts';
 import { validateInstance } from '../../client/index.ts';
 import { toServiceName } from '../../core/services/index.ts';
+import { listReachableAddresses } from '../../io/system/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { validateLeaseLength } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -24,7 +25,7 @@ export function parseInstanceFlags(
   ports: readonly string[],
 ) {
   const instance = {
-    id: lastGiven(flags, 'id') ?? toServiceName(advertised),
+    id: lastGiven(flags, 'id') ?? toServiceName(listReachableAddresses(advertised)[0]),
     lengthMs: validateLeaseLength(leaseLengthMs ?? limits.serviceLengthMs),
     tags: allGiven(flags, 'tag'),
     ports: Object.fromEntries(

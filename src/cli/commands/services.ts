@@ -44,11 +44,11 @@ export const services: Subcommand = {
 in that state.
 
   passing   receives requests
-  failing   fails its checks, and receives requests only while no other instance is passing
+  failing   fails its checks, and receives requests only while no other instance is passing and no other program has its port
   draining  is shutting down, and receives no new requests
   out       was taken out of rotation with --weight 0
   gone      disappeared without deregistering; for a while it is used if there is no other instance
-  ignored   has an invalid file; the last column gives the reason
+  ignored   has an invalid file, or the gateway doubts its address; the last column gives the reason
 
   doozer services --weight 0 web i-7    takes an instance out of rotation until its weight is set back to 100
   doozer services --weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000

@@ -1,5 +1,6 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, truncateForMessage } from '../../base/index.ts';
+import { followOwnAddress } from '../../io/system/index.ts';
 import { parseChecks } from '../arguments/check-options.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
 import { allGiven, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
@@ -55,14 +56,17 @@ export async function createChecks(
   const { monitorHealth } = await import('../../agent/registration/index.ts');
   // Some programs listen on 127.0.0.1, others on ::1.
   const here = `localhost:${port}`;
-  const at = address ?? here;
+  const getAddress = followOwnAddress(address ?? here);
   return {
     watchHealth:
       check &&
       ((report, verify, signal) => {
         const reportState = (state: string, reason?: string) =>
           report(state === 'passing' ? state : 'failing', reason);
-        const probe = async () => verify(await check.probe(at, at, signal));
+        const probe = async () => {
+          const at = getAddress();
+          return verify(await check.probe(at, at, signal));
+        };
         return monitorHealth(probe, reportState, signal, check.schedule);
       }),
     port: check === null || port === null ? null : Number(port),

@@ -1,14 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { RegisterPlan } from '../../agent/registration/index.ts';
-import type { InstanceHealth } from '../../agent/run-state/index.ts';
 import type {
   ClusterListener,
+  ReportedHealth,
   RunCluster,
   RunDirectory,
   RunPlan,
 } from '../../agent/supervisor/index.ts';
 import { ClusterError } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
+import type { Registration } from '../../client/index.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parseInstanceFlags, withUsageErrors } from '../arguments/instance.ts';
 import { CliError } from '../output/cli-error.ts';
@@ -130,13 +132,13 @@ async function parseService(context: CommandContext, name: string, port: string)
 function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watchHealth'>): RunCluster {
   const stop = new AbortController();
   const { signal } = stop;
-  let last: InstanceHealth | null = null;
-  let report: (state: InstanceHealth['state'], reason: string) => void = () => undefined;
+  let last: ReportedHealth | null = null;
+  let report: Registration['report'] = () => undefined;
   const keep = async (): Promise<void> => {
     const { keepRegistered } = await import('../../agent/registration/index.ts');
-    const watchHealth: RegisterPlan['watchHealth'] = (lastMessage) => {
-      report = lastMessage;
-      if (last !== null) lastMessage(last.state, last.reason);
+    const watchHealth: RegisterPlan['watchHealth'] = (given) => {
+      report = given;
+      if (last !== null) report(last.state, last.reason, last);
     };
     let lastLoggedMessage = '';
     while (!signal.aborted) {
@@ -155,9 +157,9 @@ function startRegistration(plan: Omit<RegisterPlan, 'check' | 'watchHealth'>): R
   const kept = keep();
   return {
     reportHealth: (health) => {
-      if (health === null || health === last) return;
+      if (health === null || isDeepStrictEqual(health, last)) return;
       last = health;
-      report(health.state, health.reason);
+      report(health.state, health.reason, health);
     },
     lock: null,
     close: () => {

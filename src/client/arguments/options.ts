@@ -334,6 +334,7 @@ export const instanceRules = {
     'state',
     'reason',
     'lengthMs',
+    'portTaken',
   ],
   unrelatedNames: ['stage', 'stats'],
 } as const satisfies OptionRules;

@@ -5,7 +5,11 @@ import { getEventListeners } from 'node:events';
 import { uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
-import { listReachableAddresses } from '../../io/addresses/index.ts';
+import {
+  followOwnAddress,
+  identifyMachineAt,
+  listReachableAddresses,
+} from '../../io/addresses/index.ts';
 import type { Clock, Dial, TlsFiles, TlsTexts } from '../../io/interfaces/index.ts';
 import { createClientTlsLoader } from '../../io/tls/index.ts';
 import { type ConnectionPurpose, purposeHeader } from '../../protocol/native/index.ts';
@@ -247,7 +251,11 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     closed: () => clearInterval(keepProcessAlive),
     warn: emitWarning,
     lockContext: new AsyncLocalStorage<readonly HeldLock[]>(),
-    listReachable: (address: string) => listReachableAddresses(address),
+    ownAddresses: {
+      listReachable: listReachableAddresses,
+      follow: followOwnAddress,
+      identify: identifyMachineAt,
+    },
     hasAbortListener,
     secretAdvice: adviseOnSecret(process.env),
     privateFiles,

@@ -3,16 +3,29 @@ import { isRecord } from '../../base/index.ts';
 import { normaliseInstanceAddress } from '../../core/services/index.ts';
 import { warn } from '../warnings.ts';
 
-/** Returns the addresses at which other machines reach a listener on `address`, which may be a wildcard. */
-export type ListReachable = (address: string) => readonly [string, ...string[]];
+/** The addresses of the machine on which the client runs. */
+export type OwnAddresses = {
+  /** Returns the addresses at which other machines reach a listener on `address`, which may be a wildcard. */
+  readonly listReachable: (address: string) => readonly [string, ...string[]];
+  /** Returns a function that gives the current one of those. */
+  readonly follow: (address: string) => () => string;
+  /** Returns an id of this machine, if it has that address. */
+  readonly identify: (address: string) => string | undefined;
+};
+
+export const unknownOwnAddresses: OwnAddresses = {
+  listReachable: (address) => [address],
+  follow: (address) => () => address,
+  identify: () => undefined,
+};
 
 /**
- * Returns the IP:PORT of an instance that has an `address`, a `port` or both, as `server.address()`
- * does. A wildcard stands for this machine, as in `doozer register`.
+ * Returns a function that gives the IP:PORT of an instance that has an `address`, a `port` or both, as
+ * `server.address()` does. A wildcard stands for this machine, as in `doozer register`.
  *
  * @throws TypeError.
  */
-export function resolveInstanceAddress(instance: unknown, listReachable: ListReachable): string {
+export function followInstanceAddress(instance: unknown, own: OwnAddresses): () => string {
   const { address, host, port } = isRecord(instance) ? instance : {};
   if (address === undefined && port === undefined)
     throw new TypeError('Cannot register: the instance needs a "port", or an "address" as IP:PORT');
@@ -20,13 +33,13 @@ export function resolveInstanceAddress(instance: unknown, listReachable: ListRea
     throw new TypeError('There is no option "host"; did you mean "address"?');
   const whole = typeof address === 'string' ? normaliseInstanceAddress(address) : null;
   const listening = whole ?? joinHostAndPort(address, port);
-  const all = listReachable(listening);
-  if (all.length === 1) return all[0];
+  const all = own.listReachable(listening);
+  if (all.length === 1) return own.follow(listening);
   const ambiguity = `this machine has ${all.length} addresses; pass one of them as "address": ${all.join(', ')}`;
   if (whole === null) throw new TypeError(`Cannot register ${listening}: ${ambiguity}`);
   // Programs for 0.5.0 and earlier pass a wildcard in this form, and must not fail.
   warn(`${listening} is registered as ${all[0]}, but ${ambiguity}`);
-  return all[0];
+  return own.follow(listening);
 }
 
 function joinHostAndPort(address: unknown, port: unknown): string {

@@ -29,11 +29,14 @@ import { isRetryable } from '../transport/reply-errors.ts';
 import { retryDelayMs } from '../transport/retry-delay.ts';
 import type { ClientDeps, EventOptions, GrantOptions, Reading, WatchOptions } from '../types.ts';
 import { warnEachTime } from '../warnings.ts';
-import { type ListReachable, resolveInstanceAddress } from './instance-address.ts';
+import { followInstanceAddress, type OwnAddresses } from './instance-address.ts';
 
 /** The instance to register. Only `address` is required. */
 export type InstanceOptions = Partial<
-  Pick<Instance, 'ports' | 'tags' | 'version' | 'meta' | 'state' | 'reason' | 'lengthMs'>
+  Pick<
+    Instance,
+    'ports' | 'tags' | 'version' | 'meta' | 'state' | 'reason' | 'lengthMs' | 'portTaken'
+  >
 > & {
   /** The IP:PORT at which clients reach the instance. `0.0.0.0` and `::` stand for this machine. */
   readonly address: string;
@@ -53,9 +56,14 @@ export type Registration = {
   readonly id: string;
   /**
    * Sets the instance's state, with an optional human-readable `reason`. The state is written as
-   * soon as the cluster is reachable. A `draining` instance receives no new requests.
+   * soon as the cluster is reachable. A `draining` instance receives no new requests, and neither
+   * does one with `portTaken`, even if no other is passing.
    */
-  readonly report: (state: InstanceState, reason?: string) => void;
+  readonly report: (
+    state: InstanceState,
+    reason?: string,
+    more?: Pick<Instance, 'portTaken'>,
+  ) => void;
   /** Changes the instance's IP:PORT and keeps its id. */
   readonly move: (address: string) => void;
   /**
@@ -87,7 +95,7 @@ type RegistrationDeps = {
   readonly prng: Prng;
   readonly keepAlives: Pick<ClientKeepAlives, 'add' | 'remove'>;
   readonly leases: Pick<ClientLeases, 'release'>;
-  readonly listReachable: ListReachable;
+  readonly ownAddresses: OwnAddresses;
   readonly hasAbortListener?: ClientDeps['hasAbortListener'];
 };
 
@@ -144,6 +152,8 @@ export class ActiveRegistration implements Registration {
   readonly #lostController = new AbortController();
   #id: string;
   #instance: Instance;
+  #getAddress: () => string;
+  #machine: string | undefined;
   /** The lease id, or 0 if there is no usable lease. */
   #leaseId = 0;
   #hadLease = false;
@@ -162,12 +172,15 @@ export class ActiveRegistration implements Registration {
     deps: RegistrationDeps,
     service: string,
     { id, instance }: { readonly id: string; readonly instance: Instance },
+    getAddress: () => string,
   ) {
     this.#client = client;
     this.#deps = deps;
     this.service = service;
     this.#id = id;
     this.#instance = instance;
+    this.#getAddress = getAddress;
+    this.#machine = deps.ownAddresses.identify(instance.address);
     bindMethods(this);
   }
 
@@ -185,17 +198,30 @@ export class ActiveRegistration implements Registration {
     return this.#endController.signal;
   }
 
-  report(state: InstanceState, reason = ''): void {
+  report(state: InstanceState, reason = '', more?: Pick<Instance, 'portTaken'>): void {
     // Readers would ignore a file with an invalid state, and the instance would vanish.
     const parsed = parseInstance(utf8(JSON.stringify({ address: this.#instance.address, state })));
     if (typeof parsed === 'string') throw new TypeError(`Cannot report: ${parsed}`);
-    this.#instance = { ...this.#instance, state, reason: reason.slice(0, reasonLengthMax) };
+    const portTaken = more?.portTaken === true;
+    this.#instance = {
+      ...this.#instance,
+      state,
+      reason: reason.slice(0, reasonLengthMax),
+      portTaken,
+    };
     this.#wakeSyncLoop();
   }
 
   move(address: string): void {
-    const resolved = resolveInstanceAddress({ address }, this.#deps.listReachable);
-    this.#instance = { ...this.#instance, address: resolved };
+    this.#getAddress = followInstanceAddress({ address }, this.#deps.ownAddresses);
+    this.#updateAddress();
+  }
+
+  #updateAddress(): void {
+    const address = this.#getAddress();
+    if (address === this.#instance.address) return;
+    this.#instance = { ...this.#instance, address };
+    this.#machine = this.#deps.ownAddresses.identify(address);
     this.#wakeSyncLoop();
   }
 
@@ -278,7 +304,7 @@ export class ActiveRegistration implements Registration {
   }
 
   get #desiredBody(): string {
-    return formatInstance(this.#instance);
+    return formatInstance(this.#instance, this.#machine);
   }
 
   get #path(): string {
@@ -325,9 +351,10 @@ export class ActiveRegistration implements Registration {
   }
 
   async #writeInstanceFile(): Promise<void> {
-    const text = this.#desiredBody;
     const path = this.#path;
     if (this.#leaseId === 0) await this.#grantLease();
+    this.#updateAddress();
+    const text = this.#desiredBody;
     const lease = this.#leaseId;
     if (this.#isEnded || lease === 0) return;
     try {
@@ -363,6 +390,7 @@ export class ActiveRegistration implements Registration {
       // millisecond of rounding.
       onRenewed: (goodUntilMs, sentAtMs) => {
         if (goodUntilMs - sentAtMs < lengthMs - 2) this.#dropLease(id);
+        this.#updateAddress();
       },
       markLost: () => this.#dropLease(id),
     });

@@ -33,6 +33,10 @@ export type Instance = {
   readonly isSingle: boolean;
   /** The length of its lease, or the default if the file does not specify one. */
   readonly lengthMs: number;
+  /** True if another program listens at `address`. The instance then gets no requests at all. */
+  readonly portTaken?: boolean;
+  /** Identifies the machine that had `address` when it registered the instance. */
+  readonly machine?: string;
 };
 
 const states: readonly string[] = ['passing', 'failing', 'draining'] satisfies InstanceState[];
@@ -55,7 +59,7 @@ export function parseInstance(body: Uint8Array): Instance | string {
 }
 
 /** Serialises an instance, omitting fields that have their default values. */
-export function formatInstance(instance: Instance): string {
+export function formatInstance(instance: Instance, machine = instance.machine): string {
   const { address, isSingle, isStatic, lengthMs, meta, ports, reason, state, tags, version } =
     instance;
   return JSON.stringify({
@@ -69,6 +73,8 @@ export function formatInstance(instance: Instance): string {
     ...(isStatic && { static: true }),
     ...(isSingle && { single: true }),
     ...(lengthMs !== limits.serviceLengthMs && { lengthMs }),
+    ...(instance.portTaken === true && { portTaken: true }),
+    machine,
   });
 }
 
@@ -134,6 +140,9 @@ function readInstance(json: unknown): Instance | string {
     isStatic: rest.static ?? false,
     isSingle: rest.single ?? false,
     lengthMs: Math.min(rest.lengthMs ?? limits.serviceLengthMs, limits.leaseLengthMsMax),
+    // Releases up to 0.7.0 ignore these fields, so another type does not invalidate the file.
+    ...(rest.portTaken === true && { portTaken: true }),
+    ...(isString(rest.machine) && { machine: rest.machine }),
   };
 }
 

@@ -66,5 +66,6 @@ export function explainInstance(
     ['passing', 'failing'].includes(listedState(listed)) &&
     excludedAddresses.has(instance?.address ?? '');
   const shadow = isShadowed && 'gets no requests: another instance drains this address';
-  return trouble ?? [shadow, instance?.reason, weightError].filter(Boolean).join('; ');
+  const taken = instance?.portTaken === true && 'another program has its port';
+  return trouble ?? [shadow, taken, instance?.reason, weightError].filter(Boolean).join('; ');
 }

@@ -57,9 +57,13 @@ type InstanceEntry = {
   readonly file: ServiceFile;
   readonly instance: Instance | null;
   readonly trouble: string | null;
-  /** When the file was deleted, by the caller's clock, or `null` if it still exists. */
-  deletedAtMs: number | null;
+  /** When a deleted instance stops being a fallback, or `null` if its file still exists. */
+  fallbackEndMs: number | null;
+  /** The reason that was given to `exclude`. */
+  exclusion: string | null;
 };
+
+type ValidEntry = InstanceEntry & { readonly instance: Instance };
 
 /** `endpoints` is the passing subset of `usable`, or all of `usable` if none is passing. */
 type EndpointSet = {
@@ -85,7 +89,8 @@ const never = Number.POSITIVE_INFINITY;
  *
  * If several instances register one address, `draining` takes precedence, then `passing`. If no
  * instance is passing, the failing ones are used. An instance that disappears without draining
- * remains a fallback for one more lease length, while there are no others.
+ * remains a fallback for one more lease length, while there are no others. An instance whose port
+ * another program has taken is never used.
  */
 export class ServiceTable {
   readonly #services = new Map<string, ServiceRecord>();
@@ -137,7 +142,7 @@ export class ServiceTable {
     const { id, isWeight, service: name } = parsed;
     const service = this.#services.get(name) ?? newService();
     const known = isWeight ? undefined : service.instancesById.get(id);
-    if (known !== undefined && known.deletedAtMs === null && isUnchanged(known.file, file)) {
+    if (known !== undefined && known.fallbackEndMs === null && isUnchanged(known.file, file)) {
       // After an outage all files are delivered again, and almost all are unchanged.
       service.instancesById.set(id, { ...known, file });
       return null;
@@ -153,7 +158,8 @@ export class ServiceTable {
       service.instancesById.set(id, {
         file,
         ...this.#parseInstanceFile(name, id, file),
-        deletedAtMs: null,
+        fallbackEndMs: null,
+        exclusion: null,
       });
     service.endpointsByTag.clear();
     return name;
@@ -180,8 +186,8 @@ export class ServiceTable {
     if (parsed === null || service === undefined) return null;
     const { id, isWeight, service: name } = parsed;
     const entry = isWeight ? undefined : service.instancesById.get(id);
-    if (entry?.deletedAtMs !== undefined && entry.deletedAtMs !== null) return null;
-    if (entry !== undefined && mayLinger(entry)) entry.deletedAtMs = nowMs;
+    if (entry !== undefined && entry.fallbackEndMs !== null) return null;
+    if (entry?.instance && mayLinger(entry)) entry.fallbackEndMs = nowMs + entry.instance.lengthMs;
     else if ((isWeight ? service.weightFilesById : service.instancesById).delete(id))
       this.#fileCount--;
     service.endpointsByTag.clear();
@@ -192,8 +198,8 @@ export class ServiceTable {
   /** Yields the files that currently exist. */
   *files(): Generator<ServiceFile, void> {
     for (const { instancesById, weightFilesById } of this.#services.values()) {
-      for (const { file, deletedAtMs } of instancesById.values())
-        if (deletedAtMs === null) yield file;
+      for (const { file, fallbackEndMs } of instancesById.values())
+        if (fallbackEndMs === null) yield file;
       yield* weightFilesById.values();
     }
   }
@@ -201,18 +207,44 @@ export class ServiceTable {
   /** Yields the deleted files whose instances are still fallbacks. */
   *deletedFallbackFiles(): Generator<ServiceFile, void> {
     for (const { instancesById } of this.#services.values()) {
-      for (const { file, deletedAtMs } of instancesById.values())
-        if (deletedAtMs !== null) yield file;
+      for (const { file, fallbackEndMs } of instancesById.values())
+        if (fallbackEndMs !== null) yield file;
     }
   }
 
-  /**
-   * Returns the address of an instance in any state, or `null` if there is no valid instance with
-   * this id.
-   */
+  /** Returns a valid instance in any state, even if it is excluded, or `null`. */
+  findInstance(name: string, id: string): Readonly<ValidEntry> | null {
+    const entry = this.#services.get(name)?.instancesById.get(id);
+    return entry !== undefined && isValid(entry) ? entry : null;
+  }
+
+  /** Returns the address of an instance in any state, or `null` if the instance must not be used. */
   findInstanceAddress(name: string, id: string): string | null {
     const entry = this.#services.get(name)?.instancesById.get(id);
-    return entry?.trouble === null ? (entry.instance?.address ?? null) : null;
+    return entry !== undefined && isEligible(entry) ? entry.instance.address : null;
+  }
+
+  /** Ignores an instance until its file changes, or until this is called with `null`. */
+  exclude(name: string, id: string, reason: string | null): void {
+    this.#updateEntry(name, id, 'exclusion', reason);
+  }
+
+  /** Changes when a deleted instance stops being a fallback. */
+  setFallbackEnd(name: string, id: string, endMs: number): void {
+    this.#updateEntry(name, id, 'fallbackEndMs', endMs);
+  }
+
+  #updateEntry<Key extends 'exclusion' | 'fallbackEndMs'>(
+    name: string,
+    id: string,
+    key: Key,
+    value: InstanceEntry[Key],
+  ): void {
+    const service = this.#services.get(name);
+    const entry = service?.instancesById.get(id);
+    if (entry === undefined || entry[key] === value) return;
+    entry[key] = value;
+    service?.endpointsByTag.clear();
   }
 
   /**
@@ -274,8 +306,7 @@ export class ServiceTable {
     const service = this.#services.get(name);
     if (service === undefined) return;
     for (const [id, entry] of service.instancesById) {
-      const { deletedAtMs, instance } = entry;
-      if (deletedAtMs === null || deletedAtMs + (instance?.lengthMs ?? 0) > nowMs) {
+      if ((entry.fallbackEndMs ?? never) > nowMs) {
         yield toListed(id, entry, service.weightFilesById.get(id));
       } else {
         service.instancesById.delete(id);
@@ -288,9 +319,8 @@ export class ServiceTable {
   #evictExpired(service: ServiceRecord, nowMs: number): void {
     const { endpointsByTag, instancesById } = service;
     let untilMs = never;
-    for (const [id, { deletedAtMs, instance }] of instancesById) {
-      if (deletedAtMs === null) continue;
-      const endMs = deletedAtMs + (instance?.lengthMs ?? 0);
+    for (const [id, { fallbackEndMs: endMs }] of instancesById) {
+      if (endMs === null) continue;
       if (endMs > nowMs) untilMs = Math.min(untilMs, endMs);
       else {
         instancesById.delete(id);
@@ -308,16 +338,16 @@ export class ServiceTable {
 
 const toListed = (
   id: string,
-  { file, deletedAtMs, instance, trouble }: InstanceEntry,
+  { exclusion, fallbackEndMs, file, instance, trouble }: InstanceEntry,
   weight: ServiceFile | undefined,
 ): ListedInstance => ({
   id,
   instance,
-  trouble,
+  trouble: trouble ?? exclusion,
   weight: getWeight(weight),
   ...getWeightError(weight),
   sinceMs: file.atMs,
-  isGone: deletedAtMs !== null,
+  isGone: fallbackEndMs !== null,
 });
 
 const isUnchanged = (a: ServiceFile, b: ServiceFile): boolean =>
@@ -356,8 +386,14 @@ function validateInstance(
   return { instance, trouble: problem };
 }
 
-const mayLinger = ({ instance, trouble }: InstanceEntry): boolean =>
-  instance !== null && trouble === null && instance.state !== 'draining' && !instance.isSingle;
+const isValid = (entry: InstanceEntry): entry is ValidEntry =>
+  entry.instance !== null && entry.trouble === null;
+
+const isEligible = (entry: InstanceEntry): entry is ValidEntry =>
+  isValid(entry) && entry.instance.portTaken !== true && entry.exclusion === null;
+
+const mayLinger = (entry: InstanceEntry): boolean =>
+  isEligible(entry) && entry.instance.state !== 'draining' && !entry.instance.isSingle;
 
 const getWeight = (file: ServiceFile | undefined): number =>
   (file && parseWeight(file.body)) ?? defaultWeight;
@@ -373,7 +409,7 @@ function computeEndpoints(
   { instancesById, weightFilesById }: ServiceRecord,
   tag: string | null,
 ): EndpointSet {
-  const present = [...instancesById].filter(([, { deletedAtMs }]) => deletedAtMs === null);
+  const present = [...instancesById].filter(([, { fallbackEndMs }]) => fallbackEndMs === null);
   const usablePresent = selectUsable(present, weightFilesById, tag);
   const usable =
     usablePresent.length > 0
@@ -389,9 +425,9 @@ function selectUsable(
   tag: string | null,
 ): readonly Endpoint[] {
   const byAddress = new Map<string, Endpoint>();
-  for (const [id, { instance, trouble }] of entries) {
-    if (instance === null || trouble !== null) continue;
-    const { address, meta, ports, state, tags, version } = instance;
+  for (const [id, entry] of entries) {
+    if (!isEligible(entry)) continue;
+    const { address, meta, ports, state, tags, version } = entry.instance;
     const weight = getWeight(weights.get(id));
     const other = byAddress.get(address);
     // The instance with the winning state supplies the other fields. Ties go to the lowest id.

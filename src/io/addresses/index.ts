@@ -9,3 +9,4 @@ export {
   stripHostBrackets,
 } from './host-port.ts';
 export { listLocalAddresses, listReachableAddresses } from './local-addresses.ts';
+export { followOwnAddress, identifyMachineAt } from './own-address.ts';

@@ -6,9 +6,11 @@
 // descriptors only delays an operation.
 
 export {
+  followOwnAddress,
   formatHostPort,
   getAddressHost,
   getAddressPort,
+  identifyMachineAt,
   isLoopback,
   isWildcard,
   listLocalAddresses,

@@ -12,7 +12,7 @@ function read(table: unknown) {
 }
 
 test('reads a table with a correct checksum', () => {
-  expect(read(valid)).toEqual(valid);
+  expect(read(valid)).toEqual({ ...valid, holdMsByPath: {}, inherited: [] });
 });
 
 test.each([

@@ -67,7 +67,10 @@ test('notifies a listener of each change until it unsubscribes', () => {
 });
 
 test('expires a vanished instance even if its service is never looked up', async () => {
-  const { clock, remove, table } = createTable({ '/service/web/a': web, '/service/db/a': web });
+  const { clock, remove, table } = createTable({
+    '/service/web/a': web,
+    '/service/db/a': { address: '10.0.0.6:80' },
+  });
   remove('/service/web/a');
   expect(table.toSavedTable(0)?.lapsing).toHaveLength(1);
   expect(table.list()).toHaveLength(2);

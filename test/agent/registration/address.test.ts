@@ -3,7 +3,7 @@ import {
   parseAdvertisedAddress,
   parseServiceAddress,
 } from '../../../src/agent/registration/index.ts';
-import { listReachableAddresses } from '../../../src/io/system/index.ts';
+import { followOwnAddress, listReachableAddresses } from '../../../src/io/system/index.ts';
 
 describe('the address of a service', () => {
   it.each([
@@ -17,7 +17,7 @@ describe('the address of a service', () => {
   it.each(['8080', ':8080', '0.0.0.0:8080', '[::]:8080'])('%s means this machine', (input) => {
     expect(parseServiceAddress(input, true)).toBe('127.0.0.1:8080');
     const all = listReachableAddresses('0.0.0.0:8080');
-    if (all.length === 1) expect(parseServiceAddress(input)).toBe(all[0]);
+    if (all.length === 1) expect(followOwnAddress(parseServiceAddress(input))()).toBe(all[0]);
     else expect(() => parseServiceAddress(input)).toThrow('use one of them');
   });
 

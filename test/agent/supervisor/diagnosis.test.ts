@@ -68,6 +68,8 @@ describe('a port that another process holds', () => {
     const owner = new PortOwnerCheck(port);
     await owner.probeBeforeStart();
     await listen(port);
+    expect(await owner.verify('status 404', () => [])).toBe('status 404');
+    expect(owner.isTaken).toBe(true);
     expect(await owner.verify(null, () => [])).toContain(`held by process ${process.pid} `);
   });
 });

@@ -86,6 +86,17 @@ describe('endpoint selection', () => {
     expect(answering()).toEqual([]);
   });
 
+  it('never uses an instance whose port is taken, which leaves others at its address alone', () => {
+    const { answering, gone, set, table } = tableOf({
+      'web/a': at(1, { state: 'failing', portTaken: true }),
+    });
+    expect([answering(), table.findInstanceAddress('web', 'a')]).toEqual([[], null]);
+    set('web/b', at(1, { state: 'failing' }));
+    expect(answering()).toEqual(['10.0.0.1:80*100']);
+    gone('web/a', 0);
+    expect(table.instances('web')).toMatchObject([{ id: 'b' }]);
+  });
+
   it('applies weights, and excludes an instance with weight 0', () => {
     const { answering, gone, set } = tableOf({
       'web/a': at(1),

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type InternalErrors, limits } from '../../../base/index.ts';
+import { pause } from '../../../io/async/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { RequestBody } from './body.ts';
 import type { RequestHead } from './head.ts';
@@ -211,9 +212,49 @@ export class Exchange implements ConnectionUser {
     if (this.#responseProgress !== 'nothing') return;
     // The response timeout starts only after the upload, which may take longer.
     this.#connectOrResponseTimer = setTimeout(
-      () => this.#runCatching(this.#onTimeout),
-      timeouts.answerMs,
+      () => this.#runCatching(this.#onOverdue),
+      Math.min(timeouts.overdueMs, timeouts.answerMs),
     );
+  }
+
+  #onOverdue(): void {
+    const { answerMs, overdueMs } = this.#deps.timeouts;
+    if (answerMs <= overdueMs) return this.#onTimeout();
+    const onTimeout = (): void => this.#runCatching(this.#onTimeout);
+    this.#connectOrResponseTimer = setTimeout(onTimeout, answerMs - overdueMs);
+    this.#leaveIfSilent().catch((error: unknown) => this.onException(error));
+  }
+
+  /**
+   * TCP keep-alive is off while a request is unacknowledged, so it would hang on a dead link. One answered
+   * probe shows that the request has arrived. A server with a full backlog is silent too, so the request
+   * stays unless another instance can take it.
+   */
+  async #leaveIfSilent(): Promise<void> {
+    const { clock, service, timeouts } = this.#deps;
+    const [connection, instance] = [this.#connection, this.#instance];
+    const isWaiting = (): boolean =>
+      this.#connection === connection && this.#responseProgress === 'nothing';
+    let sinceMs = clock.now() - timeouts.overdueMs;
+    while (instance?.isDeregistered === false && isWaiting()) {
+      const probedAtMs = clock.now();
+      if (!(await service.checkSilence(instance, sinceMs)) || !isWaiting() || !this.#canRetry())
+        return;
+      const other = service.pickInstance(this.#triedInstances);
+      if (other?.isReady(clock.now()) === true && this.#retryAt(other)) return;
+      sinceMs = probedAtMs;
+      await pause(clock, timeouts.overdueMs);
+    }
+  }
+
+  /** Abandons the current attempt for a last one. Returns false if the retry budget is exhausted. */
+  #retryAt(instance: ProxiedInstance): boolean {
+    if (!this.#deps.service.tryChargeRetry()) return false;
+    this.#abortAttempt();
+    this.#relay.flush();
+    this.#isLastRetry = true;
+    this.#connect(instance);
+    return true;
   }
 
   onFailure(error: Error): void {
@@ -276,12 +317,7 @@ export class Exchange implements ConnectionUser {
     service.recordResponse(instance, status);
     if (status === 503 && fieldValue(rawHeaders, 'retry-after') === null && this.#canRetry()) {
       const other = service.pickInstance(this.#triedInstances);
-      if (other !== null && service.tryChargeRetry()) {
-        this.#abortAttempt();
-        this.#relay.flush();
-        this.#isLastRetry = true;
-        return this.#connect(other);
-      }
+      if (other !== null && this.#retryAt(other)) return;
     }
     this.#responseProgress = 'head';
     this.#body?.dropBuffer();

@@ -42,6 +42,8 @@ export class ProxiedInstance {
   #ejectedUntilMs = 0;
   /** A trial request is in flight after an ejection. */
   #hasTrialRequest = false;
+  /** The latest probe for an overdue request. */
+  #probe: { readonly atMs: number; readonly isSilent: Promise<boolean> } | null = null;
 
   constructor(endpoint: Endpoint, isSpare: boolean, timeouts: ProxyTimeouts) {
     this.endpoint = endpoint;
@@ -103,6 +105,18 @@ export class ProxiedInstance {
     this.#consecutiveEjections++;
     this.#ejectedUntilMs = nowMs + ms;
     return ms;
+  }
+
+  /**
+   * Resolves with true if the host ignores two probes in a row, which started after `sinceMs`. Requests
+   * share probes, because each one takes a place in the backlog of a busy server.
+   */
+  isSilentSince(sinceMs: number, nowMs: number, probe: typeof probePort): Promise<boolean> {
+    const isMissed = async (): Promise<boolean> =>
+      (await probe(this.endpoint.address, this.#timeouts.connectMs)) === 'silent';
+    if (this.#probe === null || this.#probe.atMs <= sinceMs)
+      this.#probe = { atMs: nowMs, isSilent: isMissed().then((missed) => missed && isMissed()) };
+    return this.#probe.isSilent;
   }
 
   /**

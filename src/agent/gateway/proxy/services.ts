@@ -147,6 +147,14 @@ export class ProxiedService {
     return (isPinned && candidates.find(isPinned)) ?? chooseInstance(candidates, this.#deps.random);
   }
 
+  /** Probes an instance that has not responded to a request from `sinceMs`, and ejects it if it is silent. */
+  async checkSilence(instance: ProxiedInstance, sinceMs: number): Promise<boolean> {
+    const { clock, probePort: probe = probePort } = this.#deps;
+    const isSilent = await instance.isSilentSince(sinceMs, clock.now(), probe);
+    if (isSilent) this.#penalise(instance, true, 'its port does not respond');
+    return isSilent;
+  }
+
   /** Adds a completed request to the retry budget. */
   creditRetryBudget(): void {
     if (this.#retryBudget < retryBudgetMax) this.#retryBudget++;

@@ -7,6 +7,7 @@ const defaults = {
   headMs: limits.proxyHeadMs,
   stalledMs: limits.proxyStalledMs,
   connectMs: limits.proxyConnectMs,
+  overdueMs: limits.proxyOverdueMs,
   answerMs: limits.proxyResponseTimeoutMs,
   idleMs: limits.proxyIdleMs,
   recentMs: limits.proxyRecentMs,

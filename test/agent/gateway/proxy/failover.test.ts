@@ -19,11 +19,11 @@ const by = { name: '', address: '127.0.0.1', time: 1000 };
  * Starts a proxy with a real table, in which `web/a` responds only to `/quick`. The test supplies the
  * result of each probe. By default the pause after a probe outlasts the test.
  */
-async function startFailover(fields: object = {}, connectMs = 600_000) {
+async function startFailover(fields: object = {}, connectMs = 600_000, overdueMs = 600_000) {
   const probes: ((result: ProbeResult) => void)[] = [];
   const probe = () => new Promise<ProbeResult>((resolve) => probes.push(resolve));
   const { table } = createTable({});
-  const timeouts = { connectMs, stopMs: 0 };
+  const timeouts = { connectMs, overdueMs, stopMs: 0 };
   const { port } = await startProxy({ directory: table, probePort: probe, timeouts });
   const held: ServerResponse[] = [];
   const old = await instance(({ url }, response) => {
@@ -169,6 +169,33 @@ it('closes the upgraded connections of a lost instance', async () => {
   await failover.endProbe('silent');
   await until(() => client.destroyed);
 });
+
+it('retries an overdue request elsewhere if its registered instance ignores two probes', async () => {
+  const failover = await startFailover({}, 600_000, 1);
+  const { response } = await failover.send();
+  failover.addSuccessor();
+  await failover.endProbe('silent');
+  expect(failover.received).toEqual([]);
+  await failover.endProbe('silent');
+  expect((await response).body).toBe('new');
+});
+
+it.each([
+  ['the instance answers the second probe', 'GET', 'open', true],
+  ['it cannot be retried', 'POST', 'silent', true],
+  ['there is no other instance', 'GET', 'silent', false],
+] as const)(
+  'leaves an overdue request with its instance if %s',
+  async (_, method, second, hasOther) => {
+    const failover = await startFailover({}, 600_000, 1);
+    const { response } = await failover.send(method);
+    if (hasOther) failover.addSuccessor();
+    await failover.endProbe('silent');
+    await failover.endProbe(second);
+    failover.held[0]?.end('old');
+    expect((await response).body).toBe('old');
+  },
+);
 
 it('abandons a connection attempt when its instance leaves', async () => {
   const { port } = await instance(() => {});

@@ -51,13 +51,13 @@ export function* summariseService(
   const candidates: { readonly address: string; readonly state: ListedState }[] = [];
   let matchesSearch = words.length === 0;
   for (const listed of context.table.eachInstance(name, context.nowMs)) {
-    const { address = '', tags: own = [] } = listed.instance ?? {};
+    const { address = '', portTaken, tags: own = [] } = listed.instance ?? {};
     yield 1 + own.length;
     const state = listedState(listed);
     if (excludesAddress(state)) excludedAddresses.add(address);
     if (tag !== null && !own.includes(tag)) continue;
     states[state] = (states[state] ?? 0) + 1;
-    if (state !== 'ignored' && listed.weight > 0) candidates.push({ address, state });
+    if (state !== 'ignored' && listed.weight > 0 && !portTaken) candidates.push({ address, state });
     for (const each of own) if (tags.size < limits.webReportItems) tags.add(truncateText(each));
     matchesSearch ||= containsWords(words, toSearchTexts(name, listed));
   }

@@ -40,7 +40,13 @@ export async function startProxy(parts: Partial<ProxyDeps> = {}): Promise<Proxie
   const directory = new FakeServiceDirectory();
   const defaults = { clock: systemClock(), logger: silentLogger };
   // The defaults of these are so short that they would expire on a busy machine.
-  const timeouts = { idleMs: 600_000, connectMs: 600_000, waitMs: 600_000, ...parts.timeouts };
+  const timeouts = {
+    idleMs: 600_000,
+    connectMs: 600_000,
+    overdueMs: 600_000,
+    waitMs: 600_000,
+    ...parts.timeouts,
+  };
   const proxy = new HttpProxy({ directory, ...defaults, ...parts, timeouts });
   onTestFinished(() => proxy.stop());
   const address = await proxy.listen('127.0.0.1:0');
