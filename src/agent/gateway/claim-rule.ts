@@ -89,7 +89,7 @@ function displaces(rival: Claim, claim: Claim, nowMs: number): boolean {
   if (doubtedAtClusterMs === null || rival.service === service || rival.instance.portTaken)
     return false;
   if (isHeld(claim, nowMs) && rival.gone === null) return true;
-  if (!hasPassed && rival.hasPassed) return true;
+  if (!hasPassed && rival.hasPassed) return !contests(claim, rival);
   const isRecent = rival.claimedAtClusterMs > doubtedAtClusterMs - detectionMs(claim);
   return rival.order > order && isRecent && (rival.hasPassed || gone !== null);
 }
