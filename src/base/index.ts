@@ -79,6 +79,7 @@ export {
   toEtcdClusterVersion,
 } from './etcd-version.ts';
 export { base64Key, toExportText } from './export-format.ts';
+export { showFileName } from './file-name.ts';
 export type { HistogramView } from './histogram.ts';
 export { Histogram, secondsBounds } from './histogram.ts';
 export { isLocalHostName, isLoopback } from './hosts.ts';

@@ -3,7 +3,7 @@ import type { ConnectOptions } from '../client/connect/index.ts';
 import { completeTlsFiles, uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
 import type { ConnectionPurpose } from '../protocol/native/index.ts';
-import { getBootUri, getUri, withDefaultAddressHint } from './arguments/cluster-address.ts';
+import { getBootUri, getUri, withAddressHint } from './arguments/cluster-address.ts';
 import { ignoredFlags, parseCommandLine, usedFlags } from './arguments/command-line.ts';
 import { getDurationFlag } from './arguments/durations.ts';
 import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/flags.ts';
@@ -212,7 +212,7 @@ async function open(
     signal,
     openTimeoutMs,
   }).catch((error: unknown) => {
-    throw withDefaultAddressHint(error, flags, terminal);
+    throw withAddressHint(error, flags, terminal);
   });
   beginChange(client, change);
   return client;

@@ -1,11 +1,13 @@
 // `doozer access evict`: ends the connections, leases and sessions of an account, which need not exist any more.
 import { ClusterError, formatCount } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
+import { accessDirectory } from '../../core/paths/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { findLeases } from '../leases/filter.ts';
 import { revokeAll, withoutSession } from '../leases/revoke.ts';
 import { runOnAllNodes } from '../operators/connections.ts';
-import { CliError } from '../output/cli-error.ts';
+import { CliError, status } from '../output/cli-error.ts';
+import { findOldestRevision, readChangesBefore, watchFromOldest } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
 import { closestName, listNamedClients } from './clients.ts';
@@ -34,9 +36,12 @@ export async function evictAccount(context: CommandContext, text: string): Promi
     admin.disconnectAccount(name),
   );
   const connections = formatCount(closed.length, 'connection');
-  const ended = await withoutSession(context, (client) =>
-    endLeases(context, client, name, exists),
-  ).catch((error: unknown) => {
+  const { ended, isKnown } = await withoutSession(context, async (client) => {
+    const leases = await endLeases(context, client, name, exists);
+    // Evicting after a removal, or twice, is the usual procedure.
+    const hasTrace = exists || closed.length + leases.length > 0;
+    return { ended: leases, isKnown: hasTrace || (await wasRemoved(client, name)) };
+  }).catch((error: unknown) => {
     context.printNotice(`doozer: closed ${connections} of ${name}, but leases may remain`);
     throw error;
   });
@@ -49,17 +54,26 @@ export async function evictAccount(context: CommandContext, text: string): Promi
     context.printNotice(
       `${name} still has access, so its programs can reconnect; to prevent that, run "doozer access remove ${name}" first`,
     );
-  } else if (closed.length + ended.length === 0) {
-    const near = closestName(name, names);
-    context.printNotice(
-      `there is no client ${name}${near === null ? '' : `; the nearest name is ${near}`}`,
-    );
   }
   if (!isComplete) {
     throw new CliError(
       `Error: ${name} may still have connections on the nodes that were skipped; repeat the command once they respond and run this release`,
     );
   }
+  if (exists || closed.length + ended.length > 0) return;
+  const near = closestName(name, names);
+  const missing = `there is no client ${name}${near === null ? '' : `; the nearest name is ${near}`}`;
+  if (isKnown) context.printNotice(missing);
+  else throw new CliError(`Error: ${missing}`, status.not);
+}
+
+async function wasRemoved(client: Client, name: string): Promise<boolean> {
+  const path = `${accessDirectory}/${name}`;
+  const range = { from: await findOldestRevision(client), to: await client.rev() };
+  for await (const event of watchFromOldest(client, path, range))
+    if (event.kind !== 'nop') return true;
+  for await (const _ of readChangesBefore(client, path, range.from)) return true;
+  return false;
 }
 
 /** Returns the leases that have ended. An account that exists may have taken new ones by then. */

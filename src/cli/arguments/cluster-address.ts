@@ -1,7 +1,14 @@
 // Determines the cluster that `doozer` connects to, from the options and the environment.
 import { readFileSync } from 'node:fs';
-import { ClusterError, errorMessage } from '../../base/index.ts';
-import { cleanUri, defaultAddress, readEnvVariable } from '../../client/discovery/index.ts';
+import { ClusterError, errorMessage, isMismatch } from '../../base/index.ts';
+import {
+  cleanUri,
+  defaultAddress,
+  parseAddress,
+  parseUri,
+  readEnvVariable,
+  uriWithAddress,
+} from '../../client/discovery/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
 import { lastGiven, type ParsedFlags } from './flags.ts';
@@ -9,7 +16,27 @@ import { lastGiven, type ParsedFlags } from './flags.ts';
 type Environment = Pick<Terminal, 'env'>;
 
 const givenUri = (flags: ParsedFlags, { env }: Environment): string | undefined =>
-  lastGiven(flags, 'a') ?? readEnvVariable(env, 'DOOZER_URI') ?? readNodeUri(env);
+  readAddressFlag(flags, env) ?? readEnvVariable(env, 'DOOZER_URI') ?? readNodeUri(env);
+
+/** Returns DOOZER_URI and its addresses if it has TLS, and otherwise `null`. */
+function readTlsUri(env: Terminal['env']): { text: string; addresses: readonly string[] } | null {
+  const text = readEnvVariable(env, 'DOOZER_URI') ?? '';
+  const uri = parseUri(text);
+  return uri.kind === 'uri' && uri.tls !== null ? { text, addresses: uri.addresses } : null;
+}
+
+/**
+ * A bare address that a DOOZER_URI with TLS lists keeps that URI's settings. Any other may belong to
+ * another cluster, which must not get the secret.
+ */
+function readAddressFlag(flags: ParsedFlags, env: Terminal['env']): string | null {
+  const given = lastGiven(flags, 'a');
+  const address = given === null ? null : parseAddress(given);
+  const secured = address === null ? null : readTlsUri(env);
+  return address !== null && secured?.addresses.includes(address)
+    ? uriWithAddress(secured.text, address)
+    : given;
+}
 
 /** Returns the URI that a local `doozer-etcd` has written, if it has. @throws CliError */
 function readNodeUri(env: Terminal['env']): string | undefined {
@@ -36,14 +63,22 @@ export const getUri = (flags: ParsedFlags, terminal: Environment): string =>
 export const getBootUri = (flags: ParsedFlags, { env }: Environment): string =>
   cleanUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
-/** Adds a hint to a connection error if the user gave no address. */
-export function withDefaultAddressHint(
+/** Adds a hint to a connection error if the address is the default, or has replaced the settings of DOOZER_URI. */
+export function withAddressHint(
   error: unknown,
   flags: ParsedFlags,
   terminal: Environment,
 ): unknown {
-  const isUnreachable = error instanceof ClusterError && error.code === 'ERR_UNREACHABLE';
-  if (!isUnreachable || givenUri(flags, terminal) !== undefined) return error;
-  const hint = 'this is the default address, because neither --address nor DOOZER_URI is set';
-  return new ClusterError(error.code, `${error.message}; ${hint}`, { cause: error });
+  if (!(error instanceof ClusterError)) return error;
+  const withHint = (hint: string) =>
+    new ClusterError(error.code, `${error.message}; ${hint}`, { cause: error });
+  if (error.code === 'ERR_UNREACHABLE' && givenUri(flags, terminal) === undefined)
+    return withHint('this is the default address, because neither --address nor DOOZER_URI is set');
+  const hasReplaced =
+    readAddressFlag(flags, terminal.env)?.includes('tlsca=') === false &&
+    readTlsUri(terminal.env) !== null;
+  if (!hasReplaced || !isMismatch(error.message)) return error;
+  return withHint(
+    'the TLS settings and the secret of DOOZER_URI apply to --address only if it is a HOST:PORT of that URI, so for a node of the same cluster, append "&ca=HOST:PORT" to DOOZER_URI',
+  );
 }

@@ -95,6 +95,7 @@ The list also has etcd's users and roles, which etcdctl manages.
   limit NAME     sets the client's limits, or prints them if no option is given. "none" removes a limit. Writes
                  above the rate wait; a connection, watch or lease above its limit is refused
   evict NAME     closes the client's connections on all nodes and ends its leases and sessions, also after remove.
+                 Exit status 1 if the name is unknown, also to the retained history.
                  Its programs lose their locks, although they may not notice at once
   ca             prints the CA certificates of --address or DOOZER_URI as PEM, for programs such as curl and etcdctl
 

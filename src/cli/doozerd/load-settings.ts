@@ -2,7 +2,7 @@
 import { createReadStream } from 'node:fs';
 import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { decodeTextFile, formatByteSize, limits } from '../../base/index.ts';
+import { decodeTextFile, formatByteSize, limits, showFileName } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import { allGiven, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import type { Terminal } from '../terminal.ts';
@@ -99,7 +99,8 @@ function reportRepeatedFlags(
   ]) {
     const values = allGiven(flags, name);
     if (new Set(values).size < 2) continue;
-    const last = name === 'boot-uri' ? '' : `, "${values.at(-1)}",`;
+    const maySayValue = name !== 'boot-uri' && !/-(?:file|key)$/.test(name);
+    const last = maySayValue ? `, "${values.at(-1)}",` : '';
     printError(`doozerd: warning: --${name} takes one value, so only the last${last} applies`);
   }
 }
@@ -225,7 +226,9 @@ export async function readText(path: string, what: string): Promise<string> {
   try {
     bytes = await buffer(createReadStream(path, { end: max }));
   } catch (error) {
-    throw unusableOptionError(`cannot read ${what}, "${path}": ${(error as Error).message}`);
+    const shown = showFileName(path);
+    const reason = (error as Error).message.replace(/, \w+ '.*/s, '');
+    throw unusableOptionError(`cannot read ${what}, "${shown}": ${reason}`);
   }
   if (bytes.length > max)
     throw unusableOptionError(`${what}, "${path}", is larger than ${formatByteSize(max)}`);

@@ -1,4 +1,5 @@
 import { limits } from '../../base/index.ts';
+import { maskSecretsInMessage } from '../../core/secrets/index.ts';
 import type { DaemonOptions } from '../../server/daemon/index.ts';
 import { type SettingSpec, settingSpecs } from './names.ts';
 import type { Settings } from './setting.ts';
@@ -51,7 +52,7 @@ export function formatSettings(settings: Settings, options: DaemonOptions): stri
   return [['OPTION', 'VALUE', 'SOURCE'] as const, ...rows]
     .map(
       ([name, value, source]) =>
-        `${name.padEnd(nameWidth)}  ${value.padEnd(valueWidth)}  ${source}\n`,
+        `${name.padEnd(nameWidth)}  ${maskSecretsInMessage(value).padEnd(valueWidth)}  ${source}\n`,
     )
     .join('');
 }

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { showFileName } from '../../base/index.ts';
 import type { Terminal } from '../terminal.ts';
 import { isPathSetting, type SettingSpec } from './names.ts';
 import { badUsageError, describeSetting, type Setting } from './setting.ts';
@@ -30,6 +31,9 @@ export function resolveSetting(
     values: [path],
     unresolvedValues: [text],
   });
+  // Replace the value itself, so that no later message can show it.
+  if (spec.valuePlaceholder === 'file' && showFileName(text) !== text && !existsSync(literal))
+    return { ...setting, values: [showFileName(text)] };
   if (!isOff && !text.startsWith('~')) return withPath(literal);
   const label = describeSetting(setting);
   if (existsSync(literal)) {

@@ -8,6 +8,8 @@ export type InitResult = {
   readonly dataDirectory: string;
 };
 
+const serviceDataDirectory = '/var/lib/doozer/data';
+
 /** Returns a word that neither a shell nor an option parser reads as anything but a file. */
 const toPath = (file: string): string => (/^\w/.test(file) ? file : `./${file}`);
 
@@ -21,6 +23,7 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
   const { dataDirectory, operatorFile, serverFile } = result;
   const { store } = plan;
   const config = ['--config', toPath(serverFile)];
+  const ownListen = plan.needsOwnListen ? ['--listen', plan.listen, dataDirectory] : [];
   const step = (text: string, ...commands: readonly string[]): string =>
     [text, ...commands.map((command) => `  ${command}`)].join('\n');
   const steps = [
@@ -52,8 +55,10 @@ export function formatNextSteps(plan: ClusterPlan, result: InitResult): string {
       ? `Keep a copy of ${serverFile} for later servers. There is no backup, so the data is lost with the servers.`
       : step(
           `Keep a copy of ${serverFile} away from the servers and the store: it has the key of the backup.\nIf all servers are lost, put the addresses of the new ones into "seed" in that file, and into the URIs.\nThen run this on one of them, and start all as above:`,
-          formatShellCommand(['doozerd', 'restore', ...config, '--replace', dataDirectory]),
+          formatShellCommand(['doozerd', 'restore', ...config, '--replace', ...ownListen]),
         ),
+    store !== null &&
+      `If that node has its data elsewhere, add --data-dir, which is ${serviceDataDirectory} for the systemd service.`,
   ];
   return `${steps.filter((text) => text !== false).join('\n\n')}\n`;
 }

@@ -2,7 +2,7 @@ import { realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
 import type { DataOptions, KeptDirectorySpec, RunDirectory } from '../../agent/supervisor/index.ts';
-import { truncateForMessage } from '../../base/index.ts';
+import { showFileName, truncateForMessage } from '../../base/index.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
 import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -46,7 +46,12 @@ export async function parseDataOptions(
     import('../../server/backup/index.ts'),
     import('../../io/object-store/index.ts'),
   ]);
-  const key = keyFile === null ? null : parseBackupKey(await readFile(keyFile), keyFile);
+  const readKey = (file: string): Promise<Uint8Array> =>
+    readFile(file).catch(({ code }: NodeJS.ErrnoException) => {
+      const reason = code === 'ENOENT' ? 'it does not exist' : code;
+      throw runUsageError(`cannot read --backup-key "${showFileName(file)}": ${reason}`);
+    });
+  const key = keyFile === null ? null : parseBackupKey(await readKey(keyFile), keyFile);
   const encryption = {
     keyFingerprint: key?.fingerprint ?? null,
     seal: (name: string, body: Uint8Array) => seal(name, body, key),

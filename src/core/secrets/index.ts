@@ -2,4 +2,10 @@
 // Start at `maskSecrets`. The rule is a guess and no access control. Any client may write the text,
 // so every search takes linear time.
 export { isKubernetesSecret } from './kubernetes.ts';
-export { findSecrets, maskSecrets, maskVersions, secretMask } from './mask.ts';
+export {
+  findSecrets,
+  maskSecrets,
+  maskSecretsInMessage,
+  maskVersions,
+  secretMask,
+} from './mask.ts';

@@ -19,12 +19,19 @@ function isSecretFile(path: string, text: string): boolean {
 /** Returns the secrets in order, without overlaps. */
 export function findSecrets(path: string, text: string): Span[] {
   if (isSecretFile(path, text)) return [{ start: 0, end: text.length }];
-  const spans = [
+  return mergeSpans([
     ...findSecretFields(text),
     ...findSecretSections(text),
     ...findSecretEntries(text),
     ...findSecretPatterns(text),
-  ];
+  ]);
+}
+
+/** Masks only the secrets that their own form gives away, so that the words of a message stay. */
+export const maskSecretsInMessage = (text: string): string =>
+  replaceSpans(text, mergeSpans(findSecretPatterns(text)), () => secretMask);
+
+function mergeSpans(spans: Span[]): Span[] {
   const merged: { start: number; end: number }[] = [];
   for (const { start, end } of spans.sort((a, b) => a.start - b.start)) {
     const last = merged.at(-1);

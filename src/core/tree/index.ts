@@ -113,7 +113,11 @@ export type { Lease, Session } from './lease.ts';
 export { isSingleFileLease, leaseKey, mayUseLease } from './lease.ts';
 export type { LeasePool } from './lease-counts.ts';
 export { countTowardsLimit, leasePoolFor } from './lease-counts.ts';
-export { isDirectoryQuotaRefusal } from './quotas/apply.ts';
+export {
+  findExceededDirectory,
+  hiddenQuotaRefusal,
+  isDirectoryQuotaRefusal,
+} from './quotas/apply.ts';
 export type { DirectoryQuota, QuotaLimits } from './quotas/directory-quotas.ts';
 export { checkQuotaDirectory, formatQuotaLimits, toQuotaFile } from './quotas/files.ts';
 export type { ChildAt, ListingSource, Scan } from './scans.ts';

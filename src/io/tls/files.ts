@@ -1,5 +1,5 @@
 import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs';
-import { ClusterError, decodeText, getErrorCode, limits } from '../../base/index.ts';
+import { ClusterError, decodeText, getErrorCode, limits, showFileName } from '../../base/index.ts';
 import type { TlsFiles } from '../interfaces/index.ts';
 
 /** A file's contents, with its path for error messages. */
@@ -64,6 +64,8 @@ function readSmallFile(path: string): Buffer {
 function toReadError(path: string, error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
   const { code = '', message } = error as NodeJS.ErrnoException;
+  const shown = showFileName(path);
+  if (shown !== path) return tlsFileError(shown, reasons[code] ?? code);
   return tlsFileError(path, reasons[code] ?? message, error);
 }
 

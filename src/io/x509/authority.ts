@@ -8,6 +8,7 @@ import {
   createExtension,
   type Validity,
 } from './certificate.ts';
+import { selectPermittedHosts } from './name-constraints.ts';
 
 const authorityYears = 10;
 /** A fixed date, because the clock of the machine that creates an authority may be ahead. */
@@ -34,7 +35,11 @@ export function createAuthority(name: string, nowMs = Date.now()): CertifiedKey 
 
 /** Returns a new key, and a certificate with which a node at `hosts` can both serve and dial. */
 export function issueNodeCertificate(
-  authority: { readonly certificate: X509Certificate; readonly key: KeyObject },
+  authority: {
+    readonly certificate: X509Certificate;
+    readonly key: KeyObject;
+    readonly trusted?: readonly X509Certificate[];
+  },
   hosts: readonly string[],
   validity: Validity,
 ): CertifiedKey {
@@ -48,6 +53,11 @@ export function issueNodeCertificate(
     new x509.AuthorityKeyIdentifier({
       keyIdentifier: AsnConvert.parse(keyId.extnValue, x509.KeyIdentifier),
     });
+  // Clients reject the whole certificate if a CA above it does not permit one of its names.
+  const names = listIssuers(authority.certificate, authority.trusted ?? []).reduce(
+    (left, ca) => selectPermittedHosts(ca, left),
+    hosts,
+  );
   const usage = new x509.KeyUsage(x509.KeyUsageFlags.digitalSignature);
   const purposes = new x509.ExtendedKeyUsage([x509.id_kp_serverAuth, x509.id_kp_clientAuth]);
   return createCertificate({
@@ -58,10 +68,17 @@ export function issueNodeCertificate(
       createExtension(x509.id_ce_basicConstraints, new x509.BasicConstraints(), true),
       createExtension(x509.id_ce_keyUsage, usage, true),
       createExtension(x509.id_ce_extKeyUsage, purposes),
-      createAltNames(hosts),
+      ...(names.length > 0 ? [createAltNames(names)] : []),
       ...(authorityKeyId
         ? [createExtension(x509.id_ce_authorityKeyIdentifier, authorityKeyId)]
         : []),
     ],
   });
+}
+
+/** Returns `ca` and those of `others` that are above it. */
+function listIssuers(ca: X509Certificate, others: readonly X509Certificate[]): X509Certificate[] {
+  const rest = others.filter((other) => other !== ca);
+  const issuer = rest.find((other) => ca.checkIssued(other));
+  return [ca, ...(issuer === undefined ? [] : listIssuers(issuer, rest))];
 }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { isAbsolute } from 'node:path';
-import { ClusterError, type Lineage, memoryBudget } from '../../base/index.ts';
+import { ClusterError, type Lineage, memoryBudget, showFileName } from '../../base/index.ts';
 import { listTemporaryDirectories } from '../../io/directories/index.ts';
 import type { Disk } from '../../io/interfaces/index.ts';
 import { openStore } from '../../io/object-store/index.ts';
@@ -111,8 +111,8 @@ function readKey(file: string): BackupKey {
   } catch (error) {
     const reason =
       systemErrorCode(error) === 'ENOENT' ? 'it does not exist' : systemErrorCode(error);
-    const message = `Cannot read the key file "${file}": ${reason}; correct --backup-key, or restore the file from your saved copy`;
-    throw new ClusterError('ERR_BAD_ARGUMENT', message, { cause: error });
+    const message = `Cannot read the key file "${showFileName(file)}": ${reason}; correct --backup-key, or restore the file from your saved copy`;
+    throw new ClusterError('ERR_BAD_ARGUMENT', message);
   }
   return parseBackupKey(bytes, file);
 }

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
 import { freePorts } from '../../../firedrills/support/processes.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
@@ -92,7 +92,7 @@ describe('doozer init', () => {
     expect(new Set(secrets.filter((text) => text.length === 64)).size).toBe(3);
     for (const secret of [...secrets, 'PRIVATE']) expect(output + errors).not.toContain(secret);
     expect(output).toContain(
-      `doozerd restore --config prod.yaml --replace ./${basename(options.dataDirectory)}\n`,
+      'doozerd restore --config prod.yaml --replace\n\nIf that node has its data elsewhere, add --data-dir',
     );
     expect(errors).toContain(`every server must mount the same ${store}`);
   });

@@ -61,6 +61,20 @@ describe('open access', () => {
   });
 });
 
+test('--address keeps the TLS settings and secret of DOOZER_URI only for an address that it lists', async () => {
+  const { address } = await nodes.start('0', { secrets, tls: nodeTls() });
+  const toUri = (listed) => `doozers:?ca=${listed}&tlsca=${pemFile('ca')}&sk=s`;
+  expect(await run(toUri(address), '--address', address, 'put', '/a', '1')).toMatchObject({
+    status: 0,
+  });
+  const attempts = [address, `doozers:?ca=${address}`].map((other) =>
+    run(toUri('127.0.0.1:1'), '--address', other, 'get', '/a'),
+  );
+  for (const { errors } of await Promise.all(attempts))
+    expect(errors).toContain('append "&ca=HOST:PORT" to DOOZER_URI');
+  expect(await (await fetch(`http://${address}/`)).text()).toContain('accepts only TLS');
+});
+
 describe('a node with other settings', () => {
   const tls = `tlsca=${pemFile('ca')}`;
   test.concurrent.each([

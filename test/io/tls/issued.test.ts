@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,6 +11,7 @@ import { createAuthority, issueNodeCertificate } from '../../../src/io/x509/inde
 import { pemFile } from '../../support/certificates.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { lineLogger } from '../../support/line-logger.ts';
+import { hasPrograms } from '../../support/programs.ts';
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
@@ -149,4 +151,34 @@ describe('a certificate that the node issues', () => {
     pollAt(startMs + dayMs);
     expect([certificates.serverOptions().ca, alarms.active]).toEqual([one.cert + other.cert, []]);
   });
+});
+
+it.runIf(hasPrograms('openssl')).each([
+  ['permitted;DNS:shop.example', 'DNS:a.shop.example, IP Address:10.0.0.1, IP Address:127.0.0.1'],
+  [
+    'permitted;DNS:.shop.example,permitted;IP:10.0.0.0/255.0.0.0',
+    'DNS:a.shop.example, IP Address:10.0.0.1',
+  ],
+  [
+    'excluded;DNS:localhost,excluded;IP:127.0.0.0/255.0.0.0',
+    'DNS:a.shop.example, DNS:myshop.example, IP Address:10.0.0.1',
+  ],
+])('omits the names that the constraint %s rules out', (constraints, expected) => {
+  const directory = mkdtempSync(join(tmpdir(), 'doozer-constraints-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const openssl = (line, input = '') =>
+    execFileSync('openssl', line.split(' '), { cwd: directory, input, stdio: 'pipe' });
+  openssl(
+    `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ca -keyout key -out ca -addext nameConstraints=critical,${constraints}`,
+  );
+  const pair = ['ca', 'key'].map((name) => readFileSync(join(directory, name), 'latin1')).join('');
+  const { authority } = parseAuthority(pair, Date.now());
+  const validity = {
+    notBefore: new Date(Date.now() - hourMs),
+    notAfter: new Date(Date.now() + hourMs),
+  };
+  const hosts = ['a.shop.example', 'myshop.example', 'localhost', '10.0.0.1', '127.0.0.1'];
+  const { cert } = issueNodeCertificate(authority, hosts, validity);
+  expect(new X509Certificate(cert).subjectAltName).toBe(expected);
+  expect(String(openssl('verify -CAfile ca', cert))).toContain('OK');
 });

@@ -1,7 +1,7 @@
 // Applies the changes of quota files, and refuses commands that grow a directory beyond its quota.
 // The refusal texts are frozen (see `Refusal`).
 import { noLease } from '../../../base/index.ts';
-import { isBelow, type Path } from '../../paths/index.ts';
+import { isBelow, type Path, parsePath } from '../../paths/index.ts';
 import { badMutation, type Refusal } from '../commands/guards.ts';
 import type { Draft } from '../draft.ts';
 import type { TreeState } from '../state.ts';
@@ -103,3 +103,10 @@ const describeExcess = (path: Path, used: number, max: number, unit: string): st
 /** Distinguishes the refusals of `checkQuotas` from those of the cluster's own quotas, which have the same code. */
 export const isDirectoryQuotaRefusal = (message: string): boolean =>
   message.startsWith(refusalPrefix);
+
+/** Returns the directory whose quota a refusal of `checkQuotas` names, or `null` for another text. */
+export const findExceededDirectory = (message: string): Path | null =>
+  isDirectoryQuotaRefusal(message) ? parsePath(message.split('"')[1] ?? '') : null;
+
+/** Replaces the refusal for a client that may not know the directory's usage. */
+export const hiddenQuotaRefusal = `${refusalPrefix}a directory above this path is full; delete files there, or ask an operator to raise it with "doozer quota"`;

@@ -228,10 +228,12 @@ function fail(
  * Writes a status line directly to the socket and closes it. For sockets that the HTTP server does
  * not manage.
  */
-export function rejectSocket(socket: Duplex, status: string): void {
+export function rejectSocket(socket: Duplex, status: string, body = ''): void {
   if (socket.writableEnded) return;
   socket.on('error', () => socket.destroy());
-  closeGracefully(socket, `HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`);
+  const type = body === '' ? '' : 'content-type: text/plain\r\n';
+  const head = `HTTP/1.1 ${status}\r\nconnection: close\r\n${type}content-length: ${body.length}`;
+  closeGracefully(socket, `${head}\r\n\r\n${body}`);
 }
 
 /**

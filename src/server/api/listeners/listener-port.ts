@@ -63,8 +63,8 @@ assert(
  */
 const tlsHandshake = 0x16;
 
-const tlsRequiredStatus =
-  '400 This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert or tls-authority';
+const tlsRequiredReason =
+  'This node accepts only TLS: use https: or doozers:, or start the connecting node with --tls-cert or tls-authority';
 
 const handshakeKey = ({ localAddress, remoteAddress, remotePort }: Socket): string =>
   `${localAddress} ${remoteAddress} ${remotePort}`;
@@ -278,7 +278,8 @@ export class ListenerPort {
         if (isOptional) return this.#accept(raw, first);
         const from = raw.remoteAddress ?? null;
         this.#deps.logger.debug({ from }, 'rejected a client without TLS');
-        if (isHttpStart(first[0] ?? 0)) rejectSocket(raw, tlsRequiredStatus);
+        if (isHttpStart(first[0] ?? 0))
+          rejectSocket(raw, `400 ${tlsRequiredReason}`, `${tlsRequiredReason}\n`);
         else raw.destroy();
         return;
       }

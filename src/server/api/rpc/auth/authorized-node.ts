@@ -11,6 +11,8 @@ import {
 import type { Glob, Path } from '../../../../core/paths/index.ts';
 import {
   type Command,
+  findExceededDirectory,
+  hiddenQuotaRefusal,
   leaseKey,
   type Reply,
   scanIsDirectory,
@@ -251,11 +253,14 @@ export class AuthorizedNode implements ClientNode {
   /**
    * A write fails if a file exists above its path, or files exist below it. The conflict itself
    * cannot be hidden from a client that may write there, but its details can: if the conflicting
-   * file is unreadable, this returns a permission error instead.
+   * file is unreadable, this returns a permission error instead. A quota's usage is hidden likewise.
    */
   #redactReply(command: Command, reply: Reply): Reply {
     if (reply.kind !== 'refused') return reply;
     const { code } = reply;
+    const full = code === 'ERR_QUOTA_EXCEEDED' ? findExceededDirectory(reply.detail) : null;
+    if (full !== null && !this.#permissions.scope().mayReadAllIn(full))
+      return { ...reply, detail: hiddenQuotaRefusal };
     const state = this.#node.view();
     const visible = this.#filterView(state);
     const hasFileAbove = (path: Path): boolean => {

@@ -12,10 +12,12 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-async function access(line: string) {
+const access = (line: string) => run(`access ${line}`);
+
+async function run(line: string) {
   const DOOZER_URI = `doozer:?ca=${node.daemon.address}&sk=operator-secret`;
   const terminal = new FakeTerminal('', { DOOZER_URI });
-  const status = await doozer(['access', ...line.split(' ').filter(Boolean)], terminal);
+  const status = await doozer(line.split(' ').filter(Boolean), terminal);
   return { status, output: terminal.output, errors: terminal.errors };
 }
 
@@ -104,7 +106,23 @@ it('closes the connections of a removed account, and keeps its leases until it i
   expect((await access('remove gone')).errors).toMatch(/1 lease and 0 sessions.*access evict gone/);
   await closed;
   expect((await access('evict gone')).output).toContain('ended 1 lease');
-  expect((await access('evict gone')).errors).toContain('there is no client gone');
+  const errors = expect.stringContaining('there is no client gon');
+  expect(await access('evict gone')).toMatchObject({ status: 0, errors });
+  expect(await access('evict gonne')).toMatchObject({ status: 1, errors });
+});
+
+it("tells an account a quota's usage only if it may read the whole directory", async () => {
+  await run('put /tenants/a/x 1');
+  await run('quota /tenants --files 1');
+  const write = async (name, glob) => {
+    const client = await node.native((await access(`add ${name} --write ${glob}`)).output.trim());
+    return client.set('/tenants/b/x', '1', -1).catch((error) => error);
+  };
+  expect((await write('all', '/tenants')).message).toContain('would hold 2 files');
+  expect(await write('tenant', '/tenants/b')).toMatchObject({
+    code: 'ERR_QUOTA_EXCEEDED',
+    message: expect.stringMatching(/quota exceeded: a directory above this path is full\D*$/),
+  });
 });
 
 it('closes the connections of a removed account although its name is taken again at once', async () => {
