@@ -33,6 +33,9 @@ export const notesTestedElsewhere: readonly (readonly [
   needs: string,
   test: string,
 ])[] = [
+  ["[holds a service's last instances]", 'a simulated clock', 'agent/gateway/claims'],
+  ['[whose address another service has claimed]', 'two machines', 'agent/gateway/faults'],
+  ['[keeps its routes]', 'a replaced cluster', 'agent/gateway/claims'],
   ['[waits for an upload]', 'a slow store', 'server/node/key-guard'],
   ['A new epoch no longer supersedes', 'a disk image', 'server/backup/grants'],
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],

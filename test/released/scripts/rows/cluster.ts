@@ -86,6 +86,19 @@ export const clusterRows: Row[] = [
       doozer --json access evict app >/dev/null`,
   },
   {
+    name: 'evict an account after its removal',
+    since: '0.7.0',
+    notes: ['`access evict` exits with 1'],
+    isSlow: true,
+    sh: sh`
+      export DOOZER_RWSECRET=operator-secret-for-this-test
+      start_node $PORT1 -data none
+      export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1&sk=$DOOZER_RWSECRET"
+      doozer access add app --write /app >/dev/null
+      doozer access remove app
+      doozer access evict app`,
+  },
+  {
     name: 'set a quota, and write until it is full',
     since: '0.7.0',
     given: { '/limited/a': '1' },
