@@ -359,9 +359,8 @@ export class RunCheckers implements Observer {
     if (isPermitted) return;
     const loss = `${host.name} starts without the last ${lostMs} ms of the orders on ${turn.host.name}`;
     const isJustReplaced = this.#checkedInodes.get(host) !== host.disk.directory.inode;
-    // The machine that had the data has dropped its options, as if on purpose.
-    const isDropped =
-      this.#damage.has('options') && (host.mistake !== null || this.#damage.has('image'));
+    // Once the machine with the data has dropped its options, as if on purpose, no data moves.
+    const isDropped = this.#damage.has('options') && !this.#recordedAtLoad.has(host);
     if (isJustReplaced || isDropped || this.#isUndetectable(host, contents))
       return void this.counts.excused++;
     if (!contains(contents, this.#saved))

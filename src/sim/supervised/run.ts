@@ -171,7 +171,11 @@ export class SupervisedRun extends Simulation {
         if (this.#hosts.some(({ disk }) => disk.run.order === 'stop')) endMs += 2000;
       }
       const problems = this.#hosts.map((host) => `${host.name}: ${host.readProblem()}`).join('; ');
-      if (this.#checkers.isDataSafe || !this.#answer())
+      // `--unsaved-wait` may just have ended the wait.
+      const isStarting = this.#hosts.some(
+        ({ program }) => program !== null && this.world.nowMs - program.startedAtMs < 30_000,
+      );
+      if (this.#checkers.isDataSafe || !(this.#answer() || isStarting))
         throw new Violation('progress', `the program has not recovered (${problems})`);
     }
     throw new Violation('progress', "the program has not recovered after the operator's choices");
