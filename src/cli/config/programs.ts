@@ -197,25 +197,6 @@ export async function warnOfObjection(
   );
 }
 
-/** Warns if a program would reject `files`. */
-export async function warnOfOffer(
-  context: CommandContext,
-  files: ConfigQuery['files'],
-): Promise<void> {
-  const { floor: revision } = await context.connect();
-  const result = await surveyForAdvice(context, {
-    files,
-    isOffer: true,
-    revision,
-    waitMs: adviceWaitMs,
-  });
-  const objection = findObjection(result);
-  if (objection !== null)
-    context.printNotice(
-      `doozer: warning: the result was offered to the programs, and ${objection}${formatFindings(result)}`,
-    );
-}
-
 function findCommonDirectory([first = '/', ...others]: readonly string[]): string {
   let common: string | null = parentPath(first as Path);
   for (const path of others)

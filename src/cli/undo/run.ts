@@ -1,10 +1,9 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
-import { formatChangeReference, isChangeId, limits, undoActions } from '../../base/index.ts';
+import { formatChangeReference, isChangeId, undoActions } from '../../base/index.ts';
 import { describeGaps } from '../../core/undo/index.ts';
-import { sizeOfConfigFiles } from '../../protocol/native/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
-import { warnOfObjection, warnOfOffer } from '../config/programs.ts';
+import { warnOfObjection } from '../config/programs.ts';
 import { formatFileCount } from '../files/listing.ts';
 import { applySteps } from '../files/steps.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
@@ -56,7 +55,6 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
     await checkKubernetesPlan(context, plan, revision);
-    if (isDryRun || (terminal.prompt && !isFlagOn(flags, 'yes'))) await offerPlan(context, plan);
     if (isDryRun) {
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
@@ -119,17 +117,6 @@ function adviseOnLaterFiles(
     context.printNotice(
       'doozer: warning: this does not restore files that were created after that state; for those, give a later one',
     );
-}
-
-/** Asks the programs in advance, if the plan fits into one offer. */
-async function offerPlan(context: CommandContext, { bodies, changes }: CommandPlan): Promise<void> {
-  if (changes.length === 0 || changes.length > limits.transactionOperationsMax) return;
-  const files = [];
-  for (const { past, path } of changes) {
-    files.push({ path, body: past && (await bodies.read(past.body)) });
-    if (sizeOfConfigFiles(files) > limits.valueBytesMax + limits.pathBytesMax) return;
-  }
-  await warnOfOffer(context, files);
 }
 
 async function confirm(

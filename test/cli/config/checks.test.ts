@@ -145,10 +145,6 @@ test.each([
     status: 1,
     errors: rejection,
   });
-  expect(await run(`undo ${path} --to ${first} --dry-run`)).toMatchObject({
-    status: 0,
-    errors: rejection,
-  });
   expect([await client().stat(file), config.value]).toEqual([latest, { workers: 8 }]);
 
   const { output, status } = await run(`config rollback ${path} --to ${second}`);
