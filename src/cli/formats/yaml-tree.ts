@@ -66,4 +66,4 @@ export const parseYamlDocuments = (text: string): Document.Parsed[] =>
     ...textScalars,
     onLexeme: checkParser,
     onDocument: ({ value }) => checkMemory(measureNode(value)),
-  });
+  }).filter(({ contents }) => contents !== null);
