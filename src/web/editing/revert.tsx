@@ -13,6 +13,7 @@ import {
   toBinaryString,
   writeFile,
 } from '../api.ts';
+import { ChangedSettings } from '../changed-settings.tsx';
 import { Diff } from '../diff.tsx';
 import { formatPath, formatRevision } from '../etcd-keys.ts';
 import { isSameBody, readChange, readPath } from '../stored.ts';
@@ -81,6 +82,7 @@ export async function revert(
               not restore a lock or a service instance.
             </p>
           )}
+          <ChangedSettings path={path} read={() => ({ before: version.bytes, after: before })} />
           <Diff path={path} before={version.bytes} after={before} />
         </>
       ),
