@@ -1,5 +1,5 @@
 import { limits } from '../../base/index.ts';
-import { isCollection } from '../../core/documents/index.ts';
+import { isCollection, isDate } from '../../core/documents/index.ts';
 
 /** Returns the contents of the built-in types that schemas produce, and `null` for any other value. */
 function listContents(value: unknown): unknown[] | null {
@@ -9,7 +9,7 @@ function listContents(value: unknown): unknown[] | null {
       .flat();
   if (value instanceof Map) return [...value].flat();
   if (value instanceof Set || value instanceof Uint8Array) return [...value];
-  if (value instanceof Date) return [value.getTime()];
+  if (isDate(value)) return [value.getTime()];
   return value instanceof RegExp || value instanceof URL ? [String(value)] : null;
 }
 

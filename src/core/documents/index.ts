@@ -19,6 +19,7 @@ export {
   formatSettingName,
   formatSettingValue,
   isCollection,
+  isDate,
   isMapping,
   listChildren,
   type Mapping,

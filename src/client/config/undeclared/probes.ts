@@ -1,4 +1,5 @@
 // Asks a schema that does not declare its types single questions, each by a validation or two.
+import { isDate } from '../../../core/documents/index.ts';
 import type { KeyListener, Part } from '../parts.ts';
 import { listIssueKeys } from '../schema.ts';
 import { type Attempt, toError, type Validator } from '../validator.ts';
@@ -107,7 +108,7 @@ export function withdrawFalseDates(value: unknown, { root }: Validator<unknown>)
   const files = root.listDescendants().filter((file) => {
     if (file.readings === null || file.isDeclared || !isWord(file.toValue())) return false;
     const result = file.findIn(value);
-    return result instanceof Date && result.getTime() === Number(file.toValue());
+    return isDate(result) && result.getTime() === Number(file.toValue());
   });
   for (const file of files) {
     file.readings = file.forms.filter((reading) => !isWord(reading));
