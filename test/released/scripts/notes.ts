@@ -36,6 +36,8 @@ export const notesTestedElsewhere: readonly (readonly [
   ["[holds a service's last instances]", 'a simulated clock', 'agent/gateway/claims'],
   ['[whose address another service has claimed]', 'two machines', 'agent/gateway/faults'],
   ['[keeps its routes]', 'a replaced cluster', 'agent/gateway/claims'],
+  ['refuses to stand by with other', 'several supervisors', 'agent/supervisor/keep/options'],
+  ['program waits for a choice', 'several supervisors', 'agent/supervisor/faults'],
   ['[waits for an upload]', 'a slow store', 'server/node/key-guard'],
   ['A new epoch no longer supersedes', 'a disk image', 'server/backup/grants'],
   ['An empty node whose only seed', 'a shared name', 'server/lifecycle/bootstrap/shared-name'],
