@@ -37,11 +37,11 @@ export function startNode(plan) {
   });
   return Object.assign(node, {
     address,
-    /** Fetches the samples of the probe loaded into the node (inside.mjs or collections.mjs). */
-    ask: () =>
+    /** Fetches the samples of the probe loaded into the node (such as inside.mjs). */
+    ask: (message = 'ask') =>
       new Promise((resolve) => {
         node.child.once('message', resolve);
-        node.child.send('ask');
+        node.child.send(message);
       }),
   });
 }

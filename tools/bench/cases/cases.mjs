@@ -16,6 +16,7 @@ import { lockCases } from './locks.mjs';
 import { microCase } from './micro.mjs';
 import { neighbourCases } from './neighbours.mjs';
 import { newMemberCase } from './new-member.mjs';
+import { putCallsCase } from './put-calls.mjs';
 import { putCostCases } from './put-costs.mjs';
 import { replicaCases } from './replicas.mjs';
 import { servicesCase } from './services.mjs';
@@ -40,6 +41,7 @@ import { webViewCases } from './web-view.mjs';
 export const cases = [
   ...trafficCases,
   ...putCostCases,
+  putCallsCase,
   ...valueSizeCases,
   ...watchCases,
   configCase,
