@@ -29,7 +29,7 @@ it.runIf(hasPrograms('bash'))(
       readFileSync(path, 'utf8').replace(new RegExp(writtenPorts.join('|'), 'g'), (port) =>
         String(ports[writtenPorts.indexOf(port)]),
       );
-    const [, replace, apply, program, change, undo] = Array.from(
+    const [, aliases, program, apply, change, replace, undo] = Array.from(
       withFreePorts('README.md').matchAll(/^```\w+\n(.*?)^```/gms),
       ([, block]) => block,
     );
@@ -39,6 +39,8 @@ it.runIf(hasPrograms('bash'))(
       expect.poll(() => run(command), { interval });
     const [first, , killed, spare] = ports.map((port) => `127.0.0.1:${port}`);
 
+    await run('shopt -s expand_aliases');
+    await run(aliases);
     await run(`cd ${clone}; export DOOZER_URI=${first}; node tools/start.mjs >start.log 2>&1 &`);
     await eventually('cat start.log').toContain('with 3 voters');
 
@@ -75,7 +77,7 @@ it.runIf(hasPrograms('bash'))(
 
     await run('node tools/start.mjs >restart.log 2>&1 &');
     await eventually('cat restart.log').toContain('with 3 voters');
-    expect(await run(`node bin/doozer.js cat /shop/currency --address ${spare}`)).toBe('EUR\n');
+    expect(await run(`doozer cat /shop/currency --address ${spare}`)).toBe('EUR\n');
     await run('kill $(jobs -pr); wait');
   },
 );
