@@ -362,7 +362,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await waitFor('.bulk:has-text("import") .undone');
     expect(await page.locator('.bulk').allTextContents()).toEqual([
       expect.stringMatching(new RegExp(`^undid change ${id} in the web view.*Redo$`)),
-      `importundone<img src=x onerror=alert(1)>\\u202e${id}`,
+      `importundone<img src=x onerror=alert(1)>\\u202e(change ${id})`,
     ]);
     await page.click('.history li:not(.bulk) > button:text-is("Redo")');
     await waitFor('dialog:has-text("This change is itself an undo")');
