@@ -36,6 +36,8 @@ import { releaseVersion } from './version.ts';
 
 /** How long a command tries to connect, which allows for a cluster that is just starting. */
 const openTimeoutMs = 4000;
+/** An operator may be far from the cluster. The rest of the time remains for the first request. */
+const attemptShare = 0.75;
 
 /** Runs `doozer` with the given arguments and sets `process.exitCode`. */
 export async function runDoozer(argv: readonly string[]): Promise<void> {
@@ -211,6 +213,7 @@ async function open(
     client: program,
     signal,
     openTimeoutMs,
+    ...(purpose === 'operator' && { connectTimeoutMs: attemptShare * openTimeoutMs }),
   }).catch((error: unknown) => {
     throw withAddressHint(error, flags, terminal);
   });
@@ -266,6 +269,7 @@ async function openAt(
     ...(parsed.kind === 'uri' && parsed.tls && { tls: completeTlsFiles(parsed.tls, terminal.env) }),
     onlyThese: true,
     openTimeoutMs: timeoutMs,
+    connectTimeoutMs: Math.ceil(attemptShare * timeoutMs),
     requestTimeoutMs: timeoutMs,
     sessionLengthMs: null,
     signal: terminal.interrupted,
