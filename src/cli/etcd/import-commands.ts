@@ -1,5 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterError, limits } from '../../base/index.ts';
+import { backoffMs, ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type {
   EtcdAction,
@@ -125,7 +125,7 @@ export class ImportCommands {
         }
         const canRetry = transientCodes.has(error.code) && this.state !== 'finishing';
         if (!canRetry || performance.now() > deadline) throw error;
-        await delay(Math.min(1000, 50 * 2 ** attempt));
+        await delay(backoffMs(attempt, 50, 1000));
       }
     }
   }

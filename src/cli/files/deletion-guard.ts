@@ -1,8 +1,10 @@
 // The checks that every command makes before it deletes many files. In a script, a path such as
 // "/$APP" or "/tenants/$NAME" selects far too much if the variable is empty.
+
 import { formatShellCommand } from '../../base/index.ts';
 import { type ChangeSize, findUndoObstacle, leasedFilesCaveat } from '../../client/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
+import { askYesOrNo } from '../ask.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
@@ -107,7 +109,7 @@ export class DeletionGuard {
         `Error: there is no terminal to confirm "${action}"; nothing was deleted; add --yes`,
       );
     }
-    const answer = await this.#prompt(`${action}? [y/N] `);
-    if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
+    if (!(await askYesOrNo(this.#prompt, `${action}?`)))
+      throw new CliError('doozer: nothing was deleted');
   }
 }

@@ -1,8 +1,10 @@
 // Revokes leases without opening a session, because the cluster may have no room for one.
+
 import { ClusterError, formatCount } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import { isFlagOn } from '../arguments/flags.ts';
+import { askYesOrNo } from '../ask.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -46,8 +48,8 @@ async function confirm({ terminal }: CommandContext, leases: readonly LeaseEntry
       `Error: ${what} would be revoked, and there is no terminal to confirm this; add --yes`,
     );
   }
-  const answer = await terminal.prompt(`Revoke ${what}? [y/N] `);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was revoked');
+  if (!(await askYesOrNo(terminal.prompt, `Revoke ${what}?`)))
+    throw new CliError('doozer: nothing was revoked');
 }
 
 /** Returns the number of leases that still existed. */

@@ -1,5 +1,7 @@
 // Decides when a program under `lock` or `elect` has ended, and ends it after a signal or when the lease is at risk.
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '../../base/index.ts';
 import type { Lock } from '../../client/index.ts';
 import { durationText } from '../arguments/durations.ts';
 import { status } from '../output/cli-error.ts';
@@ -127,9 +129,9 @@ async function untilLeaseAtRisk(held: Hold, graceMs: number, over: AbortSignal):
 async function untilGone(child: ChildProgram, signal: AbortSignal): Promise<boolean> {
   // No need to scan the process table while the main process runs.
   await Promise.race([child.exitStatus, untilAborted(signal)]);
-  for (let pauseMs = 5; !signal.aborted; pauseMs = Math.min(pollMsMax, pauseMs * 2)) {
+  for (let attempt = 0; !signal.aborted; attempt++) {
     if (child.listRunningPids().length === 0) return true;
-    await sleep(pauseMs, null, { signal }).catch(() => null);
+    await sleep(backoffMs(attempt, 5, pollMsMax), null, { signal }).catch(() => null);
   }
   return false;
 }

@@ -1,7 +1,9 @@
 // `doozer undo`: selects the files, plans their changes, asks, and writes.
+
 import { formatChangeReference, isChangeId, undoActions } from '../../base/index.ts';
 import { describeGaps } from '../../core/undo/index.ts';
 import { allGiven, isFlagOn } from '../arguments/flags.ts';
+import { askYesOrNo } from '../ask.ts';
 import { beginChange } from '../begin-change.ts';
 import { warnOfObjection } from '../config/programs.ts';
 import { formatFileCount } from '../files/listing.ts';
@@ -128,11 +130,9 @@ async function confirm(
     throw new CliError(
       'Error: there is no terminal to confirm the undo; nothing was changed; add --yes',
     );
-  if (!isYes(await terminal.prompt(`Change ${formatFileCount(changes.length)}? [y/N] `)))
+  if (!(await askYesOrNo(terminal.prompt, `Change ${formatFileCount(changes.length)}?`)))
     throw new CliError('doozer: nothing was changed');
 }
-
-const isYes = (answer: string): boolean => /^y(es)?$/i.test(answer.trim());
 
 /** These writes change no value, so a script without --yes succeeds without them. */
 async function confirmRewrites(
@@ -140,8 +140,8 @@ async function confirmRewrites(
   { rewrites }: CommandPlan,
 ): Promise<boolean> {
   if (rewrites.length === 0) return false;
-  const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone? [y/N] `;
-  return isFlagOn(flags, 'yes') || isYes((await terminal.prompt?.(question)) ?? '');
+  const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone?`;
+  return isFlagOn(flags, 'yes') || (await askYesOrNo(terminal.prompt, question));
 }
 
 /** @param revision  the state that the plan returns to. */

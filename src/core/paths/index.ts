@@ -24,6 +24,7 @@ export {
   comparePaths,
   decodePathBytes,
   endOfSubtree,
+  isAtOrBelow,
   isBelow,
   isLaterSibling,
   joinPath,

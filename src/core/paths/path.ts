@@ -81,6 +81,9 @@ export function ancestorPaths(path: Path): Path[] {
   return ancestors;
 }
 
+export const isAtOrBelow = (path: Path, above: Path): boolean =>
+  path === above || isBelow(path, above);
+
 /** Returns true if `path` is a descendant of the directory `above`. */
 export const isBelow = (path: Path, above: Path): boolean =>
   above === rootPath

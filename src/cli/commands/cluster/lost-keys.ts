@@ -3,6 +3,7 @@ import { etcdPathToKey } from '../../../core/paths/index.ts';
 import type { LostValue } from '../../../protocol/native/index.ts';
 import { isFlagOn } from '../../arguments/flags.ts';
 import { forceFlag } from '../../arguments/shared-flags.ts';
+import { askYesOrNo } from '../../ask.ts';
 import { dropLosses } from '../../lost-keys/drop.ts';
 import { findLosses, type Losses } from '../../lost-keys/search.ts';
 import { CliError, status } from '../../output/cli-error.ts';
@@ -111,8 +112,7 @@ async function confirm(
     );
   const keys = formatCount(values.filter(({ replacedAt }) => replacedAt === null).length, 'key');
   const compacts = values.some(({ path }) => etcdPathToKey(path) !== null);
-  const answer = await terminal.prompt(
-    `Permanently delete ${keys}${replicas.length > 0 ? ' (except any that a replica has)' : ''}${compacts ? ' and compact the etcd history' : ''}? [y/N] `,
-  );
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CliError('doozer: nothing was deleted');
+  const question = `Permanently delete ${keys}${replicas.length > 0 ? ' (except any that a replica has)' : ''}${compacts ? ' and compact the etcd history' : ''}?`;
+  if (!(await askYesOrNo(terminal.prompt, question)))
+    throw new CliError('doozer: nothing was deleted');
 }

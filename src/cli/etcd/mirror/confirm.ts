@@ -1,4 +1,5 @@
 import { isFlagOn } from '../../arguments/flags.ts';
+import { askYesOrNo } from '../../ask.ts';
 import type { CommandContext } from '../../subcommand.ts';
 import { MirrorError } from './errors.ts';
 
@@ -12,6 +13,5 @@ export async function confirm(
   if (isFlagOn(flags, 'yes')) return;
   if (terminal.prompt === undefined)
     throw new MirrorError('there is no terminal to confirm this; add --yes');
-  if (!/^y(es)?$/i.test((await terminal.prompt(`${question} [y/N] `)).trim()))
-    throw new MirrorError('it was not confirmed');
+  if (!(await askYesOrNo(terminal.prompt, question))) throw new MirrorError('it was not confirmed');
 }

@@ -1,5 +1,12 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { ClusterError, errorMessage, formatCount, limits, must } from '../../../base/index.ts';
+import {
+  backoffMs,
+  ClusterError,
+  errorMessage,
+  formatCount,
+  limits,
+  must,
+} from '../../../base/index.ts';
 import type { MirrorRecord } from '../../../core/health/index.ts';
 import type { SnapshotSummary } from '../../../protocol/etcd/index.ts';
 import { withProgress } from '../../output/progress.ts';
@@ -208,8 +215,10 @@ export class Follower {
         show(explain(error));
         this.#reporter?.update({ problem: shownProblem });
         this.#reporter?.checkClaim();
-        const backoffMs = Math.min(retryMsMax, 50 * 2 ** failures++);
-        const waitMs = Math.max(backoffMs, this.#sides.snapshots.delayMs);
+        const waitMs = Math.max(
+          backoffMs(failures++, 50, retryMsMax),
+          this.#sides.snapshots.delayMs,
+        );
         await delay(waitMs, null, { signal }).catch(() => {});
       }
     }

@@ -1,5 +1,5 @@
 import { tmpdir } from 'node:os';
-import { formatByteSize, limits } from '../../../base/index.ts';
+import { backoffMs, formatByteSize, limits } from '../../../base/index.ts';
 import { MirrorError } from './errors.ts';
 
 const firstDelayMs = 2000;
@@ -15,7 +15,7 @@ export class SnapshotBudget {
   get delayMs(): number {
     const excess = this.#downloadCount - limits.etcdMirrorLoadsMax;
     if (excess < 0) return 0;
-    const intervalMs = Math.min(delayMsMax, firstDelayMs * 2 ** excess);
+    const intervalMs = backoffMs(excess, firstDelayMs, delayMsMax);
     return Math.max(0, this.#lastDownloadMs + intervalMs - performance.now());
   }
 

@@ -4,6 +4,7 @@ import {
   controlDirectory,
   etcdDirectory,
   type Glob,
+  isAtOrBelow,
   isBelow,
   type Path,
 } from '../../../core/paths/index.ts';
@@ -19,9 +20,6 @@ import type { HistoryEntry, HistoryPage } from './messages.ts';
 import { type RevisionRange, scanRetainedEvents } from './retained-events.ts';
 
 const everything = must(compileGlob('/**'), '/** is a valid glob');
-
-const isAtOrBelow = (path: Path, directory: Path): boolean =>
-  path === directory || isBelow(path, directory);
 
 /** Unlike `event.previous`, this never reads from the disk. */
 const hasPrevious = (event: Event): boolean =>

@@ -7,7 +7,7 @@ import {
   controlDirectory,
   etcdAuthDirectory,
   type Glob,
-  isBelow,
+  isAtOrBelow,
   keySpaceFile,
   type Path,
   parentPath,
@@ -42,9 +42,6 @@ export const operatorRequirementText = 'the read-write secret of the nodes';
  * start with `pathOrPrefix`.
  */
 export type ReadableRange = { readonly pathOrPrefix: Path; readonly isExact: boolean };
-
-const isAtOrBelow = (path: Path, directory: Path): boolean =>
-  path === directory || isBelow(path, directory);
 
 /** Only operators can see these directories, regardless of an account's globs. */
 export const hiddenDirectories: readonly Path[] = [

@@ -13,7 +13,6 @@ import type {
   ConfigSurvey,
   NativeEvent,
   NativeReply,
-  NativeRequest,
   NativeResult,
   NodeHealth,
   NodeReport,
@@ -201,25 +200,6 @@ let lastConversion: {
 
 export const writtenBy = ({ by, wallSeconds }: Authorship): WrittenBy | null =>
   by && { name: by.name, address: by.address, time: wallSeconds * 1000 };
-
-const treeIndependentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
-  ...(['status', 'home', 'health', 'logLevel', 'transfer', 'lostValues'] as const),
-  ...([
-    'self',
-    'ping',
-    'credit',
-    'cancel',
-    'connections',
-    'disconnect',
-    'disconnectAccount',
-  ] as const),
-  ...(['reportConfig', 'surveyConfig'] as const),
-]);
-
-/**
- * Returns false for requests that do not depend on the tree, which a diverged node still serves.
- */
-export const dependsOnTree = ({ kind }: NativeRequest): boolean => !treeIndependentKinds.has(kind);
 
 export const divergedError = (): ClusterError =>
   new ClusterError('ERR_CONDEMNED', 'The state of this node is condemned; use another node');

@@ -37,7 +37,6 @@ import { checkGlob, checkPath } from '../common/validation.ts';
 import { ResponseGate } from '../flow/response-gate.ts';
 import {
   compactedReply,
-  dependsOnTree,
   divergedError,
   errorReply,
   membersReply,
@@ -56,6 +55,7 @@ import {
 } from './local-requests.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { checkReadable, NativeReadQueue } from './reads.ts';
+import { requestRules } from './request-rules.ts';
 import { estimateNativeRequest, estimateReply } from './sizes.ts';
 import { toCommand, type WriteRequest } from './writes.ts';
 
@@ -88,16 +88,6 @@ type OpenWait = { readonly request: NativeRequest; readonly wait: AbandonableWai
 type OfKind<Kind extends NativeRequest['kind']> = Extract<NativeRequest, { readonly kind: Kind }>;
 type HoldOptions = { readonly path?: Path | null; readonly isBrief?: boolean };
 type ReadRequest = OfKind<'get' | 'stat' | 'list' | 'walk'>;
-
-/** Requests that complete synchronously, and so hold no memory. */
-const urgentKinds: ReadonlySet<NativeRequest['kind']> = new Set([
-  'ping',
-  'credit',
-  'cancel',
-  'reportConfig',
-  'health',
-  'status',
-]);
 
 /** The first version of the protocol whose clients know `ERR_QUOTA_EXCEEDED`. */
 const quotaVersion = 11;
@@ -166,7 +156,7 @@ export class NativeSession implements Responder<NativeRequest> {
     const isUrgent =
       request.kind === 'keepAlive'
         ? this.#keepAlives.mayNextSkipMemoryWait
-        : urgentKinds.has(request.kind);
+        : requestRules[request.kind].isUrgent;
     return isUrgent ? 0 : this.estimateRequest(request);
   }
 
@@ -176,10 +166,8 @@ export class NativeSession implements Responder<NativeRequest> {
     } catch (error) {
       // A decoder found a payload malformed: that is the client's error.
       if (error instanceof ClusterError) return this.onError(request, error);
-      // Only these requests can have taken effect at this point. A write that was already
-      // proposed reports its own exceptions.
-      const hasEffect = ['disconnect', 'disconnectAccount', 'logLevel'].includes(request.kind);
-      this.onException(request, error, hasEffect ? 'unknown' : 'none');
+      // A write that was already proposed reports its own exceptions.
+      this.onException(request, error, requestRules[request.kind].actsAtOnce ? 'unknown' : 'none');
     }
   }
 
@@ -191,7 +179,7 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #route(request: NativeRequest): void {
-    if (!this.client.node.isServing() && dependsOnTree(request)) {
+    if (!this.client.node.isServing() && requestRules[request.kind].needsTree) {
       return this.onError(request, divergedError());
     }
     switch (request.kind) {
