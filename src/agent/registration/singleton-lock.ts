@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, decodeUtf8, parseRecord } from '../../base/index.ts';
+import { ClusterError, decodeUtf8, formatEpoch, parseRecord } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import {
   type Client,
@@ -118,13 +118,16 @@ export class SingletonLock {
   #lock: Lock | null = null;
   #client: Client | null = null;
   #clusterId = '';
+  /** Empty until the cluster has been restored, as in the records of earlier releases. */
+  #epoch = '';
+  #longestLeaseMs = 0;
   /** Aborts to leave the queue. */
   #waitController = new AbortController();
   #hasWaiters = false;
   #isDisconnected = false;
-  /** The supervisor's latest state. */
   readonly #getAddress: (() => string) | null;
   #machine: string | undefined;
+  /** The supervisor's latest state. */
   #shown = {
     isWanted: false,
     problem: null as string | null,
@@ -164,7 +167,11 @@ export class SingletonLock {
   }
 
   get cluster(): string | null {
-    return this.#clusterId || null;
+    return this.#clusterId + this.#epoch || null;
+  }
+
+  get longestLeaseMs(): number {
+    return this.#longestLeaseMs;
   }
 
   get isStored(): boolean {
@@ -269,12 +276,13 @@ export class SingletonLock {
   }
 
   async #acquireAndHold(client: Client, signal: AbortSignal): Promise<void> {
-    this.#clusterId = (await client.members({ signal })).lineage?.clusterId ?? '';
+    await this.#identifyCluster(client, signal);
     if ((this.#storedLock?.cluster ?? this.#clusterId) !== this.#clusterId) this.#clearLock();
     const { name, onAcquired, onLeaseChanged, onRecordChanged } = this.#options;
     const paths = runPaths(name);
     this.#client = client;
     void follow(client, `${paths.directory}/*`, signal, onRecordChanged);
+    void this.#followLeaseLengths(client, signal);
     while (!signal.aborted) {
       const stored = this.#storedLock;
       let lock = stored && (await client.resumeLock(stored, { signal }));
@@ -289,8 +297,8 @@ export class SingletonLock {
       this.#storeRenewal();
       onLeaseChanged();
       onAcquired?.(client, singletonId, whileHeld);
-      void follow(client, `${paths.lock}/*`, whileHeld, (count) => {
-        this.#hasWaiters = count > 1;
+      void follow(client, `${paths.lock}/*`, whileHeld, (queue) => {
+        this.#hasWaiters = queue.length > 1;
       });
       await this.#publishWhileHeld(client, lock, signal);
       held.abort();
@@ -302,18 +310,40 @@ export class SingletonLock {
     }
   }
 
+  async #identifyCluster(client: Client, signal: AbortSignal): Promise<void> {
+    const { lineage } = await client.members({ signal });
+    this.#clusterId = lineage?.clusterId ?? '';
+    this.#epoch = lineage !== null && lineage.epoch > 1 ? ` ${formatEpoch(lineage)}` : '';
+  }
+
+  /** Any machine in the queue may hold the lock when the cluster is replaced, with its own length. */
+  #followLeaseLengths(client: Client, signal: AbortSignal): Promise<void> {
+    let known: readonly string[] = [];
+    return follow(client, `${runPaths(this.#options.name).lock}/*`, signal, async (paths) => {
+      for (const path of paths.filter((one) => !known.includes(one))) {
+        const lease = (await client.get(path, { signal }))?.lease;
+        const report = lease ? await client.lease(lease, { signal }) : null;
+        this.#longestLeaseMs = Math.max(this.#longestLeaseMs, report?.lengthMs ?? 0);
+      }
+      known = paths;
+    });
+  }
+
   /** Waits for the lock. Returns `null` if the position in the queue was lost or given up. */
   async #acquire(client: Client, over: AbortSignal): Promise<Lock | null> {
     const { lockFileBody, lengthMs, name } = this.#options;
     this.#waitController = new AbortController();
     const signal = AbortSignal.any([over, this.#waitController.signal]);
-    try {
-      return await client.lock(runPaths(name).lock, { lengthMs, body: lockFileBody, signal });
-    } catch (error) {
-      if (signal.aborted || (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST'))
-        return null;
-      throw error;
-    }
+    const lock = await client
+      .lock(runPaths(name).lock, { lengthMs, body: lockFileBody, signal })
+      .catch((error: unknown) => {
+        if (signal.aborted || (error instanceof ClusterError && error.code === 'ERR_LOCK_LOST'))
+          return null;
+        throw error;
+      });
+    // The client follows a cluster into a new epoch without notice.
+    await this.#identifyCluster(client, over);
+    return lock;
   }
 
   /** While the lock is held, publishes the program's problem and its instance. */
@@ -397,18 +427,18 @@ export class SingletonLock {
 const writeUnderLock = (client: Client, { guard, lease }: Lock, path: string, text: string) =>
   client.transact({ compares: [guard], ifTrue: [put(path, text, { lease })] });
 
-/** Calls `onChange` with the number of matching files, at once and after each change. */
+/** Calls `onChange` with the matching paths, at once and after each change. */
 async function follow(
   client: Client,
   glob: string,
   signal: AbortSignal,
-  onChange: (count: number) => void,
+  onChange: (paths: readonly string[]) => void | Promise<void>,
 ): Promise<void> {
   while (!signal.aborted) {
     try {
-      for await (const files of client.follow(glob, { signal })) onChange(files.size);
+      for await (const files of client.follow(glob, { signal })) await onChange([...files.keys()]);
     } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
+      if (!(error instanceof ClusterError) && !signal.aborted) throw error;
     }
     await sleep(fileCheckIntervalMs, null, { signal }).catch(() => null);
   }

@@ -43,6 +43,7 @@ export function toStoredPhase(state: RunState, boot: string): StoredPhase {
     stopRequestedAtMs: request?.requestedAtMs ?? null,
     isSaveFailing: saves.isOwed && saves.failureCount > 0,
     cluster: phase.kind === 'ended' ? null : state.cluster,
+    longestLeaseMs: phase.kind === 'ended' ? 0 : state.longestLeaseMs,
   };
 }
 
@@ -96,6 +97,7 @@ export function recover(config: RunConfig, found: Inheritance, nowMs: number): S
     unsavedWait: null,
     cluster: found.stored?.cluster ?? null,
     newCluster: null,
+    longestLeaseMs: Math.max(config.leaseMs, found.stored?.longestLeaseMs ?? 0),
     wasInterrupted: false,
     exitStatus: goal === 'end' && order !== 'stop' ? configErrorStatus : 0,
   };

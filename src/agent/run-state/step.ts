@@ -71,6 +71,7 @@ function apply(run: Draft, event: RunEvent): void {
       if (phase.kind === 'standby' || phase.kind === 'loading') pursue(run, 'end');
       return;
     case 'lease':
+      run.longestLeaseMs = Math.max(run.longestLeaseMs, event.longestLeaseMs ?? 0);
       onCluster(run, event.cluster);
       return onLease(run, event.lease);
     case 'variablesKnown':
@@ -136,18 +137,18 @@ function onOrder(run: Draft, order: RunOrder, options: StopOptions): void {
   }
 }
 
-/** A cluster that was founded again knows nothing of the lease that a program may still run under. */
+/** A new or restored cluster may know nothing of the lease that a program still runs under. */
 function onCluster(run: Draft, id: string | null): void {
-  const { config, nowMs } = run;
+  const { config, longestLeaseMs, nowMs } = run;
   if (id === null) return;
   if (id !== (run.newCluster?.id ?? run.cluster ?? id)) {
     log(
       run,
-      `the cluster was replaced, so ${config.name} waits for the leases of the old one to expire`,
+      `the cluster was replaced, so ${config.name} waits for the leases of the old one to expire (${formatSpan(longestLeaseMs)})`,
     );
     run.newCluster = { id, sinceMs: nowMs };
   }
-  if (run.newCluster !== null && nowMs - run.newCluster.sinceMs < config.leaseMs) return;
+  if (run.newCluster !== null && nowMs - run.newCluster.sinceMs < longestLeaseMs) return;
   run.cluster = id;
   run.newCluster = null;
 }

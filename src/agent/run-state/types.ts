@@ -169,6 +169,8 @@ export type RunState = {
   /** The cluster whose leases this machine can account for, and one that has since replaced it. */
   readonly cluster: string | null;
   readonly newCluster: { readonly id: string; readonly sinceMs: number } | null;
+  /** The longest lease of any machine, for which a replaced cluster delays a start. */
+  readonly longestLeaseMs: number;
   /** True if the program ran here until the lock was lost, and has not started since. */
   readonly wasInterrupted: boolean;
   readonly exitStatus: number;
@@ -188,6 +190,7 @@ export type StoredPhase = {
   /** The remaining fields are also valid on other boots. */
   readonly isSaveFailing?: boolean;
   readonly cluster?: string | null;
+  readonly longestLeaseMs?: number;
 };
 
 export type RunEvent =
@@ -196,8 +199,13 @@ export type RunEvent =
   | { readonly kind: 'expedite' }
   /** The cluster or a store rejects the run for good. */
   | { readonly kind: 'fatal' }
-  /** `cluster` is the id of the cluster that this process last reached. */
-  | { readonly kind: 'lease'; readonly lease: Lease | null; readonly cluster: string | null }
+  /** `cluster` identifies the cluster and the epoch that this process last reached. */
+  | {
+      readonly kind: 'lease';
+      readonly lease: Lease | null;
+      readonly cluster: string | null;
+      readonly longestLeaseMs?: number;
+    }
   | { readonly kind: 'variablesKnown' }
   | { readonly kind: 'variablesChanged' }
   /** The operator has answered a question. */

@@ -31,8 +31,10 @@ export type RunLock = {
   /** `null` if this machine is certain not to hold the lock. */
   readonly lease: Lease | null;
   readonly lengthMs: number;
-  /** The id of the cluster that this process last reached. */
+  /** Identifies the cluster and the epoch that this process last reached. */
   readonly cluster: string | null;
+  /** The longest lease that this process has seen in the lock's queue, or 0. */
+  readonly longestLeaseMs: number;
   /** True if the file `lock` of the run directory has the current lease. */
   readonly isStored: boolean;
   /** Sets whether to queue for the lock, and the problem to publish while it is held. */

@@ -289,7 +289,10 @@ export class Supervisor {
     const options =
       order === 'stop' ? readStopOptions(this.#plan.runDirectory) : defaultStopOptions;
     const lock = this.#cluster?.lock;
-    if (lock) loop.dispatch({ kind: 'lease', lease: lock.lease, cluster: lock.cluster });
+    if (lock) {
+      const { cluster, lease, longestLeaseMs } = lock;
+      loop.dispatch({ kind: 'lease', lease, cluster, longestLeaseMs });
+    }
     if (order !== 'run') loop.dispatch({ kind: 'order', order, options });
     loop.tick();
     this.#reportHealth(loop.state);

@@ -238,3 +238,14 @@ it('gives up the lock while its options differ, and compares them again', () => 
   send('compared', { refusal: null });
   expect([pass(0, 2), send('prepared', { isLoaded: false })]).toEqual(['loading', 'starting']);
 });
+
+it("waits for another machine's longer lease after the cluster is replaced, also as a successor", () => {
+  const first = supervise();
+  first.send('lease', { lease: null, cluster: 'old', longestLeaseMs: 60_000 });
+  const run = supervise({ isSuccessor: true, stored: first.stored() });
+  expect([run.pass(0), run.pass(59_000), run.pass(1000)]).toEqual([
+    'standby',
+    'standby',
+    'loading',
+  ]);
+});

@@ -3,6 +3,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { allProcesses } from '../../../src/agent/supervisor/processes.ts';
+import { readRecord } from '../../../src/agent/supervisor/record.ts';
 import { connect } from '../../../src/client/connect/index.ts';
 import { isRunning } from './runs.ts';
 import { createPair, createSite, dataOptions } from './site.ts';
@@ -160,6 +161,21 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     await a.until(async () => (await client.walk('/run/shop/lock/*').toArray()).length === 2);
     await site.foundCluster();
     await a.logs('the cluster was replaced');
+  });
+
+  it('waits for the longest lease in the queue after a restore', async (context) => {
+    const site = await createSite(context, '--length', '5s');
+    await site.foundCluster('node');
+    const client = await connect({ addresses: [site.address] });
+    context.onTestFinished(() => client.close());
+    const { lease } = await client.lock('/run/shop/lock', { lengthMs: 300_000 });
+    const a = site.machine('a').start();
+    await a.until(() => readRecord(a.folder)?.phase?.longestLeaseMs === 300_000);
+    await site.startNewEpoch('node');
+    // A backup may lack the lock of a holder that is still running.
+    await client.revoke(lease.id);
+    await a.logs('waits for the leases of the old one to expire (300 s)');
+    expect(site.startCount).toBe(0);
   });
 
   it('reports failing saves on every machine, and a dead standby', async (context) => {

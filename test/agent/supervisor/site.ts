@@ -216,9 +216,22 @@ class Site {
   }
 
   /** Starts a node that has no data, in place of any earlier one. */
-  async foundCluster() {
+  async foundCluster(data = 'none') {
     await this.stopCluster();
-    const argv = [join(top, 'bin/doozerd.js'), '-l', this.address, '-w', 'false', '-data', 'none'];
+    await this.#startNode(data);
+  }
+
+  /** Continues the cluster of `foundCluster(data)` in a new epoch, as a restore does. */
+  async startNewEpoch(data) {
+    await this.stopCluster();
+    const argv = [join(top, 'bin/doozerd.js'), 'new-epoch', '--data-dir', data, '--yes'];
+    const command = launch([process.execPath, ...argv], { cwd: this.folder });
+    expect((await command.closed)[0], command.err).toBe(0);
+    await this.#startNode(data);
+  }
+
+  async #startNode(data) {
+    const argv = [join(top, 'bin/doozerd.js'), '-l', this.address, '-w', 'false', '-data', data];
     this.#node = launch([process.execPath, ...argv], { cwd: this.folder });
     await until(() => (this.#node.err + this.#node.out).includes('listening'), 'the node');
   }
