@@ -16,8 +16,9 @@ export type HealthPlan = {
         signal: AbortSignal,
       ) => Promise<void>)
     | null;
-  /** The port that is checked. */
+  /** The program's port. Without a check, it is only probed before each start. */
   readonly port: number | null;
+  readonly getCheckedHost?: () => string;
 };
 
 /** Tracks whether requests may be sent to the program. */
@@ -25,9 +26,9 @@ export class ProgramHealth {
   readonly #watchHealth: HealthPlan['watchHealth'];
   readonly #portOwnerCheck: PortOwnerCheck | null;
 
-  constructor({ port, watchHealth }: HealthPlan) {
+  constructor({ getCheckedHost, port, watchHealth }: HealthPlan) {
     this.#watchHealth = watchHealth;
-    this.#portOwnerCheck = port === null ? null : new PortOwnerCheck(port);
+    this.#portOwnerCheck = port === null ? null : new PortOwnerCheck(port, getCheckedHost);
   }
 
   get isPortTaken(): boolean {

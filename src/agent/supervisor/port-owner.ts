@@ -27,6 +27,7 @@ export class PortOwnerCheck {
   /** True if another process had the port at the last check, or before the program's last start. */
   isTaken = false;
   readonly #port: number;
+  readonly #getCheckedHost: () => string;
   /** The port accepted connections before the program started, and has done so since. */
   #wasTakenBeforeStart = false;
   /**
@@ -35,14 +36,15 @@ export class PortOwnerCheck {
    */
   #isStillOurs: (() => boolean) | null = null;
 
-  constructor(port: number) {
+  constructor(port: number, getCheckedHost = (): string => 'localhost') {
     this.#port = port;
+    this.#getCheckedHost = getCheckedHost;
   }
 
   /** Call when no process of the run exists, just before the program starts. */
   async probeBeforeStart(): Promise<void> {
     this.#isStillOurs = null;
-    this.#wasTakenBeforeStart = await acceptsConnections(this.#port);
+    this.#wasTakenBeforeStart = await this.#isOpen();
     this.isTaken = this.#wasTakenBeforeStart;
   }
 
@@ -51,7 +53,7 @@ export class PortOwnerCheck {
     failure: string | null,
     findOwn: () => readonly ProcessInfo[],
   ): Promise<string | null> {
-    if (failure !== null && !(await acceptsConnections(this.#port))) {
+    if (failure !== null && !(await this.#isOpen())) {
       this.#isStillOurs = null;
       this.#wasTakenBeforeStart = false;
       this.isTaken = false;
@@ -60,6 +62,13 @@ export class PortOwnerCheck {
     const otherOwner = await this.#describeOtherOwner(findOwn);
     this.isTaken = otherOwner !== null;
     return failure ?? otherOwner;
+  }
+
+  /** Another process may listen only on the machine's external address. */
+  async #isOpen(): Promise<boolean> {
+    for (const host of new Set(['localhost', this.#getCheckedHost()]))
+      if (await acceptsConnections(host, this.#port)) return true;
+    return false;
   }
 
   async #describeOtherOwner(findOwn: () => readonly ProcessInfo[]): Promise<string | null> {
@@ -103,9 +112,9 @@ async function findServer(processes: readonly ProcessInfo[]): Promise<ProcessInf
   return undefined;
 }
 
-function acceptsConnections(port: number): Promise<boolean> {
+function acceptsConnections(host: string, port: number): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host: 'localhost', port, timeout: limits.checkTimeoutMs });
+    const socket = connect({ host, port, timeout: limits.checkTimeoutMs });
     const finish = (isAccepted: boolean) => () => {
       socket.destroy();
       resolve(isAccepted);

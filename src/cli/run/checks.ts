@@ -1,6 +1,6 @@
 import type { RunPlan } from '../../agent/supervisor/index.ts';
 import { errorMessage, truncateForMessage } from '../../base/index.ts';
-import { followOwnAddress } from '../../io/system/index.ts';
+import { followOwnAddress, parseHostPort } from '../../io/system/index.ts';
 import { parseChecks } from '../arguments/check-options.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
 import { allGiven, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
@@ -27,7 +27,7 @@ export async function createChecks(
   flags: Pick<ParsedFlags, 'given'>,
   address: string | null,
   cwd: string,
-): Promise<Pick<RunPlan, 'watchHealth' | 'hangOptions' | 'port'>> {
+): Promise<Pick<RunPlan, 'watchHealth' | 'hangOptions' | 'port' | 'getCheckedHost'>> {
   const port = mainPort(flags);
   const watchdogMs = getDurationFlag(flags, 'watchdog', runDurationRule);
   const startupTimeoutMs = givenStartMs(flags) ?? defaultStartMs;
@@ -69,7 +69,8 @@ export async function createChecks(
         };
         return monitorHealth(probe, reportState, signal, check.schedule);
       }),
-    port: check === null || port === null ? null : Number(port),
+    port: port === null ? null : Number(port),
+    getCheckedHost: () => parseHostPort(getAddress()).host,
     hangOptions: {
       ...hangOptions,
       livenessProbe: alive && ((signal) => alive.probe(here, here, signal)),

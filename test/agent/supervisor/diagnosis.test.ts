@@ -5,14 +5,16 @@ import { appendFileSync, existsSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { ProgramHealth } from '../../../src/agent/supervisor/health.ts';
 import { linesSinceStart } from '../../../src/agent/supervisor/output/last-lines.ts';
 import { PortOwnerCheck } from '../../../src/agent/supervisor/port-owner.ts';
+import { createChecks } from '../../../src/cli/run/checks.ts';
 import { hasPrograms } from '../../support/programs.ts';
 import { pickColumns } from '../../support/scale.ts';
 import { createTestRun, until } from './runs.ts';
 
-async function listen(port = 0) {
-  const server = createServer((socket) => socket.destroy()).listen(port, 'localhost');
+async function listen(port = 0, host = 'localhost') {
+  const server = createServer((socket) => socket.destroy()).listen(port, host);
   await once(server, 'listening');
   onTestFinished(() => void server.close());
   return { server, port: server.address().port };
@@ -61,6 +63,23 @@ describe('a port that another process holds', () => {
       expect(run.now().record.deaths).toBe(0);
     },
   );
+
+  it.runIf(process.platform === 'linux')('is detected at the checked address alone', async () => {
+    const { port } = await listen(0, '127.0.0.2');
+    const owner = new PortOwnerCheck(port, () => '127.0.0.2');
+    await owner.probeBeforeStart();
+    expect(owner.isTaken).toBe(true);
+    await owner.verify('status 404', () => []);
+    expect(owner.isTaken).toBe(true);
+  });
+
+  it('is detected before a start with --check none', async () => {
+    const { port } = await listen();
+    const given = Object.entries({ port: String(port), check: 'none' });
+    const health = new ProgramHealth(await createChecks({ given }, null, '.'));
+    await health.probePortBeforeStart();
+    expect(health.isPortTaken).toBe(true);
+  });
 
   it('is detected if the other process bound it after the program started', async () => {
     const { port, server } = await listen();
