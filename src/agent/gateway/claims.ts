@@ -153,7 +153,7 @@ export class AddressClaims {
         const seconds = Math.round(((gone?.holdEndMs ?? 0) - context.nowMs) / 1000);
         logger.error(
           { ...toLogFields(claim), secondsMax: seconds },
-          `the service has lost its last registration, so the gateway uses this instance while it accepts connections; check its registrar, or end this with: echo 0 | doozer set ${instanceFile(service, id)}.weight -1`,
+          `the service has lost its last registration, so the gateway uses this instance while it accepts connections; check its registrar, or take the instance out, even after it registers again and until you delete that file: echo 0 | doozer set ${instanceFile(service, id)}.weight -1`,
         );
       } else if (gone === null && objection === null) this.#unsettled.delete(claim);
     }
