@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { unknownOwnAddresses } from '../../src/client/services/instance-address.ts';
 import { followOwnAddress, listReachableAddresses } from '../../src/io/addresses/index.ts';
 import { collectWarnings } from './warnings.ts';
 import { opened } from './world.ts';
@@ -80,4 +81,17 @@ test('follows the machine to a new address, but not to loopback or a bridge', as
   expect(await changeTo('10.0.0.5', '172.17.0.1')).toBe('10.0.0.5:3000');
   expect(await changeTo('172.17.0.1')).toBe('10.0.0.5:3000');
   expect(await changeTo('10.0.0.9', '172.17.0.1')).toBe('10.0.0.9:3000');
+});
+
+test('records that the machine has lost a fixed address, until it has it again', async () => {
+  let machine: string | undefined = 'm';
+  const ownAddresses = { ...unknownOwnAddresses, identify: () => machine };
+  const { client, world } = await opened(1, {}, 1, { ownAddresses });
+  const { id } = await client.register('web', { address: '10.0.0.5:80' });
+  const recorded = [];
+  for (machine of [undefined, 'm']) {
+    await world.clock.advance(5000);
+    recorded.push((await client.getJson(`/service/web/${id}`)).machine);
+  }
+  expect(recorded).toEqual(['former', 'm']);
 });

@@ -1,6 +1,6 @@
 // Decides whether an address may get a service's requests. A registration is only a claim on an
 // address: its machine may have died since, and another program may have taken its place.
-import type { Instance } from '../../core/services/index.ts';
+import { formerMachine, type Instance } from '../../core/services/index.ts';
 
 /**
  * An instance, with what the gateway has observed about it. Times named `…ClusterMs` are on a clock that
@@ -47,10 +47,14 @@ const detectionLengths = 2;
 export const isHeld = ({ gone }: Claim, nowMs: number): boolean =>
   gone !== null && nowMs >= gone.graceEndMs;
 
+const hasLostAddress = ({ instance }: Claim): boolean => instance.machine === formerMachine;
+const hasAddress = (claim: Claim): boolean =>
+  claim.instance.machine !== undefined && !hasLostAddress(claim);
+
 /** Returns true if `rival` is a later claim by another service on another machine. */
 export function contests(rival: Claim, claim: Claim): boolean {
-  const [theirs, ours] = [rival.instance.machine, claim.instance.machine];
-  const isOtherMachine = theirs !== undefined && ours !== undefined && theirs !== ours;
+  const isOtherMachine =
+    hasAddress(rival) && hasAddress(claim) && rival.instance.machine !== claim.instance.machine;
   return isOtherMachine && rival.service !== claim.service && rival.order > claim.order;
 }
 
@@ -71,7 +75,10 @@ export function findObjection(
   if (objection?.kind === 'displaced' && (isContested || doubtedAtClusterMs !== null))
     return objection;
   const rival = neighbours.find(
-    (other) => (isContested && contests(other, claim)) || displaces(other, claim, nowMs),
+    (other) =>
+      (isContested && contests(other, claim)) ||
+      succeeds(other, claim) ||
+      displaces(other, claim, nowMs),
   );
   if (rival !== undefined) return { kind: 'displaced', by: rival.service };
   if (isStale && missedProbeCount > 0) return { kind: 'unreachable' };
@@ -80,14 +87,18 @@ export function findObjection(
   return claim.isNeeded && nowMs < gone.holdEndMs ? null : { kind: 'expired' };
 }
 
+/** A lost address alone is no objection, because a floating IP moves between the machines of one service. */
+const succeeds = (rival: Claim, claim: Claim): boolean =>
+  hasLostAddress(claim) && hasAddress(rival) && rival.service !== claim.service;
+
 /**
  * One program may serve several services at one address, so a rival displaces only an instance that is in
  * doubt, and only if the two are not known to have worked side by side.
  */
 function displaces(rival: Claim, claim: Claim, nowMs: number): boolean {
   const { doubtedAtClusterMs, gone, hasPassed, order, service } = claim;
-  if (doubtedAtClusterMs === null || rival.service === service || rival.instance.portTaken)
-    return false;
+  if (doubtedAtClusterMs === null || rival.service === service) return false;
+  if (rival.instance.portTaken || hasLostAddress(rival)) return false;
   if (isHeld(claim, nowMs) && rival.gone === null) return true;
   if (!hasPassed && rival.hasPassed) return !contests(claim, rival);
   const isRecent = rival.claimedAtClusterMs > doubtedAtClusterMs - detectionMs(claim);

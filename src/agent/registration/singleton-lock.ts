@@ -11,7 +11,12 @@ import {
   validateInstance,
   when,
 } from '../../client/index.ts';
-import { formatInstance, instanceFile, singletonId } from '../../core/services/index.ts';
+import {
+  formatInstance,
+  formerMachine,
+  instanceFile,
+  singletonId,
+} from '../../core/services/index.ts';
 import { followOwnAddress, identifyMachineAt } from '../../io/system/index.ts';
 import type { ClusterSnapshot } from '../run-loop/index.ts';
 import { type InstanceHealth, type Lease, mayResumeLock } from '../run-state/index.ts';
@@ -375,7 +380,7 @@ export class SingletonLock {
           checkedAtMs = nowMs();
           if (this.#getAddress !== null) {
             address = await resolveAddress(this.#getAddress(), address);
-            this.#machine = identifyMachineAt(address) ?? this.#machine;
+            this.#machine = identifyMachineAt(address) ?? (this.#machine && formerMachine);
           }
           if (!(await this.#isPublished(client, lock))) published = '';
         }

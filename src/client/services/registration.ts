@@ -10,6 +10,7 @@ import {
 import {
   checkServiceName,
   formatInstance,
+  formerMachine,
   type Instance,
   type InstanceState,
   instanceFile,
@@ -219,9 +220,12 @@ export class ActiveRegistration implements Registration {
 
   #updateAddress(): void {
     const address = this.#getAddress();
-    if (address === this.#instance.address) return;
+    const isSame = address === this.#instance.address;
+    const own = this.#deps.ownAddresses.identify(address);
+    const machine = isSame ? this.#machine && (own ?? formerMachine) : own;
+    if (isSame && machine === this.#machine) return;
     this.#instance = { ...this.#instance, address };
-    this.#machine = this.#deps.ownAddresses.identify(address);
+    this.#machine = machine;
     this.#wakeSyncLoop();
   }
 

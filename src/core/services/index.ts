@@ -9,6 +9,7 @@ export type { Instance, InstanceState } from './instance.ts';
 export {
   defaultWeight,
   formatInstance,
+  formerMachine,
   normaliseInstanceAddress,
   parseInstance,
   parseWeight,

@@ -39,6 +39,9 @@ export type Instance = {
   readonly machine?: string;
 };
 
+/** The `machine` of an instance whose registrar had the address, but no longer has it. */
+export const formerMachine = 'former';
+
 const states: readonly string[] = ['passing', 'failing', 'draining'] satisfies InstanceState[];
 
 /** Parses an instance file. Returns a human-readable reason if it is invalid. */

@@ -49,7 +49,9 @@ test('a hold does not resume when the port opens again', async () => {
 
 test('a weight of 0 ends a hold, as the log advises', async () => {
   const { count, run, site } = await startHolding();
-  expect(site.lines.join()).toContain('echo 0 | doozer set /service/web/a.weight -1');
+  expect(site.lines.join()).toContain(
+    'until you delete that file: echo 0 | doozer set /service/web/a.weight -1',
+  );
   await run(2, () => site.write('/service/web/a.weight', 0));
   expect([count('web'), site.table.heldCount]).toEqual([0, 0]);
 });
@@ -88,6 +90,22 @@ test("a registrar of 0.7.0 loses a taken port or a dead machine's address to its
     register('new', 2, 'passing');
   });
   expect(['web', 'payroll', 'dead', 'new'].map(count)).toEqual([0, 1, 0, 1]);
+});
+
+test.each([
+  ['another service', 'payroll', 0],
+  ['the same service, as with a floating IP', 'web', 1],
+])('a living registrar loses its address to %s', async (_, service, webCount) => {
+  const web = new Program('web', 'a', 1);
+  const { count, run, site } = await startSite(web);
+  const register = () =>
+    site.write(`/service/${service}/b`, { address: web.address, machine: 'b' });
+  await run(2, register);
+  web.machine = 'former';
+  for (const seconds of [2, 60]) {
+    await run(seconds, register);
+    expect([count('web'), count(service)]).toEqual([webCount, 1]);
+  }
 });
 
 test('a false claim interrupts a living instance only once', async () => {
