@@ -61,7 +61,7 @@ export class OptionsCheck {
       return null;
     }
     this.#refusedId = last.id;
-    return `${mismatch}; use the same options here, or change them on ${last.host} first`;
+    return `${mismatch}; use the same options here, change them on ${last.host} first, or choose another name to start without that data`;
   }
 
   async #describe(data: KeptData, last: LastRun): Promise<GivenStore> {

@@ -1,3 +1,5 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { limits } from '../../base/index.ts';
 import { PortOwnerCheck } from './port-owner.ts';
 import type { ProcessInfo } from './processes.ts';
 import type { HealthState, RunRecord } from './record.ts';
@@ -45,7 +47,12 @@ export class ProgramHealth {
     signal: AbortSignal,
     onChange: (health: RunRecord['health'], result: CheckResult | null) => void,
   ): void {
-    if (this.#watchHealth === null) return onChange(null, 'passing');
+    if (this.#watchHealth === null) {
+      if (!this.isPortTaken) return onChange(null, 'passing');
+      // A program that needs the port exits soon. One that lives on is taken to be behind a proxy.
+      const pass = (): void => onChange(null, 'passing');
+      return void sleep(limits.takenPortWaitMs, null, { signal }).then(pass, () => {});
+    }
     let health = { state: 'unknown' as HealthState, reason: '', since: new Date().toISOString() };
     let isPortTaken = false;
     onChange(health, null);

@@ -31,6 +31,8 @@ export const supervisorLimits = {
   respawnMsMin: 500,
   respawnMsMax: 30_000,
   respawnResetMs: 10_000,
+  /** How long a program without a check must run before it gets requests, if its port was in use. */
+  takenPortWaitMs: 3000,
   /**
    * A singleton program that is unhealthy for this long is handed over to the next waiting machine.
    */

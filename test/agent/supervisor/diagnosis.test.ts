@@ -79,6 +79,14 @@ describe('a port that another process holds', () => {
     const health = new ProgramHealth(await createChecks({ given }, null, '.'));
     await health.probePortBeforeStart();
     expect(health.isPortTaken).toBe(true);
+    const results = [];
+    health.watch(
+      () => [],
+      new AbortController().signal,
+      (_, result) => results.push(result),
+    );
+    expect(results).toEqual([]);
+    await until(() => results.includes('passing'), 'the program to pass');
   });
 
   it('is detected if the other process bound it after the program started', async () => {

@@ -37,6 +37,7 @@ export const notesTestedElsewhere: readonly (readonly [
   ['[whose address another service has claimed]', 'two machines', 'agent/gateway/faults'],
   ['[keeps its routes]', 'a replaced cluster', 'agent/gateway/claims'],
   ['refuses to stand by with other', 'several supervisors', 'agent/supervisor/keep/options'],
+  ['starts only after the longest', 'a restored cluster', 'agent/supervisor/faults'],
   ['program waits for a choice', 'several supervisors', 'agent/supervisor/faults'],
   ['[waits for an upload]', 'a slow store', 'server/node/key-guard'],
   ['A new epoch no longer supersedes', 'a disk image', 'server/backup/grants'],
