@@ -87,7 +87,8 @@ export class ConfigSource<Value> {
       format !== null && body !== undefined
         ? this.#parser.parse({ path, body, format }, nextTurn)
         : nestNames(path, files, nextTurn);
-    return listUnread(this.#schema, readSettings, nextTurn);
+    // A schema that cannot be outlined, such as one that contains itself, has still accepted the files.
+    return listUnread(this.#schema, readSettings, nextTurn).catch(() => undefined);
   }
 
   /** A document that does not exist yet is like an empty directory, which may have the same name. */

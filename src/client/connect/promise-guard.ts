@@ -1,4 +1,8 @@
 // Implements `PromiseGuard` with V8's promise hooks.
+import { setTimeout } from 'node:timers';
+
+/** The steps that a schema leaves behind when it throws may create further promises for this long. */
+const abandonedStepsMs = 10_000;
 
 const owned = new WeakSet<Promise<unknown>>();
 const created: Promise<unknown>[] = [];
@@ -38,9 +42,20 @@ export async function handleAbandonedPromises<Result>(
   isInside = wasInside;
   try {
     return await result;
+  } catch (error) {
+    openCount++;
+    setTimeout(release, abandonedStepsMs).unref();
+    throw error;
   } finally {
-    if (--openCount === 0) stopHooks();
+    release();
   }
+}
+
+function release(): void {
+  if (--openCount > 0) return;
+  stopHooks();
+  // No hook will report the end of the current continuation.
+  leave();
 }
 
 type Hooks = Record<'init' | 'before' | 'after', (promise: Promise<unknown>) => void>;

@@ -176,3 +176,19 @@ test('changes skips an equal value only on request, and only if it can compare i
     expect(counts).toEqual(expected);
   }
 });
+
+test('a step that goes on after its schema has thrown abandons no promise', async () => {
+  const onUnhandled = vi.fn();
+  process.on('unhandledRejection', onUnhandled);
+  onTestFinished(() => process.off('unhandledRejection', onUnhandled));
+  let resume = (_: unknown) => {};
+  const throwing = z.object({ a: z.string().transform(load), b: z.string().transform(loadNow) });
+  const slow = z.any().transform(() => new Promise((resolve) => (resume = resolve)));
+  const schema = throwing.extend({ a: slow.pipe(throwing) });
+  const bad = { a: 'missing', b: 'missing' };
+  await client().setJson('/late', bad);
+  await expect(client().getJson('/late', schema)).rejects.toThrow('cannot read missing');
+  resume(bad);
+  await new Promise(setImmediate);
+  expect(onUnhandled.mock.calls).toEqual([]);
+});
