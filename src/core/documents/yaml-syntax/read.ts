@@ -84,6 +84,11 @@ export const offsetOf = (node: Node): number => node.range?.[0] ?? 0;
 export const isBlank = ({ contents }: Document): boolean =>
   contents === null || (isScalar(contents) && contents.range?.[0] === contents.range?.[1]);
 
-/** Returns a key as it is written. Its value would turn `1.10` into "1.1". */
+/**
+ * Returns a key as it is written, because its value would turn `1.10` into "1.1". Programs look up
+ * `True`, `0x1F`, `0o17` and `.inf` by value.
+ */
 export const readKeyName = ({ source = '', value }: Scalar): string =>
-  typeof value === 'string' ? value : source;
+  typeof value === 'string' || typeof value === 'boolean' || /^0[xo]|^[-+]?\.inf$/i.test(source)
+    ? String(value)
+    : source;
