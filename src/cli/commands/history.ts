@@ -39,7 +39,7 @@ export const history: Subcommand = {
   ],
   summary: 'show who changed what, and when',
   help: `Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
-also be a glob, as in "doozer history '/config/*'". If it is a configuration document, each line also has the changed
+also be a glob, as in "doozer history '/config/*'". If it is a configuration document, a terminal also shows the changed
 settings, without likely secrets, and the change's message.
 
 --by selects the changes of one client, by name or address. --since selects those after a time: 1h, 2d, or a timestamp
@@ -70,8 +70,10 @@ ${byHelp}`,
     const glob = isGlob ? path : `${root || '/'}**`;
     const matchesPath = (event: Pick<Event, 'kind' | 'path'>): boolean =>
       event.kind !== 'nop' && (isGlob || event.path === root || event.path.startsWith(`${root}/`));
-    const describe =
-      isGlob || formatOfDocument(root) === null ? null : await readVersionNotes(client, root);
+    // Scripts for earlier releases take the last column for the author.
+    const hasNotes = isJson || context.terminal.isOutputTty === true;
+    const isDocument = !isGlob && formatOfDocument(root) !== null;
+    const describe = hasNotes && isDocument ? await readVersionNotes(client, root) : null;
     const rows: string[][] = [];
     let count = 0;
     const deletedPaths = new Set<string>();

@@ -21,7 +21,8 @@ export async function readVersionNotes(
         message: source?.purpose?.message ?? '',
       });
   } catch (error) {
-    if (!(error instanceof ClusterError) || error.code !== 'ERR_UNKNOWN_VERB') throw error;
+    // The history itself comes from a watch, which works on older nodes too.
+    if (!(error instanceof ClusterError)) throw error;
   }
   return async ({ body, kind, path: own, previous, revision }) => {
     if (own !== path) return null;

@@ -6,11 +6,12 @@ import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
 import { CommandPlan } from '../undo/plan.ts';
-import { parseToRequest } from '../undo/request.ts';
+import { parseToRequest, type UndoRequest } from '../undo/request.ts';
 import { beginUndo } from '../undo/run.ts';
 import { parseSelection } from '../undo/selection.ts';
 import { fillPlan } from '../undo/sources.ts';
 import { checkArguments } from '../undo/unmatched-arguments.ts';
+import { describeMassDeletion } from '../undo/warnings.ts';
 import { type ConfigChange, makeChange } from './change.ts';
 import { toConfigChange } from './directory.ts';
 import { parseBody, planDocumentUpdate, requireValid } from './stored-document.ts';
@@ -43,6 +44,7 @@ export async function rollBack(
         throw new CliError(
           `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
         );
+      if (target.format === null) await checkDirectoryPlan(context, given, request, plan);
       await beginUndo(context, request, revision, plan);
       return await (target.format === null
         ? planDirectory(context, path, plan)
@@ -51,6 +53,24 @@ export async function rollBack(
       await plan.bodies.close();
     }
   });
+}
+
+/** Unlike `undo`, a rollback asks nothing, and no program may be there to reject a mistake. @throws CliError */
+async function checkDirectoryPlan(
+  context: CommandContext,
+  given: string,
+  request: UndoRequest,
+  plan: CommandPlan,
+): Promise<void> {
+  if (given.endsWith('/') && plan.changes.some(({ current }) => current !== null))
+    throw new CliError(
+      `Error: "${given}" ends in an empty name, as when a variable is not set; nothing was written. Name one configuration, without the slash`,
+    );
+  const loss = await describeMassDeletion(context, request, plan);
+  if (loss === null) return;
+  if (!context.isForced)
+    throw new CliError(`not written: ${loss}\nTo write it anyway, add --force`, status.not);
+  context.printNotice(`doozer: warning: ${loss}`);
 }
 
 async function planDocument(

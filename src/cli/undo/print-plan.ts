@@ -38,6 +38,7 @@ export async function printPlan(
   plan: CommandPlan,
   isDryRun: boolean,
 ): Promise<void> {
+  const isTty = terminal.isOutputTty === true;
   const shownMax = isDryRun || isJson ? Number.POSITIVE_INFINITY : preview.fileCount;
   const formatRest = (count: number, what: string): string =>
     count > shownMax ? `... and ${count - shownMax} more ${what}; --dry-run shows all\n` : '';
@@ -45,7 +46,7 @@ export async function printPlan(
     for (const action of actions) {
       const changes = plan.changes.filter((change) => describeAction(change) === action);
       for (const change of changes.slice(0, shownMax))
-        yield await formatChange(plan, change, { isDryRun, isJson });
+        yield await formatChange(plan, change, { isDryRun, isJson, isTty });
       yield formatRest(changes.length, `to ${action}`);
     }
     for (const [reason, what] of shortenedSkips) {
@@ -64,7 +65,7 @@ export async function printPlan(
 async function formatChange(
   { bodies }: CommandPlan,
   change: PlannedChange,
-  { isDryRun, isJson }: { readonly isDryRun: boolean; readonly isJson: boolean },
+  { isDryRun, isJson, isTty }: Readonly<Record<'isDryRun' | 'isJson' | 'isTty', boolean>>,
 ): Promise<string> {
   const { current, past, path } = change;
   const action = describeAction(change);
@@ -78,7 +79,9 @@ async function formatChange(
       ...(before && bytesField('previous', before)),
       ...(after && bytesField('body', after)),
     });
-  const settings = formatDifferences((await compareDocuments(path, before, after)) ?? []);
+  // Scripts for earlier releases read the changed lines.
+  const differences = isTty ? await compareDocuments(path, before, after) : null;
+  const settings = formatDifferences(differences ?? []);
   const lines =
     settings.length > 0 ? settings : await diffBodies(...maskBodies(path, before, after));
   return `${[`${action} ${path}`, ...(isDryRun ? lines : shorten(lines))].join('\n  ')}\n`;

@@ -103,7 +103,7 @@ async function hasReplaced(
 }
 
 /** Returns a warning if the plan deletes most of the selected files, as a much too early target does. */
-async function describeMassDeletion(
+export async function describeMassDeletion(
   { connect }: CommandContext,
   { bareRevision, selection }: UndoRequest,
   { changes }: CommandPlan,

@@ -129,12 +129,27 @@ function describeUndo(change: LoggedChange, place: string): string {
   return `undid ${what}${place}${change.action === undoActions.forced ? ', overwriting later writes' : ''}`;
 }
 
-/** Returns text such as `rm -r` or `undid change 41:0a1b2c3d`, or an empty string if nothing is recorded. */
+/**
+ * Returns text such as `rm -r` or `undo of 41:0a1b2c3d`, or an empty string if nothing is recorded.
+ * Scripts read it in the list of `doozer undo`.
+ */
 export function describeIntent(change: LoggedChange): string {
+  const { action, client, target } = change;
+  const name = formatUndoneName(change);
+  const undo = `${action === undoActions.forced ? 'forced ' : ''}undo${name === null ? '' : ` of ${name}`}`;
+  const text = target === null ? action : undo;
+  return client === 'web' ? `web ${text || 'edit'}` : markProgram(change, text);
+}
+
+/** Like `describeIntent`, as a sentence such as `undid change 41:0a1b2c3d in the web view`. */
+export function narrateIntent(change: LoggedChange): string {
   const { action, client, target } = change;
   const place = client === 'web' ? ' in the web view' : '';
   const plain = client === 'web' ? `${webVerbByAction.get(action) ?? action}${place}` : action;
-  const text = target === null ? plain : describeUndo(change, place);
+  return markProgram(change, target === null ? plain : describeUndo(change, place));
+}
+
+function markProgram({ client }: LoggedChange, text: string): string {
   // A program chooses its action freely, and must not pass for a command.
   return client === 'program' && text !== '' ? `program: ${text}` : text;
 }

@@ -6,6 +6,7 @@ export {
   describeIntent,
   formatUndoneName,
   type LoggedChange,
+  narrateIntent,
 } from './change-log.ts';
 export { ChangedFile } from './changed-file.ts';
 export { type Fingerprint, toFingerprint } from './fingerprint.ts';

@@ -21,6 +21,7 @@ async function follow(path: string, schema) {
   return config;
 }
 
+const runOnTty = (line: string) => run(line, Object.assign(terminal(), { isOutputTty: true }));
 const readText = async (path: string) => Buffer.from((await client().get(path)).body).toString();
 const unreadLine = (setting: string, similar: string): string =>
   `no program reads ${setting} through its schema; did you mean ${similar}?`;
@@ -177,6 +178,32 @@ test('a rollback neither deletes a document nor restores an invalid one', async 
   expect(await readText('/young.toml')).toBe('a = 1');
 });
 
+test('a rollback of a directory refuses an empty variable, and a time before most of its files', async () => {
+  const first = await client().set('/apps/a/port', '1');
+  await fill('/apps', { 'a/port': '2', 'b/port': '3', 'b/host': 'h' });
+  for (const [words, reason] of [
+    [`/apps/ --to ${first} --force`, 'ends in an empty name'],
+    [`/apps/b --to ${first}`, 'deletes all of the selected files'],
+  ]) {
+    const { errors, status } = await run(`config rollback ${words}`);
+    expect([status > 0, errors]).toEqual([true, expect.stringContaining(reason)]);
+  }
+  expect(await read('/apps')).toEqual({ 'a/port': '2', 'b/port': '3', 'b/host': 'h' });
+  expect((await run(`config rollback /apps --to ${first} --force`)).status).toBe(0);
+  expect(await read('/apps')).toEqual({ 'a/port': '1' });
+});
+
+test('a valibot schema that contains itself accepts a change', async () => {
+  const menu = v.object({
+    get items() {
+      return v.optional(v.array(menu));
+    },
+  });
+  await client().set('/menu.json', '{}');
+  await follow('/menu.json', menu);
+  expect((await run('config set /menu.json items [{}]')).output).toContain('in use by 1 of 1');
+});
+
 test('undo, history and import show what changes, but no secret', async () => {
   const text = (port: number, password: string) =>
     `db:\n  port: ${port}\n  password: ${password}\n`;
@@ -187,14 +214,17 @@ test('undo, history and import show what changes, but no secret', async () => {
   await client().set('/hidden/shop.conf', text(6432, 'hunter2'));
   await client().set('/hidden/password', 'hunter3');
 
-  const plan = (await run(`undo /hidden --to ${first + 2} --dry-run`)).output;
+  const plan = (await runOnTty(`undo /hidden --to ${first + 2} --dry-run`)).output;
   expect(plan).toContain(
     'revert /hidden/shop.yaml\n  - db.port: 6432\n  + db.port: 5432\n  - db.password: (hidden)',
   );
   expect(plan).toContain('+   port: 5432');
+  const piped = (await run(`undo /hidden/shop.yaml --to ${first} --dry-run`)).output;
+  expect(piped).toContain('revert /hidden/shop.yaml\n  @ line 1\n');
+  expect((await run('history /hidden/shop.yaml')).output).not.toContain('db.port');
   const skipped = (await run(`undo /hidden --change ${first + 2} --dry-run`)).output;
   expect(skipped).toContain('now: "(hidden)"');
-  const history = (await run('history /hidden/shop.yaml')).output;
+  const history = (await runOnTty('history /hidden/shop.yaml')).output;
   expect(history.split('\n')).toEqual([
     expect.stringMatching(/ added db.port: 5432, added db.password: \(hidden\)$/),
     expect.stringMatching(
@@ -215,7 +245,7 @@ test('undo, history and import show what changes, but no secret', async () => {
   });
   const { errors } = await run('edit /hidden/shop.yaml', editor);
   expect(errors).toContain('- db.port: 6432\n+ db.port: 1\n');
-  expect(plan + skipped + history + imported + errors).not.toContain('hunter');
+  expect(plan + piped + skipped + history + imported + errors).not.toContain('hunter');
 });
 
 test('a YAML key keeps its spelling, although it looks like a number', async () => {
@@ -224,4 +254,13 @@ test('a YAML key keeps its spelling, although it looks like a number', async () 
   expect(await readText('/keys.yaml')).toBe('1.10: newer\n1.1: old\n007: bond\nnull: none\n');
   const { value } = await follow('/keys.yaml', z.any());
   expect(value).toEqual({ '1.10': 'newer', '1.1': 'old', '007': 'bond', null: 'none' });
+});
+
+test('a YAML key that programs look up by value keeps that name', async () => {
+  const text = '200: a\nTrue: b\n0x1F: c\n0o17: d\n.inf: e\n1.5: f\n';
+  await run('config apply /values.yaml', text);
+  expect((await run('config set /values.yaml ["31"] z')).status).toBe(0);
+  expect(await readText('/values.yaml')).toBe(text.replace(': c', ': z'));
+  const { value } = await follow('/values.yaml', z.any());
+  expect(value).toEqual({ 200: 'a', true: 'b', 31: 'z', 15: 'd', Infinity: 'e', 1.5: 'f' });
 });

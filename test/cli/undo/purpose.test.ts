@@ -36,7 +36,7 @@ describe('the list', () => {
     expect(await listDescriptions()).toEqual([
       'import "first version"',
       'rm -r (partly undone)',
-      `undid change ${removal}`,
+      `undo of ${removal}`,
     ]);
     await run('undo --last -y --message sorry');
     const undo = await getLatestId();
@@ -44,9 +44,9 @@ describe('the list', () => {
     await run(`undo --change ${undo} -y`);
     expect((await listDescriptions()).slice(1)).toEqual([
       'rm -r (partly undone)',
-      `undid change ${removal}`,
-      `undid change ${removal} (undone) "sorry"`,
-      `undid change ${undo}`,
+      `undo of ${removal}`,
+      `undo of ${removal} (undone) "sorry"`,
+      `undo of ${undo}`,
     ]);
   });
 
@@ -113,7 +113,7 @@ describe('the list', () => {
     expect(await listDescriptions()).toEqual([
       'config apply "first"',
       'config set "second"',
-      `program: undid change ${undoes}`,
+      `program: undo of ${undoes}`,
     ]);
   });
 
@@ -151,7 +151,7 @@ describe('--last', () => {
     const wrong = await getLatestId();
     await fill(dir, { a: 'repaired' });
     await run(`undo --change ${wrong} --force --yes`);
-    await expectRefusal('import', `undid change ${wrong}, overwriting later writes`);
+    await expectRefusal('import', `forced undo of ${wrong}`);
     await run(`undo --change ${await getLatestId()} --yes`);
     expect(await read(dir)).toEqual({ a: 'repaired' });
   });
@@ -170,7 +170,7 @@ describe('--last', () => {
     const [{ id }] = await list();
     await run(`undo --change ${id} --yes`);
     expect((await run(`undo ${dir} --last --yes`)).errors).toMatch(
-      new RegExp(`passes over.*undid change ${id}`),
+      new RegExp(`passes over.*undo of ${id}`),
     );
     expect(await read(dir)).toEqual({});
   });
@@ -187,7 +187,7 @@ describe('--last', () => {
     await run(`put ${dir}/unrelated 1`);
     await fill(dir, { a: 'right' });
     const revision = await editOnWeb('a', 'wrong');
-    await expectRefusal('put', 'edited in the web view');
+    await expectRefusal('put', 'web edit');
     await editOnWeb('a', 'right', String(revision));
     expect((await run(`undo ${dir} --last --yes`)).status).toBe(0);
     expect(await read(dir)).toEqual({ a: 'right' });
