@@ -11,6 +11,25 @@ export const configRows: Row[] = [
       doozer config get /config/shop.yaml db.port`,
   },
   {
+    name: 'YAML keys that are not strings',
+    since: '0.7.0',
+    given: {
+      '/keys.yaml':
+        'base: &base {&ok 200: a, true: b, 1.5: c}\nmore: {<<: *base, *ok : d, False: e, 0x1F: f, -1: g}\n',
+    },
+    sh: 'doozer config get /keys.yaml',
+  },
+  {
+    name: 'read the history and the undo of a document from a pipe',
+    since: '0.7.0',
+    sh: sh`
+      rev=$(printf 'a: 1\nb: 2\n' | doozer put /piped/shop.yaml)
+      doozer config set /piped/shop.yaml b 3 --message raised >/dev/null
+      doozer history /piped/shop.yaml | awk '{ print $NF }'
+      doozer undo /piped --to "$rev" --yes
+      doozer undo /piped | grep -c 'undo of'`,
+  },
+  {
     name: 'a running program rejects a setting',
     since: '0.7.0',
     isSlow: true,
