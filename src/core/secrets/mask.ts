@@ -19,12 +19,27 @@ function isSecretFile(path: string, text: string): boolean {
 /** Returns the secrets in order, without overlaps. */
 export function findSecrets(path: string, text: string): Span[] {
   if (isSecretFile(path, text)) return [{ start: 0, end: text.length }];
+  const fields = findSecretFields(text);
   return mergeSpans([
-    ...findSecretFields(text),
+    ...fields,
+    ...findAnchoredSecrets(text, fields),
     ...findSecretSections(text),
     ...findSecretEntries(text),
     ...findSecretPatterns(text),
   ]);
+}
+
+/** Returns the values on the lines of the YAML anchors that secret fields refer to, as in `password: *name`. */
+function findAnchoredSecrets(text: string, fields: readonly Span[]): Span[] {
+  const aliases = new Set(
+    fields.flatMap(({ end, start }) => /^\*(\S+)/.exec(text.slice(start, end))?.[1] ?? []),
+  );
+  if (aliases.size === 0) return [];
+  return [...text.matchAll(/(?<=\s)&(\S+)[ \t]+(\S[^\r\n]*)/g)].flatMap((match) => {
+    const [whole, name = '', value = ''] = match;
+    const end = match.index + whole.length;
+    return aliases.has(name) ? [{ start: end - value.length, end }] : [];
+  });
 }
 
 /** Masks only the secrets that their own form gives away, so that the words of a message stay. */

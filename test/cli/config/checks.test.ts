@@ -248,6 +248,14 @@ test('undo, history and import show what changes, but no secret', async () => {
   expect(plan + piped + skipped + history + imported + errors).not.toContain('hunter');
 });
 
+test('the changed lines of undo hide a secret at its YAML anchor', async () => {
+  const text = (port: number) => `shared: &pw hunter2\nport: ${port}\npassword: *pw # shared\n`;
+  const first = await client().set('/anchor.yaml', text(1));
+  await client().set('/anchor.yaml', text(2));
+  const { output } = await run(`undo /anchor.yaml --to ${first} --dry-run`);
+  expect(output).toContain('shared: &pw (hidden)\n  - port: 2');
+});
+
 test('a YAML key keeps its spelling, although it looks like a number', async () => {
   await run('config apply /keys.yaml', '1.10: new\n1.1: old\n007: bond\nnull: none\n');
   expect((await run('config set /keys.yaml ["1.10"] newer')).status).toBe(0);
