@@ -128,7 +128,7 @@ export const parsers = [
         ensureEqual(span, duration, 'the time span and duration parsers must agree');
       const any = parseAnyDuration(text);
       if ((duration ?? span) !== null)
-        ensureEqual(any, duration ?? span, 'an option must accept both forms');
+        ensure(any === (duration ?? span), 'an option must accept both forms');
       return any !== null;
     },
   },
@@ -238,8 +238,9 @@ export const parsers = [
       const results = ['yaml', 'json'].map((format) =>
         parseConfigFile(text.slice(0, 4096), format),
       );
+      const lineCount = text.split('\n').length;
       for (const { line } of results.flatMap((result) => result.entries ?? [result]))
-        ensure(line >= 1 && line <= text.split('\n').length, 'a line number must be in the file');
+        ensure(line >= 1 && line <= lineCount, 'a line number must be in the file');
       return results.some(({ kind }) => kind === 'entries');
     },
   },
