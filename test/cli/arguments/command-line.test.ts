@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
-import { getUri, withDefaultAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
+import { getUri, withAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
 import { parseCommandLine } from '../../../src/cli/arguments/command-line.ts';
 import { subcommandHelp } from '../../../src/cli/doozer-help.ts';
 import { allSubcommands, commandGroups } from '../../../src/cli/subcommands.ts';
@@ -67,11 +67,11 @@ describe('the address of the cluster', () => {
 
   it('is called the default in a connection error only if none was given', () => {
     const error = new ClusterError('ERR_UNREACHABLE', 'Cannot reach it');
-    expect(withDefaultAddressHint(error, flags(), { env: {} })).toMatchObject({
+    expect(withAddressHint(error, flags(), { env: {} })).toMatchObject({
       code: 'ERR_UNREACHABLE',
       message: expect.stringContaining('this is the default address'),
     });
-    expect(withDefaultAddressHint(error, flags(['a', 'h']), { env: {} })).toBe(error);
-    expect(withDefaultAddressHint(error, flags(), { env: { DOOZER_URI: 'h' } })).toBe(error);
+    expect(withAddressHint(error, flags(['a', 'h']), { env: {} })).toBe(error);
+    expect(withAddressHint(error, flags(), { env: { DOOZER_URI: 'h' } })).toBe(error);
   });
 });
