@@ -5,7 +5,7 @@ import { isUnresponsive, type Pace } from '../../core/health/index.ts';
 import { durationText } from '../arguments/durations.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { withNodeClient } from './survey.ts';
+import { queryConnectedNode, withNodeClient } from './survey.ts';
 import { formatElapsed } from './table.ts';
 
 export type Member = Health['members'][number];
@@ -34,9 +34,8 @@ const leaderWithinMs = 5000;
  */
 export async function getLeaderView(context: CommandContext): Promise<Health> {
   const endMs = performance.now() + leaderWithinMs;
-  const client = await context.connect();
   for (;;) {
-    const view = await queryLeader(context, client);
+    const view = await queryLeader(context);
     if (!(view instanceof Error)) return view;
     if (performance.now() + pollIntervalMs >= endMs) throw view;
     await new Promise((done) => setTimeout(done, pollIntervalMs));
@@ -44,8 +43,8 @@ export async function getLeaderView(context: CommandContext): Promise<Health> {
 }
 
 /** Queries the leader that the connected node knows of. Returns the error if that fails. */
-async function queryLeader(context: CommandContext, client: Client): Promise<Health | Error> {
-  const health = await client.health();
+async function queryLeader(context: CommandContext): Promise<Health | Error> {
+  const { health } = await queryConnectedNode(context);
   if (health.role === 'leader') return health;
   const leader = health.members.find(({ id }) => id === health.leader);
   if (leader === undefined) {

@@ -19,6 +19,8 @@ export type NodeResponse =
       readonly foreignNodeHealth?: Health;
     };
 
+type HealthResponse = Extract<NodeResponse, { readonly kind: 'health' }>;
+
 /**
  * How far the node's clock is ahead of the local one, and the uncertainty caused by network delay.
  */
@@ -36,14 +38,28 @@ export type ClusterSurvey = {
   readonly isConnectedToOtherCluster?: boolean;
 };
 
+/** The timeout for each node, for the commands that have measured their distance from the cluster. */
+const timeoutMsByContext = new WeakMap<CommandContext, number>();
+const getTimeoutMs = (context: CommandContext): number =>
+  timeoutMsByContext.get(context) ?? queryTimeoutMs;
+
+/** Queries the node of the command's own connection. Later connections allow for that round trip. */
+export async function queryConnectedNode(context: CommandContext): Promise<HealthResponse> {
+  const client = await context.connect();
+  const startMs = performance.now();
+  const answer = await queryHealth(client, {});
+  const roundTripMs = Math.ceil(performance.now() - startMs);
+  timeoutMsByContext.set(context, Math.max(queryTimeoutMs, roundTripsPerConnection * roundTripMs));
+  return answer;
+}
+
 /** Runs `work` with a client that connects only to the node at `address`. */
 export async function withNodeClient<T>(
   context: CommandContext,
   address: string,
   work: (client: Client) => Promise<T>,
-  timeoutMs = queryTimeoutMs,
 ): Promise<T> {
-  const client = await context.connectTo(address, timeoutMs);
+  const client = await context.connectTo(address, getTimeoutMs(context));
   try {
     return await work(client);
   } finally {
@@ -65,17 +81,15 @@ const roundsMax = 8;
  * @throws if no node responds.
  */
 export async function surveyCluster(context: CommandContext): Promise<ClusterSurvey> {
-  const answer = await queryHealth(await context.connect(), {});
-  const { health: first, clockOffset } = answer;
-  const roundTripMs = 2 * (clockOffset?.uncertaintyMs ?? 0);
-  const timeoutMs = Math.max(queryTimeoutMs, roundTripsPerConnection * roundTripMs);
+  const answer = await queryConnectedNode(context);
+  const { health: first } = answer;
   const responses = new Map<string, NodeResponse>([[first.address, answer]]);
   const uri = parseUri(context.uri);
   const { addresses: given = [], clusterName = null } = uri.kind === 'uri' ? uri : {};
   const query = async (addresses: readonly string[]): Promise<boolean> => {
     const unqueried = new Set(addresses.filter((address) => !responses.has(address)));
     const queries = [...unqueried].map(
-      async (address) => [address, await queryNode(context, address, timeoutMs)] as const,
+      async (address) => [address, await queryNode(context, address)] as const,
     );
     for (const [address, answer] of await Promise.all(queries)) responses.set(address, answer);
     return unqueried.size > 0;
@@ -152,17 +166,10 @@ export function toSurvey(
 export const collectHealth = (answers: ReadonlyMap<string, NodeResponse>): Health[] =>
   [...answers.values()].flatMap((answer) => (answer.kind === 'health' ? [answer.health] : []));
 
-export async function queryNode(
-  context: CommandContext,
-  address: string,
-  timeoutMs = queryTimeoutMs,
-): Promise<NodeResponse> {
+export async function queryNode(context: CommandContext, address: string): Promise<NodeResponse> {
   try {
-    return await withNodeClient(
-      context,
-      address,
-      (client) => queryHealth(client, { timeoutMs }),
-      timeoutMs,
+    return await withNodeClient(context, address, (client) =>
+      queryHealth(client, { timeoutMs: getTimeoutMs(context) }),
     );
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;

@@ -1,13 +1,14 @@
 // The operator commands, tested with fake responses and against a real three-node cluster in this
 // process.
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { formatByteSize, logIndex, term } from '../../../src/base/index.ts';
 import { summariseBackup } from '../../../src/cli/backup/status.ts';
 import { members as membersCommand } from '../../../src/cli/commands/cluster/members.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
-import { checkQuorum, findMember } from '../../../src/cli/operators/members.ts';
+import { checkQuorum, findMember, getLeaderView } from '../../../src/cli/operators/members.ts';
 import { toSurvey } from '../../../src/cli/operators/survey.ts';
 import { formatElapsed, formatTable } from '../../../src/cli/operators/table.ts';
 import { wrapText } from '../../../src/cli/operators/wrap-text.ts';
@@ -279,6 +280,18 @@ test.each([
   const context = { uri: 'doozer:?ca=n0:1', connect, connectTo: connect, print() {}, printNotice };
   await membersCommand.run(context, []);
   expect(notices).toEqual(expected);
+});
+
+test('the connection to the leader allows for the round trip to the first node', async () => {
+  const roundTripMs = 400;
+  const follower = { health: () => delay(roundTripMs, health(1)) };
+  const timeouts: number[] = [];
+  const connectTo = async (_address: string, timeoutMs: number) => {
+    timeouts.push(timeoutMs);
+    return { health: async () => health(0), close: () => {} };
+  };
+  await getLeaderView({ connect: async () => follower, connectTo });
+  expect(timeouts[0]).toBeGreaterThan(7 * roundTripMs);
 });
 
 test('status is degraded if two clusters have the same name', () => {
