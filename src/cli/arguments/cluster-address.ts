@@ -22,7 +22,8 @@ const givenUri = (flags: ParsedFlags, { env }: Environment): string | undefined 
 function readTlsUri(env: Terminal['env']): { text: string; addresses: readonly string[] } | null {
   const text = readEnvVariable(env, 'DOOZER_URI') ?? '';
   const uri = parseUri(text);
-  return uri.kind === 'uri' && uri.tls !== null ? { text, addresses: uri.addresses } : null;
+  if (uri.kind !== 'uri' || uri.tls === null) return null;
+  return { text, addresses: [...uri.addresses, ...uri.prefer] };
 }
 
 /**

@@ -67,6 +67,8 @@ test('--address keeps the TLS settings and secret of DOOZER_URI only for an addr
   expect(await run(toUri(address), '--address', address, 'put', '/a', '1')).toMatchObject({
     status: 0,
   });
+  const withReplica = toUri(`127.0.0.1:1&prefer=${address}`);
+  expect(await run(withReplica, '--address', address, 'get', '/a')).toMatchObject({ status: 0 });
   const attempts = [address, `doozers:?ca=${address}`].map((other) =>
     run(toUri('127.0.0.1:1'), '--address', other, 'get', '/a'),
   );
