@@ -7,6 +7,7 @@ import { showFileName } from '../../src/base/index.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerd } from '../../src/cli/doozerd/main.ts';
 import { settingSpecs, variableName } from '../../src/cli/doozerd/names.ts';
+import { maskSecrets } from '../../src/cli/process/process-name.ts';
 import { createAuthority } from '../../src/io/x509/index.ts';
 import { FakeTerminal } from './fake-terminal.ts';
 
@@ -66,6 +67,13 @@ it.each([
     const output = await collect(doozer, words, env);
     expect(output).toContain('(hidden: expected the name of a file');
     expect(output).not.toContain(secret);
+  }
+});
+
+it.each(['abc', 'a\\b', 'ab\\'])('masking the secret %s leaves a line of JSON valid', (secret) => {
+  for (const toMessage of [(uri: string) => uri, (uri: string) => `"${uri}" is unknown`]) {
+    const line = JSON.stringify(toMessage(`doozer:?sk=${secret}`));
+    expect(JSON.parse(maskSecrets(line))).toBe(toMessage('doozer:?sk=***'));
   }
 });
 

@@ -3,7 +3,13 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { resolve } from 'node:path';
 import type { CheckSchedule, HealthCheck, ScheduledCheck } from '../../agent/registration/index.ts';
-import { decodeTextFile, errorMessage, limits, truncateForMessage } from '../../base/index.ts';
+import {
+  decodeTextFile,
+  errorMessage,
+  limits,
+  showFileName,
+  truncateForMessage,
+} from '../../base/index.ts';
 import { maskSecrets } from '../process/process-name.ts';
 import { type DurationRule, getDurationFlag } from './durations.ts';
 import type { Flag } from './flags.ts';
@@ -159,7 +165,9 @@ function readHeaderFile(file: string, cwd: string): { text: string; source: stri
       closeSync(fd);
     }
   } catch (error) {
-    throw new TypeError(`cannot read ${option}: ${errorMessage(error)}`);
+    const shown = showFileName(file);
+    const reason = errorMessage(error).replace(/, \w+ '.*/s, '');
+    throw new TypeError(`cannot read --check-header @${shown}: ${reason}`);
   }
   if (length > limits.checkHeadersBytesMax) {
     throw new TypeError(`invalid ${option}: it has more than ${limits.checkHeadersBytesMax} bytes`);

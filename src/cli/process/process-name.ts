@@ -15,10 +15,10 @@ export function nameProcess(name: 'doozer' | 'doozerd' | 'etcd'): void {
 
 /**
  * Masks the `sk=` values in any URIs in `text`. Use it for everything that a user or another
- * process can see. The placeholder in advice stays.
+ * process can see. The placeholder in advice stays, as does the backslash of a quotation mark in JSON.
  */
 export const maskSecrets = (text: string): string =>
-  text.replaceAll(/(sk=)[^&;\s"']+/gi, (all, key: string) =>
+  text.replaceAll(/(sk=)(?:\\\\|(?!\\")[^&;\s"'])+/gi, (all, key: string) =>
     all === 'sk=SECRET' ? all : `${key}***`,
   );
 

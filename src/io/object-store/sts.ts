@@ -1,7 +1,7 @@
 // Temporary credentials for a role, from AWS's Security Token Service.
 import { readFile } from 'node:fs/promises';
 import { AwsV4Signer } from 'aws4fetch';
-import { limits, trimBlanks } from '../../base/index.ts';
+import { limits, showFileName, trimBlanks } from '../../base/index.ts';
 import { type Credentials, fetchFromProvider, requireCredentials } from './credential-values.ts';
 import { storeRefusedError } from './store-errors.ts';
 import type { Fetch } from './web.ts';
@@ -54,7 +54,9 @@ export async function assumeRoleWithWebIdentity(
   try {
     token = trimBlanks(await readFile(tokenFile, 'utf8'));
   } catch (error) {
-    throw storeRefusedError(`cannot read the token for the role ${role} in "${tokenFile}"`, error);
+    const shown = showFileName(tokenFile);
+    const message = `cannot read the token for the role ${role} in "${shown}"`;
+    throw storeRefusedError(message, shown === tokenFile ? error : undefined);
   }
   const body = createForm(sts, role, {
     Action: 'AssumeRoleWithWebIdentity',

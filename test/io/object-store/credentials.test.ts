@@ -114,6 +114,8 @@ describe('credentials', () => {
       RoleArn: given.AWS_ROLE_ARN,
       WebIdentityToken: 'a.web.token',
     });
+    const pasted = { ...given, AWS_WEB_IDENTITY_TOKEN_FILE: 'opensesame' };
+    await expect(find(pasted)).rejects.toThrow(/^(?!.*opensesame).*cannot read the token/);
     const refusal =
       '<ErrorResponse><Error><Code>ExpiredTokenException</Code></Error></ErrorResponse>';
     server.answers.set('POST /', { status: 400, body: refusal });
