@@ -271,7 +271,11 @@ export class Certificates {
   /** An authority that expires while the node runs only raises an alarm, because the clock may be wrong. */
   #combineIssued(issued: IssuedCertificate, caFile: TextFile | null): NodeMaterial {
     const requirements = { ...this.#requirements, mayBeExpired: true };
-    const material = validateTlsMaterial(issued.getContents(caFile), requirements, this.#wallMs());
+    const material = validateTlsMaterial(
+      issued.getContents(caFile),
+      { ...requirements, isIssued: true },
+      this.#wallMs(),
+    );
     return { ...material, expiry: issued.authorityExpiry, optionalExpiry: null, caFile };
   }
 

@@ -49,6 +49,8 @@ export type CertificateRequirements = {
   readonly getDefaultAuthorities?: () => readonly string[];
   /** If true, no connection depends on the certificate, so the caller only warns of its expiry. */
   readonly mayBeExpired?: boolean;
+  /** If true, the node has issued the certificate, which thus lacks only the names that its CA forbids. */
+  readonly isIssued?: boolean;
 };
 
 /** Object identifiers for the extended key usage extension. */
@@ -123,7 +125,7 @@ export function validateTlsMaterial(
       `its certificate is not valid before ${from}; check this machine's clock`,
     );
   }
-  if (requirements.address !== null) checkName(cert, leaf, requirements.address);
+  checkName(cert, leaf, requirements);
   if (requirements.isMutualTls && ca !== null) {
     checkUsages(cert, leaf, requirements);
     if (trustPath === null) throw unknownIssuerError(cert, leaf, ca);
@@ -277,9 +279,20 @@ export const formatAltNames = (leaf: X509Certificate): string =>
 export const allowsUsage = (leaf: X509Certificate, usageOid: string): boolean =>
   (leaf.keyUsage as readonly string[] | undefined)?.includes(usageOid) ?? true;
 
-function checkName({ path }: TextFile, leaf: X509Certificate, address: string): void {
-  if (matchesAddress(leaf, address)) return;
+function checkName(
+  { path }: TextFile,
+  leaf: X509Certificate,
+  { address, isIssued }: CertificateRequirements,
+): void {
+  if (address === null || matchesAddress(leaf, address)) return;
   const host = getBareHost(address);
+  if (isIssued) {
+    const advice = 'advertise a name or IP address that they permit, or use another authority';
+    throw tlsFileError(
+      path,
+      `its name constraints do not permit this node's address "${address}"; ${advice}`,
+    );
+  }
   const kind = isIP(host) === 0 ? `DNS:${host}` : `IP:${host}`;
   const reason = `its certificate is for ${formatAltNames(leaf)}, but this node's address is "${address}"`;
   throw tlsFileError(path, `${reason}: it needs the alternative name ${kind}`);

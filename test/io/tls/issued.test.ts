@@ -181,4 +181,21 @@ it.runIf(hasPrograms('openssl')).each([
   const { cert } = issueNodeCertificate(authority, hosts, validity);
   expect(new X509Certificate(cert).subjectAltName).toBe(expected);
   expect(String(openssl('verify -CAfile ca', cert))).toContain('OK');
+  const issuer = {
+    authority,
+    optionName: 'tls-authority',
+    lifetimeMs: dayMs,
+    listHosts: () => hosts,
+    issue: issueNodeCertificate,
+  };
+  const deps = {
+    files: {},
+    issuer,
+    clock: new FakeClock(),
+    logger: lineLogger([]),
+    alarms: new Alarms(() => {}),
+  };
+  expect(() => new Certificates({ ...deps, address: 'localhost:1' })).toThrow(
+    `its name constraints do not permit this node's address "localhost:1"`,
+  );
 });
