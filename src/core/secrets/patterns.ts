@@ -10,8 +10,8 @@ const secretPatterns = [
   /(?<=hooks\.slack\.com\/services\/)[\w/]+/g,
   // A token as the user of a URL.
   /(?<=:\/\/)(?=[A-Za-z_-]{0,40}\d)[\w-]{20}[\w-]*(?=@)/g,
-  // The secret in a doozer URI, but not the placeholder in advice.
-  /(?<=[?&;]sk=)(?!SECRET\b)[^\s&"'\\]+/g,
+  // The secret in a doozer URI, but not the placeholders in advice.
+  /(?<=[?&;]sk=)(?!SECRET\b|\*{3}(?![^\s&"'\\]))[^\s&"'\\]+/g,
   // The password in a data source name of Go's MySQL driver.
   /(?<=:)[^\s:"]+(?=@tcp\()/g,
 ];
