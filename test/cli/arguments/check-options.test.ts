@@ -144,7 +144,7 @@ it.each([
   [{ 'check-header': 'Content-Length: 5' }, 'a check has no body'],
   [{ 'check-header': `A: ${'hush'.repeat(10_000)}` }, 'more than 32768 bytes'],
   [{ 'check-header': '@./missing' }, 'cannot read --check-header @./missing: ENOENT'],
-  [{ 'check-header': '@hush' }, 'cannot read --check-header @(hidden'],
+  [{ 'check-header': '@hush-hush' }, 'cannot read --check-header @(hidden'],
   [{ 'check-host': 'http://shop.example/' }, 'invalid --check-host: expected HOST or HOST:PORT'],
   [{ check: 'tcp', 'check-header': 'A: hush' }, '--check-header needs an HTTP check'],
   [{ check: 'none', 'check-interval': '1s' }, '--check-interval needs a check'],
