@@ -141,7 +141,8 @@ function checkNames() {
 }
 
 /**
- * Checks numbers that are followed by the name of their constant: "8 MiB (`limits.frameBytesMax`)".
+ * Checks numbers that are followed by the name of their constant: "8 MiB (`limits.frameBytesMax`)". Pages for
+ * users hide the name in a comment: "8 MiB<!-- limits.frameBytesMax -->".
  */
 function checkNumbers() {
   const values = new Map();
@@ -159,7 +160,8 @@ function checkNumbers() {
     values.set(`${name}.newest`, Number(newest));
   }
   const units = { KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3, ms: 1, s: 1000, minutes: 60_000 };
-  const named = /(?:([\d,.]+)(?: ([A-Za-z]+))?\s+)?\(?`((?:limits|\w+Protocol)\.\w+)`/g;
+  const named =
+    /(?:([\d,.]+)(?: ([A-Za-z]+))?\s*)?(?:\(?`|<!-- )((?:limits|\w+Protocol)\.\w+)(?:`| -->)/g;
   for (const page of pages) {
     for (const [, number, unit, name] of read(page).matchAll(named)) {
       const value = Number(number?.replaceAll(',', '')) * (units[unit] ?? 1);
