@@ -28,6 +28,7 @@ const secretAssignment = /secret|token|pass|pwd|key|credential|auth|:\/\/[^@]*@/
 /** Masks the secrets in a command line: those in URIs, and in the values of `--check-header`, `--env` and `--etcd-user`. */
 export const maskArguments = (words: readonly string[]): string[] =>
   words.map((word, i) => {
+    if (word.includes('PRIVATE KEY-----')) return word.replace(/-----BEGIN.*/s, '***');
     if (/^--?etcd-user=/.test(word) || /^--?etcd-user$/.test(words[i - 1] ?? ''))
       return word.replace(/:.*/s, ':***');
     const [envOption = ''] = /^--?env=/.exec(word) ?? [];

@@ -166,6 +166,7 @@ it('masks header values in a command line, except for hosts and file names', () 
     '--check-header A: *** -check-header=A:*** --check-header ***',
   );
   const harmless = ['--check-header', '@file', '--check-header=Host: shop', 'A: b'];
+  expect(maskArguments(['--key=-----BEGIN PRIVATE KEY-----\nabc'])).toEqual(['--key=***']);
   expect(maskArguments(harmless)).toEqual(harmless);
 });
 

@@ -77,6 +77,18 @@ test('--address keeps the TLS settings and secret of DOOZER_URI only for an addr
   expect(await (await fetch(`http://${address}/`)).text()).toContain('accepts only TLS');
 });
 
+test('status shows the contents of data directories to scripts, and on a terminal on request', async () => {
+  const { address } = await nodes.start('0');
+  const print = async (isOutputTty, ...flags) => {
+    const terminal = Object.assign(new FakeTerminal('', { DOOZER_URI: address }), { isOutputTty });
+    await doozer(['status', ...flags], terminal);
+    return terminal.output;
+  };
+  await until(async () => (await print(false)).includes('DISK OF'), 'the directory to be measured');
+  expect(await print(true, '--all')).toContain('DISK OF');
+  expect(await print(true)).not.toContain('DISK OF');
+});
+
 describe('a node with other settings', () => {
   const tls = `tlsca=${pemFile('ca')}`;
   test.concurrent.each([

@@ -1,5 +1,6 @@
 import { formatByteSize, formatCount } from '../../../base/index.ts';
 import { findObstacles, firstObstacle } from '../../../core/health/index.ts';
+import { isFlagOn } from '../../arguments/flags.ts';
 import {
   type ClusterStatus,
   type ClusterVerdict,
@@ -27,6 +28,13 @@ const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfie
 export const clusterStatus: Subcommand = {
   name: 'status',
   argumentNames: [],
+  flags: [
+    {
+      name: 'all',
+      valuePlaceholder: null,
+      description: 'on a terminal, always show what the data directories contain',
+    },
+  ],
   summary: 'print the health of the cluster',
   help: `Queries all members in parallel, with a timeout of two seconds each. The summary shows whether writes are being
 committed, how many more voters can fail, and what to do next. Tables of the members and their machines follow.
@@ -51,6 +59,7 @@ few voters keep up, no node responds, or a quota is reached.
 
 The last table divides DATA into the LIVE data, its HISTORY, the LOG, DEAD values whose space is not freed yet,
 LEFTOVER copies of earlier data, and OTHER files. HELD is in addition to DATA: deleted files that are open for readers.
+A terminal shows that table only with --all, with an alarm about disk space, or if there are leftover copies.
 
 With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommitMs", "failureTolerance", "problems", "leader",
 "isLeaderHidden", "term", "commitIndex", "revision", "changePending", "emptySlots", "upgradeWaits", "upgradeBlockers", "members", "replicas",
@@ -64,7 +73,11 @@ With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommit
     const found = canRead
       ? await addWaitingRuns(context, addFileProblems(nodes, await checkFiles(context)))
       : nodes;
-    await context.print(formatStatus(found), found);
+    const showsDirectories =
+      context.terminal.isOutputTty !== true ||
+      isFlagOn(context.flags, 'all') ||
+      found.members.some(hasDiskConcern);
+    await context.print(formatStatus(found, showsDirectories), found);
     return exitStatuses[found.verdict];
   },
 };
@@ -80,7 +93,11 @@ function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus 
   };
 }
 
-function formatStatus(status: ClusterStatus): string {
+const hasDiskConcern = ({ alarms, directoryUsage }: MemberStatus): boolean =>
+  (directoryUsage?.leftoverBytes ?? 0) > 0 ||
+  alarms.some(({ name }) => /^disk-(?:quota-)?(?:low|full)$/.test(name));
+
+function formatStatus(status: ClusterStatus, showsDirectories: boolean): string {
   const verdict =
     status.why.length === 0 ? status.verdict : `${status.verdict}: ${status.why.join('; ')}`;
   const rows: [string, string][] = [
@@ -134,7 +151,7 @@ function formatStatus(status: ClusterStatus): string {
 ${wrapText(formatLeader(status), 0)}
 
 ${formatTable([['SLOT', 'NODE', 'ADDRESS', 'PART', 'STATE', 'LAG', 'HEARD'], ...status.members.map(memberRow)])}
-${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${formatDirectories(status.members)}${formatQuotas(status)}`;
+${formatTable([['ADDRESS', 'UP', 'FREE', 'DATA', 'SYNC', 'CLOCK', 'VERSION'], ...status.members.filter(({ reason }) => reason === null).map(machineRow)])}${formatReplicas(status.replicas)}${showsDirectories ? formatDirectories(status.members) : ''}${formatQuotas(status)}`;
 }
 
 function formatMirror({ etcdMirror }: ClusterStatus): [string, string][] {
