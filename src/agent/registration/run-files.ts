@@ -11,6 +11,8 @@ export const runPaths = (name: string) =>
     lock: `/run/${name}/lock`,
     /** The holder's problem, or only spaces. It ends with the lock. */
     status: `/run/${name}/status`,
+    /** The holder's lease length in ms, for standbys whose account cannot see that lease. */
+    length: `/run/${name}/length`,
     /** Rewritten at each start. Releases up to 0.6.0 compare its revision with the one they wrote. */
     data: `/run/${name}/data`,
     /** The record of the last run. It is outdated if `data` was written later. */

@@ -1,6 +1,6 @@
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, decodeUtf8, formatEpoch, parseRecord } from '../../base/index.ts';
+import { ClusterError, decodeUtf8, formatEpoch, limits, parseRecord } from '../../base/index.ts';
 import type { ConnectOptions } from '../../client/connect/index.ts';
 import {
   type Client,
@@ -288,6 +288,12 @@ export class SingletonLock {
     this.#client = client;
     void follow(client, `${paths.directory}/*`, signal, onRecordChanged);
     void this.#followLeaseLengths(client, signal);
+    void follow(client, paths.length, signal, async () => {
+      const file = await client.get(paths.length, { signal });
+      const lengthMs = file === null ? 0 : Number(decodeUtf8(file.body));
+      if (lengthMs > this.#longestLeaseMs && lengthMs <= limits.leaseLengthMsMax)
+        this.#longestLeaseMs = lengthMs;
+    });
     while (!signal.aborted) {
       const stored = this.#storedLock;
       let lock = stored && (await client.resumeLock(stored, { signal }));
@@ -302,6 +308,9 @@ export class SingletonLock {
       this.#storeRenewal();
       onLeaseChanged();
       onAcquired?.(client, singletonId, whileHeld);
+      void writeUnderLock(client, lock, paths.length, String(this.#options.lengthMs)).catch(
+        () => {},
+      );
       void follow(client, `${paths.lock}/*`, whileHeld, (queue) => {
         this.#hasWaiters = queue.length > 1;
       });

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { choiceCommands, RunView } from '../../agent/supervisor/index.ts';
-import { formatShellCommand } from '../../base/index.ts';
+import { formatShellCommand, limits } from '../../base/index.ts';
 import { formatElapsed } from '../operators/table.ts';
 import { formatTitledRows, wrapText } from '../operators/wrap-text.ts';
-import { type ClusterRunState, choiceRows, clusterRunRows } from './cluster-state.ts';
+import { type ClusterRunState, choiceRows, clusterRunRows, isEmpty } from './cluster-state.ts';
 
 type ProgramExit = NonNullable<NonNullable<RunView['record']>['lastDeath']>;
 
@@ -149,8 +149,12 @@ function formatNextStep({
     }
     if (kept.some(({ isConsistent }) => !isConsistent))
       return 'start it with --before-save, to get consistent saves';
-    return kept.some(({ problem }) => problem !== null)
-      ? 'fix the problem with its data'
+    if (kept.some(({ problem }) => problem !== null)) return 'fix the problem with its data';
+    if (typeof others === 'string')
+      return 'restore access to the cluster, where it may not be registered';
+    const isUnlisted = others !== null && isEmpty(others) && program.ageMs > limits.serviceLengthMs;
+    return isUnlisted
+      ? "the cluster does not list it; the supervisor's messages give the reason"
       : 'nothing';
   }
   const first = record?.state === 'misconfigured' ? 'fix its configuration, then ' : '';

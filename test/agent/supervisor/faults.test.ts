@@ -163,6 +163,17 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     await a.logs('the cluster was replaced');
   });
 
+  it("publishes its lease's length, and records that of a holder whose lease it cannot see", async (context) => {
+    const site = await createSite(context, '--length', '20s');
+    await site.foundCluster('node');
+    const client = await connect({ addresses: [site.address] });
+    context.onTestFinished(() => client.close());
+    const a = site.machine('a').start();
+    await expect.poll(() => client.getJson('/run/shop/length')).toBe(20_000);
+    await client.set('/run/shop/length', '300000', -1);
+    await a.until(() => readRecord(a.folder)?.phase?.longestLeaseMs === 300_000);
+  });
+
   it('waits for the longest lease in the queue after a restore', async (context) => {
     const site = await createSite(context, '--length', '5s');
     await site.foundCluster('node');

@@ -75,6 +75,18 @@ it.each<[string, RunStatus, string, string]>([
     'find out why the cluster does not respond',
   ],
   [
+    'cannot use the cluster',
+    { ...healthy, others: 'cannot be queried' },
+    'runs for',
+    'restore access',
+  ],
+  [
+    'is not registered',
+    { ...healthy, program: { pid: 7, ageMs: 60_000 }, others: { queue: [], instances: [] } },
+    'runs for',
+    'does not list it',
+  ],
+  [
     'finds its port in use',
     {
       ...healthy,
