@@ -1,5 +1,11 @@
 import { limits } from '../../base/index.ts';
-import { type Instance, instanceFile, type ServiceTable } from '../../core/services/index.ts';
+import {
+  excludesAddress,
+  type Instance,
+  instanceFile,
+  listedState,
+  type ServiceTable,
+} from '../../core/services/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import {
   type Claim,
@@ -23,7 +29,7 @@ export const noHold = Number.NEGATIVE_INFINITY;
 /** Records the facts that `findObjection` needs, and applies its results to a service table. */
 export class AddressClaims {
   readonly #deps: ClaimsDeps;
-  readonly #claimByPath = new Map<string, Claim>();
+  readonly #claimByKey = new Map<string, Claim>();
   readonly #claimsByAddress = new Map<string, readonly Claim[]>();
   /** The claims whose result can change with time alone. */
   readonly #unsettled = new Set<Claim>();
@@ -35,7 +41,7 @@ export class AddressClaims {
   }
 
   get all(): Iterable<Claim> {
-    return this.#claimByPath.values();
+    return this.#claimByKey.values();
   }
 
   get held(): ReadonlySet<Claim> {
@@ -51,7 +57,7 @@ export class AddressClaims {
     const { getContext, table } = this.#deps;
     const context = getContext();
     const found = table.findInstance(service, id);
-    const known = this.#claimByPath.get(instanceFile(service, id));
+    const known = this.#claimByKey.get(toKey(service, id));
     const isSame =
       known?.instance.address === found?.instance.address &&
       known?.instance.machine === found?.instance.machine;
@@ -100,7 +106,12 @@ export class AddressClaims {
   review(probes: ReadonlyMap<string, ProbeResult>, includesAll: boolean): boolean {
     const context = this.#deps.getContext();
     const claims = [...(includesAll ? this.all : this.#unsettled)];
-    const needed = this.#findNeeded(claims, context.nowMs);
+    const services = new Set(
+      claims.filter(({ gone }) => gone !== null).map(({ service }) => service),
+    );
+    const neededIds = new Map(
+      [...services].map((name) => [name, this.#findNeededIds(name, context.nowMs)]),
+    );
     for (const claim of claims) {
       const probe = probes.get(claim.instance.address);
       // Another program may be the next to open a port, so a gone instance gets no second chance.
@@ -108,24 +119,36 @@ export class AddressClaims {
       if (probe === 'open' && !isGivenUp) claim.missedProbeCount = 0;
       else if (probe !== undefined)
         claim.missedProbeCount += probe === 'silent' ? 1 : missedProbesMax;
-      claim.isNeeded = needed.has(instanceFile(claim.service, claim.id));
+      claim.isNeeded = neededIds.get(claim.service)?.has(claim.id) === true;
     }
     return this.#decide(claims, context);
   }
 
-  /** Returns the paths of the gone instances, and of others, that some route or name would use. */
-  #findNeeded(claims: readonly Claim[], nowMs: number): ReadonlySet<string> {
+  /**
+   * Returns the gone instances that some route or name would use. Asking the table for each tag would
+   * take quadratic time if every instance has its own.
+   */
+  #findNeededIds(service: string, nowMs: number): ReadonlySet<string> {
     const { table } = this.#deps;
-    const lists = new Map(
-      claims.flatMap(({ gone, instance, service }) =>
-        (gone === null ? [] : [null, ...instance.tags]).map(
-          (tag) => [table.usableEndpoints(service, nowMs, tag) ?? [], service] as const,
-        ),
-      ),
+    const all = [...table.eachInstance(service, nowMs)];
+    const excluded = new Set(
+      all
+        .filter((one) => excludesAddress(listedState(one)))
+        .map(({ instance }) => instance?.address),
     );
-    return new Set(
-      [...lists].flatMap(([list, service]) => list.map(({ id }) => instanceFile(service, id))),
+    const goneIds = new Set(all.filter(({ isGone }) => isGone).map(({ id }) => id));
+    const registered = (table.usableEndpoints(service, nowMs, null) ?? []).filter(
+      ({ id }) => !goneIds.has(id),
     );
+    const servedTags = new Set(registered.flatMap(({ tags }) => tags));
+    const needed = all.filter(
+      ({ instance, isGone, weight }) =>
+        isGone &&
+        weight > 0 &&
+        !excluded.has(instance?.address) &&
+        (registered.length === 0 || instance?.tags.some((tag) => !servedTags.has(tag))),
+    );
+    return new Set(needed.map(({ id }) => id));
   }
 
   #decide(claims: readonly Claim[], context: ClaimContext): boolean {
@@ -182,7 +205,7 @@ export class AddressClaims {
       isNeeded: false,
       missedProbeCount: 0,
     };
-    this.#claimByPath.set(instanceFile(service, id), claim);
+    this.#claimByKey.set(toKey(service, id), claim);
     const neighbours = this.#neighboursOf(claim);
     if (neighbours.length < limits.serviceRivalsMax)
       this.#claimsByAddress.set(instance.address, [...neighbours, claim]);
@@ -194,7 +217,7 @@ export class AddressClaims {
     const others = this.#neighboursOf(claim).filter((other) => other !== claim);
     if (others.length > 0) this.#claimsByAddress.set(instance.address, others);
     else this.#claimsByAddress.delete(instance.address);
-    this.#claimByPath.delete(instanceFile(service, id));
+    this.#claimByKey.delete(toKey(service, id));
     this.#unsettled.delete(claim);
     this.#endHold(claim, reason);
   }
@@ -204,6 +227,8 @@ export class AddressClaims {
       this.#deps.logger.info({ ...toLogFields(claim), reason }, 'the instance is no longer held');
   }
 }
+
+const toKey = (service: string, id: string): string => `${service} ${id}`;
 
 const toLogFields = ({ id, instance, service }: Claim) => ({
   service,

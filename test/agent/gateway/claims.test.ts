@@ -1,6 +1,7 @@
 // The rules on shared addresses, held instances and inherited routes that pairs of faults do not reach.
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { limits } from '../../../src/base/index.ts';
+import { ServiceTable } from '../../../src/core/services/index.ts';
 import { Deployment, Program } from './support/deployment.ts';
 
 async function startSite(...programs) {
@@ -54,6 +55,21 @@ test('a weight of 0 ends a hold, as the log advises', async () => {
   );
   await run(2, () => site.write('/service/web/a.weight', 0));
   expect([count('web'), site.table.heldCount]).toEqual([0, 0]);
+});
+
+test('holds the last instance with a tag, with a number of lookups that does not grow with the tags', async () => {
+  const tagged = (id, ip, ...tags) => new Program('web', id, ip, { tags });
+  const own = Array.from({ length: 50 }, (_, i) => `t${i}`);
+  const programs = [tagged('a', 1, 'blue'), tagged('b', 2, 'blue'), tagged('c', 3, ...own)];
+  const { run, site } = await startSite(...programs);
+  for (const program of programs.slice(1)) program.hasRegistrarLink = false;
+  await run(30);
+  const lookup = vi.spyOn(ServiceTable.prototype, 'usableEndpoints');
+  onTestFinished(() => lookup.mockRestore());
+  await run(1);
+  expect(lookup.mock.calls.length).toBeLessThan(5);
+  expect(site.table.instances('web').map(({ id }) => id)).toEqual(['a', 'c']);
+  expect(site.table.usableEndpoints('web', 't7')).toMatchObject([{ id: 'c' }]);
 });
 
 test('an instance that a client deletes is not held', async () => {
