@@ -169,7 +169,7 @@ describe.runIf(existsSync('/proc/self/stat')).concurrent('a run on several machi
     const client = await connect({ addresses: [site.address] });
     context.onTestFinished(() => client.close());
     const a = site.machine('a').start();
-    await expect.poll(() => client.getJson('/run/shop/length')).toBe(20_000);
+    await context.expect.poll(() => client.getJson('/run/shop/length')).toBe(20_000);
     await client.set('/run/shop/length', '300000', -1);
     await a.until(() => readRecord(a.folder)?.phase?.longestLeaseMs === 300_000);
   });
