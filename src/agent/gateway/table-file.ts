@@ -1,8 +1,8 @@
-import { open, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
+import { readdir, readFile, stat, unlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorMessage, limits } from '../../base/index.ts';
 import { onAbort, pause } from '../../io/async/index.ts';
-import { createDirectories } from '../../io/directories/index.ts';
+import { createDirectories, replaceFile } from '../../io/directories/index.ts';
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import { systemErrorCode } from '../../io/system/index.ts';
 import type { GatewayTable } from './table.ts';
@@ -72,7 +72,7 @@ export class TableFile {
     const saved = table.toSavedTable(Date.now());
     let failure = '';
     try {
-      if (saved !== null) await replaceFile(this.#path, formatTable(saved));
+      if (saved !== null) await save(this.#path, formatTable(saved));
     } catch (error) {
       failure = errorMessage(error);
     }
@@ -97,25 +97,13 @@ export class TableFile {
 
 const temporarySuffix = '.new';
 
-/**
- * Replaces a file atomically. The temporary name includes the pid, because several gateways may
- * share the file.
- */
-async function replaceFile(path: string, text: string): Promise<void> {
-  const temporary = `${path}.${process.pid}${temporarySuffix}`;
-  const create = () => open(temporary, 'w', 0o600);
+async function save(path: string, text: string): Promise<void> {
+  // Several gateways may share the file.
+  const replace = () => replaceFile(path, text, { suffix: `.${process.pid}${temporarySuffix}` });
   // Creating directories is synchronous, so do it only after the disk has responded.
-  const file = await create().catch((error: unknown) => {
+  await replace().catch((error: unknown) => {
     if (systemErrorCode(error) !== 'ENOENT') throw error;
     createDirectories(dirname(path), 0o700);
-    return create();
+    return replace();
   });
-  try {
-    await file.writeFile(text);
-    // Without the sync, a power failure could leave the renamed file empty.
-    await file.sync();
-  } finally {
-    await file.close();
-  }
-  await rename(temporary, path);
 }

@@ -1,6 +1,6 @@
-import { renameSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { errorMessage } from '../../base/index.ts';
+import { replaceFileSync } from '../../io/directories/index.ts';
 import type { DaemonTls } from '../../server/daemon/index.ts';
 import type { Warn } from './given.ts';
 
@@ -14,11 +14,8 @@ export function writeUriFile(
   tls: DaemonTls | null,
   warn: Warn,
 ): void {
-  // An exclusive new file, because another user may have put a link into a shared directory.
-  const temporary = `${path}.${Math.random().toString(36).slice(2)}`;
   try {
-    writeFileSync(temporary, `${formatUri(address, tls)}\n`, { flag: 'wx', mode: 0o600 });
-    renameSync(temporary, path);
+    replaceFileSync(path, `${formatUri(address, tls)}\n`, { isSynced: false });
   } catch (error) {
     warn(
       `cannot write DOOZER_NODE_URI_FILE (${errorMessage(error)}); give the doozer command --address instead`,

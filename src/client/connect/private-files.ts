@@ -1,8 +1,7 @@
-import { randomBytes } from 'node:crypto';
-import { open, readFile, realpath, rename, rm, stat } from 'node:fs/promises';
+import { open, readFile, realpath, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { getErrorCode } from '../../base/index.ts';
-import { createDirectories } from '../../io/directories/index.ts';
+import { createDirectories, replaceFile } from '../../io/directories/index.ts';
 import type { PrivateFiles } from '../index.ts';
 
 export const privateFiles: PrivateFiles = {
@@ -22,19 +21,7 @@ export const privateFiles: PrivateFiles = {
     const file = await realpath(given).catch(() => resolve(given));
     const directory = dirname(file);
     createDirectories(directory, 0o700);
-    // Several copies of a program may share the file.
-    const temporary = `${file}.${randomBytes(6).toString('hex')}.tmp`;
-    try {
-      const handle = await open(temporary, 'wx', 0o600);
-      await handle
-        .writeFile(text)
-        .then(() => handle.sync())
-        .finally(() => handle.close());
-      await rename(temporary, file);
-    } catch (error) {
-      await rm(temporary, { force: true });
-      throw error;
-    }
+    await replaceFile(file, text);
     // Windows cannot sync a directory.
     if (process.platform === 'win32') return;
     const parent = await open(directory, 'r');

@@ -1,7 +1,6 @@
-import { renameSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { limits } from '../../base/index.ts';
-import { createDirectories } from '../../io/directories/index.ts';
+import { createDirectories, replaceFileSync } from '../../io/directories/index.ts';
 import { formatHostPort } from '../../io/system/index.ts';
 import { explainUnusableCertificate } from '../../io/tls/index.ts';
 
@@ -29,11 +28,6 @@ export async function ensureSelfSigned(
     notAfter: new Date(todayMs + years * 365 * dayMs),
   });
   createDirectories(dirname(files.certFile), 0o700);
-  replaceFile(files.keyFile, key, 0o600);
-  replaceFile(files.certFile, cert, 0o644);
-}
-
-function replaceFile(path: string, text: string, mode: number): void {
-  writeFileSync(`${path}.part`, text, { mode });
-  renameSync(`${path}.part`, path);
+  replaceFileSync(files.keyFile, key, { suffix: '.part' });
+  replaceFileSync(files.certFile, cert, { suffix: '.part', mode: 0o644 });
 }

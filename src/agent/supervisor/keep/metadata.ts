@@ -1,19 +1,7 @@
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
-import { writeFile } from 'node:fs/promises';
+import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { getErrorCode } from '../../../base/index.ts';
-import { createDirectories } from '../../../io/directories/index.ts';
+import { createDirectories, replaceFile, replaceFileSync } from '../../../io/directories/index.ts';
 import { hasProcFileSystem } from '../processes.ts';
 import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
 import {
@@ -81,15 +69,8 @@ export function readMetadata<T>(root: string, file: string): T | null {
 
 /** Writes a JSON file in `.doozer` atomically. */
 export function writeMetadata(root: string, file: string, value: unknown): void {
-  const [path, draft] = prepareDraft(root, file);
-  const fd = openSync(draft, 'w', 0o600);
-  try {
-    writeFileSync(fd, JSON.stringify(value));
-    fsyncSync(fd);
-  } finally {
-    closeSync(fd);
-  }
-  renameSync(draft, path);
+  createMetadataDirectory(root);
+  replaceFileSync(metadataPath(root, file), JSON.stringify(value), { suffix: '.draft' });
 }
 
 /**
@@ -101,9 +82,8 @@ export async function writeMetadataAsync(
   file: string,
   json: Uint8Array,
 ): Promise<void> {
-  const [path, draft] = prepareDraft(root, file);
-  await writeFile(draft, json, { mode: 0o600, flush: true });
-  renameSync(draft, path);
+  createMetadataDirectory(root);
+  await replaceFile(metadataPath(root, file), json, { suffix: '.draft' });
 }
 
 /**
@@ -117,11 +97,6 @@ export function createMetadataDirectory(root: string): void {
   makeWritable(root);
   createDirectories(path, 0o700);
   if (readPermissions(root).mode !== before.mode) applyPermissions(root, [before]);
-}
-
-function prepareDraft(root: string, file: string): readonly [path: string, draft: string] {
-  createMetadataDirectory(root);
-  return [metadataPath(root, file), metadataPath(root, `${file}.draft`)];
 }
 
 export const removeMetadata = (root: string, file: string): void =>

@@ -4,14 +4,13 @@ import {
   fstatSync,
   openSync,
   readFileSync,
-  renameSync,
   statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
-import { readFully } from '../../../io/directories/index.ts';
+import { readFully, replaceFileSync } from '../../../io/directories/index.ts';
 import type { Chunk } from './line-reader.ts';
 import type { Stream } from './spool.ts';
 
@@ -42,9 +41,7 @@ export class OutputLog {
       const tail = readTail(this.path);
       truncateSync(this.path);
       writeFileSync(`${this.path}.old`, tail, { mode: 0o600 });
-      // Rename the file into place, so that a reader never finds it empty.
-      writeFileSync(`${this.path}.next`, String(start), { mode: 0o600 });
-      renameSync(`${this.path}.next`, `${this.path}.start`);
+      replaceFileSync(`${this.path}.start`, String(start), { suffix: '.next', isSynced: false });
       return true;
     } catch {
       // The disk is full or the directory was removed. Printing does not depend on this file.

@@ -1,5 +1,5 @@
 import { createHmac } from 'node:crypto';
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { errorMessage, getErrorCode, isRecord, limits, parseRecord } from '../../../base/index.ts';
@@ -10,6 +10,7 @@ import {
   readRoster,
 } from '../../../core/roster/index.ts';
 import { getEtcdAuth } from '../../../core/tree/index.ts';
+import { replaceFile } from '../../../io/directories/index.ts';
 import type { Logger } from '../../../io/interfaces/index.ts';
 import type { Server } from '../../api/rpc/index.ts';
 
@@ -170,7 +171,7 @@ export class PeerRecord {
     }
     if (text === this.#savedText) return;
     try {
-      await replaceFile(path, text);
+      await replaceFile(path, text, { suffix: '.part' });
       this.#savedText = text;
       this.#hasSaveFailed = false;
     } catch (error) {
@@ -219,9 +220,4 @@ function parseContents(text: string): Contents {
     self: parseMember(self),
     network: parseNetwork(network),
   };
-}
-
-async function replaceFile(path: string, text: string): Promise<void> {
-  await writeFile(`${path}.part`, text, { mode: 0o600, flush: true });
-  await rename(`${path}.part`, path);
 }
