@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { errorMessage } from '../../base/index.ts';
+import { formatUri } from '../../client/discovery/index.ts';
 import { replaceFileSync } from '../../io/directories/index.ts';
 import type { DaemonTls } from '../../server/daemon/index.ts';
 import type { Warn } from './given.ts';
@@ -15,7 +16,7 @@ export function writeUriFile(
   warn: Warn,
 ): void {
   try {
-    replaceFileSync(path, `${formatUri(address, tls)}\n`, { isSynced: false });
+    replaceFileSync(path, `${formatPeerUri(address, tls)}\n`, { isSynced: false });
   } catch (error) {
     warn(
       `cannot write DOOZER_NODE_URI_FILE (${errorMessage(error)}); give the doozer command --address instead`,
@@ -23,14 +24,9 @@ export function writeUriFile(
   }
 }
 
-function formatUri(address: string, tls: DaemonTls | null): string {
-  const query = new URLSearchParams({ ca: address });
-  if (tls === null) return `doozer:?${query}`;
-  if (tls.caFile !== undefined) query.set('tlsca', resolve(tls.caFile));
-  const pair = tls.clientFiles ?? ('certFile' in tls ? tls : undefined);
-  if (pair !== undefined) {
-    query.set('tlscert', resolve(pair.certFile));
-    query.set('tlskey', resolve(pair.keyFile));
-  }
-  return `doozers:?${query}`;
+function formatPeerUri(address: string, tls: DaemonTls | null): string {
+  const pair = tls?.clientFiles ?? (tls !== null && 'certFile' in tls ? tls : undefined);
+  const files = pair && { certFile: resolve(pair.certFile), keyFile: resolve(pair.keyFile) };
+  const authority = tls?.caFile === undefined ? {} : { caFile: resolve(tls.caFile) };
+  return formatUri([address], tls && authority, undefined, files);
 }

@@ -104,13 +104,14 @@ export function parseUri(given: string): ClusterUri | InvalidUri {
 export function formatUri(
   addresses: readonly string[],
   tls: Pick<TlsFiles, 'caFile'> | null,
-  secret: string,
+  secret?: string,
+  clientFiles?: Omit<TlsFiles, 'caFile'>,
 ): string {
+  const { certFile: tlscert, keyFile: tlskey } = clientFiles ?? {};
   const pairs = [
-    ...addresses.map((address) => `ca=${encode(address)}`),
-    ...(tls?.caFile === undefined ? [] : [`tlsca=${encode(tls.caFile)}`]),
-    `sk=${encode(secret)}`,
-  ];
+    ...addresses.map((address) => ['ca', address]),
+    ...Object.entries({ tlsca: tls?.caFile, tlscert, tlskey, sk: secret }),
+  ].flatMap(([key, value]) => (value === undefined ? [] : `${key}=${encode(value)}`));
   return (tls === null ? prefix : tlsPrefix) + pairs.join('&');
 }
 

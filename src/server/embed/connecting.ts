@@ -1,5 +1,6 @@
 import { intendedOption } from '../../base/index.ts';
 import { type Client, connect } from '../../client/connect/index.ts';
+import { formatUri } from '../../client/discovery/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
 import { formatInlineAuthorities } from '../../io/tls/index.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
@@ -11,13 +12,9 @@ function toClientTls({ tls }: EmbeddedNodeConfig): TlsFiles | false {
   return { caFile: formatInlineAuthorities(tls.authority.trusted) };
 }
 
-/** Returns a URI for `addresses`, without a secret. */
-export function formatUri(addresses: readonly string[], config: EmbeddedNodeConfig): string {
-  const tls = toClientTls(config);
-  const pairs = addresses.map((address) => `ca=${address}`);
-  if (tls && tls.caFile !== undefined) pairs.push(`tlsca=${encodeURIComponent(tls.caFile)}`);
-  return `${tls ? 'doozers' : 'doozer'}:?${pairs.join('&')}`;
-}
+/** Returns a URI for `addresses`, without a secret. Programs may look for `node.address` in it, with its brackets. */
+export const formatNodeUri = (addresses: readonly string[], config: EmbeddedNodeConfig): string =>
+  formatUri(addresses, toClientTls(config) || null).replace(/%5[BD]/g, decodeURIComponent);
 
 /** Connects a client with the nodes' secret and certificates, unless `options` overrides them. */
 export async function connectTo(

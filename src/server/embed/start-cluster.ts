@@ -3,7 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/connect/index.ts';
 import { ClusterMember } from './cluster-member.ts';
-import { connectTo, formatUri } from './connecting.ts';
+import { connectTo, formatNodeUri } from './connecting.ts';
 import type { EmbeddedNodeConfig } from './messages.ts';
 import { resolveNodeConfig } from './options.ts';
 import { startNodesInThread } from './start-node.ts';
@@ -131,7 +131,7 @@ function manageCluster(
   };
   return {
     nodes,
-    uri: formatUri(addresses, config),
+    uri: formatNodeUri(addresses, config),
     connect: (clientOptions = {}) => trackClient(connectTo(addresses, config, clientOptions)),
     stop,
     [Symbol.asyncDispose]: stop,

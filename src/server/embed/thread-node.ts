@@ -1,7 +1,7 @@
 import type { MessagePort } from 'node:worker_threads';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/connect/index.ts';
-import { connectTo, formatUri } from './connecting.ts';
+import { connectTo, formatNodeUri } from './connecting.ts';
 import {
   type EmbeddedNodeConfig,
   type MessageFromNode,
@@ -130,7 +130,7 @@ export class ThreadNode implements RunningNode {
   }
 
   get uri(): string {
-    return formatUri([this.#address], this.#config);
+    return formatNodeUri([this.#address], this.#config);
   }
 
   readonly connect = (options: ClientOfNode = {}): Promise<Client> =>
