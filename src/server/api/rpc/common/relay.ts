@@ -33,9 +33,7 @@ export function proposeRelayedWrite(
 ): void {
   const { client } = responder;
   const { operatorNode: node } = client;
-  const denial = client.getRefusal('operate');
-  if (denial !== null || node === null)
-    return responder.onError(request, denial ?? permissionDenied());
+  if (node === null) return responder.onError(request, permissionDenied());
   const { ackedBelow, by, changeTag, command, seq, session } = decodeEnvelope(request.command);
   const reason =
     validateRelayedCommand(command, request.command.length) ?? checkRelayedCommand(by, command);

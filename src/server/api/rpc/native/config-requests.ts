@@ -42,7 +42,7 @@ export class ConfigRequests {
   /** @throws ClusterError, which is the response. */
   follow({ id, path: text, state, tag }: OfKind<'followConfig'>): void {
     const { client } = this.#session;
-    const refusal = client.getRefusal('read') ?? client.scope?.checkVisible('path', text);
+    const refusal = client.scope?.checkVisible('path', text);
     if (refusal) throw refusal;
     const path = text.length > limits.pathBytesMax ? null : parsePath(text);
     if (path === null || id.length > idLengthMax || this.#followerByTag.has(tag))

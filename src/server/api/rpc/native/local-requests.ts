@@ -1,6 +1,5 @@
 import { must, truncateForMessage } from '../../../../base/index.ts';
 import type { NativeReply, NativeRequest, NodeHealth } from '../../../../protocol/native/index.ts';
-import { candidateName } from '../auth/node-admission.ts';
 import type { ClientConnection } from '../common/client-connection.ts';
 import {
   type ClientPort,
@@ -12,7 +11,7 @@ import { createNodeReport, homeReply, type NodeInfo } from './answers.ts';
 import { readLostValues } from './lost-values.ts';
 
 /** A request about this node itself, which is served synchronously. */
-export type LocalRequest = Extract<
+type LocalRequest = Extract<
   NativeRequest,
   {
     readonly kind:
@@ -33,21 +32,6 @@ export type LocalRequestDeps = {
   /** The listeners that accept clients. */
   readonly clientPorts: Iterable<ClientPort>;
 };
-
-/** Returns the permission that the request needs. */
-export function getRequiredPermission(
-  request: LocalRequest,
-  client: ClientConnection,
-): 'inspect' | 'read' | 'operate' {
-  if (
-    request.kind === 'status' ||
-    (request.kind === 'home' && client.author.name === candidateName)
-  )
-    return 'inspect';
-  const onlyReads =
-    request.kind === 'health' || (request.kind === 'logLevel' && request.level === null);
-  return onlyReads ? 'read' : 'operate';
-}
 
 export function handleLocalRequest(
   request: LocalRequest,

@@ -47,15 +47,10 @@ import {
 import { toLabel } from './change-label.ts';
 import { type ConfigRequestDeps, ConfigRequests } from './config-requests.ts';
 import { KeepAliveHandler } from './keep-alive.ts';
-import {
-  getRequiredPermission,
-  handleLocalRequest,
-  type LocalRequest,
-  type LocalRequestDeps,
-} from './local-requests.ts';
+import { handleLocalRequest, type LocalRequestDeps } from './local-requests.ts';
 import { ProgressNotifier } from './progress-notifier.ts';
 import { checkReadable, NativeReadQueue } from './reads.ts';
-import { requestRules } from './request-rules.ts';
+import { checkPermission, requestRules } from './request-rules.ts';
 import { estimateNativeRequest, estimateReply } from './sizes.ts';
 import { toCommand, type WriteRequest } from './writes.ts';
 
@@ -182,12 +177,13 @@ export class NativeSession implements Responder<NativeRequest> {
     if (!this.client.node.isServing() && requestRules[request.kind].needsTree) {
       return this.onError(request, divergedError());
     }
+    const refusal = checkPermission(request, this.client);
+    if (refusal !== null) return this.onError(request, refusal);
     switch (request.kind) {
       case 'get':
       case 'stat':
       case 'list':
-        if (this.#authorize(request, 'read')) this.#read(request);
-        return;
+        return this.#read(request);
       case 'history':
       case 'walk':
         return this.#readByGlob(request);
@@ -195,7 +191,9 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'leaseList':
       case 'quotas':
       case 'usage':
-        if (this.#authorize(request, 'read')) readAt(this, request, null);
+      case 'members':
+      case 'rev':
+        readAt(this, request, null);
         return;
       case 'set':
       case 'delete':
@@ -211,15 +209,7 @@ export class NativeSession implements Responder<NativeRequest> {
       case 'keys':
         return this.#write(request);
       case 'keepAlive':
-        if (this.#authorize(request, request.renew ? 'write' : 'read'))
-          this.#keepAlives.handle(request);
-        return;
-      case 'members':
-        if (this.#authorize(request, 'inspect')) readAt(this, request, null);
-        return;
-      case 'rev':
-        readAt(this, request, null);
-        return;
+        return this.#keepAlives.handle(request);
       case 'self':
         return this.#respond({ kind: 'self', tag: request.tag, nodeId: this.client.node.id });
       case 'wait':
@@ -261,8 +251,16 @@ export class NativeSession implements Responder<NativeRequest> {
         const message = `Cannot handle verb ${request.verb}: this node does not support it`;
         return this.onError(request, new ClusterError('ERR_UNKNOWN_VERB', message));
       }
-      default:
-        return this.#handleAdminRequest(request);
+      case 'join':
+      case 'change':
+      case 'transfer':
+      case 'finishUpgrade':
+        return this.#changeCluster(request);
+      default: {
+        const reply = handleLocalRequest(request, this.client, this.#deps);
+        const isLarge = reply.kind === 'connections' || reply.kind === 'lostValues';
+        return isLarge ? this.#respondWhenMemoryAllows(reply) : this.#respond(reply);
+      }
     }
   }
 
@@ -271,33 +269,13 @@ export class NativeSession implements Responder<NativeRequest> {
     return this.#configRequests;
   }
 
-  /** Handles requests about this node itself and requests that change the cluster. */
-  #handleAdminRequest(request: ChangeRequest | LocalRequest): void {
-    switch (request.kind) {
-      case 'status':
-      case 'health':
-      case 'logLevel':
-      case 'home':
-      case 'lostValues':
-      case 'connections':
-      case 'disconnect':
-      case 'disconnectAccount':
-        if (this.#authorize(request, getRequiredPermission(request, this.client))) {
-          const reply = handleLocalRequest(request, this.client, this.#deps);
-          if (reply.kind === 'connections' || reply.kind === 'lostValues')
-            this.#respondWhenMemoryAllows(reply);
-          else this.#respond(reply);
-        }
-        return;
-      default: {
-        const operated = this.#requireOperator(request);
-        if (operated === null) return;
-        this.#respondAfterChange(
-          request,
-          performClusterChange(operated, request, this.#clientProtocolVersionMax),
-        ).catch((error: unknown) => this.onException(request, error, 'unknown'));
-      }
-    }
+  #changeCluster(request: ChangeRequest): void {
+    const operated = this.#requireOperator(request);
+    if (operated === null) return;
+    this.#respondAfterChange(
+      request,
+      performClusterChange(operated, request, this.#clientProtocolVersionMax),
+    ).catch((error: unknown) => this.onException(request, error, 'unknown'));
   }
 
   /**
@@ -361,7 +339,6 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #readByGlob(request: OfKind<'walk' | 'history'>): void {
-    if (!this.#authorize(request, 'read')) return;
     const glob = checkGlob(request.glob, this.client.limits);
     if (glob instanceof ClusterError) return this.onError(request, glob);
     if (request.kind === 'walk') this.#read(request);
@@ -369,12 +346,6 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #write(request: WriteRequest): void {
-    const { client } = this;
-    const reason =
-      request.kind === 'keys'
-        ? client.getTakeKeysRefusal(request.space)
-        : client.getRefusal('write');
-    if (reason !== null) return this.onError(request, reason);
     const { limits: tree } = this.client.node.view();
     const command = toCommand(request, { server: this.client.limits, tree }, this.#deps.random);
     if (command instanceof ClusterError) return this.onError(request, command);
@@ -444,7 +415,6 @@ export class NativeSession implements Responder<NativeRequest> {
   }
 
   #admitWaitAndCompileGlob(request: OfKind<'wait'> | OfKind<'watch'>): Glob | null {
-    if (!this.#authorize(request, 'read')) return null;
     if (this.#rejectIfTagTaken(request)) return null;
     const glob = checkGlob(request.glob, this.client.limits);
     const reason = glob instanceof ClusterError ? glob : checkReadable(this.client.scope, request);
@@ -506,23 +476,14 @@ export class NativeSession implements Responder<NativeRequest> {
     else this.#respond(membersReply(request.tag, this.client.node.status()));
   }
 
-  #authorize(request: NativeRequest, what: Parameters<ClientConnection['getRefusal']>[0]): boolean {
-    const reason = this.client.getRefusal(what);
-    if (reason !== null) this.onError(request, reason);
-    return reason === null;
-  }
-
-  /**
-   * Returns the unrestricted node. If the client is not an operator, rejects the request and
-   * returns `null`.
-   */
+  /** Returns the unrestricted node, or rejects a candidate that may not join and returns `null`. */
   #requireOperator(request: NativeRequest): NodeHandle | null {
     if (request.kind === 'join' && this.client.author.name === candidateName) {
       const node = this.#deps.nodeAdmission.admitJoin(request);
       if (node === null) this.onError(request, permissionDenied(joinRequirementText));
       return node;
     }
-    return this.#authorize(request, 'operate') ? this.client.operatorNode : null;
+    return this.client.operatorNode;
   }
 
   /** Registers a wait that is still open, so that it can be cancelled. */
