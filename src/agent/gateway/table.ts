@@ -24,6 +24,7 @@ import {
 import type { Clock, Logger } from '../../io/interfaces/index.ts';
 import { missedProbesMax } from './claim-rule.ts';
 import { AddressClaims, noHold } from './claims.ts';
+import { InheritedFiles, listStaticFiles } from './inherited-files.ts';
 import { findLostAddresses } from './lost-instances.ts';
 import type { ProbeResult } from './probe-port.ts';
 import type { ServiceDirectory } from './service-directory.ts';
@@ -53,8 +54,7 @@ export class GatewayTable implements ServiceDirectory {
   readonly #errors: InternalErrors;
   #services: ServiceTable;
   #claims: AddressClaims;
-  /** The routes and static instances that an earlier cluster had, and this one has never had. */
-  readonly #inheritedByPath = new Map<string, ServiceFile>();
+  readonly #inherited = new InheritedFiles();
   /** True if the services in the table come from a cluster with another name than the current one. */
   #isFromOtherCluster = false;
   /** A clock that runs only while the cluster confirms the table. */
@@ -125,7 +125,7 @@ export class GatewayTable implements ServiceDirectory {
 
   /** The inherited files. It is empty while it is unknown which of them the cluster has. */
   get inherited(): ReadonlyMap<string, ServiceFile> {
-    return this.#pendingSections.size > 0 ? new Map() : this.#inheritedByPath;
+    return this.#pendingSections.size > 0 ? new Map() : this.#inherited.byPath;
   }
 
   /**
@@ -189,7 +189,7 @@ export class GatewayTable implements ServiceDirectory {
       this.#observe(path, confirmedAt + (holdMsByPath[path] ?? noHold));
     for (const file of routes) this.#setHostRoutes(file);
     const inherited = new Set(saved.inherited);
-    this.#inherit([...services, ...routes].filter(({ path }) => inherited.has(path)));
+    this.#inherited.add([...services, ...routes].filter(({ path }) => inherited.has(path)));
   }
 
   /**
@@ -217,12 +217,12 @@ export class GatewayTable implements ServiceDirectory {
     );
     return {
       holdMsByPath: Object.fromEntries(holds),
-      inherited: [...this.#inheritedByPath.keys()],
+      inherited: [...this.#inherited.byPath.keys()],
       cluster: this.#cluster,
       confirmedAtMs: Math.round(atMs - ageMs),
       services: [...this.#services.files()],
       lapsing: [...this.#services.deletedFallbackFiles()],
-      routes: [...this.#routeFileByHost.values()].map(({ file }) => file),
+      routes: this.#listRouteFiles(),
     };
   }
 
@@ -257,10 +257,8 @@ export class GatewayTable implements ServiceDirectory {
         'switching the table to another cluster',
       );
       this.#isFromOtherCluster ||= before.name !== name;
-      // No program writes these files again, so the gateway may have the last copy.
-      const isRefounded = before.name === name && before.id !== id && before.id !== '';
-      if (before.name !== name) this.#inheritedByPath.clear();
-      if (isRefounded) this.#inherit(this.#listPermanentFiles());
+      const statics = listStaticFiles(this.#services, this.#claims);
+      this.#inherited.switchCluster(before, cluster, [...statics, ...this.#listRouteFiles()]);
     }
     this.#cluster = cluster;
     this.#pendingSections = new Set(['services', 'routes']);
@@ -274,7 +272,7 @@ export class GatewayTable implements ServiceDirectory {
     if (change.kind === 'all') this.#replaceServices(change.files.map(toServiceFile));
     else {
       const nowMs = this.#deps.clock.now();
-      this.#inheritedByPath.delete(change.path);
+      this.#inherited.supersede(change.path);
       applyServiceChange(this.#services, change, nowMs);
       this.#observe(change.path, isAuthorlessDelete ? nowMs + limits.serviceHoldMs : noHold);
     }
@@ -290,7 +288,7 @@ export class GatewayTable implements ServiceDirectory {
     // Start empty, so that the instances of a stale table do not get the grace period of recently
     // deleted ones.
     if (this.isStale) [this.#services, this.#claims] = this.#createEmpty();
-    const files = this.#withInherited(listed, '/service/');
+    const files = this.#inherited.complete(listed, '/service/');
     const seenAtMs = this.#isFromOtherCluster ? null : this.#confirmedAtMs;
     const holdEndMs = seenAtMs === null ? noHold : seenAtMs + limits.serviceHoldMs;
     this.#isFromOtherCluster = false;
@@ -306,33 +304,17 @@ export class GatewayTable implements ServiceDirectory {
     if (parsed?.isWeight === false) this.#claims.observe(parsed.service, parsed.id, holdEndMs);
   }
 
-  #listPermanentFiles(): readonly ServiceFile[] {
-    const claims = [...this.#claims.all].filter(({ instance }) => instance.isStatic);
-    const statics = new Set<string>(claims.map(({ id, service }) => instanceFile(service, id)));
-    return [
-      ...[...this.#services.files()].filter(({ lease, path }) => !lease && statics.has(path)),
-      ...[...this.#routeFileByHost.values()].map(({ file }) => file),
-    ];
-  }
-
-  #inherit(files: readonly ServiceFile[]): void {
-    for (const file of files) this.#inheritedByPath.set(file.path, file);
-  }
-
-  /** Adds the inherited files below `prefix` to a listing, whose own files replace them for good. */
-  #withInherited(listed: readonly ServiceFile[], prefix: string): readonly ServiceFile[] {
-    for (const { path } of listed) this.#inheritedByPath.delete(path);
-    const inherited = [...this.#inheritedByPath.values()];
-    return [...listed, ...inherited.filter(({ path }) => path.startsWith(prefix))];
+  #listRouteFiles(): ServiceFile[] {
+    return [...this.#routeFileByHost.values()].map(({ file }) => file);
   }
 
   applyRoutes(change: ListingOrEvent): void {
     if (change.kind === 'all') {
       this.#routeFileByHost.clear();
-      for (const file of this.#withInherited(change.files.map(toRouteFile), '/route/'))
+      for (const file of this.#inherited.complete(change.files.map(toRouteFile), '/route/'))
         this.#setHostRoutes(file);
     } else {
-      this.#inheritedByPath.delete(change.path);
+      this.#inherited.supersede(change.path);
       if (change.kind === 'set') this.#setHostRoutes(toRouteFile(change));
       else this.#routeFileByHost.delete(routeFileHost(change.path));
     }
