@@ -9,7 +9,7 @@ export type LastRun = {
   readonly number: number;
   /** Counts the updates of this start's record. */
   readonly version: number;
-  /** The cluster and epoch in which the machine held the lock; empty if the record was deleted there. */
+  /** The cluster and epoch in which the machine held the lock, or `deletedLineage`. */
   readonly lineage: string;
   readonly host: string;
   readonly boot: string;
@@ -43,20 +43,49 @@ export type ClusterRecord = {
 const isLater = (one: LastRun, other: LastRun): boolean =>
   one.number === other.number ? one.version > other.version : one.number > other.number;
 
+/** Marks a record that its own cluster has lost. It equals no lineage, so the record is restored. */
+const deletedLineage = '';
+
 /**
- * Returns the latest start, given the one that this machine knew. A cluster that was founded again
- * or restored from a backup may know less than the machine. Returns `null` if an earlier release has
- * started the program since, or the operator has discarded the record.
+ * What the cluster knows about the last start:
+ *
+ * - `void`: an earlier release has started the program since, or the record is discarded or malformed.
+ * - `missing`: nothing, because the cluster is new or the run's directory was deleted.
+ * - `restored`: a record from another lineage, which a backup or a machine has brought.
+ * - `own`: a record that was written in this lineage.
+ */
+type ClusterKnowledge =
+  | { readonly kind: 'void' | 'missing' }
+  | { readonly kind: 'restored' | 'own'; readonly last: LastRun };
+
+function classifyRecord({ damage, last, lineage, note }: ClusterRecord): ClusterKnowledge {
+  if (last !== null) return { kind: last.lineage === lineage ? 'own' : 'restored', last };
+  return { kind: note === null && damage === undefined ? 'missing' : 'void' };
+}
+
+/**
+ * Returns the cluster's record of the latest start, unless the cluster has lost a later one that
+ * this machine has `stored`. Returns `null` if no record applies.
  */
 export function findLastRun(cluster: ClusterRecord, stored: LastRun | null): LastRun | null {
-  const { damage, last, lineage, note } = cluster;
-  if (last === null && (note !== null || damage !== undefined)) return null;
-  // A record that was deleted with its directory is restored like a lost one, if it protects data.
-  const isDeleted = stored?.lineage === lineage && last?.lineage !== lineage;
-  if (isDeleted && last === null && stored.end === 'final') return null;
-  const known = isDeleted ? { ...stored, lineage: '' } : stored;
-  if (last === null) return known;
-  if (known === null || (last.lineage === lineage && last.id !== known.id)) return last;
+  const record = classifyRecord(cluster);
+  const isFromHere = stored?.lineage === cluster.lineage;
+  const lost = isFromHere ? { ...stored, lineage: deletedLineage } : stored;
+  switch (record.kind) {
+    case 'void':
+      return null;
+    case 'missing':
+      // A deleted record is restored only if it protects data.
+      return isFromHere && stored.end === 'final' ? null : lost;
+    case 'restored':
+      return lost === null ? record.last : chooseLater(lost, record.last);
+    case 'own':
+      return stored?.id === record.last.id ? chooseLater(stored, record.last) : record.last;
+  }
+}
+
+/** Returns the later record. It is no longer self-reported if this machine knows its start otherwise. */
+function chooseLater(known: LastRun, last: LastRun): LastRun {
   const later = isLater(known, last) ? known : last;
   const isWitnessed = known.id === later.id && known.isSelfReported !== true;
   return isWitnessed && later.isSelfReported === true ? { ...later, isSelfReported: false } : later;
