@@ -41,7 +41,7 @@ async function startNodes({
 }: StartNodesMessage): Promise<void> {
   const [port] = ports;
   if (port === undefined) return;
-  const config = { ...orders, version };
+  const config = { ...orders, version, failsOnBadBackupSettings: true };
   if (target === 'node') return runNode(port, config, logTo);
   if (target !== 'cluster')
     return runNode(port, must(members[target], 'a restarted node must be a member'), logTo);

@@ -76,6 +76,8 @@ export type InstanceOptions = ComponentOptions &
     readonly founders?: ReadonlyMap<NodeId, string>;
     /** How long an automatic restore waits for an objection. Default: `limits.backupRestoreWaitMs`. */
     readonly restoreWaitMs?: number;
+    /** If true, a start that needs the backup fails on invalid settings, instead of waiting for an operator. */
+    readonly failsOnBadBackupSettings?: boolean;
     readonly server?: ServerOptions;
     /**
      * A replica is not a member and never counts towards a quorum. It reads the log from a node in

@@ -78,6 +78,22 @@ describe('an embedded node', () => {
     },
   );
 
+  test('rejects backup settings that keep it from starting, and starts once they are corrected @slow', async () => {
+    const [data, store, keyFile] = ['b', 'store', 'key'].map((name) => join(directory, name));
+    const expectRejection = (options, text) =>
+      expect(startNode({ data, timeoutMs: 60_000, ...options })).rejects.toMatchObject({
+        code: 'ERR_BAD_ARGUMENT',
+        message: expect.stringContaining(text),
+      });
+    await expectRejection({ backup: { store, keyFile } }, 'it does not exist');
+    writeFileSync(keyFile, 'short');
+    await expectRejection({ backup: { store, keyFile } }, keyFile);
+    await expectRejection({ backup: { store: 'ftp://store' } }, 'unsupported backup store');
+    await (await startNode({ data })).stop();
+    // A node with data does not need the store to start.
+    await (await startNode({ data, backup: { store, keyFile } })).stop();
+  });
+
   test('also reports what it was waiting for when it logs to standard error @slow', async () => {
     // Unlike `attach`, a seed is awaited for longer than any of the timeouts.
     const options = { seed: ['127.0.0.1:1', '127.0.0.1:2'], logLevel: 'info' } as const;

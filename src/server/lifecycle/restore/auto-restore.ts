@@ -84,9 +84,12 @@ export class BackupSearch {
    * the new epoch, which is in effect in the store, or `null` if no backup is configured or it has
    * no record of this cluster.
    *
-   * @throws ERR_CANCELLED if the signal aborts.
+   * @throws ERR_CANCELLED if the signal aborts; ERR_BAD_ARGUMENT with `failsOnBadBackupSettings`.
    */
   async restore(): Promise<TreeState | DiscoveryDecision | null> {
+    const { env, options } = this.#context.deps;
+    // Opening reads only the settings and their files, not the store.
+    if (options.failsOnBadBackupSettings) await env.backup?.openStore();
     const outcome = await this.#withBackup(async (found) => {
       // Later polls reuse the download, and need not write to the disk.
       if (!this.#hasRecordedIntent) await this.#recordIntent(found);
