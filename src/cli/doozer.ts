@@ -4,7 +4,13 @@ import { completeTlsFiles, uriWithAddress } from '../client/discovery/index.ts';
 import type { Client } from '../client/index.ts';
 import type { ConnectionPurpose } from '../protocol/native/index.ts';
 import { getBootUri, getUri, withAddressHint } from './arguments/cluster-address.ts';
-import { ignoredFlags, parseCommandLine, usedFlags } from './arguments/command-line.ts';
+import {
+  type CommandLine,
+  ignoredFlags,
+  parseCommandLine,
+  parseCommonFlags,
+  usedFlags,
+} from './arguments/command-line.ts';
 import { getDurationFlag } from './arguments/durations.ts';
 import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/flags.ts';
 import { getNumberFlag } from './arguments/numbers.ts';
@@ -22,9 +28,10 @@ import {
   type CommandContext,
   type CommandPurpose,
   formatArguments,
+  type Subcommand,
   takesArguments,
 } from './subcommand.ts';
-import { allSubcommands, commandGroups, operatorCommands } from './subcommands.ts';
+import { loadAllSubcommands, loadCommandGroups, subcommandLoaders } from './subcommands.ts';
 import {
   ClosedOutput,
   ignoringClosedOutput,
@@ -54,25 +61,26 @@ export async function runDoozer(argv: readonly string[]): Promise<void> {
 /** Runs `doozer` on the given terminal and resolves with the exit status. */
 export async function doozer(argv: readonly string[], raw: Terminal): Promise<number> {
   const terminal = withEscapedOutput(raw);
+  const line = await readCommandLine(argv);
   try {
-    return await dispatch(argv, terminal);
+    return await dispatch(line, terminal);
   } catch (error) {
     if (error instanceof ClosedOutput) return status.done;
     if (terminal.interrupted.aborted) return status.interrupted;
-    if (asksForJson(argv)) terminal.printError(JSON.stringify(errorJson(error)));
+    if (isFlagOn(line.flags, 'json')) terminal.printError(JSON.stringify(errorJson(error)));
     else {
       const explanation = error instanceof CliError ? error.explanation : null;
-      const line = formatErrorLine(error, terminal.showProgressLine !== undefined);
-      terminal.printError(explanation === null ? line : `${line}\n${explanation}`);
+      const text = formatErrorLine(error, terminal.showProgressLine !== undefined);
+      terminal.printError(explanation === null ? text : `${text}\n${explanation}`);
     }
     return exitStatusFor(error);
   }
 }
 
-async function dispatch(argv: readonly string[], terminal: Terminal): Promise<number> {
-  const { flags, leadingFlags, name, subcommand } = readCommandLine(argv);
+async function dispatch(line: CommandLine, terminal: Terminal): Promise<number> {
+  const { flags, leadingFlags, name, subcommand } = line;
   if (isFlagOn(leadingFlags, 'h') || (isFlagOn(flags, 'h') && subcommand !== undefined)) {
-    await terminal.write(subcommandHelp(commandGroups, subcommand?.name ?? ''));
+    await terminal.write(subcommandHelp(await loadCommandGroups(), subcommand?.name ?? ''));
     return status.done;
   }
   if (isFlagOn(leadingFlags, 'v')) {
@@ -90,11 +98,11 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   }
   if (name === undefined) {
     // A user who gives no arguments probably wants the help.
-    const explanation = usageText(commandGroups).trimEnd();
+    const explanation = usageText(await loadCommandGroups()).trimEnd();
     throw new CliError('doozer: missing command', status.usage, { explanation });
   }
   if (subcommand === undefined) {
-    const near = suggestName(name, verbNames);
+    const near = suggestName(name, [...subcommandLoaders.keys()]);
     const advice = adviseOnCommand(flags.positionals) ?? (near && `did you mean "${near}"?`);
     const hint = advice === null ? '' : `; ${advice}`;
     throw new CliError(
@@ -110,7 +118,7 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   const used = subcommand.outlivesReader?.(flags.positionals)
     ? ignoringClosedOutput(terminal)
     : terminal;
-  const purpose = operatorCommands.has(subcommand) ? 'operator' : null;
+  const purpose = subcommand.isForOperators ? 'operator' : null;
   const caller: Caller = {
     program: `doozer ${name}`,
     purpose,
@@ -125,17 +133,20 @@ async function dispatch(argv: readonly string[], terminal: Terminal): Promise<nu
   });
 }
 
-const verbNames = allSubcommands.map(({ name }) => name);
+export async function readCommandLine(argv: readonly string[]): Promise<CommandLine> {
+  const subcommands = await loadSubcommandsFor(argv);
+  return translateCommandLine(argv, (words) => parseCommandLine(words, subcommands));
+}
 
-export const readCommandLine = (argv: readonly string[]) =>
-  translateCommandLine(argv, (words) => parseCommandLine(words, allSubcommands));
-
-/**
- * Returns true if --json is among the options, so that errors in other options are also printed as
- * JSON.
- */
-const asksForJson = (argv: readonly string[]): boolean =>
-  isFlagOn(readCommandLine(argv).flags, 'json');
+/** Loads only the named command, unless its name is unknown or follows an option of some command. */
+async function loadSubcommandsFor(argv: readonly string[]): Promise<readonly Subcommand[]> {
+  const common = parseCommonFlags(argv);
+  if (common.kind === 'bad') return loadAllSubcommands();
+  const [name] = common.positionals;
+  if (name === undefined) return [];
+  const load = subcommandLoaders.get(name);
+  return load === undefined ? loadAllSubcommands() : [await load()];
+}
 
 /** How a command introduces itself to nodes. */
 type Caller = {
@@ -190,8 +201,7 @@ async function withClient(
     bootUri: getBootUri(flags, terminal),
     leaseLengthMs: getDurationFlag(flags, 'length'),
     graceMs: getDurationFlag(flags, 'grace'),
-    subcommands: allSubcommands,
-    formatHelp: (name) => subcommandHelp(commandGroups, name),
+    loadCommandGroups,
   };
   try {
     return (await orInterrupted(terminal, work(context))) ?? status.interrupted;

@@ -15,5 +15,5 @@ export { doozerdExamples, doozerdNotes } from './doozerd/help.ts';
 export { runDoozerd } from './doozerd/main.ts';
 export { doozerdFlagTable } from './doozerd/names.ts';
 export { formatArguments, type Subcommand } from './subcommand.ts';
-export { allSubcommands } from './subcommands.ts';
+export { loadAllSubcommands } from './subcommands.ts';
 export { releaseVersion } from './version.ts';

@@ -47,10 +47,8 @@ export type CommandContext = {
   readonly print: (plain: string | Uint8Array, value: Json) => Promise<void>;
   /** Writes a message or a non-fatal error to standard error. */
   readonly printNotice: (what: string | ClusterError) => void;
-  /** All subcommands. */
-  readonly subcommands: readonly Subcommand[];
-  /** Returns the help text of the subcommand `name`. */
-  readonly formatHelp: (name: string) => string;
+  /** Loads all subcommands. */
+  readonly loadCommandGroups: () => Promise<readonly CommandGroup[]>;
 };
 
 /** A subcommand of `doozer`. */
@@ -58,6 +56,8 @@ export type Subcommand = {
   readonly name: string;
   /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
   readonly argumentNames: readonly string[];
+  /** True if the command inspects or repairs a cluster, and so must work on a node at its connection limit. */
+  readonly isForOperators?: boolean;
   /** True if the first argument is an action. `--` then protects only the next word. */
   readonly takesAction?: boolean;
   /** True if a program follows the first argument and `--`. */

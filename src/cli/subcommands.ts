@@ -1,84 +1,96 @@
-import { access } from './commands/access.ts';
-import { backup } from './commands/backup.ts';
-import { clients } from './commands/cluster/clients.ts';
-import { demote } from './commands/cluster/demote.ts';
-import { finishUpgrade } from './commands/cluster/finish-upgrade.ts';
-import { kick } from './commands/cluster/kick.ts';
-import { logLevel } from './commands/cluster/log-level.ts';
-import { lostKeys } from './commands/cluster/lost-keys.ts';
-import { members } from './commands/cluster/members.ts';
-import { promote } from './commands/cluster/promote.ts';
-import { quota } from './commands/cluster/quota.ts';
-import { clusterStatus } from './commands/cluster/status.ts';
-import { transfer } from './commands/cluster/transfer.ts';
-import { completion } from './commands/completion.ts';
-import { config } from './commands/config.ts';
-import { cp, mv } from './commands/copy.ts';
-import { du } from './commands/du.ts';
-import { edit } from './commands/edit.ts';
-import { elect } from './commands/elect.ts';
-import { etcd } from './commands/etcd.ts';
-import { exportTree } from './commands/export.ts';
-import { find } from './commands/find.ts';
-import { gateway } from './commands/gateway.ts';
-import { help } from './commands/help.ts';
-import { history } from './commands/history.ts';
-import { importTree } from './commands/import.ts';
-import { keys } from './commands/keys.ts';
-import { lease } from './commands/lease.ts';
-import { lock } from './commands/lock.ts';
-import { locks } from './commands/locks.ts';
-import { ls, tree } from './commands/ls.ts';
-import { put } from './commands/put.ts';
-import { cat, get, rev, self, stat } from './commands/read.ts';
-import { register } from './commands/register.ts';
-import { rm } from './commands/rm.ts';
-import { route } from './commands/route.ts';
-import { run } from './commands/run.ts';
-import { services } from './commands/services.ts';
-import { txn } from './commands/txn.ts';
-import { undo } from './commands/undo.ts';
-import { wait } from './commands/wait.ts';
-import { watch } from './commands/watch.ts';
-import { add, del, nop, set, touch } from './commands/write.ts';
-import { init } from './init/command.ts';
 import type { CommandGroup, Subcommand } from './subcommand.ts';
 
-/** The subcommands of `doozer`, grouped by task, in the order of the help. */
-export const commandGroups: readonly CommandGroup[] = [
-  {
-    title: 'Main commands',
-    commands: [put, cat, ls, rm, watch, config, lock, history, undo, clusterStatus, members],
+/**
+ * The subcommands of `doozer`, grouped by task, in the order of the help. Each is loaded on demand,
+ * because evaluating the others would take longer than a short command does.
+ */
+const loadersByTitle: Record<string, Record<string, () => Promise<Subcommand>>> = {
+  'Main commands': {
+    put: async () => (await import('./commands/put.ts')).put,
+    cat: async () => (await import('./commands/read.ts')).cat,
+    ls: async () => (await import('./commands/ls.ts')).ls,
+    rm: async () => (await import('./commands/rm.ts')).rm,
+    watch: async () => (await import('./commands/watch.ts')).watch,
+    config: async () => (await import('./commands/config.ts')).config,
+    lock: async () => (await import('./commands/lock.ts')).lock,
+    history: async () => (await import('./commands/history.ts')).history,
+    undo: async () => (await import('./commands/undo.ts')).undo,
+    status: async () => (await import('./commands/cluster/status.ts')).clusterStatus,
+    members: async () => (await import('./commands/cluster/members.ts')).members,
   },
-  {
-    title: 'Read and write files',
-    commands: [tree, cp, mv, edit, get, stat, find, touch, txn, wait, rev],
+  'Read and write files': {
+    tree: async () => (await import('./commands/ls.ts')).tree,
+    cp: async () => (await import('./commands/copy.ts')).cp,
+    mv: async () => (await import('./commands/copy.ts')).mv,
+    edit: async () => (await import('./commands/edit.ts')).edit,
+    get: async () => (await import('./commands/read.ts')).get,
+    stat: async () => (await import('./commands/read.ts')).stat,
+    find: async () => (await import('./commands/find.ts')).find,
+    touch: async () => (await import('./commands/write.ts')).touch,
+    txn: async () => (await import('./commands/txn.ts')).txn,
+    wait: async () => (await import('./commands/wait.ts')).wait,
+    rev: async () => (await import('./commands/read.ts')).rev,
   },
-  { title: 'Coordinate programs', commands: [locks, elect, lease, keys] },
-  { title: 'Run and find services', commands: [run, register, services, route, gateway] },
-  { title: 'Inspect the cluster', commands: [clients, du, logLevel, self] },
-  {
-    title: 'Change the cluster',
-    commands: [init, access, quota, promote, demote, kick, transfer, finishUpgrade, lostKeys],
+  'Coordinate programs': {
+    locks: async () => (await import('./commands/locks.ts')).locks,
+    elect: async () => (await import('./commands/elect.ts')).elect,
+    lease: async () => (await import('./commands/lease.ts')).lease,
+    keys: async () => (await import('./commands/keys.ts')).keys,
   },
-  { title: 'Move and recover data', commands: [exportTree, importTree, backup, etcd] },
-  { title: 'Write with a revision as an argument', commands: [add, set, del, nop] },
-  { title: 'Get help', commands: [help, completion] },
-];
+  'Run and find services': {
+    run: async () => (await import('./commands/run.ts')).run,
+    register: async () => (await import('./commands/register.ts')).register,
+    services: async () => (await import('./commands/services.ts')).services,
+    route: async () => (await import('./commands/route.ts')).route,
+    gateway: async () => (await import('./commands/gateway.ts')).gateway,
+  },
+  'Inspect the cluster': {
+    clients: async () => (await import('./commands/cluster/clients.ts')).clients,
+    du: async () => (await import('./commands/du.ts')).du,
+    'log-level': async () => (await import('./commands/cluster/log-level.ts')).logLevel,
+    self: async () => (await import('./commands/read.ts')).self,
+  },
+  'Change the cluster': {
+    init: async () => (await import('./init/command.ts')).init,
+    access: async () => (await import('./commands/access.ts')).access,
+    quota: async () => (await import('./commands/cluster/quota.ts')).quota,
+    promote: async () => (await import('./commands/cluster/promote.ts')).promote,
+    demote: async () => (await import('./commands/cluster/demote.ts')).demote,
+    kick: async () => (await import('./commands/cluster/kick.ts')).kick,
+    transfer: async () => (await import('./commands/cluster/transfer.ts')).transfer,
+    'finish-upgrade': async () =>
+      (await import('./commands/cluster/finish-upgrade.ts')).finishUpgrade,
+    'lost-keys': async () => (await import('./commands/cluster/lost-keys.ts')).lostKeys,
+  },
+  'Move and recover data': {
+    export: async () => (await import('./commands/export.ts')).exportTree,
+    import: async () => (await import('./commands/import.ts')).importTree,
+    backup: async () => (await import('./commands/backup.ts')).backup,
+    etcd: async () => (await import('./commands/etcd.ts')).etcd,
+  },
+  'Write with a revision as an argument': {
+    add: async () => (await import('./commands/write.ts')).add,
+    set: async () => (await import('./commands/write.ts')).set,
+    del: async () => (await import('./commands/write.ts')).del,
+    nop: async () => (await import('./commands/write.ts')).nop,
+  },
+  'Get help': {
+    help: async () => (await import('./commands/help.ts')).help,
+    completion: async () => (await import('./commands/completion.ts')).completion,
+  },
+};
 
-export const allSubcommands: readonly Subcommand[] = commandGroups.flatMap(
-  ({ commands }) => commands,
+export const subcommandLoaders: ReadonlyMap<string, () => Promise<Subcommand>> = new Map(
+  Object.values(loadersByTitle).flatMap((loaders) => Object.entries(loaders)),
 );
 
-/** The commands that inspect or repair a cluster, and so must work on a node at its connection limit. */
-export const operatorCommands: ReadonlySet<Subcommand> = new Set([
-  clusterStatus,
-  members,
-  clients,
-  logLevel,
-  access,
-  promote,
-  demote,
-  kick,
-  transfer,
-]);
+export const loadCommandGroups = (): Promise<CommandGroup[]> =>
+  Promise.all(
+    Object.entries(loadersByTitle).map(async ([title, loaders]) => ({
+      title,
+      commands: await Promise.all(Object.values(loaders).map((load) => load())),
+    })),
+  );
+
+export const loadAllSubcommands = async (): Promise<Subcommand[]> =>
+  (await loadCommandGroups()).flatMap(({ commands }) => commands);

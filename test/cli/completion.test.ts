@@ -9,13 +9,15 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozer } from '../../src/cli/doozer.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
-import { allSubcommands } from '../../src/cli/subcommands.ts';
+import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
 import { FakeCluster } from '../client/fake-cluster.ts';
 import { type FakeServer, serve, silentPort } from '../client/fake-server.ts';
 import { hasPrograms } from '../support/programs.ts';
 import { eventually } from '../support/until.ts';
 import { disableCompletionTimeout } from './completion-timeout.ts';
 import { FakeTerminal } from './fake-terminal.ts';
+
+const allSubcommands = await loadAllSubcommands();
 
 let cluster: FakeCluster;
 let server: FakeServer;

@@ -6,11 +6,13 @@ import { usedFlags } from '../../src/cli/arguments/command-line.ts';
 import { shownSpellings } from '../../src/cli/arguments/flags.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import { status } from '../../src/cli/output/cli-error.ts';
-import { allSubcommands } from '../../src/cli/subcommands.ts';
+import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
 import { releaseVersion } from '../../src/cli/version.ts';
 import { folder, pages } from '../../tools/man/pages.ts';
 import { body, escapeRoff } from '../../tools/man/roff.ts';
 import { hasPrograms } from '../support/programs.ts';
+
+const allSubcommands = await loadAllSubcommands();
 
 const top = fileURLToPath(new URL('../..', import.meta.url));
 const written = pages(releaseVersion());

@@ -4,8 +4,10 @@ import type { Flag } from '../../src/cli/arguments/flags.ts';
 import { dataDirectoryCommands } from '../../src/cli/doozerd/doozerd-data-directory.ts';
 import { doozerdFlagTable } from '../../src/cli/doozerd/names.ts';
 import type { Subcommand } from '../../src/cli/subcommand.ts';
-import { allSubcommands } from '../../src/cli/subcommands.ts';
+import { loadAllSubcommands } from '../../src/cli/subcommands.ts';
 import { anyText } from '../support/any-text.ts';
+
+const allSubcommands = await loadAllSubcommands();
 
 /** Arbitrary argument text, as a typo, a broken script or an attacker might produce. */
 const anything = fc.oneof(

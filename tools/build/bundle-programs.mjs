@@ -8,6 +8,8 @@ import { packageFiles } from './bundle-packages.mjs';
 
 /** The packages that most starts need, which are included so that the cache covers them. */
 const includedPackages = ['ws', 'msgpackr', 'pino', 'prom-client'];
+/** Included, but evaluated on first use, because commands import other parts of `io/system`. */
+const loggerPackage = 'pino';
 /** Included packages require these at once, but doozer rarely or never uses what needs them. */
 const deferredForPackages = ['https', 'tls', 'zlib', 'querystring', 'worker_threads', 'v8'];
 /** Native addons that ws uses if they are installed. */
@@ -64,12 +66,14 @@ const bundleProgram = (name, define) =>
 const loadOnUse = {
   name: 'load-on-use',
   setup({ onLoad, onResolve }) {
-    onResolve({ filter: /./, namespace: 'on-use' }, () => ({ external: true }));
+    onResolve({ filter: /./, namespace: 'on-use' }, ({ path }) =>
+      path === loggerPackage ? undefined : { external: true },
+    );
     onResolve({ filter: /^[@a-z]/ }, ({ path, importer, kind }) => {
       if (kind === 'entry-point') return undefined;
       const name = path.replace(/^node:/, '');
       const isDeferred = importer.startsWith(compiled)
-        ? !includedPackages.includes(name)
+        ? name === loggerPackage || !includedPackages.includes(name)
         : deferredForPackages.includes(name);
       if (!isDeferred) return undefined;
       const file = packageFiles.has(name) ? `./${packageFiles.get(name)}` : name;
@@ -78,6 +82,7 @@ const loadOnUse = {
     // esbuild copies the own properties of an imported module but keeps its prototype, so the proxy
     // is the prototype. It stores each export, so that only the first read is slow.
     onLoad({ filter: /./, namespace: 'on-use' }, ({ path }) => ({
+      resolveDir: top,
       contents: `module.exports = Object.create(new Proxy({}, {
         get(_, key, receiver) {
           if (key === '__esModule') return false;

@@ -1,6 +1,5 @@
 // doozer(1) and doozerd(8): the programs' help texts, plus sections that are too long for the help.
 import {
-  allSubcommands,
   doozerdCommands,
   doozerdExamples,
   doozerdFlagTable,
@@ -10,10 +9,13 @@ import {
   type Flag,
   formatArguments,
   globalFlags,
+  loadAllSubcommands,
   type Subcommand,
   shownSpellings,
 } from '../../src/cli/index.ts';
 import { body, bold, definition, escapeRoff, italic, page, type Section, seeAlso } from './roff.ts';
+
+const allSubcommands = await loadAllSubcommands();
 
 const doozerDescription = `An option's value is the next word or follows "=". One-letter switches can be combined, as in "rm -rf". A long
 option is also accepted with a single dash.

@@ -64,6 +64,10 @@ export type CommandLine = {
   readonly flags: ParsedFlags | BadGnuFlag;
 };
 
+/** Parses the options before the command as far as that needs no command's definition. */
+export const parseCommonFlags = (words: readonly string[]): ParsedFlags | BadGnuFlag =>
+  parseGnuFlags(words, [...globalFlags, ...releasedFlags], 'leading');
+
 /** Parses the arguments of `doozer`. A command's options may also precede its name. */
 export function parseCommandLine(
   words: readonly string[],

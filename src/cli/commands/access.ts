@@ -46,6 +46,7 @@ const actionNames = [...Object.keys(actions), 'ca'];
 
 export const access: Subcommand = {
   name: 'access',
+  isForOperators: true,
   argumentNames: ['[action]', '[client...]'],
   takesAction: true,
   usage:

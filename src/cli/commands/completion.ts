@@ -42,8 +42,8 @@ async function printCandidates(
   program: string,
   words: readonly string[],
 ): Promise<number> {
-  const offer =
-    program === 'doozerd' ? completeDoozerd(words) : completeDoozer(words, context.subcommands);
+  const subcommands = (await context.loadCommandGroups()).flatMap(({ commands }) => commands);
+  const offer = program === 'doozerd' ? completeDoozerd(words) : completeDoozer(words, subcommands);
   const lines = await resolveCandidates(offer, context).catch(() => []);
   await context.terminal.write(lines.map((line) => `${line}\n`).join(''));
   return status.done;

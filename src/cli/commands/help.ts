@@ -1,3 +1,4 @@
+import { subcommandHelp } from '../doozer-help.ts';
 import type { Subcommand } from '../subcommand.ts';
 
 export const help: Subcommand = {
@@ -5,7 +6,7 @@ export const help: Subcommand = {
   argumentNames: ['[command]'],
   summary: 'show help for a command',
   help: 'Describes <command> and its options. Without an argument, lists all commands.',
-  run: async ({ formatHelp, terminal }, [name = '']) => {
-    await terminal.write(formatHelp(name));
+  run: async ({ loadCommandGroups, terminal }, [name = '']) => {
+    await terminal.write(subcommandHelp(await loadCommandGroups(), name));
   },
 };

@@ -1,4 +1,4 @@
-import pino from 'pino';
+import { type Logger as PinoLogger, pino, stdTimeFunctions } from 'pino';
 import type { LogLevel } from '../../base/index.ts';
 import { escapeControls } from '../../base/index.ts';
 import type { LogFields, Logger } from '../interfaces/index.ts';
@@ -37,7 +37,7 @@ export function pinoLogger(
       // filtering.
       level: 'debug',
       base: { ...fields },
-      timestamp: format === 'etcd-json' ? formatEtcdTimeFields : pino.stdTimeFunctions.isoTime,
+      timestamp: format === 'etcd-json' ? formatEtcdTimeFields : stdTimeFunctions.isoTime,
       formatters: { level: (label) => ({ level: label }) },
     },
     // Avoid pino's own destinations. They tolerate no error but EPIPE, and never write again after
@@ -68,7 +68,7 @@ export function pinoLogger(
 /** The level shared by a logger and all its children. */
 type SharedLevel = { level: LogLevel };
 
-function wrap(log: pino.Logger, sharedLevel: SharedLevel): Logger {
+function wrap(log: PinoLogger, sharedLevel: SharedLevel): Logger {
   return {
     error: (fields, message) => log.error(fields, message),
     info: (fields, message) => {

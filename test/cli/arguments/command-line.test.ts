@@ -2,8 +2,16 @@ import { describe, expect, it } from 'vitest';
 import { ClusterError } from '../../../src/base/index.ts';
 import { getUri, withAddressHint } from '../../../src/cli/arguments/cluster-address.ts';
 import { parseCommandLine } from '../../../src/cli/arguments/command-line.ts';
+import { readCommandLine } from '../../../src/cli/doozer.ts';
 import { subcommandHelp } from '../../../src/cli/doozer-help.ts';
-import { allSubcommands, commandGroups } from '../../../src/cli/subcommands.ts';
+import {
+  loadAllSubcommands,
+  loadCommandGroups,
+  subcommandLoaders,
+} from '../../../src/cli/subcommands.ts';
+
+const allSubcommands = await loadAllSubcommands();
+const commandGroups = await loadCommandGroups();
 
 function parse(line: string): string {
   const { flags, name } = parseCommandLine(line.split(' '), allSubcommands);
@@ -38,6 +46,20 @@ describe('parsing a command line', () => {
   ])('reads %s', (line, expected) => {
     expect(parse(line)).toBe(expected);
   });
+});
+
+describe('loading commands on demand', () => {
+  it('finds each command under its own name', () => {
+    expect([...subcommandLoaders.keys()]).toEqual(allSubcommands.map(({ name }) => name));
+  });
+
+  it.each(['-r 5 get /a', '--ttl get put /a', '-y rm /a', '-hv', 'gett --ttl --json', '--x get'])(
+    'reads %s as it does with all commands',
+    async (line) => {
+      const words = line.split(' ');
+      expect(await readCommandLine(words)).toEqual(parseCommandLine(words, allSubcommands));
+    },
+  );
 });
 
 it.each(allSubcommands)(

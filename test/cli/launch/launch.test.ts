@@ -116,6 +116,25 @@ test('doozer get loads neither TLS nor any package @slow', async () => {
   expect(stderr).not.toMatch(/^NativeModule (tls|https|child_process)$|node_modules/m);
 });
 
+test('a short command evaluates no other command, no logger, no metrics and no agent @slow', async () => {
+  const { scratch, node } = setUp();
+  const { address } = await serve(new FakeCluster());
+  /** esbuild names the function that evaluates a module after its file, and V8 counts its calls. */
+  const listEvaluated = async (...words: string[]): Promise<string[]> => {
+    const coverage = fs.mkdtempSync(join(scratch, 'coverage-'));
+    const env = { NODE_V8_COVERAGE: coverage, DOOZER_CODE_CACHE: 'off' };
+    await node([doozer, '-a', address, ...words], env);
+    const report = fs.readFileSync(join(coverage, fs.readdirSync(coverage)[0]), 'utf8');
+    const { functions } = JSON.parse(report).result.find(({ url }) => url.endsWith('-program.cjs'));
+    return functions
+      .flatMap(({ functionName, ranges }) => (ranges[0].count > 0 ? [functionName] : []))
+      .filter((name) => /\/(?:cli\/commands|agent|server|pino|prom-client)\//.test(name));
+  };
+  expect(await listEvaluated('get', '/a')).toEqual(['dist/src/cli/commands/read.js']);
+  const ofExport = await listEvaluated('export', '/');
+  expect(ofExport.filter((name) => !name.includes('/cli/commands/'))).toEqual([]);
+});
+
 test('a node saves its code when it has started', async () => {
   const { directory, env } = setUp();
   startProgram(['doozerd', '-l', '127.0.0.1:0', '-w', 'false', '-data', 'none'], { env });

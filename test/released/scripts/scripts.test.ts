@@ -3,11 +3,13 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { doozerdCommands } from '../../../src/cli/doozerd/commands.ts';
-import { allSubcommands } from '../../../src/cli/subcommands.ts';
+import { loadAllSubcommands } from '../../../src/cli/subcommands.ts';
 import { isQuick } from '../../support/scale.ts';
 import { top } from '../support.ts';
 import { notesTestedElsewhere, operatorNotes, readNotes } from './notes.ts';
 import { findReleases, rows, testAgainst, versions } from './table.ts';
+
+const allSubcommands = await loadAllSubcommands();
 
 describe('the table', () => {
   it('has a row for every command', () => {

@@ -22,6 +22,7 @@ type ClientSelector = { readonly address: string; readonly port: number | null }
 
 export const clients: Subcommand = {
   name: 'clients',
+  isForOperators: true,
   argumentNames: ['[address]'],
   flags: [
     {

@@ -15,6 +15,7 @@ import type { Subcommand } from '../../subcommand.ts';
 
 export const demote: Subcommand = {
   name: 'demote',
+  isForOperators: true,
   argumentNames: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a voter into a spare',

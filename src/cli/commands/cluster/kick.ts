@@ -19,6 +19,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const kick: Subcommand = {
   name: 'kick',
+  isForOperators: true,
   argumentNames: ['node'],
   flags: [timeoutFlag, forceFlag],
   summary: 'remove a member from the cluster',

@@ -8,6 +8,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const logLevel: Subcommand = {
   name: 'log-level',
+  isForOperators: true,
   argumentNames: ['[level]', '[node]'],
   choicesByArgument: { level: logLevels },
   summary: "print or change a node's log level",

@@ -5,6 +5,7 @@ import type { Subcommand } from '../../subcommand.ts';
 
 export const members: Subcommand = {
   name: 'members',
+  isForOperators: true,
   argumentNames: [],
   summary: 'list the members of the cluster',
   help: `Prints one line per member: id, address, role (leader, voter, spare, parked) and slot, or "-" for none. A parked spare

@@ -19,6 +19,7 @@ import type { CommandContext, Subcommand } from '../../subcommand.ts';
 
 export const promote: Subcommand = {
   name: 'promote',
+  isForOperators: true,
   argumentNames: ['node', '[slot]'],
   flags: [timeoutFlag, forceFlag],
   summary: 'turn a spare into a voter',

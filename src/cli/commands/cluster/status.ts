@@ -27,6 +27,7 @@ const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfie
 
 export const clusterStatus: Subcommand = {
   name: 'status',
+  isForOperators: true,
   argumentNames: [],
   flags: [
     {

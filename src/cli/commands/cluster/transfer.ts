@@ -14,6 +14,7 @@ const isVoting = ({ part }: Member): boolean => part === 'voter';
 
 export const transfer: Subcommand = {
   name: 'transfer',
+  isForOperators: true,
   argumentNames: ['[node]'],
   flags: [timeoutFlag, forceFlag],
   summary: 'transfer leadership to another voter',
