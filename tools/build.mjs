@@ -5,9 +5,16 @@ import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { isGlobalInstall, rejectLinkToTemporaryClone } from './build/global-install.mjs';
+import {
+  isGlobalInstall,
+  isTemporaryClone,
+  rejectLinkToTemporaryClone,
+} from './build/global-install.mjs';
 import { compiler, ensureInstalled } from './lib/ensure.mjs';
 import { filesUnder, top } from './lib/files.mjs';
+
+// npm runs `prepare` after it has installed the clone's packages, and again before it packs the clone.
+if (isTemporaryClone && existsSync(join(top, 'dist', '.bundled'))) process.exit(0);
 
 const compiled = ['src', 'firedrills'];
 const outputs = ['.js', '.js.map', '.d.ts'];

@@ -2,10 +2,11 @@ import { spawnSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { top } from '../../tools/lib/files.mjs';
 
-const clone = mkdtempSync(join(tmpdir(), 'git-clone'));
+const cache = mkdtempSync(join(tmpdir(), 'npm-cache-'));
+const clone = join(cache, '_cacache', 'tmp', 'git-cloneA1b2C3');
 const programs = join(clone, 'programs');
 
 beforeAll(() => {
@@ -18,7 +19,7 @@ beforeAll(() => {
   chmodSync(npm, 0o755);
 });
 
-afterAll(() => rmSync(clone, { recursive: true, force: true }));
+afterAll(() => rmSync(cache, { recursive: true, force: true }));
 
 /** Runs the `prepare` script as `npm COMMAND` would, in a clone without installed packages. */
 function prepare(command: string, env = {}) {
@@ -46,6 +47,14 @@ test('a global installation from git builds with --install-links, and fails with
     status: 7,
     last: 'npm ci',
   });
+});
+
+test('an installation from git does not build its clone a second time', () => {
+  mkdirSync(join(clone, 'dist'));
+  onTestFinished(() => rmSync(join(clone, 'dist'), { recursive: true }));
+  writeFileSync(join(clone, 'dist', '.bundled'), '');
+  const env = { npm_config_global: 'true', npm_config_install_links: 'true' };
+  expect(prepare('install', env)).toEqual({ status: 0, last: '' });
 });
 
 test('an installation without development packages needs no compiler', () => {
