@@ -40,6 +40,8 @@ export async function runFromConfigFile(
   await Promise.all(machines.map(install));
   await systemctl('enable --now', ...seeds);
   await waitForMembers(seeds);
+  // A node would silently ignore a cache directory with the wrong owner or mode.
+  await first.run('ls /var/cache/doozer/*.v8-code');
 
   // The second address stands for the bridge of a container runtime.
   const namespace = network.via(3).at(-1) ?? '';
