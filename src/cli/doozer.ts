@@ -191,6 +191,7 @@ async function withClient(
       ...(await createConnectOptions(flags, terminal)),
       client: caller.program,
     }),
+    addHint: (error) => withAddressHint(error, flags, terminal),
     connectTo: (address, timeoutMs) => openAt(address, { ...caller, timeoutMs }, flags, terminal),
     flags,
     purpose: caller.change,

@@ -20,6 +20,8 @@ export type CommandContext = {
    * connections. @throws CliError
    */
   readonly connectOptions: () => Promise<ConnectOptions>;
+  /** Adds the hint about `--address` to the error of such a connection. */
+  readonly addHint: (error: unknown) => unknown;
   /**
    * Connects only to the node at `address`, within `timeoutMs`. The caller must close the client.
    */

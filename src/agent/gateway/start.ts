@@ -1,7 +1,7 @@
 import { ClusterError, InternalErrors } from '../../base/index.ts';
-import type { ConnectOptions } from '../../client/connect/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { listReachableAddresses, pinoLogger, systemClock } from '../../io/system/index.ts';
+import type { ClusterOptions } from '../registration/index.ts';
 import { AdminPort } from './admin.ts';
 import { type CertificateFiles, CertificateSet } from './certificates.ts';
 import { DnsServer } from './dns.ts';
@@ -17,7 +17,7 @@ import { GatewayTable } from './table.ts';
 import { TableFile } from './table-file.ts';
 
 export type GatewayOptions = {
-  readonly cluster: ConnectOptions;
+  readonly cluster: ClusterOptions;
   /** The HOST:PORT addresses for HTTP. */
   readonly httpAddresses: readonly string[];
   /** The addresses and certificates for HTTPS. */

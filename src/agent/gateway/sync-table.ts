@@ -1,9 +1,8 @@
 import { ClusterError, formatEpoch } from '../../base/index.ts';
-import type { ConnectOptions } from '../../client/connect/index.ts';
 import { type Client, type ListingOrEvent, streamChanges } from '../../client/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { Clock } from '../../io/interfaces/index.ts';
-import { stayConnected } from '../registration/index.ts';
+import { type ClusterOptions, stayConnected } from '../registration/index.ts';
 import type { GatewayTable } from './table.ts';
 
 /** The interval and the timeout of the read that confirms that the table is current. */
@@ -19,7 +18,7 @@ const confirmTimeoutMs = 5000;
 export function syncTable(
   table: GatewayTable,
   clock: Clock,
-  cluster: ConnectOptions,
+  cluster: ClusterOptions,
   signal: AbortSignal,
   onError: (error: ClusterError | null) => void,
 ): Promise<void> {

@@ -14,4 +14,4 @@ export { monitorHealth } from './monitor-health.ts';
 export { hasCurrentRecord, readUnsavedRun, runPaths } from './run-files.ts';
 export type { SingletonLockOptions } from './singleton-lock.ts';
 export { SingletonLock } from './singleton-lock.ts';
-export { stayConnected } from './stay-connected.ts';
+export { type ClusterOptions, stayConnected } from './stay-connected.ts';

@@ -1,15 +1,14 @@
 import { type ClusterError, errorMessage } from '../../base/index.ts';
-import type { ConnectOptions } from '../../client/connect/index.ts';
 import type { Client, InstanceOptions, Registration } from '../../client/index.ts';
 import { onAbort } from '../../io/async/index.ts';
 import { followOwnAddress } from '../../io/system/index.ts';
 import { reachabilityWarning, resolveAddress } from './address.ts';
 import { monitorHealth, type ScheduledCheck } from './monitor-health.ts';
-import { stayConnected } from './stay-connected.ts';
+import { type ClusterOptions, stayConnected } from './stay-connected.ts';
 
 /** Options for registering a service on its behalf, from a separate process. */
 export type RegisterPlan = {
-  readonly cluster: ConnectOptions;
+  readonly cluster: ClusterOptions;
   readonly service: string;
   /** The instance's other attributes. */
   readonly instance: Omit<InstanceOptions, 'address' | 'state' | 'reason'>;

@@ -1,7 +1,6 @@
 import { uptime } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError, decodeUtf8, formatEpoch, limits, parseRecord } from '../../base/index.ts';
-import type { ConnectOptions } from '../../client/connect/index.ts';
 import {
   type Client,
   type Compare,
@@ -22,11 +21,11 @@ import type { ClusterSnapshot } from '../run-loop/index.ts';
 import { type InstanceHealth, type Lease, mayResumeLock } from '../run-state/index.ts';
 import { resolveAddress } from './address.ts';
 import { readRunFiles, runPaths, statusLength } from './run-files.ts';
-import { stayConnected } from './stay-connected.ts';
+import { type ClusterOptions, stayConnected } from './stay-connected.ts';
 
 /** Options for a program that runs on only one of several machines. */
 export type SingletonLockOptions = {
-  readonly cluster: ConnectOptions;
+  readonly cluster: ClusterOptions;
   /** The name of the run. */
   readonly name: string;
   /**

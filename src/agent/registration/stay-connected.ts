@@ -13,6 +13,11 @@ const retryDelayMs = 1000;
  */
 const accessDeniedDelayMs = 5000;
 
+export type ClusterOptions = ConnectOptions & {
+  /** Adds the caller's advice to the error of a failed attempt to connect. */
+  readonly addHint?: (error: unknown) => unknown;
+};
+
 /**
  * Runs `work` with a connected client until `signal` aborts. If a different cluster appears at the
  * same addresses, which the old client would reject forever, runs `work` again with a new client.
@@ -23,7 +28,7 @@ const accessDeniedDelayMs = 5000;
  * @throws any error that is not a `ClusterError`.
  */
 export async function stayConnected(
-  options: ConnectOptions,
+  { addHint = (error) => error, ...options }: ClusterOptions,
   signal: AbortSignal,
   work: (client: Client, over: AbortSignal) => Promise<void>,
   onError: (failure: ClusterError | null) => void,
@@ -39,7 +44,9 @@ export async function stayConnected(
     let client: Client | null = null;
     let pauseMs = retryDelayMs;
     try {
-      client = await connect({ ...options, signal });
+      client = await connect({ ...options, signal }).catch((error: unknown) => {
+        throw addHint(error);
+      });
       // Reconnecting alone does not clear an earlier failure of `work`.
       if (!wasConnected) report(null);
       await runUntilReplaced(client, options, signal, work, report);

@@ -85,11 +85,11 @@ SIGINT. You can run any number of gateways.
 NAME.localhost and NAME.service.DOMAIN reach the service NAME without a route, by default only for clients with loopback or
 private addresses. In a forwarded request the proxy and every address in its headers must be allowed. Behind a
 TCP load balancer or NAT, where all clients look private, use --implicit none.`,
-  run: async ({ connectOptions, flags, terminal }) => {
+  run: async ({ addHint, connectOptions, flags, terminal }) => {
     const { startGateway } = await import('../../agent/gateway/index.ts');
     const adminAddress = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
     const running = await startGateway({
-      cluster: await connectOptions(),
+      cluster: { ...(await connectOptions()), addHint },
       httpAddresses: allGiven(flags, 'l'),
       tls: parseTlsFlags(flags),
       trustedProxies: allGiven(flags, 'trust'),

@@ -59,7 +59,7 @@ again at each check.`,
         advertisedAddress,
         check,
         instance,
-        cluster: await context.connectOptions(),
+        cluster: { ...(await context.connectOptions()), addHint: context.addHint },
       };
     });
     const stop = new AbortController();

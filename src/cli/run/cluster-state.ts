@@ -26,11 +26,15 @@ const openTimeoutMs = 1500;
 
 /** Runs `work` with a short-lived client. @throws ClusterError */
 export async function withTemporaryClient<T>(
-  { connectOptions }: CommandContext,
+  { addHint, connectOptions }: CommandContext,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
   const { connect } = await import('../../client/connect/index.ts');
-  const client = await connect({ ...(await connectOptions()), openTimeoutMs });
+  const client = await connect({ ...(await connectOptions()), openTimeoutMs }).catch(
+    (error: unknown) => {
+      throw addHint(error);
+    },
+  );
   try {
     return await work(client);
   } finally {

@@ -44,7 +44,7 @@ export async function createClusterPlan(
     );
   }
   const registrar = await import('../../agent/registration/index.ts');
-  const cluster = await context.connectOptions();
+  const cluster = { ...(await context.connectOptions()), addHint: context.addHint };
   const env = { DOOZER_URI: uri, ...(bootUri && { DOOZER_BOOT_URI: bootUri }) };
   const service = port === null ? null : await parseService(context, name, port);
   const serviceAddress = service?.checkAddress ?? null;

@@ -20,7 +20,7 @@ export async function createVariableSource(
   const { flags } = context;
   const { allowed, paths } = parseEnvFlags(flags);
   if (paths.length === 0) return null;
-  const options = await context.connectOptions();
+  const options = { ...(await context.connectOptions()), addHint: context.addHint };
   const { stayConnected } = await import('../../agent/registration/index.ts');
   const hasPeers = !isFlagOn(flags, 'local') && !isFlagOn(flags, 'one');
   let connected: Client | null = null;
