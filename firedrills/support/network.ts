@@ -39,9 +39,10 @@ export class Network {
   /**
    * @param index  distinguishes the networks of one process.
    * @param subnet  the first three numbers of the addresses.
+   * @param usesArp  omits the static neighbour entries, so that addresses can move between nodes.
    * @throws CannotRun without root, iproute2 or kernel support.
    */
-  static make(nodeCount: number, index?: number, subnet?: string): Network {
+  static make(nodeCount: number, index?: number, subnet?: string, usesArp = false): Network {
     requireRoot('it creates network namespaces');
     try {
       run('ip', '-V');
@@ -53,6 +54,7 @@ export class Network {
     const network = new Network(`${prefix}${process.pid}${suffix}`, nodeCount, subnet);
     try {
       network.#build();
+      if (!usesArp) network.set(() => true);
     } catch (error) {
       network.remove();
       const reason = error instanceof Error ? error.message : String(error);
@@ -75,7 +77,7 @@ export class Network {
 
   /** Returns the command prefix that runs a program in a node's namespace. */
   via(nodeIndex: number): string[] {
-    return ['ip', 'netns', 'exec', this.#namespace(nodeIndex)];
+    return ['ip', 'netns', 'exec', this.namespace(nodeIndex)];
   }
 
   /** The command prefix that runs a program in the clients' namespace. */
@@ -108,7 +110,7 @@ export class Network {
 
   /** Kills every process in a node's namespace, as the loss of its machine would. */
   killProcesses(nodeIndex: number): void {
-    killProcessesIn(this.#namespace(nodeIndex));
+    killProcessesIn(this.namespace(nodeIndex));
   }
 
   /** Connects or disconnects a node's cable at the switch. */
@@ -118,14 +120,14 @@ export class Network {
 
   /** Replaces the last number of a node's address, or removes the address. */
   setHost(nodeIndex: number, host: number | null): void {
-    const ip = ['ip', '-n', this.#namespace(nodeIndex), 'address'] as const;
+    const ip = ['ip', '-n', this.namespace(nodeIndex), 'address'] as const;
     run(...ip, 'flush', 'dev', 'eth0');
     if (host !== null) run(...ip, 'add', `${this.#subnet}.${host}/24`, 'dev', 'eth0');
   }
 
   /** Adds an interface with Docker's address, which leads to no other machine. */
   addContainerBridge(nodeIndex: number): void {
-    const ip = ['ip', '-n', this.#namespace(nodeIndex)] as const;
+    const ip = ['ip', '-n', this.namespace(nodeIndex)] as const;
     run(...ip, 'link', 'add', 'docker0', 'type', 'veth', 'peer', 'name', 'container');
     run(...ip, 'address', 'add', '172.17.0.1/16', 'dev', 'docker0');
     for (const name of ['docker0', 'container']) run(...ip, 'link', 'set', name, 'up');
@@ -135,7 +137,7 @@ export class Network {
     return `${this.#subnet}.${nodeIndex + 1}`;
   }
 
-  #namespace(nodeIndex: number): string {
+  namespace(nodeIndex: number): string {
     return `${this.name}-n${nodeIndex}`;
   }
 
@@ -147,7 +149,7 @@ export class Network {
     run('ip', '-n', hub, 'address', 'add', `${this.hubIp}/24`, 'dev', 'br0');
     run('ip', '-n', hub, 'link', 'set', 'br0', 'up');
     for (let nodeIndex = 0; nodeIndex < this.places; nodeIndex++) {
-      const own = this.#namespace(nodeIndex);
+      const own = this.namespace(nodeIndex);
       const wire = `v${nodeIndex}`;
       run('ip', 'netns', 'add', own);
       run('ip', '-n', own, 'link', 'set', 'lo', 'up');
@@ -157,14 +159,13 @@ export class Network {
       run('ip', '-n', own, 'address', 'add', `${this.#ipAddress(nodeIndex)}/24`, 'dev', 'eth0');
       run('ip', '-n', own, 'link', 'set', 'eth0', 'up');
     }
-    this.set(() => true);
   }
 
   /** Sets a static neighbour entry. A wrong MAC address cuts the link in one direction. */
   #neighbour(from: number, to: number, mac: string): void {
     if (this.#macByLink.get(`${from} ${to}`) === mac) return;
     const argv = ['replace', this.#ipAddress(to), 'lladdr', mac, 'nud', 'permanent', 'dev', 'eth0'];
-    run('ip', '-n', this.#namespace(from), 'neighbour', ...argv);
+    run('ip', '-n', this.namespace(from), 'neighbour', ...argv);
     this.#macByLink.set(`${from} ${to}`, mac);
   }
 }

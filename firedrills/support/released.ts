@@ -33,6 +33,11 @@ export function installRelease(
   { commit, version }: Release,
 ): string {
   const archive = join(top, 'test', 'released', commit, `doozer-${version}.tgz`);
+  return installArchive(top, directory, archive);
+}
+
+/** Like `installRelease`, for any file that `npm pack` has written. */
+export function installArchive(top: string, directory: string, archive: string): string {
   const installed = join(directory, 'node_modules', 'doozer');
   mkdirSync(installed, { recursive: true });
   execFileSync('tar', ['-xzf', archive, '--strip-components=1', '-C', installed]);

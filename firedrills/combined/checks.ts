@@ -1,0 +1,247 @@
+// Checks the applications' records against the promises. No check here depends on the machine's speed.
+import { KeyRanges } from '../keys/ranges.ts';
+import { findLockViolations } from '../lock/check.ts';
+import { expand, groups } from './machines.ts';
+import type { Entry } from './records.ts';
+import { type Episode, hasTrait, listStruck } from './schedule.ts';
+
+/** `excuse` is the manual's reason why this is allowed. */
+export type Finding = {
+  readonly promise: 1 | 2 | 3 | 4 | 5 | 6;
+  readonly text: string;
+  readonly excuse?: string | undefined;
+};
+export type Service = 'cluster' | 'web' | 'shop';
+
+/** A node stops waiting for the backup before it issues keys if an upload takes this long. */
+const slowUploadMs = 3000;
+
+const ofKind = <K extends Entry['kind']>(entries: readonly Entry[], kind: K) =>
+  entries.filter((entry): entry is Extract<Entry, { kind: K }> => entry.kind === kind);
+export const summarise = (items: readonly string[]): string =>
+  `${items.length}, such as ${items[0]}`;
+const touches = (episode: Episode, names: readonly string[]): boolean =>
+  episode.some(({ targets }) => expand(targets).some((name) => names.includes(name)));
+
+/** Returns the services that the faults leave with healthy machines and links. */
+export function listHealthyServices(episode: Episode): Service[] {
+  const struck = episode.flatMap(listStruck);
+  const cuts = episode
+    .filter((fault) => hasTrait(fault, 'link'))
+    .map(({ targets }) => targets.map((name) => expand([name])));
+  const isCut = (a: string, b: string): boolean =>
+    a !== b &&
+    cuts.some(
+      ([from = [], to = []]) =>
+        (from.includes(a) && to.includes(b)) || (from.includes(b) && to.includes(a)),
+    );
+  const reaches = (a: string, others: readonly string[]): boolean =>
+    !struck.includes(a) && others.every((b) => !isCut(a, b));
+  const { clients, servers, shops, webs } = groups;
+  const hasQuorum =
+    servers.some((spare) =>
+      servers.every(
+        (one) =>
+          one === spare ||
+          reaches(
+            one,
+            servers.filter((b) => b !== spare),
+          ),
+      ),
+    ) &&
+    // A node with a retired store holds the keys, but the cluster still writes.
+    !episode.some((fault) => hasTrait(fault, 'cluster-wide'));
+  const hasGateway =
+    !struck.includes('gateway') && clients.some((client) => reaches(client, ['gateway']));
+  const isHealthy = {
+    cluster: hasQuorum && clients.some((client) => reaches(client, servers)),
+    web: hasGateway && webs.some((web) => reaches(web, ['gateway'])),
+    shop:
+      hasGateway &&
+      hasQuorum &&
+      shops.every((shop) => reaches(shop, [...servers, 'gateway'])) &&
+      !touches(episode, ['store']),
+  };
+  return (['cluster', 'web', 'shop'] as const).filter((service) => isHealthy[service]);
+}
+
+export const hasServed = (entries: readonly Entry[], service: Service): boolean =>
+  entries.some(
+    (entry) =>
+      !entry.isStaging &&
+      (entry.kind === 'response'
+        ? entry.wanted === service && entry.service === service
+        : entry.kind === 'write' && service === 'cluster'),
+  );
+
+/** Retains what the applications were promised, from one episode to the next. */
+export class Ledger {
+  readonly #writes = new Set<string>();
+  #keys = new KeyRanges();
+  #duplicateCount = 0;
+  /** The machine that acknowledged each order. */
+  readonly #orders = new Map<string, string>([['first', 'shop1']]);
+  /** The orders that are known to have reached the store. */
+  readonly #savedOrders = new Set(['first']);
+
+  /** Returns the writes that were acknowledged and should exist. */
+  addWrites(entries: readonly Entry[]): string[] {
+    for (const { id, isStaging } of ofKind(entries, 'write')) if (!isStaging) this.#writes.add(id);
+    return [...this.#writes];
+  }
+
+  /** `present` was read after `expected` was acknowledged. `recent` are the entries since the episode began. */
+  checkWrites(
+    episode: Episode,
+    recent: readonly Entry[],
+    expected: readonly string[],
+    present: ReadonlySet<string>,
+  ): Finding[] {
+    const lost = expected.filter((id) => !present.has(id));
+    for (const id of lost) this.#writes.delete(id);
+    const recentIds = new Set(ofKind(recent, 'write').map(({ id }) => id));
+    const isAllowed = (id: string) =>
+      episode.some(
+        (fault) => hasTrait(fault, 'founds') || (hasTrait(fault, 'rewinds') && recentIds.has(id)),
+      );
+    const wrong = lost.filter((id) => !isAllowed(id));
+    return wrong.length === 0
+      ? []
+      : [{ promise: 1, text: `acknowledged writes are lost: ${summarise(wrong)}` }];
+  }
+
+  /** Checks the entries of one episode, each of which must be passed once. */
+  check(episode: Episode, entries: readonly Entry[]): Finding[] {
+    return [
+      ...this.#checkOrders(episode, entries),
+      ...this.#checkKeys(episode, entries),
+      ...checkLocks(episode, entries),
+      ...checkSingleShop(episode, entries),
+      ...checkResponses(entries),
+    ];
+  }
+
+  #checkKeys(episode: Episode, entries: readonly Entry[]): Finding[] {
+    if (episode.some((fault) => hasTrait(fault, 'founds'))) {
+      // A new cluster has new key spaces, and the entries do not say which cluster issued a key.
+      [this.#keys, this.#duplicateCount] = [new KeyRanges(), 0];
+      return [];
+    }
+    const keys = ofKind(entries, 'key');
+    for (const { form, key } of keys) this.#keys.add(form, [key]);
+    const duplicates = this.#keys.duplicates();
+    const count = duplicates.length - this.#duplicateCount;
+    this.#duplicateCount = duplicates.length;
+    if (count === 0) return [];
+    const isBlind =
+      touches(episode, ['store']) || keys.some(({ tookMs }) => tookMs >= slowUploadMs);
+    const excuse =
+      isBlind && episode.some((fault) => hasTrait(fault, 'old-counters'))
+        ? 'images repeat keys while the store is away, rolled back or slow'
+        : undefined;
+    return [
+      {
+        promise: 2,
+        text: `keys were issued twice: ${count}, such as ${duplicates.at(-1)}`,
+        excuse,
+      },
+    ];
+  }
+
+  #checkOrders(episode: Episode, entries: readonly Entry[]): Finding[] {
+    const findings: Finding[] = [];
+    const isStoreRolledBack = episode.some(({ name }) => name === 'store-rolled-back');
+    const isGentle = listHealthyServices(
+      episode.filter((fault) => !hasTrait(fault, 'gentle') || touches([fault], groups.servers)),
+    ).includes('shop');
+    for (const entry of entries) {
+      if (entry.kind === 'response' && entry.service === 'shop' && entry.wanted === 'shop')
+        this.#orders.set(entry.order, entry.server);
+      if (entry.kind !== 'shop-opened') continue;
+      if (entry.integrity !== 'ok')
+        findings.push({
+          promise: 1,
+          text: `the database on ${entry.host} is corrupt: ${entry.integrity}`,
+        });
+      const present = new Set(entry.orders);
+      const lost = [...this.#orders.keys()].filter((order) => !present.has(order));
+      const saved = lost.filter((order) => this.#savedOrders.has(order));
+      for (const [order, server] of this.#orders) {
+        if (!present.has(order)) this.#orders.delete(order);
+        else if (server !== entry.host) this.#savedOrders.add(order);
+      }
+      if (saved.length > 0) {
+        const excuse =
+          isStoreRolledBack && !saved.includes('first') ? 'the store was rolled back' : undefined;
+        findings.push({
+          promise: 1,
+          text: `the shop started on ${entry.host} without saved orders: ${summarise(saved)}`,
+          excuse,
+        });
+      } else if (lost.length > 0) {
+        const excuse = isGentle
+          ? undefined
+          : 'a machine that is lost or cut off loses the changes since its last save';
+        findings.push({
+          promise: 1,
+          text: `the shop started on ${entry.host} without the latest orders: ${summarise(lost)}`,
+          excuse,
+        });
+      }
+    }
+    return findings;
+  }
+}
+
+function checkLocks(episode: Episode, entries: readonly Entry[]): Finding[] {
+  const held = ofKind(entries, 'lock').filter(({ isStaging }) => !isStaging);
+  const violations = findLockViolations(
+    held.map((lock) => ({ ...lock, wroteAt: null, write: 'failed' })),
+  );
+  // Revisions, and so tokens, start again in a new cluster, and go back with the images of all servers.
+  const repeatsTokens = episode.some(
+    (fault) => hasTrait(fault, 'founds') || fault.name === 'images-replace',
+  );
+  return violations
+    .filter((text) => !(repeatsTokens && text.includes('came after')))
+    .slice(0, 1)
+    .map((text) => ({ promise: 2, text }));
+}
+
+function checkSingleShop(episode: Episode, entries: readonly Entry[]): Finding[] {
+  const superseded = new Set<string>();
+  let current = '';
+  for (const { host, instance } of ofKind(entries, 'shop-runs').toSorted(
+    (a, b) => a.atMs - b.atMs,
+  )) {
+    if (superseded.has(instance)) {
+      const wasPaused = episode.some(
+        ({ name, targets }) => name === 'pause' && targets.includes(host),
+      );
+      const excuse = wasPaused
+        ? 'a suspended machine runs its program for a moment when it resumes'
+        : undefined;
+      return [
+        { promise: 2, text: `the shop on ${host} ran after its successor had started`, excuse },
+      ];
+    }
+    if (instance !== current) superseded.add(current);
+    current = instance;
+  }
+  return [];
+}
+
+function checkResponses(entries: readonly Entry[]): Finding[] {
+  const wrong = ofKind(entries, 'response').filter(({ service, wanted }) => service !== wanted);
+  return [true, false].flatMap((isKnown): Finding[] => {
+    const found = wrong
+      .filter(({ wasListed }) => wasListed === isKnown)
+      .map(({ address, service, wanted }) => `one for ${wanted} at ${service} (${address})`);
+    const excuse = isKnown
+      ? undefined
+      : 'a gateway cannot recognise a program before it sees its registration';
+    return found.length === 0
+      ? []
+      : [{ promise: 3, text: `requests reached another service: ${summarise(found)}`, excuse }];
+  });
+}

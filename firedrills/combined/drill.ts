@@ -1,0 +1,171 @@
+import { randomInt } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Drill } from '../run.ts';
+import { Network } from '../support/network.ts';
+import { parseIntegerOptions, takeOption, UsageError } from '../support/options.ts';
+import { type DrillPlan, minuteMs, readCount } from '../support/plan.ts';
+import { type Scratch, top } from '../support/processes.ts';
+import { Program } from '../support/programs.ts';
+import { installArchive, installRelease, type Release, releases } from '../support/released.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { exitWithParent, runInside } from '../support/run-inside.ts';
+import { nowMs } from '../support/wait.ts';
+import { Player } from './episodes.ts';
+import { Lan, portCount, productionSubnet } from './lan.ts';
+import {
+  dealSchedule,
+  faultNames,
+  formatSchedule,
+  parseSchedule,
+  type Schedule,
+  shortenSchedule,
+} from './schedule.ts';
+import { type Packages, Site } from './site.ts';
+
+export const drillPlan: DrillPlan = {
+  needs: ['root', 'ip', 'nft', 'unshare', 'mkfs.ext4', 'perl', 'faketime', 'sqlite3', 'minio'],
+  inAll: 'omitted',
+  timeoutMs: (argv) =>
+    argv.includes('--schedule')
+      ? 24 * 60 * minuteMs
+      : (readCount(argv, '--minutes') + 40) * minuteMs,
+};
+
+/** Contains the `Job` of the inner process. */
+const jobVariable = 'DOOZER_DRILL_JOB';
+
+type Job = {
+  readonly network: string;
+  readonly packages: Packages;
+  readonly schedule: Schedule;
+  /** No episode starts after this time. */
+  readonly minutes: number | null;
+  readonly outcomeFile: string;
+};
+
+/** The first breach of a run, and the episodes up to it. */
+type Outcome = { readonly promise: number; readonly played: Schedule };
+
+/** The outer process creates the namespaces. The inner one runs in the hub, and plays one schedule. */
+export const drill: Drill = async (scratch, reporter, argv) => {
+  const job = process.env[jobVariable];
+  if (job !== undefined) return playSchedule(scratch, reporter, JSON.parse(job) as Job);
+  const rest = argv.filter((word) => word !== '--shorten');
+  const [given, release] = [takeOption(rest, '--schedule'), takeOption(rest, '--package')];
+  const { minutes, seed } = parseIntegerOptions(rest, { minutes: 20, seed: randomInt(1_000_000) });
+  const shortens = argv.includes('--shorten');
+  if (shortens && given === null)
+    throw new UsageError('--shorten needs the --schedule that a failed run has printed');
+  if (minutes < 1 || minutes > 600)
+    throw new UsageError(`--minutes ${minutes}: must be from 1 to 600`);
+  const schedule = given === null ? dealSchedule(seed, 2 * minutes) : parseSchedule(given);
+  if (given === null) reporter.log(`seed ${seed}`);
+  const packages = await installPackages(scratch, release);
+
+  const outcomeFile = join(scratch.folder, 'outcome.json');
+  const play = async (candidate: Schedule): Promise<Outcome | null> => {
+    const network = Network.make(portCount, undefined, productionSubnet, true);
+    scratch.atEnd(async () => network.remove());
+    rmSync(outcomeFile, { force: true });
+    const next: Job = {
+      network: network.name,
+      packages,
+      schedule: candidate,
+      minutes: given === null ? minutes : null,
+      outcomeFile,
+    };
+    try {
+      await runInside(scratch, reporter, network.viaHub, ['combined', ...argv], {
+        [jobVariable]: JSON.stringify(next),
+      });
+      return null;
+    } catch (error) {
+      if (!existsSync(outcomeFile)) throw error;
+      return JSON.parse(readFileSync(outcomeFile, 'utf8')) as Outcome;
+    } finally {
+      network.remove();
+    }
+  };
+  const outcome = await play(schedule);
+  if (outcome === null) return;
+  const { played, promise } = outcome;
+  const shortest = shortens
+    ? await shortenSchedule(
+        played,
+        async (candidate) => (await play(candidate))?.promise === promise,
+      )
+    : played;
+  const options = `${release === null ? '' : `--package ${release} `}--schedule ${formatSchedule(shortest)}`;
+  throw new Error(
+    `promise ${promise} is breached; replay it with: npm run drill -- combined ${options}`,
+  );
+};
+
+/** `name` is the version of a release or a file from `npm pack`. Without it, this repository is packed. */
+async function installPackages(scratch: Scratch, name: string | null): Promise<Packages> {
+  const [tested, other] = [join(scratch.folder, 'tested'), join(scratch.folder, 'other')];
+  const installOwn = async (directory: string): Promise<string> => {
+    mkdirSync(directory);
+    await new Program(
+      scratch,
+      'pack',
+      ['npm', 'pack', '--ignore-scripts', '--pack-destination', directory],
+      { cwd: top },
+    ).finish();
+    return installArchive(top, directory, join(directory, readdirSync(directory)[0] ?? ''));
+  };
+  const release = releases.find(({ version }) => version === name);
+  if (release !== undefined)
+    return { tested: installRelease(top, tested, release), other: await installOwn(other) };
+  if (name !== null && !(name.endsWith('.tgz') && existsSync(name)))
+    throw new UsageError(
+      `--package ${name}: must be the version of a release, or a .tgz file from "npm pack"`,
+    );
+  return {
+    tested: name === null ? await installOwn(tested) : installArchive(top, tested, name),
+    other: installRelease(top, other, releases.at(-1) as Release),
+  };
+}
+
+async function playSchedule(scratch: Scratch, reporter: Reporter, job: Job): Promise<void> {
+  exitWithParent();
+  const lan = new Lan(new Network(job.network, portCount, productionSubnet));
+  const site = new Site(scratch, lan, job.packages);
+  scratch.atEnd(
+    async () =>
+      void (await Promise.allSettled([...site.hosts.values()].map((host) => host.halt()))),
+  );
+  await lan.start(scratch, (name, from) => site.resolve(name, from));
+  await site.deploy();
+  reporter.log(`deployed in ${scratch.folder}`);
+  const player = new Player(scratch, reporter, site);
+  const endMs = nowMs() + (job.minutes ?? Number.POSITIVE_INFINITY) * minuteMs;
+  const played: Schedule[number][] = [];
+  let breachCount = 0;
+  for (const episode of [[], ...job.schedule]) {
+    if (nowMs() > endMs || !player.isUsable) break;
+    if (episode.length > 0)
+      reporter.log(`episode ${played.push(episode)}: ${formatSchedule([episode])}`);
+    const findings = await player.play(episode).catch((error: unknown) => {
+      reporter.log(`the schedule so far: ${formatSchedule(played)}`);
+      throw error;
+    });
+    for (const { excuse, promise, text } of findings) {
+      reporter.log(
+        excuse ? `  excused: ${text} (${excuse})` : `  BREACH of promise ${promise}: ${text}`,
+      );
+      if (!excuse && breachCount++ === 0)
+        writeFileSync(job.outcomeFile, JSON.stringify({ promise, played } satisfies Outcome));
+    }
+  }
+  process.stdout.write(`\n${player.resources.format()}\n`);
+  const occurred = faultNames.filter((name) => played.flat().some((fault) => fault.name === name));
+  reporter.log(`${occurred.length} of ${faultNames.length} faults occurred: ${occurred.join(' ')}`);
+  reporter.log(
+    `these did not: ${faultNames.filter((name) => !occurred.includes(name)).join(' ') || 'none'}`,
+  );
+  for (const advice of player.operator.unclear)
+    reporter.log(`the operator could not follow ${advice}`);
+  if (breachCount > 0) throw new Error(`${breachCount} breaches in: ${formatSchedule(played)}`);
+}

@@ -1,0 +1,268 @@
+// Plays episodes: the faults begin, last and end while the operator works, and then the promises are checked.
+import { join } from 'node:path';
+import { errorMessage } from '../../src/base/index.ts';
+import type { Scratch } from '../support/processes.ts';
+import type { Reporter } from '../support/reporter.ts';
+import { pause } from '../support/wait.ts';
+import { type Finding, hasServed, Ledger, listHealthyServices, summarise } from './checks.ts';
+import type { Host } from './host.ts';
+import type { Undo } from './lan.ts';
+import { groups } from './machines.ts';
+import { type ClusterStatus, Operator } from './operator.ts';
+import { type Entry, followLines, sharedMs } from './records.ts';
+import { ResourceLog } from './resources.ts';
+import { type Episode, getKind, hasTrait } from './schedule.ts';
+import type { Site } from './site.ts';
+
+/** Longer than the leases, the member timeout and the frozen disk. */
+const faultMs = 32_000;
+/** The work that an image lacks. */
+const imageAgeMs = 6000;
+const servingMs = 120_000;
+const recoveryMs = 300_000;
+const statusIntervalMs = 4000;
+
+export class Player {
+  readonly operator: Operator;
+  readonly resources: ResourceLog;
+  /** False once the deployment has failed to recover. */
+  isUsable = true;
+  readonly #site: Site;
+  readonly #reporter: Reporter;
+  readonly #ledger = new Ledger();
+  readonly #readRecords: () => string[];
+  readonly #readLogs = new Map<string, () => string[]>();
+  /** Every address that a node's machine has had. */
+  readonly #nodeAddresses = new Set<string>();
+  readonly #startMs = sharedMs();
+  #entries: Entry[] = [];
+  #findings: Finding[] = [];
+  #edition = 0;
+
+  constructor(scratch: Scratch, reporter: Reporter, site: Site) {
+    this.#site = site;
+    this.#reporter = reporter;
+    this.#readRecords = followLines(site.recordsFile);
+    this.operator = new Operator(site, (text) => reporter.log(text));
+    this.resources = new ResourceLog(join(scratch.folder, 'resources.csv'));
+  }
+
+  /** An episode without faults checks the fresh deployment. */
+  async play(episode: Episode): Promise<Finding[]> {
+    this.#findings = [];
+    this.#site.hasLostShop = episode.some(
+      (fault) => hasTrait(fault, 'erases') && groups.shops.includes(fault.targets[0] ?? ''),
+    );
+    const undos = await this.#begin(episode);
+    if (episode.length > 0) await this.#endure(episode);
+    for (const undo of undos.reverse()) await undo();
+    this.#reporter.log('  the faults have ended');
+    const obstacle = await this.#operateUntil(recoveryMs, this.#watchRecovery());
+    this.isUsable = obstacle === null;
+    if (obstacle !== null)
+      this.#findings.push({
+        promise: 6,
+        text: `no recovery within ${recoveryMs / 1000} s: ${obstacle}`,
+      });
+    else await this.#checkData(episode);
+    this.#ledger.addWrites(this.#entries);
+    this.#findings.push(...this.#ledger.check(episode, this.#entries), ...this.#findSecrets());
+    this.#entries = [];
+    await this.resources.sample(
+      [...this.#site.hosts.values()],
+      (sharedMs() - this.#startMs) / 1000,
+    );
+    return [...new Map(this.#findings.map((one) => [one.text, one])).values()];
+  }
+
+  async #begin(episode: Episode): Promise<Undo[]> {
+    const site = this.#site;
+    for (const fault of episode) await getKind(fault).prepare?.(site);
+    const imaged = new Set(
+      episode.flatMap((fault) => (getKind(fault).needsImage ? site.select(...fault.targets) : [])),
+    );
+    const images = new Map<Host, string>();
+    await Promise.all([...imaged].map(async (host) => images.set(host, await host.takeImage())));
+    if (images.size > 0) await pause(imageAgeMs);
+    const undos: Undo[] = [];
+    for (const fault of episode) {
+      const { targets } = fault;
+      const hosts = site.select(...targets);
+      const getImage = (host: Host): string => images.get(host) ?? '';
+      await getKind(fault).begin({
+        site,
+        hosts,
+        host: hosts[0] as Host,
+        targets,
+        getImage,
+        atEnd: (undo) => undos.push(undo),
+      });
+      this.#noteAddresses();
+    }
+    return undos;
+  }
+
+  async #endure(episode: Episode): Promise<void> {
+    const endMs = sharedMs() + faultMs;
+    await this.#operateUntil(faultMs, async () => 'the faults last');
+    const obstacle = await this.#operateUntil(servingMs, async () => {
+      const late = this.#listSince(endMs - statusIntervalMs);
+      return (
+        listHealthyServices(episode)
+          .filter((service) => !hasServed(late, service))
+          .join(' and ') || null
+      );
+    });
+    if (obstacle !== null)
+      this.#findings.push({
+        promise: 4,
+        text: `although its machines were healthy, ${obstacle} did not serve`,
+      });
+  }
+
+  /** Lets the operator work until `findObstacle` returns `null`. Returns the last obstacle after the timeout. */
+  async #operateUntil(
+    timeoutMs: number,
+    findObstacle: (status: ClusterStatus | null) => Promise<string | null>,
+  ): Promise<string | null> {
+    for (const endMs = sharedMs() + timeoutMs; ; await pause(statusIntervalMs)) {
+      const status = await this.#readStatus('operator');
+      const obstacle = await findObstacle(status);
+      if (obstacle === null || sharedMs() > endMs) return obstacle;
+      if (status !== null) await this.operator.act(status);
+      if (status?.writes) await this.#changeDocument();
+    }
+  }
+
+  async #changeDocument(): Promise<void> {
+    await this.#site
+      .host('operator')
+      .try(`. ./prod.env; timeout 10 doozer put /app/config.yaml 'edition: ${++this.#edition}'`);
+  }
+
+  /** Returns a function that says what does not work yet. */
+  #watchRecovery(): (status: ClusterStatus | null) => Promise<string | null> {
+    let [sinceMs, edition] = [sharedMs(), this.#edition];
+    return async (status) => {
+      if (status === null || status.verdict !== 'healthy' || status.problems.length > 0) {
+        [sinceMs, edition] = [sharedMs(), this.#edition];
+        return status === null
+          ? 'no node responds'
+          : status.problems.map(({ cause, next }) => `${cause} -> ${next}`).join(' | ') ||
+              status.why.join();
+      }
+      const entries = this.#listSince(sinceMs);
+      const lacking = groups.clients.flatMap((client) => {
+        const done = entries.flatMap((entry) => {
+          if (entry.host !== client || (entry.kind === 'document' && entry.edition <= edition))
+            return [];
+          return entry.kind === 'key'
+            ? entry.form
+            : entry.kind === 'response'
+              ? entry.service
+              : entry.kind;
+        });
+        return ['write', 'number', 'short', 'lock', 'document', 'web', 'shop']
+          .filter((kind) => !done.includes(kind))
+          .map((kind) => `${kind} on ${client}`);
+      });
+      const webs = groups.webs.filter(
+        (web) => !entries.some((entry) => entry.kind === 'response' && entry.server === web),
+      );
+      const missing = [
+        ...lacking,
+        ...webs,
+        ...(status.replicas.length === 0 ? ['the replica'] : []),
+        ...(status.failureTolerance < 1 ? ['a third voter'] : []),
+      ];
+      if (missing.length > 0)
+        return `the status is healthy, but these do not work: ${missing.join(', ')}`;
+      if ((await this.#readStatus('gateway'))?.verdict !== 'healthy')
+        return 'the status differs on another machine';
+      const checks = [
+        ['operator', 'doozer backup status'],
+        ...groups.shops.map((shop) => [shop, 'doozer run shop']),
+      ];
+      for (const [machine = '', command] of checks) {
+        const result = await this.#site.host(machine).try(`. ./prod.env; ${command}`);
+        if (result.status !== 0)
+          return `the status is healthy, but "${command}" on ${machine} says: ${result.stdout}`;
+      }
+      return null;
+    };
+  }
+
+  async #readStatus(machine: string): Promise<ClusterStatus | null> {
+    this.#noteAddresses();
+    const status = await this.operator.readStatus(machine);
+    for (const { address, part, reason } of status?.members ?? []) {
+      const host = this.#site.findByAddress(address);
+      if (!this.#nodeAddresses.has(address))
+        this.#findings.push({
+          promise: 5,
+          text: `the status shows a ${part === 'leader' ? 'voter' : part} at ${address}, which no node's machine ever had`,
+        });
+      else if (reason === null && (!host?.isOn || host.isPaused))
+        this.#findings.push({
+          promise: 5,
+          text: `the status shows a response from ${address}, which is down`,
+        });
+    }
+    return status;
+  }
+
+  #noteAddresses(): void {
+    for (const { address, name } of this.#site.hosts.values())
+      if (/^(server|replica)/.test(name)) this.#nodeAddresses.add(`${address}:8046`);
+  }
+
+  #listSince(ms: number): Entry[] {
+    this.#entries.push(...this.#readRecords().map((line) => JSON.parse(line) as Entry));
+    return this.#entries.filter(({ atMs }) => atMs >= ms);
+  }
+
+  /** Compares the acknowledged writes with the cluster, and the cluster with its backup. */
+  async #checkData(episode: Episode): Promise<void> {
+    const site = this.#site;
+    const list = async (command: string) =>
+      new Set(
+        (await site.insist(command, { isLogged: false })).match(/(?<=^\/app\/writes\/)\S+/gm),
+      );
+    const recent = this.#listSince(0);
+    const expected = this.#ledger.addWrites(recent);
+    const present = await list('doozer find /app/writes');
+    this.#findings.push(...this.#ledger.checkWrites(episode, recent, expected, present));
+    const marker = `marker-${this.#edition++}`;
+    await site.insist(`doozer put /app/writes/${marker} ''`);
+    try {
+      const get = `doozer backup get ${site.store} '/app/writes/*' >stored; grep -q ${marker} stored; cat stored`;
+      const [stored, later] = [await list(get), await list('doozer find /app/writes')];
+      const differing = [
+        ...[...present].filter((id) => !stored.has(id)),
+        ...[...stored].filter((id) => !later.has(id)),
+      ];
+      if (differing.length > 0)
+        this.#findings.push({
+          promise: 1,
+          text: `the backup differs from the cluster in these writes: ${summarise(differing)}`,
+        });
+    } catch (error) {
+      this.#findings.push({
+        promise: 5,
+        text: `the status is healthy, but the backup lacks the latest write: ${errorMessage(error)}`,
+      });
+      this.isUsable = false;
+    }
+  }
+
+  #findSecrets(): Finding[] {
+    for (const logFile of this.#site.logFiles)
+      if (!this.#readLogs.has(logFile)) this.#readLogs.set(logFile, followLines(logFile));
+    return [...this.#readLogs].flatMap(([file, read]): Finding[] => {
+      const output = read().join('\n');
+      return [...this.#site.secrets].some((secret) => output.includes(secret))
+        ? [{ promise: 3, text: `${file} shows a secret` }]
+        : [];
+    });
+  }
+}

@@ -1,0 +1,178 @@
+// The operator reads `doozer status`, and does what it advises and nothing else. The operator knows
+// only which machines are lost for good, which cluster is the real one, and its correct options.
+
+import { errorMessage } from '../../src/base/index.ts';
+import type { Host } from './host.ts';
+import { sharedMs } from './records.ts';
+import { dataDirectory, type Site } from './site.ts';
+
+/** A person reads a problem twice before acting, and gives a remedy time to work. */
+const reactionMs = 10_000;
+const patienceMs = 60_000;
+
+type StatusProblem = {
+  readonly name: string;
+  readonly cause: string;
+  readonly next: string;
+  readonly at: string | null;
+};
+
+/** The fields of `doozer status --json` that the drill reads. */
+export type ClusterStatus = {
+  readonly verdict: string;
+  readonly why: readonly string[];
+  readonly writes: boolean;
+  readonly failureTolerance: number;
+  readonly problems: readonly StatusProblem[];
+  readonly members: readonly {
+    readonly address: string;
+    readonly part: string;
+    readonly reason: string | null;
+  }[];
+  readonly replicas: readonly unknown[];
+};
+
+type Remedy = readonly [
+  advice: RegExp,
+  follow: (site: Site, match: string[], problem: StatusProblem) => Promise<boolean>,
+];
+
+const listAddresses = (text: string): string[] => text.match(/[\d.]+:8046/g) ?? [];
+const isUp = (host: Host | undefined): host is Host => host?.isOn === true && !host.isPaused;
+const isNode = (host: Host | undefined): host is Host => /^(server|replica)/.test(host?.name ?? '');
+const isGone = (site: Site, address: string): boolean => {
+  const host = site.findByAddress(address);
+  return !isNode(host) || host.isLost;
+};
+
+async function restart(site: Site, addresses: string): Promise<boolean> {
+  const hosts = listAddresses(addresses)
+    .map((address) => site.findByAddress(address))
+    .filter(isNode)
+    .filter(isUp);
+  await Promise.all(hosts.map((host) => host.restart()));
+  return hosts.length > 0;
+}
+
+const run = (site: Site, command = ''): Promise<boolean> => site.operate(command).then(() => true);
+
+/** Each returns true if its condition held. Every remedy whose text occurs in the advice is followed. */
+const remedies: readonly Remedy[] = [
+  [
+    /at ([\d.:, ]+): (?:`systemctl restart doozerd`|restart the (?:node|replica))/g,
+    (site, [, addresses = '']) => restart(site, addresses),
+  ],
+  [
+    /on a new machine, /g,
+    async (site) => {
+      const lost = site.select('servers').find(({ isLost }) => isLost);
+      if (lost !== undefined) await site.replace(lost);
+      return lost !== undefined;
+    },
+  ],
+  [
+    /(?:permanently lost, run|stopped for good, dismiss it:) `(doozer [^`]+)`/g,
+    async (site, [, command], { cause }) =>
+      listAddresses(cause).every((address) => isGone(site, address)) && run(site, command),
+  ],
+  [/^`(doozer promote [\d.:]+)`/g, (site, [, command]) => run(site, command)],
+  [
+    /^restart the node with the current --backup/g,
+    async (site, _, { at }) => {
+      const host = site.findByAddress(at ?? '');
+      host?.write('prod.yaml', site.config);
+      return restart(site, at ?? '');
+    },
+  ],
+  [
+    /if this is the real cluster, stop the copy and run `([^`]+)`/g,
+    async (site, [, command]) => {
+      for (const host of site.hosts.values()) if (host.name.endsWith('-copy')) await host.halt();
+      return run(site, command);
+    },
+  ],
+  [
+    /^stop all nodes of this cluster, .*?if this is the real cluster, `([^`]+)`.*then start that node, and the others with empty data/g,
+    async (site, [, command = ''], { at }) => {
+      const [servers, survivor] = [
+        site.select('servers').filter(({ isLost }) => !isLost),
+        site.findByAddress(at ?? ''),
+      ];
+      if (!servers.every(isUp) || survivor === undefined || !servers.includes(survivor))
+        return false;
+      await Promise.all(servers.map((host) => host.stop()));
+      try {
+        await survivor.run(command.replace('FILE', 'prod.yaml').replace('DIR', dataDirectory));
+        await site.emptyNodes(servers.filter((host) => host !== survivor));
+      } finally {
+        for (const host of new Set([survivor, ...servers])) host.start();
+      }
+      return true;
+    },
+  ],
+  [
+    /^start (\w+) on the machine that ran it last; only if that is lost, [^`]*`([^`]+)`/g,
+    async (site, [, , command]) => site.hasLostShop && run(site, command),
+  ],
+];
+
+/** Advice to wait, or to repair a machine or its network, which the end of each fault does. */
+const passive =
+  /^(wait|retry|an election|do not stop|use another node|free up space|fix the cause|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ `timedatectl)/;
+
+export class Operator {
+  /** The advice that matched no remedy. */
+  readonly unclear = new Set<string>();
+  /** The remedies that were followed in this episode. */
+  followed: string[] = [];
+  readonly #site: Site;
+  readonly #log: (text: string) => void;
+  #dueMsByProblem = new Map<string, number>();
+
+  constructor(site: Site, log: (text: string) => void) {
+    this.#site = site;
+    this.#log = log;
+  }
+
+  /** Returns `null` if no node responds. */
+  async readStatus(machine = 'operator'): Promise<ClusterStatus | null> {
+    const { stdout } = await this.#site.host(machine).try('. ./prod.env; doozer status --json');
+    const status = (stdout.startsWith('{') ? JSON.parse(stdout) : {}) as ClusterStatus;
+    return status.members === undefined ? null : status;
+  }
+
+  /** Follows the first advice that is due and applies. */
+  async act({ problems }: ClusterStatus): Promise<void> {
+    const toKey = ({ name, next }: StatusProblem): string => `${name} ${next}`;
+    const dueMs = new Map(
+      problems
+        .map(toKey)
+        .map((key) => [key, this.#dueMsByProblem.get(key) ?? sharedMs() + reactionMs]),
+    );
+    this.#dueMsByProblem = dueMs;
+    for (const problem of problems) {
+      if (sharedMs() < (dueMs.get(toKey(problem)) ?? 0) || !(await this.#follow(problem))) continue;
+      dueMs.set(toKey(problem), sharedMs() + patienceMs);
+      return;
+    }
+  }
+
+  async #follow(problem: StatusProblem): Promise<boolean> {
+    const { name, next } = problem;
+    const steps = remedies.flatMap(([advice, follow]) =>
+      [...next.matchAll(advice)].map((match) => ({ match, follow })),
+    );
+    if (steps.length === 0 && !passive.test(next)) this.unclear.add(`${name}: ${next}`);
+    let hasActed = false;
+    for (const { follow, match } of steps) {
+      const result = await follow(this.#site, match, problem).catch(errorMessage);
+      if (result === false) continue;
+      hasActed = true;
+      this.followed.push(match[0]);
+      this.#log(
+        `  the operator follows "${match[0]}" (${name})${result === true ? '' : `: ${result}`}`,
+      );
+    }
+    return hasActed;
+  }
+}

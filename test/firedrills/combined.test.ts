@@ -1,0 +1,96 @@
+import { describe, expect, it } from 'vitest';
+import { Ledger, listHealthyServices } from '../../firedrills/combined/checks.ts';
+import {
+  dealSchedule,
+  faultNames,
+  formatSchedule,
+  parseSchedule,
+  shortenSchedule,
+} from '../../firedrills/combined/schedule.ts';
+
+const parseEpisode = (text: string) => parseSchedule(text)[0];
+
+describe('a schedule', () => {
+  it.each([1, 2, 3])(
+    'of seed %i has every fault soon, two or three at a time, and can be replayed',
+    (seed) => {
+      const schedule = dealSchedule(seed, 24);
+      expect(new Set(schedule.flat().map(({ name }) => name))).toEqual(new Set(faultNames));
+      expect(new Set(schedule.map(({ length }) => length))).toEqual(new Set([2, 3]));
+      expect(parseSchedule(formatSchedule(schedule))).toEqual(dealSchedule(seed, 24));
+    },
+  );
+
+  it.each(['', 'flood:server1', 'pause', 'pause:server9', 'pause:server1,'])(
+    '"%s" is rejected',
+    (text) => {
+      expect(() => parseSchedule(text)).toThrow('--schedule');
+    },
+  );
+
+  it('is shortened to the faults that fail together', async () => {
+    const schedule = parseSchedule(
+      'pause:web1+disk-full:shop1,dns-slow:gateway,pause:server1+store-away:store',
+    );
+    const fails = async (candidate) => /disk-full.*store-away/.test(formatSchedule(candidate));
+    expect(formatSchedule(await shortenSchedule(schedule, fails))).toBe(
+      'disk-full:shop1,store-away:store',
+    );
+  });
+});
+
+describe('the checks', () => {
+  const key = { kind: 'key', form: 'short', key: '7', tookMs: 1 };
+  const runs = (instance: string) => ({ kind: 'shop-runs', instance });
+  const order = { kind: 'response', wanted: 'shop', service: 'shop', order: 'a', server: 'shop1' };
+  const opened = (...orders: string[]) => ({ kind: 'shop-opened', orders, integrity: 'ok' });
+  const stray = { kind: 'response', wanted: 'web', service: 'payroll', address: '10.0.0.5' };
+  const lock = (token: number, fromMs: number) => ({
+    kind: 'lock',
+    token,
+    fromMs,
+    untilMs: fromMs + 5,
+  });
+
+  it.each([
+    ['images-replace:all', [key, key], ['2']],
+    ['images-replace:all+store-away:store', [key, key], ['2 excused']],
+    ['store-away:store', [key, key], ['2']],
+    ['pause:client1', [lock(1, 0), lock(2, 4)], ['2']],
+    ['pause:client1', [lock(1, 0), lock(2, 6)], []],
+    ['power-loss:shop1', [runs('a'), runs('b'), runs('a')], ['2']],
+    ['pause:shop1', [runs('a'), runs('b'), runs('a')], ['2 excused']],
+    ['gone-for-good:shop1', [order, opened('first')], ['1']],
+    ['power-loss:shop1', [order, opened('first')], ['1 excused']],
+    ['power-loss:shop1', [opened()], ['1']],
+    ['port-taken:webs', [{ ...stray, wasListed: true }], ['3']],
+    ['port-taken:webs', [{ ...stray, wasListed: false }], ['3 excused']],
+  ])('judge the records of %s (case %#)', (episode, facts, expected) => {
+    const entries = facts.map((fact, atMs) => ({ ...fact, atMs, host: 'shop1' }));
+    const findings = new Ledger().check(parseEpisode(episode), entries);
+    expect(findings.map(({ excuse, promise }) => `${promise}${excuse ? ' excused' : ''}`)).toEqual(
+      expected,
+    );
+  });
+
+  it('let a rollback lose only the writes of its episode', () => {
+    const check = (expected: string[]) =>
+      new Ledger().checkWrites(
+        parseEpisode('restored:servers'),
+        [{ kind: 'write', id: 'new' }],
+        expected,
+        new Set(),
+      );
+    expect(check(['new'])).toEqual([]);
+    expect(check(['old', 'new'])).toMatchObject([{ promise: 1 }]);
+  });
+
+  it.each([
+    ['power-loss:server1+pause:web1', 'cluster web shop'],
+    ['power-loss:server1+link-drops:server2:server3', 'web'],
+    ['link-drops:webs:servers+store-away:store', 'cluster web'],
+    ['pause:gateway', 'cluster'],
+  ])('expect that during %s these serve: %s', (episode, services) => {
+    expect(listHealthyServices(parseEpisode(episode)).join(' ')).toBe(services);
+  });
+});
