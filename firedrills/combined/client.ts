@@ -1,5 +1,5 @@
-// An application: `client.js PACKAGE`. It writes files, takes keys and a lock, follows a document and
-// sends requests through the gateway, and records each result.
+// An application: `client.js PACKAGE`. It writes files, takes keys and a lock, changes and follows a
+// document, sends requests through the gateway, and records each result.
 import { randomBytes } from 'node:crypto';
 import { lookup, Resolver } from 'node:dns/promises';
 import { get, type IncomingMessage } from 'node:http';
@@ -8,7 +8,7 @@ import { releasedLibrary } from '../support/released.ts';
 import { pause } from '../support/wait.ts';
 import { record, sharedMs } from './records.ts';
 
-const intervalMs = 600;
+const intervalMs = 1000;
 const timeoutMs = 10_000;
 const self = `${process.env['DRILL_HOST']}-${randomBytes(3).toString('hex')}`;
 let count = 0;
@@ -62,6 +62,7 @@ void repeat('connect', async () => {
     const id = `${self}-${count++}`;
     await client.set(`/app/writes/${id}`, '');
     record({ kind: 'write', id });
+    await client.set('/app/config.yaml', `edition: ${Math.round(sharedMs())}`);
   });
   for (const form of ['number', 'short'] as const) {
     const keys = client.keys(form, { form });

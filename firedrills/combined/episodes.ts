@@ -20,7 +20,7 @@ const faultMs = 32_000;
 const imageAgeMs = 6000;
 const servingMs = 120_000;
 const recoveryMs = 300_000;
-const statusIntervalMs = 4000;
+const statusIntervalMs = 5000;
 
 export class Player {
   readonly operator: Operator;
@@ -37,7 +37,6 @@ export class Player {
   readonly #startMs = sharedMs();
   #entries: Entry[] = [];
   #findings: Finding[] = [];
-  #edition = 0;
 
   constructor(scratch: Scratch, reporter: Reporter, site: Site) {
     this.#site = site;
@@ -56,7 +55,7 @@ export class Player {
     const undos = await this.#begin(episode);
     if (episode.length > 0) await this.#endure(episode);
     for (const undo of undos.reverse()) await undo();
-    this.#reporter.log('  the faults have ended');
+    if (episode.length > 0) this.#reporter.log('  the faults have ended');
     const obstacle = await this.#operateUntil(recoveryMs, this.#watchRecovery());
     this.isUsable = obstacle === null;
     if (obstacle !== null)
@@ -130,22 +129,15 @@ export class Player {
       const obstacle = await findObstacle(status);
       if (obstacle === null || sharedMs() > endMs) return obstacle;
       if (status !== null) await this.operator.act(status);
-      if (status?.writes) await this.#changeDocument();
     }
-  }
-
-  async #changeDocument(): Promise<void> {
-    await this.#site
-      .host('operator')
-      .try(`. ./prod.env; timeout 10 doozer put /app/config.yaml 'edition: ${++this.#edition}'`);
   }
 
   /** Returns a function that says what does not work yet. */
   #watchRecovery(): (status: ClusterStatus | null) => Promise<string | null> {
-    let [sinceMs, edition] = [sharedMs(), this.#edition];
+    let sinceMs = sharedMs();
     return async (status) => {
       if (status === null || status.verdict !== 'healthy' || status.problems.length > 0) {
-        [sinceMs, edition] = [sharedMs(), this.#edition];
+        sinceMs = sharedMs();
         return status === null
           ? 'no node responds'
           : status.problems.map(({ cause, next }) => `${cause} -> ${next}`).join(' | ') ||
@@ -154,7 +146,7 @@ export class Player {
       const entries = this.#listSince(sinceMs);
       const lacking = groups.clients.flatMap((client) => {
         const done = entries.flatMap((entry) => {
-          if (entry.host !== client || (entry.kind === 'document' && entry.edition <= edition))
+          if (entry.host !== client || (entry.kind === 'document' && entry.edition < sinceMs))
             return [];
           return entry.kind === 'key'
             ? entry.form
@@ -232,7 +224,7 @@ export class Player {
     const expected = this.#ledger.addWrites(recent);
     const present = await list('doozer find /app/writes');
     this.#findings.push(...this.#ledger.checkWrites(episode, recent, expected, present));
-    const marker = `marker-${this.#edition++}`;
+    const marker = `marker-${Math.round(sharedMs())}`;
     await site.insist(`doozer put /app/writes/${marker} ''`);
     try {
       const get = `doozer backup get ${site.store} '/app/writes/*' >stored; grep -q ${marker} stored; cat stored`;

@@ -15,6 +15,7 @@ export type Fact =
       readonly fromMs: number;
       readonly untilMs: number;
     }
+  /** An edition is the time at which a client wrote it. */
   | { readonly kind: 'document'; readonly edition: number }
   | {
       readonly kind: 'response';
