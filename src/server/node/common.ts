@@ -28,6 +28,8 @@ export type ComponentOwner = {
   readonly queueRaftInput: (input: Input) => void;
   /** Requests another loop iteration. */
   readonly wakeLoop: () => void;
+  /** Requests an iteration at every tick, for work that waits only for time to pass. */
+  readonly tickSingly: () => void;
   /** Called when the first entry of a new term has been applied. */
   readonly onTermApplied: (term: Term) => void;
   readonly onMembershipApplied: (membership: Membership, at: Position) => void;

@@ -189,7 +189,7 @@ export class Loop {
 
   /** Runs one iteration. Returns true if another is needed. */
   async #iterate(): Promise<boolean> {
-    const { raft, log } = this.#components;
+    const { raft, log, writes, reads, owner } = this.#components;
     this.#isWakePending = false;
     this.#stepQueuedInputs();
     for (let out = raft.takeOutput(); out !== null; out = raft.takeOutput()) {
@@ -226,7 +226,9 @@ export class Loop {
       await log.recordCommit(raft.commitIndex);
       this.#pendingSaveStartAwakeMs = null;
     }
-    return !isDone || this.#isWakePending;
+    if (!isDone || this.#isWakePending) return true;
+    if (writes.hasDeferred || reads.needsBarrier) owner.tickSingly();
+    return false;
   }
 
   /** A save of entries also records the commit index, as far as that covers earlier saves. */

@@ -87,7 +87,6 @@ export class Node {
   #acceptsWrites = true;
   #supersededError: ClusterError | null = null;
   readonly #ticker: Ticker;
-  #appliedIndexAtLastTick = 0;
   #nextHistorySweepAtMs = 0;
   #nextTimeoutCheckAtMs = 0;
   #stopping: Promise<void> | null = null;
@@ -103,6 +102,7 @@ export class Node {
       transferLeadership: (to) => this.transferLeadership(to),
       queueRaftInput: (input) => this.#loop.queueRaftInput(input),
       wakeLoop: () => this.#loop.wake(),
+      tickSingly: () => this.#ticker.markBusy(),
       onTermApplied: (term) => this.#notifications.onTermApplied(term),
       onMembershipApplied: (membership, at) => {
         this.#notifications.onMembershipApplied(membership, at);
@@ -544,8 +544,7 @@ export class Node {
       diskSpace,
     } = this.#components;
     const nowMs = this.#components.clock.now();
-    if (!this.#isIdle(nowMs)) this.#ticker.markBusy();
-    this.#appliedIndexAtLastTick = applier.applied.index;
+    if (this.#isElectionNear(nowMs) || !this.#localReadGate.isOpen) this.#ticker.markBusy();
     // Deferred, so that messages queued in the sockets are read first.
     this.#components.clock.soon(() => liveness.onTick(nowMs, sleepMs));
     this.#localReadGate.onTick(nowMs);
@@ -596,13 +595,11 @@ export class Node {
     );
   }
 
-  /** Returns true if nothing was applied since the last tick, and no election is near. */
-  #isIdle(nowMs: number): boolean {
-    const { applier, liveness, raft, reads, timing } = this.#components;
-    if (raft.leader === null || reads.needsBarrier) return false;
-    if (applier.applied.index !== this.#appliedIndexAtLastTick) return false;
+  #isElectionNear(nowMs: number): boolean {
+    const { liveness, raft, timing } = this.#components;
+    if (raft.leader === null) return true;
     const silentMs = raft.leader === this.id ? 0 : (liveness.silentMs(raft.leader, nowMs) ?? 0);
-    return silentMs < 2 * timing.heartbeatTicks * timing.tickMs;
+    return silentMs >= 2 * timing.heartbeatTicks * timing.tickMs;
   }
 
   #checkTimeouts(nowMs: number): void {

@@ -5,6 +5,8 @@ import type { Timing } from './options.ts';
 const idleSleepMsMax = 100;
 /** Longer batches would make the election timeout too coarse. */
 const electionTimeoutFractionMax = 1 / 5;
+/** A process that is this late is short of time. Single ticks keep its stalls out of Raft's timeouts. */
+const lateMsMin = 20;
 
 type TickerOwner = {
   /** `sleepMs` is the time until the next call, unless the node becomes busy. */
@@ -14,8 +16,8 @@ type TickerOwner = {
 };
 
 /**
- * Produces a node's ticks. An idle node takes several at once, because waking up is most of its CPU
- * time. A busy one takes them singly, because retries and elections depend on their precision.
+ * Produces a node's ticks. A node takes several at once, because wake-ups are most of its CPU time at a
+ * low rate of requests. It takes them singly while it is busy: when a retry or an election depends on their precision.
  */
 export class Ticker {
   readonly #clock: Clock;
@@ -57,8 +59,13 @@ export class Ticker {
 
   #schedule(count: number): void {
     this.#scheduledTicks = count;
-    this.#timer = this.#clock.after(count * this.#timing.tickMs, () => {
-      this.#ticksUntilIdle -= count;
+    const sleepMs = count * this.#timing.tickMs;
+    const lateAtMs = this.#clock.now() + sleepMs + lateMsMin;
+    this.#timer = this.#clock.after(sleepMs, () => {
+      const isLate = this.#clock.now() >= lateAtMs;
+      this.#ticksUntilIdle = isLate
+        ? this.#timing.electionTimeoutTicks
+        : this.#ticksUntilIdle - count;
       const next = this.#ticksUntilIdle > 0 ? 1 : this.#countIdleBatch(count);
       this.#schedule(next);
       this.#owner.onTicks(count, next * this.#timing.tickMs);

@@ -97,7 +97,7 @@ class LoopHarness {
       snapshotWriter: { isDue: false, onApplied: () => {} },
       revisionWaiters: { onRevisionReached: () => {} },
       feed: { recordCommitted: () => {}, notifyWaiters: () => {} },
-      owner: { onFatalError: (error: unknown) => this.failures.push(error) },
+      owner: { tickSingly: () => {}, onFatalError: (error: unknown) => this.failures.push(error) },
       quarantine: { tryReplaceState: () => false, onStateReplaced: () => {} },
       membershipChanges: { takeInputs: () => [] },
       stateAge: { commitTracker: { onCommitted: () => {} } },

@@ -23,3 +23,19 @@ test('an idle node takes its ticks in batches, and single ones again as soon as 
   await clock.advance(100);
   expect(counts).toEqual([]);
 });
+
+test('a node whose timer is late takes single ticks', async () => {
+  const clock = new FakeClock();
+  const counts = [];
+  const ticker = new Ticker(
+    clock,
+    { tickMs: 10, heartbeatTicks: 10, electionTimeoutTicks: 50 },
+    { onTicks: (count) => counts.push(count), countTicksToDeadline: () => Infinity },
+  );
+  ticker.start();
+  await clock.advance(700);
+  counts.length = 0;
+  await clock.stall(130);
+  await clock.advance(30);
+  expect(counts).toEqual([10, 1, 1, 1]);
+});

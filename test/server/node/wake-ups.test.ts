@@ -86,6 +86,36 @@ describe('the leader', () => {
   const countLag = (cluster: Cluster) =>
     cluster.status('A').appliedIndex - cluster.status('B').appliedIndex;
 
+  test('and its followers wake no more often for a write every 200 ms than when idle', async () => {
+    const cluster = await Cluster.of('ABC');
+    await cluster.clock.advance(3000);
+    const step = vi.spyOn(Raft.prototype, 'step');
+    onTestFinished(() => step.mockRestore());
+    const after = vi.spyOn(cluster.clock, 'after');
+    await write(cluster, 'A', 5, 200);
+    await write(cluster, 'B', 5, 200);
+    expect(after.mock.calls.filter(([ms]) => ms === 10)).toEqual([]);
+    expect(step.mock.calls.filter(([{ kind }]) => kind === 'tick').length).toBeGreaterThan(300);
+  });
+
+  test.each([0, 30, 60, 90])(
+    'delays a write during a transfer by at most two ticks (%i)',
+    async (ms) => {
+      const cluster = await Cluster.of('ABC');
+      await cluster.clock.advance(3000 + ms);
+      void cluster.node('A').transferLeadership(idOf('B'));
+      const outcome = cluster.propose('C', {
+        kind: 'set',
+        path: pathOf('/a'),
+        body: utf8(''),
+        guard: -1,
+      });
+      await cluster.clock.advance(20);
+      expect(cluster.node('B').isLeader()).toBe(true);
+      expect(outcome.value).not.toBeNull();
+    },
+  );
+
   test('sends one message for each write of a series, and the last commit index after 3 ms', async () => {
     const cluster = await startSeries();
     const recordCommit = vi.fn(async () => {});

@@ -54,6 +54,10 @@ export class LocalReadGate {
       commitIndex === 0 ? { kind: 'empty' } : { kind: 'replaying', through: commitIndex };
   }
 
+  get isOpen(): boolean {
+    return this.#phase.kind === 'open';
+  }
+
   /** See `Node.checkLocalRead`. */
   check(path: Path | null): ClusterError | null {
     if (this.#phase.kind === 'open') return null;

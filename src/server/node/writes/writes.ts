@@ -158,6 +158,15 @@ export class Writes {
     return this.#proposals.size + this.#writesAwaitingAdmission.size;
   }
 
+  /** True if commands wait for a retry, a group commit or their turn. */
+  get hasDeferred(): boolean {
+    return (
+      this.#proposals.hasUnsent ||
+      this.#receivedForwards.length > 0 ||
+      this.#writesAwaitingAdmission.size > 0
+    );
+  }
+
   /** No command is appended while this is above 0. */
   get missingSeedVoterCount(): number {
     const { applier, options } = this.#deps;
