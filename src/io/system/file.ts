@@ -141,7 +141,7 @@ export class SystemFile implements DiskFile {
       const written = bytes <= max ? this.#writeInline(now, at) : await this.#writeInPool(now, at);
       at += written;
       this.#unsyncedBytes += written;
-      rest = skipBytes(rest, written);
+      rest = now === rest && written === bytes ? [] : skipBytes(rest, written);
     }
     if (at > this.#size) {
       this.#size = at;

@@ -36,11 +36,12 @@ export class LogWriteTimes {
     } finally {
       this.#pendingWriteStartedAtMs = null;
     }
-    const durationMs = this.#clock.now() - startMs;
+    const endedAtMs = this.#clock.now();
+    const durationMs = endedAtMs - startMs;
     this.secondsHistogram.observe(durationMs / 1000);
-    this.#samples.push({ endedAtMs: startMs + durationMs, durationMs });
+    this.#samples.push({ endedAtMs, durationMs });
     if (this.#samples.length > sampleCount) this.#samples.shift();
-    this.#rotateWindow();
+    this.#rotateWindow(endedAtMs);
     this.#currentWindow.count += 1;
     this.#currentWindow.ms += durationMs;
   }
@@ -50,7 +51,7 @@ export class LogWriteTimes {
    * that is longer. Returns `null` if there were no recent writes.
    */
   recentMeanMs(): number | null {
-    this.#rotateWindow();
+    this.#rotateWindow(this.#clock.now());
     const count = this.#currentWindow.count + this.#previousWindow.count;
     const meanMs = count === 0 ? null : (this.#currentWindow.ms + this.#previousWindow.ms) / count;
     if (this.#pendingWriteStartedAtMs === null) return meanMs;
@@ -69,8 +70,7 @@ export class LogWriteTimes {
     return Math.max(slowest[slowCount - 1] ?? 0, nowMs - (this.#pendingWriteStartedAtMs ?? nowMs));
   }
 
-  #rotateWindow(): void {
-    const nowMs = this.#clock.now();
+  #rotateWindow(nowMs: number): void {
     if (nowMs - this.#windowStartMs < windowMs) return;
     const isNext = nowMs - this.#windowStartMs < 2 * windowMs;
     this.#previousWindow = isNext ? this.#currentWindow : { count: 0, ms: 0 };

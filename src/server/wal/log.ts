@@ -20,14 +20,7 @@ import { dataDirNames, nextMarkerOffset, recordsOffset, ringSlotOffset } from '.
 import { isAtLeastAsUpToDate } from './format/position.ts';
 import { restartKind, truncateKind } from './format/record.ts';
 import { RecordBatch } from './format/record-batch.ts';
-import {
-  encodeNextMarker,
-  encodeRingCommit,
-  encodeRingEntry,
-  ringEntryBytes,
-  ringEntryWithCommitBytes,
-  type SyncRingEntry,
-} from './format/segment-header.ts';
+import { encodeNextMarker, RingEntryEncoder, type SyncRingEntry } from './format/segment-header.ts';
 import type { HardStateFile } from './hard-state.ts';
 import type { Headroom } from './headroom.ts';
 import type { HistoryFile } from './history-file.ts';
@@ -78,7 +71,7 @@ export class DiskLog implements LogStore {
   readonly #segmentRepair: SegmentRepair;
   #requestSnapshot: (through: LogIndex) => void = () => {};
   readonly #batch: RecordBatch;
-  readonly #syncRingEntryBuffer = new Uint8Array(ringEntryWithCommitBytes);
+  readonly #ringEntries = new RingEntryEncoder();
   readonly #extent: LogExtent;
   readonly #sparseIndex: SparseIndex;
   readonly #reader: EntryReader;
@@ -411,15 +404,11 @@ export class DiskLog implements LogStore {
 
   /** The committed position is one from earlier syncs, so that it stays in the log if this one is torn. */
   #encodeRingEntry(entry: SyncRingEntry): Uint8Array {
-    const buffer = this.#syncRingEntryBuffer;
-    const { checksumSeed } = this.#activeSegment;
-    encodeRingEntry(buffer, entry, checksumSeed);
     const endIndex = this.#pendingTruncationIndex ?? this.#extent.lastPosition.index + 1;
     const index = logIndex(Math.min(this.#commitIndex, endIndex - 1));
     const term = this.#extent.termAt(index);
-    if (index === 0 || term === null) return buffer.subarray(0, ringEntryBytes);
-    encodeRingCommit(buffer, { index, term }, checksumSeed);
-    return buffer;
+    const committed = index === 0 || term === null ? null : { index, term };
+    return this.#ringEntries.encode(entry, this.#activeSegment.checksumSeed, committed);
   }
 
   #applyBatchToExtent(): void {

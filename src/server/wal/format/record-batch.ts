@@ -62,8 +62,9 @@ export class RecordBatch {
 
   begin(seed: number, sync: number, chain: number): void {
     this.#buffers = [];
+    if (this.#stagingBuffer !== this.#firstStagingBuffer)
+      this.#view = toDataView(this.#firstStagingBuffer);
     this.#stagingBuffer = this.#firstStagingBuffer;
-    this.#view = toDataView(this.#firstStagingBuffer);
     this.#unemittedStagingOffset = 0;
     this.#writeOffset = 0;
     this.#checksumSeed = seed;

@@ -173,27 +173,34 @@ export type SyncRingEntry = {
   readonly isCopy?: true;
 };
 
-export const ringEntryBytes = 40;
-
-export function encodeRingEntry(into: Uint8Array, entry: SyncRingEntry, seed: number): void {
-  const view = toDataView(into);
-  writeU64(view, 0, entry.syncNumber);
-  writeU64(view, 8, entry.lastPosition.index);
-  writeU64(view, 16, entry.lastPosition.term);
-  writeU64(view, 24, entry.endOffset);
-  view.setUint32(32, entry.checksum, true);
-  view.setUint32(36, crc32(into.subarray(0, 36), seed), true);
-}
+const ringEntryBytes = 40;
 
 /** A slot with its optional second part, which older releases neither write nor read. */
-export const ringEntryWithCommitBytes = 60;
+const ringEntryWithCommitBytes = 60;
 
-/** Adds a committed position to the encoded slot in `into`. */
-export function encodeRingCommit(into: Uint8Array, committed: Position, seed: number): void {
-  const view = toDataView(into);
-  writeU64(view, 40, committed.index);
-  writeU64(view, 48, committed.term);
-  view.setUint32(56, computeCommitChecksum(into, seed), true);
+/** Encodes slots into one buffer. Creating its views would take longer than the encoding. */
+export class RingEntryEncoder {
+  readonly #slot = new Uint8Array(new ArrayBuffer(ringEntryWithCommitBytes));
+  readonly #view = toDataView(this.#slot);
+  readonly #fields = this.#slot.subarray(0, 36);
+  readonly #commitFields = this.#slot.subarray(40, 56);
+
+  /** The result is valid until the next call. */
+  encode(entry: SyncRingEntry, seed: number, committed: Position | null = null): Uint8Array {
+    const view = this.#view;
+    writeU64(view, 0, entry.syncNumber);
+    writeU64(view, 8, entry.lastPosition.index);
+    writeU64(view, 16, entry.lastPosition.term);
+    writeU64(view, 24, entry.endOffset);
+    view.setUint32(32, entry.checksum, true);
+    const checksum = crc32(this.#fields, seed);
+    view.setUint32(36, checksum, true);
+    if (committed === null) return this.#slot.subarray(0, ringEntryBytes);
+    writeU64(view, 40, committed.index);
+    writeU64(view, 48, committed.term);
+    view.setUint32(56, crc32(this.#commitFields, checksum), true);
+    return this.#slot;
+  }
 }
 
 /** Continues the first part's checksum, so that it does not match after only that part was replaced. */

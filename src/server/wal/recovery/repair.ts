@@ -1,7 +1,7 @@
 import type { Disk, DiskFile } from '../../../io/interfaces/index.ts';
 import { openExisting, withFile } from '../files.ts';
 import { dataDirNames, ringSlotBytes, ringSlotOffset } from '../format/layout.ts';
-import { encodeRingEntry, ringEntryBytes } from '../format/segment-header.ts';
+import { RingEntryEncoder } from '../format/segment-header.ts';
 import { writeNextMarker } from '../segments.ts';
 import { retryWithSpace } from '../startup-space.ts';
 import { copyToDamaged, moveToDamaged } from './damaged.ts';
@@ -40,7 +40,6 @@ export async function repairLog(
   }
   const isRecorded = unusableSegments.length === 0 && image.unreadableSyncNumbers.every(isKept);
   if (truncatedTo !== null && !isRecorded) {
-    const slot = new Uint8Array(ringEntryBytes);
     const syncNumber = lastSyncMark.syncNumber + 1;
     const end = {
       syncNumber,
@@ -48,7 +47,7 @@ export async function repairLog(
       endOffset: lastSyncMark.offset,
       checksum: lastSyncMark.chainChecksum,
     };
-    encodeRingEntry(slot, end, lastSegment.checksumSeed);
+    const slot = new RingEntryEncoder().encode(end, lastSegment.checksumSeed);
     await writeAndSync(disk, lastSegment.path, (file) =>
       file.write(ringSlotOffset(syncNumber), [slot]),
     );

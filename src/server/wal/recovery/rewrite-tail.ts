@@ -13,7 +13,7 @@ import { openExisting, withFile } from '../files.ts';
 import { readWrapped, writeWrapped } from '../format/envelope.ts';
 import { encodeText, encodeU64 } from '../format/fields.ts';
 import { dataDirNames, recordsOffset, ringSlotOffset, tailCopyPath } from '../format/layout.ts';
-import { encodeRingEntry, ringEntryBytes } from '../format/segment-header.ts';
+import { RingEntryEncoder } from '../format/segment-header.ts';
 import { retryWithSpace } from '../startup-space.ts';
 import { decodeVerified } from './corrupt.ts';
 import type { ScannedLog } from './recovery.ts';
@@ -63,7 +63,7 @@ function fillSlot(head: Uint8Array, { lastSegment, lastSyncMark, replay }: Scann
     endOffset: lastSyncMark.offset,
     checksum: lastSyncMark.chainChecksum,
   };
-  encodeRingEntry(head.subarray(slot, slot + ringEntryBytes), end, lastSegment.checksumSeed);
+  head.set(new RingEntryEncoder().encode(end, lastSegment.checksumSeed), slot);
 }
 
 const encode = ({ segmentPath, ranges }: TailCopy): Uint8Array =>
