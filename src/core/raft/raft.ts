@@ -47,7 +47,7 @@ import type {
  * In each loop iteration, the driver calls `step` for all pending inputs, calls `takeOutput` once, sends
  * `sendNow`, saves `persist`, steps `persisted` with the save's `through` before any other input,
  * and sends `sendAfterPersist`. It may apply `committed` immediately, even during the save. It
- * repeats until `takeOutput` returns `null`.
+ * repeats until an output has nothing to save.
  */
 export class Raft {
   readonly #state: RaftState;

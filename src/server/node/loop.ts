@@ -216,6 +216,8 @@ export class Loop {
         this.#noteSavedCommit(out.persist);
       }
       this.#afterPersist(out);
+      // Only the report of a save can have given the core more work.
+      if (out.persist === null) break;
     }
     const isDone = this.#flushAndApplySlice();
     this.#components.logReplay.readAhead();
