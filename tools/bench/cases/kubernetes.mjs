@@ -10,6 +10,8 @@ import { startCluster, startWithEtcdFlags } from '../systems/start.mjs';
 const [pods, smallObjects] = [150_000, 500_000];
 const writesPerSecond = 1000;
 const loadSecondsMin = 75;
+/** Three nodes that share two cores compile their code for about this long. */
+const warmSeconds = 30;
 const compactionSeconds = 35;
 /** The writes that a returning member has missed, unless there are few pods. */
 const missedWritesMax = 20_000;
@@ -25,6 +27,8 @@ const paceMetrics = [
   { key: 'p50Ms', unit: 'ms' },
   cost('p99Ms', 'ms'),
 ];
+
+const laterMetrics = [{ key: 'laterP50Ms', unit: 'ms' }, cost('laterP99Ms', 'ms')];
 
 const memberMetrics = [
   cost('returningMember', 's'),
@@ -62,7 +66,7 @@ export const kubernetesCases = [
   createCase({
     name: 'kube-cluster',
     about: 'three nodes with half of that data, at 500 writes per second',
-    metrics: [...paceMetrics, ...memberMetrics],
+    metrics: [...paceMetrics, ...laterMetrics, ...memberMetrics],
     voters: 3,
     scale: 0.5,
     measure: measureCluster,
@@ -156,7 +160,14 @@ async function measureNode({ cluster, kubeload, options }) {
 async function measureCluster({ cluster, kubeload, options, size }) {
   const pace = paced(writesPerSecond / 2, options, options.filesPart);
   const load = await kubeload('churn', pace);
-  return { ...toPaceFigures(load, pace), ...(await measureMembers({ cluster, kubeload, size })) };
+  await kubeload('churn', { ...pace, secs: warmSeconds });
+  const later = await kubeload('churn', pace);
+  return {
+    ...toPaceFigures(load, pace),
+    laterP50Ms: later.write_p50,
+    laterP99Ms: later.write_p99,
+    ...(await measureMembers({ cluster, kubeload, size })),
+  };
 }
 
 async function measureMembers({ cluster, kubeload, size }) {

@@ -27,6 +27,15 @@ export const trafficCases = [
     p99(),
     cost,
   ]),
+  {
+    ...trafficCase('put-paced', 'put, 1 client that pauses for 100 ms', {
+      op: 'put',
+      clients: 1,
+      gapMs: 100,
+    }),
+    systems: ['doozer', 'etcd'],
+    tool: 'etcd',
+  },
   trafficCase('put-64', 'put, 64 clients', { op: 'put', clients: 64 }, [
     rate(toPeer(4)),
     p50(),

@@ -30,6 +30,7 @@ type load struct {
 	size     int           // bytes of a value
 	keys     int           // number of keys, starting at /bench/k0000000
 	patience time.Duration // response timeout
+	gap      time.Duration // the pause before each request
 	bins     bool          // report latencies per 100 ms
 	grouped  bool          // keys start at /bench/group-0000/item-0000, with 1,000 per group
 	certs    string        // etcd: the directory with ca.pem, cert.pem and key.pem for mutual TLS
@@ -90,6 +91,8 @@ func parseLoad(words []string) (*load, error) {
 			l.keys = whole(value, 1, 9999999)
 		case "patienceMs":
 			l.patience = time.Duration(whole(value, 1, 3600000)) * time.Millisecond
+		case "gapMs":
+			l.gap = time.Duration(whole(value, 0, 60000)) * time.Millisecond
 		case "bins":
 			l.bins = value == "1"
 		case "certs":
@@ -141,6 +144,7 @@ func (g *generator) next() (request, bool) {
 		g.key += g.step
 		return request{put: true, key: g.l.keyOf(key)}, key < g.l.keys
 	}
+	time.Sleep(g.l.gap)
 	put := g.l.op == "put" || (g.l.op == "mixed" && g.r.Intn(10) == 0)
 	return request{put: put, key: g.l.keyOf(g.r.Intn(g.l.keys))}, true
 }
