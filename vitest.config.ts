@@ -24,11 +24,12 @@ const omittedTests = [
 ];
 /**
  * Each of these needs a process without the remains of other tests, which would count in a measurement
- * of the heap or of system calls, or schedule their work on a fake clock.
+ * of the heap or of calls, or schedule their work on a fake clock.
  */
 const isolatedTests = findTests(
   (source, file) =>
-    /\/(estimates|range-reader)\.test\.ts$/.test(file) || source.includes('useFakeTimers'),
+    /\/(estimates|range-reader|put-calls)\.test\.ts$/.test(file) ||
+    source.includes('useFakeTimers'),
 );
 /** These start no processes or real clusters, and do not need the bundles. */
 const unitTests = [
