@@ -30,6 +30,7 @@ import {
   type SecretProver,
 } from '../index.ts';
 import type { PeerTls, PeerTransportOptions } from './options.ts';
+import { sendBinary } from './send.ts';
 
 /** The URL path of peer links. */
 export const peerUrlPath = '/peer';
@@ -213,6 +214,7 @@ function createWebSocketLink(
   accepted: Duplex | null,
   deps: Omit<PeerLinkDeps, 'wire'>,
 ): PeerLink {
+  let connection = accepted;
   const link = new PeerLink({
     ...deps,
     wire: {
@@ -222,8 +224,7 @@ function createWebSocketLink(
       get unsentBytes() {
         return socket.bufferedAmount;
       },
-      // Send each frame as one unfragmented write.
-      send: (bytes) => socket.send(bytes, { binary: true, compress: false, fin: true }),
+      send: (bytes) => sendBinary(socket, connection, accepted === null, bytes),
       ping: () => socket.ping(),
       close: (code, reason) => socket.close(code, truncateReason(reason)),
       destroy: () => socket.terminate(),
@@ -254,7 +255,8 @@ function createWebSocketLink(
   if (accepted !== null) observe(accepted);
   socket.once('upgrade', (response) => {
     socket.once('open', () => {
-      observe(response.socket);
+      connection = response.socket;
+      observe(connection);
       link.onOpen();
     });
   });
