@@ -1,4 +1,5 @@
 // Names the change that a command makes, and states its purpose.
+
 import {
   type ChangePurpose,
   changeNonceLimit,
@@ -7,7 +8,8 @@ import {
   limits,
 } from '../base/index.ts';
 import type { Client } from '../client/index.ts';
-import { isFlagOn, lastGiven, type ParsedFlags, shownSpellings } from './arguments/flags.ts';
+import { isFlagOn, type ParsedFlags, readFlags, shownSpellings } from './arguments/flags.ts';
+import { messageFlag } from './arguments/shared-flags.ts';
 import type { CommandPurpose, Subcommand } from './subcommand.ts';
 
 /** These switches say only how a command asks or reports. */
@@ -29,7 +31,7 @@ export function describeCommand(
   ];
   return {
     action: words.join(' ').slice(0, limits.changeActionLengthMax),
-    message: lastGiven(flags, 'message')?.trim() ?? '',
+    message: readFlags([messageFlag], flags).message ?? '',
   };
 }
 

@@ -9,12 +9,17 @@ import {
   ignoredFlags,
   parseCommandLine,
   parseCommonFlags,
-  usedFlags,
 } from './arguments/command-line.ts';
-import { getDurationFlag } from './arguments/durations.ts';
-import { isFlagOn, lastGiven, type ParsedFlags, spellFlag } from './arguments/flags.ts';
-import { getNumberFlag } from './arguments/numbers.ts';
+import { lastGiven, type ParsedFlags, readFlags, spellFlag } from './arguments/flags.ts';
 import { adviseOnCommand, adviseOnOption, translateCommandLine } from './arguments/other-tools.ts';
+import {
+  forceFlag,
+  globalFlags,
+  graceFlag,
+  lengthFlag,
+  revisionFlag,
+  timeoutFlag,
+} from './arguments/shared-flags.ts';
 import { beginChange, describeCommand } from './begin-change.ts';
 import { subcommandHelp, usageText } from './doozer-help.ts';
 import { CliError, status } from './output/cli-error.ts';
@@ -67,7 +72,8 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
   } catch (error) {
     if (error instanceof ClosedOutput) return status.done;
     if (terminal.interrupted.aborted) return status.interrupted;
-    if (isFlagOn(line.flags, 'json')) terminal.printError(JSON.stringify(errorJson(error)));
+    if (readFlags(globalFlags, line.flags).json)
+      terminal.printError(JSON.stringify(errorJson(error)));
     else {
       const explanation = error instanceof CliError ? error.explanation : null;
       const text = formatErrorLine(error, terminal.showProgressLine !== undefined);
@@ -79,14 +85,16 @@ export async function doozer(argv: readonly string[], raw: Terminal): Promise<nu
 
 async function dispatch(line: CommandLine, terminal: Terminal): Promise<number> {
   const { flags, leadingFlags, name, subcommand } = line;
-  if (isFlagOn(leadingFlags, 'h') || (isFlagOn(flags, 'h') && subcommand !== undefined)) {
+  const leading = readFlags(globalFlags, leadingFlags);
+  if (leading.h || (readFlags(globalFlags, flags).h && subcommand !== undefined)) {
     await terminal.write(subcommandHelp(await loadCommandGroups(), subcommand?.name ?? ''));
     return status.done;
   }
-  if (isFlagOn(leadingFlags, 'v')) {
+  if (leading.v) {
     const version = releaseVersion();
-    const asJson = isFlagOn(leadingFlags, 'json');
-    await terminal.write(asJson ? jsonLine({ program: 'doozer', version }) : `doozer ${version}\n`);
+    await terminal.write(
+      leading.json ? jsonLine({ program: 'doozer', version }) : `doozer ${version}\n`,
+    );
     return status.done;
   }
   if (flags.kind === 'bad') {
@@ -110,7 +118,7 @@ async function dispatch(line: CommandLine, terminal: Terminal): Promise<number> 
       status.usage,
     );
   }
-  for (const flag of usedFlags(subcommand)) flag.validate?.(flags);
+  const values = readFlags(subcommand.flags ?? [], flags);
   if (!takesArguments(subcommand, flags.positionals.length)) {
     const use = `doozer ${name} [options] ${formatArguments(subcommand)}`.trimEnd();
     throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
@@ -129,7 +137,7 @@ async function dispatch(line: CommandLine, terminal: Terminal): Promise<number> 
       if (lastGiven(flags, ignored.name) === null) continue;
       context.printNotice(`doozer: ${spellFlag(ignored.name)} has no effect on ${name}`);
     }
-    return (await subcommand.run(context, flags.positionals)) ?? status.done;
+    return (await subcommand.run({ ...context, flags: values }, flags.positionals)) ?? status.done;
   });
 }
 
@@ -163,12 +171,12 @@ async function withClient(
   work: (context: CommandContext) => Promise<number>,
 ): Promise<number> {
   let client: Client | null = null;
-  const revision = getNumberFlag(flags, 'r') ?? -1;
-  const isJson = isFlagOn(flags, 'json');
+  const revision = readFlags([revisionFlag], flags).r ?? -1;
+  const isJson = readFlags(globalFlags, flags).json;
   const context: CommandContext = {
     terminal,
     isJson,
-    isForced: isFlagOn(flags, 'force'),
+    isForced: readFlags([forceFlag], flags).force,
     print: (plain, value) => terminal.write(isJson ? jsonLine(value) : plain),
     printNotice: (what) => {
       const isLine = typeof what === 'string';
@@ -197,11 +205,11 @@ async function withClient(
     purpose: caller.change,
     // As everywhere in doozer, a revision below 1 counts as 1.
     revision: revision === -1 ? null : Math.max(1, revision),
-    timeoutMs: Math.max(0, getDurationFlag(flags, 't') ?? 0),
+    timeoutMs: Math.max(0, readFlags([timeoutFlag], flags).t ?? 0),
     uri: getUri(flags, terminal),
     bootUri: getBootUri(flags, terminal),
-    leaseLengthMs: getDurationFlag(flags, 'length'),
-    graceMs: getDurationFlag(flags, 'grace'),
+    leaseLengthMs: readFlags([lengthFlag], flags).length,
+    graceMs: readFlags([graceFlag], flags).grace,
     loadCommandGroups,
   };
   try {

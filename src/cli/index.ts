@@ -1,6 +1,7 @@
 // The command-line programs. `runDoozer` is the client, with one file per subcommand in commands/
 // and the list in subcommands.ts. `runDoozerd` parses the server's flags and starts a node. The flag
-// tables and help texts also generate the man pages and shell completion.
+// tables and help texts also generate the man pages and shell completion, and the tables type the
+// values that a command reads from `context.flags`.
 //
 // Commands do their I/O through `Terminal`, so tests can run them in-process. Scripts depend on
 // standard output, exit statuses and the leading code of errors written to a pipe, so these must

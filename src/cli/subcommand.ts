@@ -1,14 +1,14 @@
 import type { ChangePurpose, ClusterError } from '../base/index.ts';
 import type { ConnectOptions } from '../client/connect/index.ts';
 import type { Client } from '../client/index.ts';
-import type { Flag, ParsedFlags } from './arguments/flags.ts';
+import type { Flag, FlagValues, ParsedFlags } from './arguments/flags.ts';
 import type { Json } from './output/output.ts';
 import type { Terminal } from './terminal.ts';
 
 export type CommandPurpose = Pick<ChangePurpose, 'action' | 'message'>;
 
 /** The parsed options and the services that are available to a subcommand. */
-export type CommandContext = {
+export type CommandContext<Table extends readonly Flag[] = []> = {
   readonly terminal: Terminal;
   /**
    * Returns the shared client, connecting on the first call. `signal` cancels the attempt, and
@@ -26,8 +26,8 @@ export type CommandContext = {
    * Connects only to the node at `address`, within `timeoutMs`. The caller must close the client.
    */
   readonly connectTo: (address: string, timeoutMs: number) => Promise<Client>;
-  /** All given flags, from which a command reads its own. */
-  readonly flags: Pick<ParsedFlags, 'given'>;
+  /** The values of the flags of `Table`, and all flags as they were given. */
+  readonly flags: FlagValues<Table>;
   /** What the command's writes record about it. */
   readonly purpose: CommandPurpose;
   /** `-r`, or `null` for the current revision. */
@@ -54,7 +54,7 @@ export type CommandContext = {
 };
 
 /** A subcommand of `doozer`. */
-export type Subcommand = {
+export type Subcommand<Table = readonly Flag[], Context = CommandContext> = {
   readonly name: string;
   /** The argument names. Brackets mark an optional argument, and trailing dots a variadic one. */
   readonly argumentNames: readonly string[];
@@ -78,7 +78,7 @@ export type Subcommand = {
    */
   readonly choicesByArgument?: Readonly<Record<string, readonly string[]>>;
   /** The flags that the command reads, besides the global ones. */
-  readonly flags?: readonly Flag[];
+  readonly flags?: Table;
   /** One line for the list of commands. */
   readonly summary: string;
   /** The text that `doozer help` prints after the usage line. */
@@ -86,8 +86,13 @@ export type Subcommand = {
   /** Command lines for the end of the help, unless `help` contains some. */
   readonly examples?: readonly string[];
   /** Resolves with the exit status, or `undefined` for 0. */
-  readonly run: (context: CommandContext, args: readonly string[]) => Promise<number | undefined>;
+  readonly run: (context: Context, args: readonly string[]) => Promise<number | undefined>;
 };
+
+/** Types the flags that `run` receives by their definitions. */
+export const defineCommand = <const Table extends readonly Flag[]>(
+  command: Subcommand<Table, CommandContext<Table>>,
+): Subcommand => command as Subcommand;
 
 /** The subcommands under one heading of the help. */
 export type CommandGroup = { readonly title: string; readonly commands: readonly Subcommand[] };

@@ -9,11 +9,10 @@ import {
   seenDirectory,
 } from '../../core/paths/index.ts';
 import { isAccessName, operatorName } from '../../protocol/index.ts';
-import { allGiven } from '../arguments/flags.ts';
 import { typographicQuotes } from '../arguments/quoted.ts';
 import { CliError } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import type { ClientPermissions } from './clients.ts';
+import type { AccessContext } from './flags.ts';
 
 /**
  * Whitespace and quotes around an argument, left by copy and paste or by a shell that uses other
@@ -56,18 +55,15 @@ export function rejectStrayArguments(words: readonly string[]): void {
   );
 }
 
-const permissionFlags = ({ flags }: CommandContext): string[] => [
-  ...allGiven(flags, 'read'),
-  ...allGiven(flags, 'write'),
-];
+const permissionFlags = ({ flags }: AccessContext): string[] => [...flags.read, ...flags.write];
 
-export const hasPermissionFlags = (context: CommandContext): boolean =>
+export const hasPermissionFlags = (context: AccessContext): boolean =>
   permissionFlags(context).length > 0;
 
 /** Parses `--read` and `--write` for the client `name`. @throws CliError */
-export function parsePermissions({ flags }: CommandContext, name: string): ClientPermissions {
-  const read = parsePatterns('read', allGiven(flags, 'read'));
-  const write = parsePatterns('write', allGiven(flags, 'write'));
+export function parsePermissions({ flags }: AccessContext, name: string): ClientPermissions {
+  const read = parsePatterns('read', flags.read);
+  const write = parsePatterns('write', flags.write);
   const count = read.length + write.length;
   if (count === 0) {
     throw invalidArgument(
@@ -84,7 +80,7 @@ export function parsePermissions({ flags }: CommandContext, name: string): Clien
 }
 
 /** Warns about patterns that the shell may have expanded. */
-export function warnAboutLocalFiles(context: CommandContext): void {
+export function warnAboutLocalFiles(context: AccessContext): void {
   for (const path of permissionFlags(context).filter((given) => existsSync(given))) {
     context.printNotice(
       `${path} is also a local file; if you typed a pattern, quote it so that the shell does not expand it`,

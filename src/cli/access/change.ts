@@ -9,13 +9,13 @@ import {
   toAccountLimits,
 } from '../../protocol/index.ts';
 import { CliError } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import { parseClientName, parsePermissions, warnAboutLocalFiles } from './arguments.ts';
 import { formatPermissions, listNamedClients } from './clients.ts';
 import { chooseCommonNames } from './common-names.ts';
+import type { AccessContext } from './flags.ts';
 import { concurrentChangeError, unknownClientError } from './renew.ts';
 
-export async function changeAccess(context: CommandContext, text: string): Promise<void> {
+export async function changeAccess(context: AccessContext, text: string): Promise<void> {
   const name = parseClientName(text);
   const patterns = parsePermissions(context, name);
   const client = await context.connect();

@@ -3,10 +3,10 @@ import { isIP } from 'node:net';
 import { formatByteSize, limits } from '../../base/index.ts';
 import { formatUri, parseUri } from '../../client/discovery/index.ts';
 import type { TlsFiles } from '../../io/interfaces/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Json } from '../output/output.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { AccessContext } from './flags.ts';
 
 type SecretPrinter = (result: { readonly secret: string } & Record<string, Json>) => Promise<void>;
 
@@ -14,9 +14,8 @@ type SecretPrinter = (result: { readonly secret: string } & Record<string, Json>
  * Returns the function that prints a new secret, alone or in a URI. Call this before storing the
  * secret, so that a failure here does not leave a client whose secret was never shown.
  */
-export async function prepareSecretPrinter(context: CommandContext): Promise<SecretPrinter> {
-  if (!isFlagOn(context.flags, 'uri'))
-    return (result) => context.print(`${result.secret}\n`, result);
+export async function prepareSecretPrinter(context: AccessContext): Promise<SecretPrinter> {
+  if (!context.flags.uri) return (result) => context.print(`${result.secret}\n`, result);
   const files = await getTlsFiles(context);
   const tls = files && (await inlineAuthorities(files));
   const addresses = await listAddresses(context);
@@ -32,8 +31,8 @@ export async function prepareSecretPrinter(context: CommandContext): Promise<Sec
   };
 }
 
-export const describeSecretUse = ({ flags }: CommandContext): string =>
-  isFlagOn(flags, 'uri')
+export const describeSecretUse = ({ flags }: AccessContext): string =>
+  flags.uri
     ? 'the URI contains the secret and will not be shown again; clients take it from DOOZER_URI'
     : 'the secret will not be shown again; clients pass it as sk= in the URI';
 

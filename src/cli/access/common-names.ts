@@ -1,8 +1,7 @@
 import type { AccessEntry } from '../../protocol/index.ts';
-import { allGiven } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import type { NamedClient } from './clients.ts';
+import type { AccessContext } from './flags.ts';
 
 /**
  * Returns the common names of the client `name` after `--common-name`, which replaces the current ones.
@@ -10,11 +9,11 @@ import type { NamedClient } from './clients.ts';
  * @throws CliError if one of them, or `name` itself, already identifies another client.
  */
 export function chooseCommonNames(
-  { flags }: CommandContext,
+  { flags }: AccessContext,
   name: string,
   clients: readonly NamedClient[],
 ): Pick<AccessEntry, 'commonNames'> {
-  const given = allGiven(flags, 'common-name').map((text) => text.trim());
+  const given = flags['common-name'].map((text) => text.trim());
   const current = clients.find((client) => client.name === name)?.permissions?.commonNames ?? [];
   const commonNames = given.length === 0 ? current : [...new Set(given)].filter(Boolean);
   for (const other of clients.filter((client) => client.name !== name)) {

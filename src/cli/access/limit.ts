@@ -11,23 +11,10 @@ import {
   isAccountLimit,
   toAccountLimits,
 } from '../../protocol/index.ts';
-import { type Flag, lastGiven } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { AccessContext } from './flags.ts';
 import { concurrentChangeError, readClient } from './renew.ts';
-
-const descriptions: Readonly<Record<AccountLimitName, string>> = {
-  connections: 'the connections that the client may have on each node',
-  watches: 'the watches and waits that the client may have on each node',
-  leases: 'the leases that the client may have in the cluster',
-  writesPerSecond: 'the writes per second that each node accepts from the client',
-};
-
-export const limitFlags: readonly Flag[] = accountLimitNames.map((name) => ({
-  name: accountLimitOptions[name],
-  valuePlaceholder: 'n',
-  description: `with limit, ${descriptions[name]}, or "none"`,
-}));
 
 export function formatLimits(name: string, limits: AccountLimits | undefined): string {
   if (limits === undefined) return `${name} has no limits`;
@@ -37,7 +24,7 @@ export function formatLimits(name: string, limits: AccountLimits | undefined): s
   return `${name} has the limits ${options.join(' ')}`;
 }
 
-export async function limitAccount(context: CommandContext, text: string): Promise<void> {
+export async function limitAccount(context: AccessContext, text: string): Promise<void> {
   const changes = parseChanges(context);
   const client = await context.connect();
   const { name, entry, revision } = await readClient(client, text);
@@ -56,10 +43,10 @@ export async function limitAccount(context: CommandContext, text: string): Promi
 }
 
 /** Returns the limits that the options name, with `null` for those to remove. @throws CliError */
-function parseChanges({ flags }: CommandContext): [AccountLimitName, number | null][] {
+function parseChanges({ flags }: AccessContext): [AccountLimitName, number | null][] {
   return accountLimitNames.flatMap((name): [AccountLimitName, number | null][] => {
     const option = accountLimitOptions[name];
-    const text = lastGiven(flags, option);
+    const text = flags[option];
     if (text === null) return [];
     if (text === 'none') return [[name, null]];
     if (/^[0-9]+$/.test(text) && isAccountLimit(Number(text))) return [[name, Number(text)]];

@@ -20,6 +20,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { parseClientName } from './arguments.ts';
 import { describeSecretUse, prepareSecretPrinter } from './client-uri.ts';
 import { closestName, listNamedClients } from './clients.ts';
+import type { AccessContext } from './flags.ts';
 
 /** The size of the random part of a secret, which follows the client's name in hex. */
 const secretBytes = 16;
@@ -45,7 +46,7 @@ export function unknownClientError(name: string, names: readonly string[]): CliE
   return new CliError(`Error: there is no client ${name}; ${hint}`, status.not);
 }
 
-export async function renewSecret(context: CommandContext, text: string): Promise<void> {
+export async function renewSecret(context: AccessContext, text: string): Promise<void> {
   const client = await context.connect();
   const stored = await readClient(client, text);
   const { name, entry, lastSeen } = stored;

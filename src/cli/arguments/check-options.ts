@@ -12,30 +12,29 @@ import {
 } from '../../base/index.ts';
 import { maskSecrets } from '../process/process-name.ts';
 import { type DurationRule, getDurationFlag } from './durations.ts';
-import type { Flag } from './flags.ts';
-import { allGiven, lastGiven, type ParsedFlags } from './flags.ts';
+import { type Flag, type FlagValues, type ParsedFlags, readFlags } from './flags.ts';
 
-type Flags = Pick<ParsedFlags, 'given'>;
+type Flags = FlagValues<[...typeof checkFlags, ...typeof aliveFlags]>;
 type CheckName = 'check' | 'alive';
 
 // biome-ignore format: one table row per line.
-export const checkFlags: readonly Flag[] = [
+export const checkFlags = [
   { name: 'check', valuePlaceholder: 'check', description: 'the readiness check: tcp, http:/path, https:/path, cmd:COMMAND or none (default tcp)' },
   { name: 'check-host', valuePlaceholder: 'name', description: "the Host header and TLS server name of HTTP checks (default the instance's address)" },
-  { name: 'check-header', valuePlaceholder: 'header', description: "a header for HTTP checks, as 'NAME: VALUE', or @FILE with one on each line; may be repeated" },
+  { name: 'check-header', valuePlaceholder: 'header', isRepeatable: true, description: "a header for HTTP checks, as 'NAME: VALUE', or @FILE with one on each line; may be repeated" },
   { name: 'check-interval', valuePlaceholder: 'duration', description: 'the delay between readiness checks (default 2s, and 1s after a failure)' },
   { name: 'check-timeout', valuePlaceholder: 'duration', description: 'how long a readiness check may take (default 2s)' },
   { name: 'check-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the instance is failing (default 3)' },
   { name: 'check-successes', valuePlaceholder: 'count', description: 'the consecutive successes after which the instance is passing (default 1)' },
-];
+] as const satisfies Flag[];
 
 // biome-ignore format: one table row per line.
-export const aliveFlags: readonly Flag[] = [
+export const aliveFlags = [
   { name: 'alive', valuePlaceholder: 'check', description: 'the liveness check; the program is restarted when it fails' },
   { name: 'alive-interval', valuePlaceholder: 'duration', description: 'the delay between liveness checks (default 2s, and 1s after a failure)' },
   { name: 'alive-timeout', valuePlaceholder: 'duration', description: 'how long a liveness check may take (default 2s)' },
   { name: 'alive-failures', valuePlaceholder: 'count', description: 'the consecutive failures after which the program is restarted (default 3)' },
-];
+] as const satisfies Flag[];
 
 const timeRule: DurationRule = {
   minMs: limits.checkTimeMsMin,
@@ -52,17 +51,18 @@ type ParsedCheck = ScheduledCheck & { readonly needsPort: boolean };
  * @throws TypeError
  */
 export async function parseChecks(
-  flags: Flags,
+  given: Pick<ParsedFlags, 'given'>,
   byDefault: 'tcp' | 'none',
   cwd: string,
 ): Promise<Record<CheckName, ParsedCheck | null>> {
   // Imported lazily, because it is slow to load.
   const { parseCheck, runCheck } = await import('../../agent/registration/index.ts');
-  const check = parseCheck(lastGiven(flags, 'check') ?? byDefault);
-  const alive = parseCheck(lastGiven(flags, 'alive') || 'none');
+  const flags = readFlags([...checkFlags, ...aliveFlags], given);
+  const check = parseCheck(flags.check ?? byDefault);
+  const alive = parseCheck(flags.alive || 'none');
   const headers = parseCheckHeaders(flags, cwd);
   if (Object.keys(headers).length > 0 && ![check, alive].some((one) => one && 'path' in one)) {
-    const option = lastGiven(flags, 'check-host') === null ? '--check-header' : '--check-host';
+    const option = flags['check-host'] === null ? '--check-header' : '--check-host';
     throw new TypeError(`${option} needs an HTTP check, such as --check http:/health`);
   }
   const build = (option: CheckName, parsed: HealthCheck | null): ParsedCheck | null => {
@@ -99,12 +99,15 @@ function parseSchedule(flags: Flags, option: CheckName): CheckSchedule {
     intervalMs: intervalMs ?? limits.checkEveryMs,
     retryMs: intervalMs ?? limits.checkRetryMs,
     failureThreshold: parseCount(flags, `${option}-failures`) ?? limits.checksFailedMax,
-    successThreshold: parseCount(flags, `${option}-successes`) ?? 1,
+    successThreshold: (option === 'check' && parseCount(flags, 'check-successes')) || 1,
   };
 }
 
-function parseCount(flags: Flags, name: string): number | null {
-  const text = lastGiven(flags, name);
+function parseCount(
+  flags: Flags,
+  name: `${CheckName}-failures` | 'check-successes',
+): number | null {
+  const text = flags[name];
   if (text === null) return null;
   const count = /^[0-9]+$/.test(text) ? Number(text) : 0;
   if (count >= 1 && count <= limits.checkThresholdMax) return count;
@@ -115,9 +118,9 @@ function parseCount(flags: Flags, name: string): number | null {
 // Parses --check-host and --check-header. Values may be secrets, so no message repeats one.
 
 /** Returns the headers of HTTP checks, by lower-case name. @throws TypeError */
-function parseCheckHeaders(flags: Pick<ParsedFlags, 'given'>, cwd: string): Record<string, string> {
-  const host = lastGiven(flags, 'check-host');
-  const lines = allGiven(flags, 'check-header').flatMap((text) =>
+function parseCheckHeaders(flags: Flags, cwd: string): Record<string, string> {
+  const host = flags['check-host'];
+  const lines = flags['check-header'].flatMap((text) =>
     text.startsWith('@')
       ? readHeaderFile(text.slice(1), cwd)
       : [{ text, source: '--check-header' }],

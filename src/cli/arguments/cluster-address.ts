@@ -11,7 +11,8 @@ import {
 } from '../../client/discovery/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { Terminal } from '../terminal.ts';
-import { lastGiven, type ParsedFlags } from './flags.ts';
+import { type ParsedFlags, readFlags } from './flags.ts';
+import { globalFlags } from './shared-flags.ts';
 
 type Environment = Pick<Terminal, 'env'>;
 
@@ -31,7 +32,7 @@ function readTlsUri(env: Terminal['env']): { text: string; addresses: readonly s
  * another cluster, which must not get the secret.
  */
 function readAddressFlag(flags: ParsedFlags, env: Terminal['env']): string | null {
-  const given = lastGiven(flags, 'a');
+  const given = readFlags(globalFlags, flags).a;
   const address = given === null ? null : parseAddress(given);
   const secured = address === null ? null : readTlsUri(env);
   return address !== null && secured?.addresses.includes(address)
@@ -62,7 +63,7 @@ export const getUri = (flags: ParsedFlags, terminal: Environment): string =>
 
 /** Returns the boot cluster's URI in full form, or an empty string if there is none. */
 export const getBootUri = (flags: ParsedFlags, { env }: Environment): string =>
-  cleanUri(lastGiven(flags, 'b') ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
+  cleanUri(readFlags(globalFlags, flags).b ?? readEnvVariable(env, 'DOOZER_BOOT_URI') ?? '');
 
 /** Adds a hint to a connection error if the address is the default, or has replaced the settings of DOOZER_URI. */
 export function withAddressHint(

@@ -6,7 +6,6 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import { CliError } from '../output/cli-error.ts';
-import { lastGiven, type ParsedFlags } from './flags.ts';
 
 const hourMs = 3_600_000;
 /** Formats a duration, for example as `24 h`, `5 s`, `1.5 s` or `250 ms`. */
@@ -51,23 +50,15 @@ function describeRange(minMs: number, maxMs: number): string {
   return minMs === 0 ? 'a duration of 0 or more' : 'a positive duration';
 }
 
-/** Returns the value of a duration flag in ms, or `null` if it was not given. @throws Like `parseDurationOption`. */
-export function getDurationFlag(
-  flags: Pick<ParsedFlags, 'given'>,
-  name: string,
-  rule?: DurationRule,
+/** Returns the value of a flag in ms, or `null` if it was not given. @throws Like `parseDurationOption`. */
+export function getDurationFlag<Name extends string>(
+  flags: Readonly<Record<NoInfer<Name>, string | null>>,
+  name: Name,
+  rule: DurationRule,
 ): number | null {
-  const text = lastGiven(flags, name);
-  return text === null
-    ? null
-    : parseDurationOption(text, `--${name === 't' ? 'timeout' : name}`, rule);
+  const text = flags[name];
+  return text === null ? null : parseDurationOption(text, `--${name}`, rule);
 }
-
-/** Returns the `validate` function of a duration flag. */
-export const durationValidator =
-  (name: string) =>
-  (flags: Pick<ParsedFlags, 'given'>): void =>
-    void getDurationFlag(flags, name);
 
 /** Parses the length of a lease. @throws CliError */
 export function parseLeaseLength(text: string, name: string): number {

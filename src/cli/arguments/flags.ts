@@ -14,11 +14,10 @@ export type Flag = {
   readonly valuePlaceholder: string | null;
   /** The description, in lower case and without a final full stop. */
   readonly description: string;
-  /**
-   * Runs before the command does anything. @throws CliError if the flag was given with an invalid
-   * value.
-   */
-  readonly validate?: (flags: Pick<ParsedFlags, 'given'>) => void;
+  /** Converts the value before the command does anything. @throws CliError */
+  readonly parse?: (text: string, spelling: string) => unknown;
+  /** True if the command gets every value, and not only the last. */
+  readonly isRepeatable?: true;
   /** The default value to show, unless the description mentions it. */
   readonly shownDefault?: string | undefined;
 };
@@ -81,3 +80,29 @@ export const allGiven = (flags: GivenFlags, name: string): string[] =>
 /** Returns true if the switch `name` is on. */
 export const isFlagOn = (flags: GivenFlags, name: string): boolean =>
   lastGiven(flags, name) === 'true';
+
+type FlagValue<F> = F extends { readonly valuePlaceholder: null }
+  ? boolean
+  : F extends { readonly isRepeatable: true }
+    ? readonly string[]
+    : (F extends { readonly parse: (...args: never) => infer Value } ? Value : string) | null;
+
+/** The value of each flag of `Table` by its name, or `null` if it was not given. */
+export type FlagValues<Table extends readonly Flag[]> = GivenFlags & {
+  readonly [F in Table[number] as F['name']]: FlagValue<F>;
+};
+
+/** Parses the flags of `table`, in its order. @throws CliError */
+export function readFlags<const Table extends readonly Flag[]>(
+  table: Table,
+  flags: GivenFlags,
+): FlagValues<Table> {
+  const read = (flag: Flag): unknown => {
+    if (flag.valuePlaceholder === null) return isFlagOn(flags, flag.name);
+    if (flag.isRepeatable) return allGiven(flags, flag.name);
+    const text = lastGiven(flags, flag.name);
+    return text !== null && flag.parse ? flag.parse(text, shownSpellings(flag).at(-1) ?? '') : text;
+  };
+  const values = Object.fromEntries(table.map((flag) => [flag.name, read(flag)]));
+  return { ...values, given: flags.given } as FlagValues<Table>;
+}

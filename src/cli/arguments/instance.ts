@@ -5,7 +5,7 @@ import { listReachableAddresses } from '../../io/system/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import { validateLeaseLength } from '../process/hold.ts';
 import type { CommandContext } from '../subcommand.ts';
-import { allGiven, lastGiven } from './flags.ts';
+import type { idFlag, metaFlag, tagFlag } from './shared-flags.ts';
 
 /** Runs `work`, and reports its TypeError or RangeError as a command-line error. */
 export async function withUsageErrors<T>(work: () => Promise<T>): Promise<T> {
@@ -19,19 +19,19 @@ export async function withUsageErrors<T>(work: () => Promise<T>): Promise<T> {
 
 /** Builds a service instance from the flags. @throws TypeError, CliError */
 export function parseInstanceFlags(
-  { flags, leaseLengthMs }: CommandContext,
+  { flags, leaseLengthMs }: CommandContext<[typeof idFlag, typeof tagFlag, typeof metaFlag]>,
   service: string,
   advertised: string,
   ports: readonly string[],
 ) {
   const instance = {
-    id: lastGiven(flags, 'id') ?? toServiceName(listReachableAddresses(advertised)[0]),
+    id: flags.id ?? toServiceName(listReachableAddresses(advertised)[0]),
     lengthMs: validateLeaseLength(leaseLengthMs ?? limits.serviceLengthMs),
-    tags: allGiven(flags, 'tag'),
+    tags: flags.tag,
     ports: Object.fromEntries(
       parsePairs('port', ports).map(([name, text]) => [name, parsePort(text)]),
     ),
-    meta: Object.fromEntries(parsePairs('meta', allGiven(flags, 'meta'))),
+    meta: Object.fromEntries(parsePairs('meta', flags.meta)),
   };
   // Validate locally, since the cluster may be unreachable. The address is a placeholder, because a
   // host name is not resolved yet.

@@ -1,5 +1,4 @@
 import { CliError } from '../output/cli-error.ts';
-import { lastGiven, type ParsedFlags, spellFlag } from './flags.ts';
 
 /** Parses a decimal integer with an optional sign. */
 export function parseRevision(text: string): number | null {
@@ -23,39 +22,14 @@ export function parseRevisionArgument(text: string): number {
   );
 }
 
-const whole = { parse: parseWhole, wanted: 'expected a whole number, such as 1000' };
+const toFlagParser =
+  (parse: (text: string) => number | null, expected: string) =>
+  (text: string, spelling: string): number => {
+    const number = parse(text);
+    if (number !== null) return number;
+    throw new CliError(`doozer: invalid value "${text}" for ${spelling}: expected ${expected}`);
+  };
 
-/** The parser and error hint of each numeric flag. */
-const numericFlags = {
-  r: { parse: parseRevision, wanted: 'expected an integer' },
-  lease: { parse: parseLeaseId, wanted: 'expected a positive integer' },
-  n: whole,
-  start: whole,
-  skip: whole,
-  begin: whole,
-  depth: whole,
-  rev: whole,
-  'if-revision': whole,
-  'min-programs': whole,
-} as const;
-
-const longNames: Readonly<Record<string, string>> = { r: 'revision', n: 'count' };
-
-/** Returns the `validate` function of a numeric flag. */
-export function numberValidator(name: keyof typeof numericFlags) {
-  return (flags: Pick<ParsedFlags, 'given'>): void => void getNumberFlag(flags, name);
-}
-
-/** Returns the value of a numeric flag, or `null` if it was not given. @throws CliError */
-export function getNumberFlag(
-  flags: Pick<ParsedFlags, 'given'>,
-  name: keyof typeof numericFlags,
-): number | null {
-  const text = lastGiven(flags, name);
-  const { parse, wanted } = numericFlags[name];
-  const number = text === null ? null : parse(text);
-  if (text === null || number !== null) return number;
-  throw new CliError(
-    `doozer: invalid value "${text}" for ${spellFlag(longNames[name] ?? name)}: ${wanted}`,
-  );
-}
+export const parseWholeFlag = toFlagParser(parseWhole, 'a whole number, such as 1000');
+export const parseRevisionFlag = toFlagParser(parseRevision, 'an integer');
+export const parseLeaseFlag = toFlagParser(parseLeaseId, 'a positive integer');

@@ -1,12 +1,12 @@
 // Flags of `doozer` that more than one command uses. A flag of a single command is declared in that command's file.
 import { findPurposeProblem, unstatedPurpose } from '../../base/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import { durationValidator } from './durations.ts';
-import { type Flag, lastGiven } from './flags.ts';
-import { numberValidator } from './numbers.ts';
+import { parseDurationOption } from './durations.ts';
+import type { Flag } from './flags.ts';
+import { parseLeaseFlag, parseRevisionFlag } from './numbers.ts';
 
 /** Flags that apply to every command. */
-export const globalFlags: readonly Flag[] = [
+export const globalFlags = [
   {
     name: 'a',
     aliases: ['address', 'endpoints', 'http-addr'],
@@ -33,139 +33,143 @@ export const globalFlags: readonly Flag[] = [
     description: 'print this help or, after a command, the help of that command',
   },
   { name: 'v', aliases: ['version'], valuePlaceholder: null, description: 'print the version' },
-];
+] as const satisfies Flag[];
 
-export const revisionFlag: Flag = {
+export const revisionFlag = {
   name: 'r',
   aliases: ['revision', 'rev'],
   valuePlaceholder: 'rev',
   description: 'the revision to start from (default -1, the current one)',
-  validate: numberValidator('r'),
-};
+  parse: parseRevisionFlag,
+} as const satisfies Flag;
 
-export const timeoutFlag: Flag = {
+export const timeoutFlag = {
   name: 't',
   aliases: ['timeout'],
   valuePlaceholder: 'duration',
   description:
     'give up waiting after this time, such as 300ms or 1m30s (default 0, no limit; 15s for membership changes)',
-  validate: durationValidator('t'),
-};
+  parse: parseDurationOption,
+} as const satisfies Flag;
 
-export const lengthFlag: Flag = {
+export const lengthFlag = {
   name: 'length',
   valuePlaceholder: 'duration',
   description:
     'how long the lease lasts without a keep-alive (default 15s; 10s for register, and for run without --one)',
-  validate: durationValidator('length'),
-};
+  parse: parseDurationOption,
+} as const satisfies Flag;
 
-export const graceFlag: Flag = {
+export const graceFlag = {
   name: 'grace',
   valuePlaceholder: 'duration',
   description:
     'how long the program has to exit before it is killed (default a third of --length; run: 10s)',
-  validate: durationValidator('grace'),
-};
+  parse: parseDurationOption,
+} as const satisfies Flag;
 
-export const leaseFlag: Flag = {
+export const leaseFlag = {
   name: 'lease',
   valuePlaceholder: 'id',
   description: 'attach the file to this lease, so that it is deleted when the lease ends',
-  validate: numberValidator('lease'),
-};
+  parse: parseLeaseFlag,
+} as const satisfies Flag;
 
-export const atFlag: Flag = {
+export const atFlag = {
   name: 'at',
   valuePlaceholder: 'when',
   description:
     'a time, such as "2026-12-01 10:00", a revision, or etcd:REVISION (default the latest state)',
-};
+} as const satisfies Flag;
 
-export const backupKeyFlag: Flag = {
+export const backupKeyFlag = {
   name: 'backup-key',
   valuePlaceholder: 'file',
   description: 'the key that encrypts the backup or, for run, the store of --keep',
-};
+} as const satisfies Flag;
 
-export const startFlag: Flag = {
+export const startFlag = {
   name: 'start',
   valuePlaceholder: 'value',
   description:
     'the first key of a new key space in the "short" format (default 1); run: how long the program may take to start (default 5m)',
-};
+} as const satisfies Flag;
 
-export const advertiseFlag: Flag = {
+export const advertiseFlag = {
   name: 'advertise',
   valuePlaceholder: 'host',
   description:
     'the address at which clients reach the instance, HOST or HOST:PORT (default its own address)',
-};
+} as const satisfies Flag;
 
-export const idFlag: Flag = {
+export const idFlag = {
   name: 'id',
   valuePlaceholder: 'name',
   description: 'the id of the instance within its service (default derived from the address)',
-};
+} as const satisfies Flag;
 
-export const tagFlag: Flag = {
+export const tagFlag = {
   name: 'tag',
   valuePlaceholder: 'tag',
+  isRepeatable: true,
   description: 'an instance tag, such as blue (register, run: may be repeated)',
-};
+} as const satisfies Flag;
 
-export const portFlag: Flag = {
+export const portFlag = {
   name: 'port',
   valuePlaceholder: 'name=port',
+  isRepeatable: true,
   description:
     "an additional named port, such as metrics=9090; may be repeated; run: also the program's main port, such as 8080",
-};
+} as const satisfies Flag;
 
-export const metaFlag: Flag = {
+export const metaFlag = {
   name: 'meta',
   valuePlaceholder: 'name=text',
+  isRepeatable: true,
   description: 'a property of the instance, such as zone=a; may be repeated',
-};
+} as const satisfies Flag;
 
-export const adminFlag: Flag = {
+export const adminFlag = {
   name: 'admin',
   valuePlaceholder: 'addr',
   description:
     "the gateway's admin address, for /services, /metrics, /livez, and /readyz, which returns 200 once the services are loaded (default 127.0.0.1:8047; a gateway uses a free port if that is in use)",
-};
+} as const satisfies Flag;
 
-export const yesFlag: Flag = {
+export const yesFlag = {
   name: 'yes',
   aliases: ['y'],
   valuePlaceholder: null,
   description: 'do not ask for confirmation; backup: encrypt the objects instead of listing them',
-};
+} as const satisfies Flag;
 
-export const messageFlag: Flag = {
+export const messageFlag = {
   name: 'message',
   aliases: ['m'],
   valuePlaceholder: 'text',
   description: 'the reason for the change, which "doozer undo" and the web view show',
-  validate: (flags) => {
-    const message = lastGiven(flags, 'message')?.trim() ?? '';
+  parse: (text: string): string => {
+    const message = text.trim();
     // An empty variable would otherwise make the next option, such as --dry-run, the message.
     const problem = /^--?[a-z][\w-]*(=|$)/i.test(message)
       ? 'it looks like an option, as when a variable is not set; put the text in quotes'
       : findPurposeProblem({ ...unstatedPurpose, message });
-    if (problem !== null) throw new CliError(`doozer: invalid --message: ${problem}`, status.usage);
+    if (problem === null) return message;
+    throw new CliError(`doozer: invalid --message: ${problem}`, status.usage);
   },
-};
+} as const satisfies Flag;
 
-export const forceFlag: Flag = {
+export const forceFlag = {
   name: 'force',
   valuePlaceholder: null,
   description: 'proceed even if the cluster may lose its majority, or a client its access',
-};
+} as const satisfies Flag;
 
-export const prefixFlag: Flag = {
+export const prefixFlag = {
   name: 'prefix',
   aliases: ['recurse'],
   valuePlaceholder: null,
   description:
     'select every file whose path starts with the argument; end it with a slash for one directory',
-};
+} as const satisfies Flag;

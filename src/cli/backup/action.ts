@@ -1,7 +1,8 @@
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { BackupStore, RestoredState, RestoreTarget } from '../../server/backup/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
+import type { backupKeyFlag } from '../arguments/shared-flags.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { BackupContext } from './flags.ts';
 import { throttleProgress } from './restore-point.ts';
 
 /** A subcommand of `doozer backup`. */
@@ -9,29 +10,29 @@ export type BackupAction = {
   /** The names of its arguments, all of which are required. */
   readonly argumentNames: readonly string[];
   /** Resolves with the exit status, or `undefined` for 0. */
-  readonly run: (context: CommandContext, args: readonly string[]) => Promise<number | undefined>;
+  readonly run: (context: BackupContext, args: readonly string[]) => Promise<number | undefined>;
 };
 
-const locateBackup = (url: string, { flags, terminal }: CommandContext) => ({
+/** The context of any command that opens a backup. */
+type KeyContext = CommandContext<[typeof backupKeyFlag]>;
+
+const locateBackup = (url: string, { flags, terminal }: KeyContext) => ({
   url,
-  keyFile: lastGiven(flags, 'backup-key'),
+  keyFile: flags['backup-key'],
   keyText: readEnvVariable(terminal.env, 'DOOZER_BACKUP_SECRET') ?? null,
 });
 
 /**
  * Opens a backup store. The server code is imported lazily, so that other commands start faster.
  */
-export async function openBackupStoreAt(
-  url: string,
-  context: CommandContext,
-): Promise<BackupStore> {
+export async function openBackupStoreAt(url: string, context: KeyContext): Promise<BackupStore> {
   const { openBackupStore } = await import('./stored-state.ts');
   return openBackupStore(locateBackup(url, context), context.terminal.env);
 }
 
 /** Reads a state from the backup, and prints its progress and warnings. The caller must close the values. */
 export async function readBackup(
-  context: CommandContext,
+  context: KeyContext,
   url: string,
   cluster: string | null,
   restoreTarget: RestoreTarget,

@@ -1,5 +1,4 @@
 import type { BackupStore } from '../../server/backup/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
@@ -12,7 +11,7 @@ export const encrypt: BackupAction = {
     if (key === null) throw new CliError('Error: encrypt needs --backup-key FILE', status.usage);
     const { encryptObject, unencryptedObjects } = await import('../../server/backup/index.ts');
     const { keptObjectBytesMax } = await import('../../agent/supervisor/index.ts');
-    const isConfirmed = isFlagOn(context.flags, 'yes');
+    const isConfirmed = context.flags.yes;
     const prefixes = await dataPrefixes(backupStore);
     const { requireStoreOwner } = await import('../../io/object-store/index.ts');
     for (const prefix of isConfirmed ? prefixes : []) await requireStoreOwner(store, prefix);

@@ -11,7 +11,6 @@ import {
   parsePath,
 } from '../../core/paths/index.ts';
 import type { StoredFile } from '../../server/backup/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { withErrorPath } from '../output/errors.ts';
 import { bytesField, type Json, jsonLine } from '../output/output.ts';
@@ -26,10 +25,9 @@ export const get: BackupAction = {
     if (glob === null)
       throw invalidInput(`invalid path or glob "${text}": expected one such as /config/**`);
     const { flags, isJson, printNotice, terminal } = context;
-    const at = lastGiven(flags, 'at');
-    const target = parseRestorePoint(at, printNotice, invalidInput);
-    warnIfAmbiguousRevision(text, at, printNotice);
-    const restored = await readBackup(context, url, lastGiven(flags, 'c'), target);
+    const target = parseRestorePoint(flags.at, printNotice, invalidInput);
+    warnIfAmbiguousRevision(text, flags.at, printNotice);
+    const restored = await readBackup(context, url, flags.c, target);
     const { state, values, wallMs } = restored;
     const { walkRestoredFiles, formatWallTime } = await import('../../server/backup/index.ts');
     const moment = `${formatWallTime(wallMs)}, revision ${state.revision}`;

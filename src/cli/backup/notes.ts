@@ -1,6 +1,5 @@
 // `doozer backup retire` and `confirm`: record whether a store has its cluster's latest history.
 import { ClusterError, must } from '../../base/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
 import { type BackupAction, openBackupStoreAt } from './action.ts';
 
 const effects = {
@@ -19,10 +18,7 @@ const writeNote = (note: keyof typeof effects): BackupAction => ({
     );
     const { requireStoreOwner } = await import('../../io/object-store/index.ts');
     await checkStore(backupStore);
-    const { clusterName, epochs } = await requireCluster(
-      backupStore,
-      lastGiven(context.flags, 'c'),
-    );
+    const { clusterName, epochs } = await requireCluster(backupStore, context.flags.c);
     const { clusterId, epoch } = must(epochs.at(-1), 'a cluster must have an epoch').claim.lineage;
     await requireStoreOwner(store, clusterId);
     const isRecorded = (findOpenNote(epochs) ?? 'confirmed') === note;

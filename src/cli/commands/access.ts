@@ -16,35 +16,33 @@ import {
   listNamedClients,
 } from '../access/clients.ts';
 import { chooseCommonNames } from '../access/common-names.ts';
-import { formatLimits, limitAccount, limitFlags } from '../access/limit.ts';
+import { type AccessContext, accessFlags, limitFlags } from '../access/flags.ts';
+import { formatLimits, limitAccount } from '../access/limit.ts';
 import {
   dropOldSecrets,
   generateSecret,
   renewSecret,
   unknownClientError,
 } from '../access/renew.ts';
-import { allGiven, isFlagOn } from '../arguments/flags.ts';
-import { forceFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
 const loadEviction = () => import('../access/evict.ts');
 
-const actions: Readonly<Record<string, (context: CommandContext, text: string) => Promise<void>>> =
-  {
-    add,
-    change: changeAccess,
-    remove,
-    renew: renewSecret,
-    'drop-old': dropOldSecrets,
-    limit: limitAccount,
-    evict: async (context, text) => (await loadEviction()).evictAccount(context, text),
-  };
+const actions: Readonly<Record<string, (context: AccessContext, text: string) => Promise<void>>> = {
+  add,
+  change: changeAccess,
+  remove,
+  renew: renewSecret,
+  'drop-old': dropOldSecrets,
+  limit: limitAccount,
+  evict: async (context, text) => (await loadEviction()).evictAccount(context, text),
+};
 
 const actionNames = [...Object.keys(actions), 'ca'];
 
-export const access: Subcommand = {
+export const access = defineCommand({
   name: 'access',
   isForOperators: true,
   argumentNames: ['[action]', '[client...]'],
@@ -52,31 +50,7 @@ export const access: Subcommand = {
   usage:
     '[add|change NAME --read GLOB --write GLOB | remove NAME | renew NAME | drop-old NAME | limit NAME | evict NAME | ca]',
   choicesByArgument: { action: actionNames },
-  flags: [
-    {
-      name: 'read',
-      valuePlaceholder: 'glob',
-      description: 'a pattern that the client may read; may be repeated',
-    },
-    {
-      name: 'write',
-      valuePlaceholder: 'glob',
-      description: 'a pattern that the client may read and write; may be repeated',
-    },
-    {
-      name: 'common-name',
-      valuePlaceholder: 'name',
-      description:
-        'the common name of a certificate that identifies the client in the etcd API; may be repeated',
-    },
-    {
-      name: 'uri',
-      valuePlaceholder: null,
-      description: "print a URI with the voters, the CA's certificate and the new secret",
-    },
-    ...limitFlags,
-    forceFlag,
-  ],
+  flags: accessFlags,
   summary: 'manage client secrets and permissions',
   help: `Without an action, lists the clients that have their own secret, their permissions, and when and from where each was
 last seen (to within ten minutes). Write permission implies read permission. All actions but ca need the read-write secret.
@@ -112,12 +86,12 @@ renew {"name", "secret"}; drop-old {"name", "dropped"}; limit {"name", "limits"}
 evict {"name", "connections", "leases", "sessions"}; and ca {"pem"}.
 --uri adds "uri". In the list, a client with limits also has "limits".`,
   run: async (context, [name, ...words]) => {
-    if (isFlagOn(context.flags, 'uri') && name !== 'add' && name !== 'renew')
+    if (context.flags.uri && name !== 'add' && name !== 'renew')
       throw new CliError(
         'doozer: --uri needs a new secret; use it with "access add" or "access renew"',
         status.usage,
       );
-    const limitFlag = limitFlags.find((flag) => allGiven(context.flags, flag.name).length > 0);
+    const limitFlag = limitFlags.find((flag) => context.flags[flag.name] !== null);
     if (limitFlag !== undefined && name !== 'limit')
       throw new CliError(
         `doozer: --${limitFlag.name} sets a limit; use: doozer access limit NAME --${limitFlag.name} N`,
@@ -141,7 +115,7 @@ evict {"name", "connections", "leases", "sessions"}; and ca {"pem"}.
       const line = `doozer: access ${name} takes no --read or --write; use: doozer access change NAME --read GLOB --write GLOB`;
       throw new CliError(line, status.usage);
     }
-    if (!takesPermissions && allGiven(context.flags, 'common-name').length > 0)
+    if (!takesPermissions && context.flags['common-name'].length > 0)
       throw new CliError(
         `doozer: access ${name} takes no --common-name; use "doozer access change"`,
         status.usage,
@@ -154,7 +128,7 @@ evict {"name", "connections", "leases", "sessions"}; and ca {"pem"}.
     const use = `doozer access ${name} NAME${takesPermissions ? ' --read GLOB --write GLOB' : ''}`;
     throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
   },
-};
+});
 
 async function print({ connect, isJson, printNotice, terminal }: CommandContext): Promise<number> {
   const { formatEtcdAuthTables, readEtcdAuth, toEtcdAuthJson } = await import(
@@ -191,7 +165,7 @@ async function print({ connect, isJson, printNotice, terminal }: CommandContext)
   return status.done;
 }
 
-async function add(context: CommandContext, text: string): Promise<void> {
+async function add(context: AccessContext, text: string): Promise<void> {
   const name = parseClientName(text);
   const { read, write } = parsePermissions(context, name);
   const { secret, hash } = generateSecret(name);

@@ -1,12 +1,12 @@
-import { atFlag, backupKeyFlag, messageFlag, yesFlag } from '../arguments/shared-flags.ts';
 import type { BackupAction } from '../backup/action.ts';
 import { encrypt } from '../backup/encrypt.ts';
 import { get, put } from '../backup/files.ts';
+import { backupFlags } from '../backup/flags.ts';
 import { confirm, retire } from '../backup/notes.ts';
 import { backupStatus } from '../backup/status.ts';
 import { init, list } from '../backup/store.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
 const actions: Readonly<Record<string, BackupAction>> = {
   init,
@@ -21,25 +21,14 @@ const actions: Readonly<Record<string, BackupAction>> = {
 
 const names = Object.keys(actions);
 
-export const backup: Subcommand = {
+export const backup = defineCommand({
   name: 'backup',
   outlivesReader: ([action]) => action !== 'get',
   argumentNames: ['action', '[store]', '[glob]'],
   takesAction: true,
   usage: 'init STORE | status | list STORE | get STORE GLOB | put | encrypt|retire|confirm STORE',
   choicesByArgument: { action: names },
-  flags: [
-    atFlag,
-    {
-      name: 'c',
-      aliases: ['cluster'],
-      valuePlaceholder: 'name',
-      description: 'the name or id of the cluster; required if the store contains several',
-    },
-    backupKeyFlag,
-    yesFlag,
-    messageFlag,
-  ],
+  flags: backupFlags,
   summary: 'check the backup and recover files from it',
   help: `A store is a directory or s3://BUCKET/PREFIX. An encrypted store needs --backup-key FILE or DOOZER_BACKUP_SECRET.
 
@@ -88,4 +77,4 @@ With --json:
     }
     return action.run(context, args);
   },
-};
+});

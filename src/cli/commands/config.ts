@@ -1,20 +1,19 @@
 import { truncateForMessage } from '../../base/index.ts';
-import { type Flag, lastGiven, spellFlag } from '../arguments/flags.ts';
-import { numberValidator } from '../arguments/numbers.ts';
-import { forceFlag, messageFlag } from '../arguments/shared-flags.ts';
+import { lastGiven, spellFlag } from '../arguments/flags.ts';
+import { type ConfigContext, configFlags } from '../config/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
 type Action = {
   readonly usage: string;
   readonly argumentCounts: readonly number[];
-  readonly flagNames: readonly string[];
+  readonly flagNames: readonly (typeof configFlags)[number]['name'][];
   readonly load: () => Promise<
-    (context: CommandContext, args: readonly string[]) => Promise<number | undefined>
+    (context: ConfigContext, args: readonly string[]) => Promise<number | undefined>
   >;
 };
 
-const actions: ReadonlyMap<string, Action> = new Map([
+const actions = new Map<string, Action>([
   [
     'apply',
     {
@@ -89,28 +88,14 @@ const actions: ReadonlyMap<string, Action> = new Map([
   ],
 ]);
 
-// biome-ignore format: one table row per line.
-const flags: readonly Flag[] = [
-  { name: 'dry-run', valuePlaceholder: null, description: 'apply, set, rollback: print the changed settings and check them with the programs, but write nothing' },
-  { ...forceFlag, description: 'apply, set, rollback: write even if a program rejects the change or does not respond' },
-  { name: 'ignore-silent', valuePlaceholder: null, description: 'apply, set, rollback: write even if a program does not respond, provided that none rejects the change' },
-  { name: 'min-programs', valuePlaceholder: 'count', description: 'fail, and write nothing, unless at least this many programs follow <path> and respond', validate: numberValidator('min-programs') },
-  { name: 'to', valuePlaceholder: 'when', description: 'rollback: the state to return to: a revision, "10 minutes ago" or "2026-12-01 10:00"' },
-  { name: 'wait', valuePlaceholder: 'duration', description: 'how long programs may take to respond', shownDefault: '5s' },
-  { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set, rollback: write only if the document was last written at this revision; 0 means that it must not exist', validate: numberValidator('if-revision') },
-  { name: 'remove', valuePlaceholder: null, description: 'set: remove the setting or list item, and take no value' },
-  { name: 'type', valuePlaceholder: 'type', description: "set: read the value as string or as json, whatever the setting's type" },
-  messageFlag,
-];
-
-export const config: Subcommand = {
+export const config = defineCommand({
   name: 'config',
   // The exit status follows the output.
   outlivesReader: ([action]) => action !== 'get',
   argumentNames: ['action', '[path]', '[word...]'],
   choicesByArgument: { action: [...actions.keys()] },
   usage: 'apply|set|rollback|get|status [path] [arguments]',
-  flags,
+  flags: configFlags,
   summary: 'change a configuration, and check it with the running programs',
   help: `Keeps a configuration as one file, which the library's "config" reads. The ending of <path> gives the format: .json or
 .jsonc for JSON with comments, .yaml, .yml or .toml. A document can have up to 1 MiB, and each change is one write.
@@ -165,7 +150,7 @@ node could not be checked.`,
         `doozer: wrong number of arguments; use: doozer config ${action.usage}`,
         status.usage,
       );
-    const stray = flags.find(
+    const stray = configFlags.find(
       (flag) =>
         !action.flagNames.includes(flag.name) && lastGiven(context.flags, flag.name) !== null,
     );
@@ -176,4 +161,4 @@ node could not be checked.`,
       );
     return (await action.load())(context, args);
   },
-};
+});

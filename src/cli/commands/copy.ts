@@ -3,8 +3,7 @@
 import { limits } from '../../base/index.ts';
 import type { Client, FileContent } from '../../client/index.ts';
 import { findBlockingFiles } from '../../core/paths/index.ts';
-import type { Flag } from '../arguments/flags.ts';
-import { isFlagOn } from '../arguments/flags.ts';
+import { type Flag, readFlags } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { messageFlag } from '../arguments/shared-flags.ts';
 import { isClaim } from '../files/claims.ts';
@@ -22,9 +21,16 @@ import { applySteps, type FileChangeStep } from '../files/steps.ts';
 import { type IntendedChange, withUndo } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
-const targetFlags: readonly Flag[] = [
+const recursiveFlag = {
+  name: 'recursive',
+  aliases: ['r', 'R'],
+  valuePlaceholder: null,
+  description: 'copy a directory and everything below it',
+} as const satisfies Flag;
+
+const targetFlags = [
   {
     name: 'if-absent',
     valuePlaceholder: null,
@@ -36,26 +42,19 @@ const targetFlags: readonly Flag[] = [
     valuePlaceholder: null,
     description: 'use <target> as the new name even if it is a directory, and merge the two',
   },
-];
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof targetFlags>;
 
 const targetHelp = `If <target> is a directory or ends with a slash, the source keeps its name inside it. Existing files are replaced,
 and for a directory the command that restores them is printed.`;
 const resultHelp = `Exit status 1 if <source> does not exist, or if another client changes an affected file meanwhile. With --json, prints
 {"source": PATH, "target": PATH, "files": COUNT, "atomic": BOOLEAN}.`;
 
-export const cp: Subcommand = {
+export const cp = defineCommand({
   name: 'cp',
   argumentNames: ['source', 'target'],
-  flags: [
-    {
-      name: 'recursive',
-      aliases: ['r', 'R'],
-      valuePlaceholder: null,
-      description: 'copy a directory and everything below it',
-    },
-    ...targetFlags,
-    messageFlag,
-  ],
+  flags: [recursiveFlag, ...targetFlags, messageFlag],
   summary: 'copy a file or directory',
   help: `Copies <source>, as of one revision, to <target>. The copies have no lease, so they do not expire. --recursive
 therefore omits locks and service instances.
@@ -69,9 +68,9 @@ ${resultHelp}`,
     'doozer cp -r /config/staging /config/test',
   ],
   run: (context, [source = '', target = '']) => transfer(context, 'cp', source, target),
-};
+});
 
-export const mv: Subcommand = {
+export const mv = defineCommand({
   name: 'mv',
   argumentNames: ['source', 'target'],
   flags: [
@@ -94,10 +93,10 @@ never deleted before its copy is written, so a move that fails loses nothing.
 ${resultHelp}`,
   examples: ['doozer mv /config/color /config/colour', 'doozer mv /config/old /archive/'],
   run: (context, [source = '', target = '']) => transfer(context, 'mv', source, target),
-};
+});
 
 async function transfer(
-  context: CommandContext,
+  context: Context,
   verb: 'cp' | 'mv',
   from: string,
   to: string,
@@ -111,13 +110,13 @@ async function transfer(
   const top = await client.stat(source);
   if (top === null) throw new CliError(await describeMissingPath(context, source), status.not);
   const isDirectory = top.kind === 'directory';
-  if (isDirectory && !isMove && !isFlagOn(flags, 'recursive')) {
+  if (isDirectory && !isMove && !readFlags([recursiveFlag], flags).recursive) {
     throw new CliError(
       `Error: ${source} is a directory; to copy everything in it, add --recursive`,
     );
   }
   const isInside =
-    !isFlagOn(flags, 'no-target-directory') &&
+    !flags['no-target-directory'] &&
     (to.endsWith('/') || (await client.stat(given))?.kind === 'directory');
   const target = isInside
     ? `${directoryPrefix(given)}${source.slice(source.lastIndexOf('/') + 1)}`
@@ -200,7 +199,7 @@ async function transfer(
  * the paths to write, and the revisions of the files that are at the target now.
  */
 async function checkTarget(
-  { connect, flags, terminal }: CommandContext,
+  { connect, flags, terminal }: Context,
   source: string,
   target: string,
   {
@@ -238,7 +237,7 @@ async function checkTarget(
     if (directoryPrefix(path).startsWith(directoryPrefix(source))) {
       throw new CliError(`Error: the target ${path} would be inside the source ${source}`);
     }
-    if (existingRevisionByPath.has(path) && isFlagOn(flags, 'if-absent')) {
+    if (existingRevisionByPath.has(path) && flags['if-absent']) {
       throw new CliError(`Error: ${path} already exists; nothing was changed`, status.mismatch);
     }
   }

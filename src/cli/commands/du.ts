@@ -9,17 +9,16 @@ import {
 } from '../../core/health/index.ts';
 import type { Path } from '../../core/paths/index.ts';
 import type { MemoryHealth, QuotaEntry, UsageEntry } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { describeMissingPath } from '../files/missing-path.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
-export const du: Subcommand = {
+export const du = defineCommand({
   name: 'du',
   argumentNames: ['[path]'],
   flags: [
@@ -29,7 +28,7 @@ export const du: Subcommand = {
       valuePlaceholder: 'count',
       description: 'list this many levels below <path>; 0 prints only the total',
       shownDefault: '1',
-      validate: numberValidator('depth'),
+      parse: parseWholeFlag,
     },
     {
       name: 'memory',
@@ -60,7 +59,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
     const { connect, flags, isJson, printNotice, terminal } = context;
     const path = parsePathArgument(given) as Path;
     const client = await connect();
-    const depth = getNumberFlag(flags, 'depth') ?? 1;
+    const depth = flags.depth ?? 1;
     const found = await client.admin
       .usage(path, depth)
       .catch(explainOlderNode('get the memory usage'));
@@ -70,7 +69,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
       return status.not;
     }
     const { disk = null, memory = null } = await client.admin.health();
-    const isByMemory = isFlagOn(flags, 'memory') || shouldRankByMemory(memory, disk);
+    const isByMemory = flags.memory || shouldRankByMemory(memory, disk);
     const rows = found.map(
       (entry): Row => ({ ...entry, memoryBytes: getMemoryBytes(entry, disk !== null) }),
     );
@@ -85,7 +84,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
       );
       return status.done;
     }
-    if (isFlagOn(flags, 'memory')) {
+    if (flags.memory) {
       const asMemory = ({ memoryBytes, ...entry }: Row) => ({ ...entry, bytes: memoryBytes });
       const memoryTotal = { ...total, bytes: getMemoryBytes(total, disk !== null) };
       await writeBuffered(
@@ -99,7 +98,7 @@ With --json, each line is {"path", "kind", "bytes", "valueBytes", "files", "memo
     await writeBuffered(terminal, formatQuotas(quotas));
     return status.done;
   },
-};
+});
 
 type Row = UsageEntry & { readonly memoryBytes: number };
 

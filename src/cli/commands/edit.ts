@@ -14,9 +14,9 @@ import { readLocalFile } from '../files/input.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { decodeExactUtf8 } from '../output/output.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
-export const edit: Subcommand = {
+export const edit = defineCommand({
   name: 'edit',
   argumentNames: ['path'],
   flags: [messageFlag],
@@ -79,7 +79,7 @@ With --json: {"path": PATH, "revision": REV}.`,
     }
     if (!isChanged) printNotice(`doozer: ${path} is unchanged`);
   },
-};
+});
 
 function removeAddedNewline(original: Uint8Array, edited: Uint8Array): Uint8Array {
   const [lineFeed, carriageReturn] = [0x0a, 0x0d];

@@ -1,4 +1,3 @@
-import { lastGiven } from '../arguments/flags.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../arguments/shared-flags.ts';
 import { status } from '../output/cli-error.ts';
 import { bytesField } from '../output/output.ts';
@@ -8,9 +7,9 @@ import {
   resolveHoldDirectory,
   runWithHold,
 } from '../process/hold.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
-export const elect: Subcommand = {
+export const elect = defineCommand({
   name: 'elect',
   argumentNames: ['name', '[program...]'],
   takesProgram: true,
@@ -45,7 +44,7 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
   run: async (context, [name = '', ...words]) => {
     const directory = resolveHoldDirectory(name, '/election');
     if (words.length === 0) return printLeader(context, directory);
-    const value = lastGiven(context.flags, 'value') ?? describeThisProcess();
+    const value = context.flags.value ?? describeThisProcess();
     return runWithHold(context, words, {
       subcommand: 'elect',
       lockDescription: `leadership "${directory}"`,
@@ -54,7 +53,7 @@ ${holdHelp.replace('as above', 'as "doozer help lock" shows')}`,
       release: (leadership) => leadership.resign(),
     });
   },
-};
+});
 
 async function printLeader(
   { connect, printNotice, print }: CommandContext,

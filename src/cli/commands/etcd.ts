@@ -1,84 +1,15 @@
-import { isFlagOn } from '../arguments/flags.ts';
+import { etcdCommandFlags, mirrorModes } from '../etcd/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
-const mirrorModes = [
-  ['follow', 'mirror the etcd at ENDPOINTS until stopped'],
-  ['compare', 'compare the mirror with the etcd at ENDPOINTS'],
-  ['cut-over', 'stop writes to the etcd at ENDPOINTS, and open the mirror for writes'],
-  ['abort', 'undo an unfinished cut-over, so that the etcd at ENDPOINTS accepts writes again'],
-  ['take-over', 'open the mirror for writes after etcd has been lost'],
-] as const;
-
-export const etcd: Subcommand = {
+export const etcd = defineCommand({
   name: 'etcd',
   outlivesReader: () => true,
   argumentNames: ['action', '[file]'],
   takesAction: true,
   usage: 'import FILE | import --follow|--compare|--cut-over ENDPOINTS | history-limit [SIZE]',
   choicesByArgument: { action: ['import', 'history-limit'] },
-  flags: [
-    {
-      name: 'skip-hash-check',
-      valuePlaceholder: null,
-      description: 'accept a database without a checksum',
-    },
-    {
-      name: 'skip-users',
-      valuePlaceholder: null,
-      description: 'import no users or roles, and do not enable authentication',
-    },
-    ...mirrorModes.map(([name, description]) => ({ name, valuePlaceholder: null, description })),
-    {
-      name: 'reload',
-      valuePlaceholder: null,
-      description: 'with --follow: discard the mirror, and load a new snapshot',
-    },
-    {
-      name: 'guard',
-      valuePlaceholder: null,
-      description:
-        'with --follow: after the cut-over, keep etcd from accepting writes until stopped',
-    },
-    {
-      name: 'etcd-cacert',
-      valuePlaceholder: 'file',
-      description: 'the CA of etcd (default $ETCDCTL_CACERT)',
-    },
-    {
-      name: 'etcd-cert',
-      valuePlaceholder: 'file',
-      description: 'the client certificate for etcd (default $ETCDCTL_CERT)',
-    },
-    {
-      name: 'etcd-key',
-      valuePlaceholder: 'file',
-      description: 'the key of that certificate (default $ETCDCTL_KEY)',
-    },
-    {
-      name: 'etcd-user',
-      valuePlaceholder: 'name',
-      description:
-        'a user of etcd with the role root (default $ETCDCTL_USER); its password follows a colon, or is $ETCDCTL_PASSWORD',
-    },
-    {
-      name: 'mirror-endpoints',
-      valuePlaceholder: 'urls',
-      description: "this cluster's etcd URLs, if the advertised ones are not reachable from here",
-    },
-    {
-      name: 'yes',
-      aliases: ['y'],
-      valuePlaceholder: null,
-      description: 'do not ask for confirmation',
-    },
-    {
-      name: 'force',
-      valuePlaceholder: null,
-      description:
-        'proceed even if doozer admits clients that etcd refuses, or with --take-over, if etcd still accepts connections',
-    },
-  ],
+  flags: etcdCommandFlags,
   summary: 'import or follow etcd, or limit the etcd history',
   help: `"import" loads the output of "etcdctl snapshot save" into a cluster that serves the etcd API and has no etcd keys yet. Keys keep
 their revisions, versions and leases. History is not imported, and the revision jumps by 1,000,000,000. Users keep their
@@ -120,7 +51,7 @@ With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.
       const { runHistoryLimit } = await import('../etcd/history-limit.ts');
       return void (await runHistoryLimit(context, file));
     }
-    const modes = mirrorModes.map(([name]) => name).filter((name) => isFlagOn(context.flags, name));
+    const modes = mirrorModes.map(([name]) => name).filter((name) => context.flags[name]);
     if (action === 'import' && modes.length > 0) {
       const { runMirrorCommand } = await import('../etcd/mirror/run.ts');
       return await runMirrorCommand(context, modes, file);
@@ -130,9 +61,8 @@ With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.
       const line = `doozer: ${problem}; use: doozer etcd import FILE | history-limit [SIZE]`;
       throw new CliError(line, status.usage);
     }
-    for (const name of ['guard', 'reload'])
-      if (isFlagOn(context.flags, name))
-        throw new CliError(`doozer: --${name} needs --follow`, status.usage);
+    for (const name of ['guard', 'reload'] as const)
+      if (context.flags[name]) throw new CliError(`doozer: --${name} needs --follow`, status.usage);
     if (/^https?:\/\//i.test(file)) {
       const line = `doozer: "${file}" is not a file; to copy a running etcd, add --follow`;
       throw new CliError(line, status.usage);
@@ -141,4 +71,4 @@ With --json: {"historyBytes", "historyBytesMax", "compactRevision", "revision"}.
     const { importSnapshot } = await import('../etcd/import.ts');
     return void (await importSnapshot(context, file));
   },
-};
+});

@@ -1,6 +1,5 @@
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { parsePathArgument, parsePrefixArgument } from '../arguments/path-argument.ts';
 import { atFlag, prefixFlag } from '../arguments/shared-flags.ts';
 import type { PastPoint } from '../backup/restore-point.ts';
@@ -11,10 +10,10 @@ import { parseFormatName, printers } from '../formats/document.ts';
 import type { DocumentEntry } from '../formats/format.ts';
 import { arrangeLists } from '../formats/lists.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 import { parseHistoryPoint, readPastFiles } from './history-at.ts';
 
-export const exportTree: Subcommand = {
+export const exportTree = defineCommand({
   name: 'export',
   argumentNames: ['path'],
   flags: [
@@ -56,20 +55,18 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
   ],
   run: async (context, [given = '']) => {
     const { connect, flags, printNotice, terminal } = context;
-    const name = parseFormatName(lastGiven(flags, 'format') ?? 'json', printers);
-    const isPrefix = isFlagOn(flags, 'prefix');
-    if (isPrefix && name !== 'consul')
+    const name = parseFormatName(flags.format ?? 'json', printers);
+    if (flags.prefix && name !== 'consul')
       throw new CliError('doozer: --prefix needs --format consul', status.usage);
-    const [printsLists, isNested] = [isFlagOn(flags, 'lists'), name === 'json' || name === 'yaml'];
+    const [printsLists, isNested] = [flags.lists, name === 'json' || name === 'yaml'];
     if (printsLists && !isNested)
       throw new CliError('doozer: --lists needs --format json or yaml', status.usage);
-    const path = isPrefix ? parsePrefixArgument(given) : parsePathArgument(given);
-    const when = lastGiven(flags, 'at');
-    const at = when === null ? null : parseHistoryPoint(path, when, printNotice);
+    const path = flags.prefix ? parsePrefixArgument(given) : parsePathArgument(given);
+    const at = flags.at === null ? null : parseHistoryPoint(path, flags.at, printNotice);
     const client = await connect();
     const files = await (at === null
-      ? selectCurrentFiles(client, path, isPrefix)
-      : selectPastFiles(client, path, isPrefix, at));
+      ? selectCurrentFiles(client, path, flags.prefix)
+      : selectPastFiles(client, path, flags.prefix, at));
     if (files === null) throw new CliError(await describeMissingPath(context, path), status.not);
     const nameStart = name === 'consul' ? 1 : directoryPrefix(path).length;
     let leased = 0;
@@ -95,7 +92,7 @@ the markers are the variables DOOZER_EXPORT_START and DOOZER_EXPORT_END.`,
       );
     }
   },
-};
+});
 
 type ExportedFile = { readonly path: string; readonly body: Uint8Array; readonly lease: number };
 

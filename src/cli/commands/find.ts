@@ -7,12 +7,12 @@ import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { type Json, jsonLine } from '../output/output.ts';
 import { withProgress } from '../output/progress.ts';
 import { byHelp } from '../output/records.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
 /** The number of lines that are buffered for one write. */
 const linesPerWrite = 256;
 
-export const find: Subcommand = {
+export const find = defineCommand({
   name: 'find',
   argumentNames: ['path'],
   flags: [revisionFlag],
@@ -58,7 +58,7 @@ ${byHelp}`,
       await warnIfEtcdKey(context, path);
     }
   },
-};
+});
 
 type TreeEntry = { readonly path: string; readonly [key: string]: Json };
 

@@ -2,81 +2,91 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError, limits } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
-import { allGiven, lastGiven } from '../arguments/flags.ts';
+import type { Flag } from '../arguments/flags.ts';
 import { adminFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
 
-export const gateway: Subcommand = {
+const flagTable = [
+  {
+    name: 'l',
+    aliases: ['listen'],
+    valuePlaceholder: 'addr',
+    isRepeatable: true,
+    description: 'the address to listen on for HTTP, HOST:PORT or :80; may be repeated',
+  },
+  {
+    name: 'tls',
+    valuePlaceholder: 'addr',
+    isRepeatable: true,
+    description: 'the address to listen on for HTTPS; may be repeated',
+  },
+  {
+    name: 'tlscert',
+    valuePlaceholder: 'file',
+    isRepeatable: true,
+    description:
+      'a certificate for --tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
+  },
+  {
+    name: 'tlskey',
+    valuePlaceholder: 'file',
+    isRepeatable: true,
+    description: 'the key of each --tlscert, in the same order; may be replaced without a restart',
+  },
+  {
+    name: 'trust',
+    valuePlaceholder: 'addr',
+    isRepeatable: true,
+    description:
+      'the address or network of a trusted proxy, whose X-Forwarded headers are passed on; may be repeated',
+  },
+  {
+    name: 'implicit',
+    valuePlaceholder: 'clients',
+    isRepeatable: true,
+    description:
+      'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
+  },
+  {
+    name: 'access-log',
+    valuePlaceholder: 'file',
+    description:
+      'append one JSON line per HTTP request to this file, or - for standard output; SIGHUP reopens the file',
+  },
+  {
+    name: 'dns',
+    valuePlaceholder: 'addr',
+    isRepeatable: true,
+    description: 'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
+  },
+  {
+    name: 'dns-udp-size',
+    valuePlaceholder: 'bytes',
+    description:
+      'the largest DNS response over UDP, for clients that accept it, such as HAProxy (default 1232)',
+  },
+  {
+    name: 'table',
+    valuePlaceholder: 'file',
+    description:
+      'the file that caches the services, for starting while the cluster is unreachable; use one per cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
+  },
+  {
+    name: 'domain',
+    valuePlaceholder: 'name',
+    description: 'the domain in service names, NAME.service.DOMAIN (default doozer)',
+  },
+  adminFlag,
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const gateway = defineCommand({
   name: 'gateway',
   argumentNames: [],
-  flags: [
-    {
-      name: 'l',
-      aliases: ['listen'],
-      valuePlaceholder: 'addr',
-      description: 'the address to listen on for HTTP, HOST:PORT or :80; may be repeated',
-    },
-    {
-      name: 'tls',
-      valuePlaceholder: 'addr',
-      description: 'the address to listen on for HTTPS; may be repeated',
-    },
-    {
-      name: 'tlscert',
-      valuePlaceholder: 'file',
-      description:
-        'a certificate for --tls; may be repeated to select by server name (SNI), with the first as the default; may be replaced without a restart',
-    },
-    {
-      name: 'tlskey',
-      valuePlaceholder: 'file',
-      description:
-        'the key of each --tlscert, in the same order; may be replaced without a restart',
-    },
-    {
-      name: 'trust',
-      valuePlaceholder: 'addr',
-      description:
-        'the address or network of a trusted proxy, whose X-Forwarded headers are passed on; may be repeated',
-    },
-    {
-      name: 'implicit',
-      valuePlaceholder: 'clients',
-      description:
-        'clients that may use NAME.localhost and NAME.service.DOMAIN: private (default), loopback, none, all, or an address or network; may be repeated',
-    },
-    {
-      name: 'access-log',
-      valuePlaceholder: 'file',
-      description:
-        'append one JSON line per HTTP request to this file, or - for standard output; SIGHUP reopens the file',
-    },
-    {
-      name: 'dns',
-      valuePlaceholder: 'addr',
-      description: 'the address to serve DNS on, over UDP and TCP, HOST:PORT; may be repeated',
-    },
-    {
-      name: 'dns-udp-size',
-      valuePlaceholder: 'bytes',
-      description:
-        'the largest DNS response over UDP, for clients that accept it, such as HAProxy (default 1232)',
-    },
-    {
-      name: 'table',
-      valuePlaceholder: 'file',
-      description:
-        'the file that caches the services, for starting while the cluster is unreachable; use one per cluster (default gateway-table in $STATE_DIRECTORY, $XDG_STATE_HOME/doozer or ~/.local/state/doozer)',
-    },
-    {
-      name: 'domain',
-      valuePlaceholder: 'name',
-      description: 'the domain in service names, NAME.service.DOMAIN (default doozer)',
-    },
-    adminFlag,
-  ],
+  flags: flagTable,
   summary: 'route HTTP requests and DNS queries to services by name',
   examples: ['doozer gateway --listen 127.0.0.1:8080'],
   help: `Tracks the instances of all services, and keeps serving while the cluster is unreachable. It runs until SIGTERM or
@@ -87,20 +97,20 @@ private addresses. In a forwarded request the proxy and every address in its hea
 TCP load balancer or NAT, where all clients look private, use --implicit none.`,
   run: async ({ addHint, connectOptions, flags, terminal }) => {
     const { startGateway } = await import('../../agent/gateway/index.ts');
-    const adminAddress = lastGiven(flags, 'admin') ?? '127.0.0.1:8047';
+    const adminAddress = flags.admin ?? '127.0.0.1:8047';
     const running = await startGateway({
       cluster: { ...(await connectOptions()), addHint },
-      httpAddresses: allGiven(flags, 'l'),
+      httpAddresses: flags.l,
       tls: parseTlsFlags(flags),
-      trustedProxies: allGiven(flags, 'trust'),
-      implicitRouteClients: allGiven(flags, 'implicit'),
-      accessLog: lastGiven(flags, 'access-log'),
-      dnsAddresses: allGiven(flags, 'dns'),
+      trustedProxies: flags.trust,
+      implicitRouteClients: flags.implicit,
+      accessLog: flags['access-log'],
+      dnsAddresses: flags.dns,
       dnsDatagramBytes: parseDatagramBytes(flags),
-      tableFile: lastGiven(flags, 'table') ?? defaultTableFile(terminal.env),
+      tableFile: flags.table ?? defaultTableFile(terminal.env),
       adminAddress,
-      allowsAdminPortFallback: lastGiven(flags, 'admin') === null,
-      domain: parseDomain(lastGiven(flags, 'domain') ?? 'doozer'),
+      allowsAdminPortFallback: flags.admin === null,
+      domain: parseDomain(flags.domain ?? 'doozer'),
       logFormat: process.stderr.isTTY ? 'pretty' : 'json',
     }).catch((error: unknown) => {
       // Report a bad address or certificate like any other command-line error.
@@ -116,11 +126,10 @@ TCP load balancer or NAT, where all clients look private, use --implicit none.`,
     await running.stop();
     return status.done;
   },
-};
+});
 
-function parseTlsFlags(flags: CommandContext['flags']) {
-  const addresses = allGiven(flags, 'tls');
-  const [certFiles, keyFiles] = [allGiven(flags, 'tlscert'), allGiven(flags, 'tlskey')];
+function parseTlsFlags(flags: Context['flags']) {
+  const { tls: addresses, tlscert: certFiles, tlskey: keyFiles } = flags;
   if (addresses.length + certFiles.length + keyFiles.length === 0) return null;
   const [first, ...others] = certFiles.map((certFile, i) => ({
     certFile,
@@ -138,10 +147,10 @@ function parseTlsFlags(flags: CommandContext['flags']) {
   return { addresses, certificates: [first, ...others] as const };
 }
 
-function parseDatagramBytes(flags: CommandContext['flags']): number {
-  const text = lastGiven(flags, 'dns-udp-size');
+function parseDatagramBytes(flags: Context['flags']): number {
+  const text = flags['dns-udp-size'];
   if (text === null) return limits.dnsDatagramBytes;
-  if (lastGiven(flags, 'dns') === null) {
+  if (flags.dns.length === 0) {
     throw new CliError(
       'Error: --dns-udp-size needs --dns, such as --dns 127.0.0.1:8053',
       status.usage,

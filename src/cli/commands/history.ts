@@ -1,7 +1,7 @@
 import type { Event } from '../../client/index.ts';
 import { formatOfDocument, outlineDifferences } from '../../core/documents/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import { allGiven, lastGiven } from '../arguments/flags.ts';
+import type { Flag } from '../arguments/flags.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { atFlag } from '../arguments/shared-flags.ts';
 import { readVersionNotes, type VersionNote } from '../config/history.ts';
@@ -17,26 +17,31 @@ import {
   readChangesBefore,
   watchFromOldest,
 } from '../retained-history.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 import { parseTimeOption } from '../times/time-option.ts';
 import { printPastFiles } from './history-at.ts';
 
-export const history: Subcommand = {
+const flagTable = [
+  atFlag,
+  {
+    name: 'by',
+    valuePlaceholder: 'name',
+    isRepeatable: true,
+    description: 'show only changes by the client with this name or address; may be repeated',
+  },
+  {
+    name: 'since',
+    valuePlaceholder: 'time',
+    description: 'show only changes since this time: 1h, 17:29, yesterday, or "2026-12-01 10:00"',
+  },
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const history = defineCommand({
   name: 'history',
   argumentNames: ['path'],
-  flags: [
-    atFlag,
-    {
-      name: 'by',
-      valuePlaceholder: 'name',
-      description: 'show only changes by the client with this name or address; may be repeated',
-    },
-    {
-      name: 'since',
-      valuePlaceholder: 'time',
-      description: 'show only changes since this time: 1h, 17:29, yesterday, or "2026-12-01 10:00"',
-    },
-  ],
+  flags: flagTable,
   summary: 'show who changed what, and when',
   help: `Prints every retained change at or below <path>, oldest first, with its time, revision, operation and client. <path> may
 also be a glob, as in "doozer history '/config/*'". If it is a configuration document, a terminal also shows the changed
@@ -58,7 +63,7 @@ ${byHelp}`,
   run: async (context, [given = '']) => {
     const { connect, isJson, printNotice, print } = context;
     const path = checkPathArgument(given);
-    const at = lastGiven(context.flags, 'at');
+    const { at } = context.flags;
     if (at !== null) return printPastFiles(context, path, at);
     const createFilter = parseFilterFlags(context);
     const matchesFilter = createFilter();
@@ -116,15 +121,14 @@ ${byHelp}`,
       );
     return status.done;
   },
-};
+});
 
 /** Reads --by and --since. The result creates a filter for one series of changes, oldest first. */
 function parseFilterFlags({
   flags,
   printNotice,
-}: CommandContext): () => (event: Pick<Event, 'by'>) => boolean {
-  const names = allGiven(flags, 'by');
-  const since = lastGiven(flags, 'since');
+}: Context): () => (event: Pick<Event, 'by'>) => boolean {
+  const { by: names, since } = flags;
   const sinceMs = since === null ? 0 : parseSince(since, printNotice);
   return () => {
     // The cluster's own changes have no timestamp, so they count as being as recent as the change

@@ -1,12 +1,11 @@
 import { limits } from '../../base/index.ts';
 import { formatOfDocument } from '../../core/documents/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
-import { messageFlag } from '../arguments/shared-flags.ts';
 import { beginChange } from '../begin-change.ts';
 import { warnIfRejected } from '../config/programs.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { DeletionGuard } from '../files/deletion-guard.ts';
+import { importFlags } from '../files/import-flags.ts';
 import { readInput } from '../files/import-input.ts';
 import {
   describeChange,
@@ -26,64 +25,16 @@ import { CliError, status } from '../output/cli-error.ts';
 import { maskBodies } from '../output/masked-bodies.ts';
 import { formatNames } from '../output/name-list.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
 /** After this many lines of output, the undo command has probably scrolled out of sight. */
 const screenLines = 20;
 
-export const importTree: Subcommand = {
+export const importTree = defineCommand({
   name: 'import',
   outlivesReader: () => true,
   argumentNames: ['path', '[file]'],
-  flags: [
-    {
-      name: 'format',
-      valuePlaceholder: 'format',
-      description:
-        "json, yaml, toml, env or properties (default: by the file's name, or else its first line)",
-    },
-    {
-      name: 'document',
-      valuePlaceholder: 'number',
-      description:
-        'import this document of a YAML or properties file that has several, counting from 1',
-    },
-    {
-      name: 'escape-keys',
-      valuePlaceholder: null,
-      description:
-        'store each key as one name, with =XX for "/", "=" and the bytes that a name cannot contain',
-    },
-    {
-      name: 'nest',
-      valuePlaceholder: null,
-      description: 'append the keys of a Consul export to <path> even if they all start with it',
-    },
-    {
-      name: 'directory-value',
-      valuePlaceholder: 'name',
-      description:
-        'if a key has both a value and keys below it, store the value in a file of this name in its directory',
-    },
-    {
-      name: 'dry-run',
-      valuePlaceholder: null,
-      description: 'print the changes as a diff that hides likely secrets, and write nothing',
-    },
-    {
-      name: 'prune',
-      valuePlaceholder: null,
-      description:
-        'delete the files below <path> that are not in the input, unless they have a lease',
-    },
-    {
-      name: 'yes',
-      aliases: ['y'],
-      valuePlaceholder: null,
-      description: 'do not ask for confirmation, and accept a suspicious path or input',
-    },
-    messageFlag,
-  ],
+  flags: importFlags,
   summary: 'write the keys of a JSON, YAML, TOML, .env or properties file to a directory',
   help: `Reads the local <file>, or standard input, and writes each of its values to a file below the directory <path>. Objects
 become directories, and so do lists, with the names 0, 1 and so on. A list replaces the previous list, but files whose
@@ -119,7 +70,7 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
     }
     const path = parsePathArgument(given);
     rejectClusterPath(path);
-    const [isDryRun, prunes] = [isFlagOn(flags, 'dry-run'), isFlagOn(flags, 'prune')];
+    const [isDryRun, prunes] = [flags['dry-run'], flags.prune];
     const prompt = file === '-' ? terminal.findTtyPrompt?.() : undefined;
     const guard = prunes && !isDryRun ? new DeletionGuard(context, given, { prompt }) : null;
     const contents = await readInput(context, file, path);
@@ -161,7 +112,7 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
     const suspicion = findSuspicion(contents, path, deletedPaths, kept === 0);
     if (suspicion !== null) {
       const lost = overwrittenPaths.length + deletedPaths.length;
-      if (lost > 0 && !isDryRun && !isFlagOn(flags, 'yes')) {
+      if (lost > 0 && !isDryRun && !flags.yes) {
         throw new CliError(
           `Error: the input ${suspicion}; nothing was written. To delete or overwrite ${formatFileCount(lost)} anyway, add --yes`,
         );
@@ -190,7 +141,7 @@ nothing. Exit status 1 if another client writes an affected file meanwhile.`,
       changes.map((change) => change.path),
     );
   },
-};
+});
 
 /** A key such as "message" is suspicious only if the import `keepsNothing` of the directory. */
 function findSuspicion(

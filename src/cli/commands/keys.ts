@@ -2,53 +2,57 @@ import { keyForms, limits, truncateForMessage } from '../../base/index.ts';
 import type { Client, WalkedFile } from '../../client/index.ts';
 import { heldKeysFile, keysDirectory } from '../../core/paths/index.ts';
 import { parseKeySpace, peekNextKey, remainingKeys } from '../../protocol/index.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import type { Flag } from '../arguments/flags.ts';
+import { parseWholeFlag } from '../arguments/numbers.ts';
 import { startFlag } from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { type Json, jsonLine } from '../output/output.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
 /** The number of keys that are buffered for one write. */
 const linesPerWrite = 10_000;
 
-export const keys: Subcommand = {
+const flagTable = [
+  {
+    name: 'n',
+    aliases: ['count'],
+    valuePlaceholder: 'count',
+    description: 'how many keys to take (default 1)',
+    parse: parseWholeFlag,
+  },
+  {
+    name: 'form',
+    valuePlaceholder: 'form',
+    description: 'the key format of a new key space: uuid, number or short (default uuid)',
+  },
+  { ...startFlag, parse: parseWholeFlag },
+  {
+    name: 'skip',
+    valuePlaceholder: 'number',
+    description: 'for the "short" format, how many keys to skip after a restore (default 10000)',
+    parse: parseWholeFlag,
+  },
+  {
+    name: 'begin',
+    valuePlaceholder: 'number',
+    description:
+      'where the key space resumes: the next key for the "short" format, or the next epoch for "number"',
+    parse: parseWholeFlag,
+  },
+  {
+    name: 'status',
+    valuePlaceholder: null,
+    description: 'print the state of the key space instead of taking keys',
+  },
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const keys = defineCommand({
   name: 'keys',
   argumentNames: ['[space]'],
-  flags: [
-    {
-      name: 'n',
-      aliases: ['count'],
-      valuePlaceholder: 'count',
-      description: 'how many keys to take (default 1)',
-      validate: numberValidator('n'),
-    },
-    {
-      name: 'form',
-      valuePlaceholder: 'form',
-      description: 'the key format of a new key space: uuid, number or short (default uuid)',
-    },
-    { ...startFlag, validate: numberValidator('start') },
-    {
-      name: 'skip',
-      valuePlaceholder: 'number',
-      description: 'for the "short" format, how many keys to skip after a restore (default 10000)',
-      validate: numberValidator('skip'),
-    },
-    {
-      name: 'begin',
-      valuePlaceholder: 'number',
-      description:
-        'where the key space resumes: the next key for the "short" format, or the next epoch for "number"',
-      validate: numberValidator('begin'),
-    },
-    {
-      name: 'status',
-      valuePlaceholder: null,
-      description: 'print the state of the key space instead of taking keys',
-    },
-  ],
+  flags: flagTable,
   summary: 'generate unique keys',
   help: `Prints the next key of a space, or with --count several keys, one per line. No key is issued twice, even after failures and
 restores from a backup. Servers that start from disk images repeat numbers, unless their backup store responds in time.
@@ -68,16 +72,15 @@ no keys until an operator sets where it resumes:
 
 With --json: {"keys": [KEY, ...]}; with --status, {"space", "form", "sets", "next", "left", "held"} for each space.`,
   run: async (context, [space]) => {
-    const { flags } = context;
-    if (space === undefined || isFlagOn(flags, 'status')) return print(context, space);
-    const [begin, count] = [getNumberFlag(flags, 'begin'), getNumberFlag(flags, 'n')];
+    if (space === undefined || context.flags.status) return print(context, space);
+    const { begin, n: count } = context.flags;
     const { keysPerSetMax: max } = limits;
     if (count !== null && (count < 1 || count > max)) {
       const hint = count < 1 ? '' : '; for more, run the command several times';
       throw new CliError(`Error: --count must be from 1 to ${max}, not ${count}${hint}`);
     }
     const client = await context.connect();
-    const from = client.keys(space, parseSpaceOptions(flags));
+    const from = client.keys(space, parseSpaceOptions(context.flags));
     if (begin !== null) {
       await from.begin(begin);
       if (count === null) {
@@ -92,11 +95,10 @@ With --json: {"keys": [KEY, ...]}; with --status, {"space", "form", "sets", "nex
     }
     return status.done;
   },
-};
+});
 
-function parseSpaceOptions(flags: CommandContext['flags']) {
-  const text = lastGiven(flags, 'form');
-  const [skip, start] = [getNumberFlag(flags, 'skip'), getNumberFlag(flags, 'start')];
+function parseSpaceOptions(flags: Context['flags']) {
+  const { form: text, skip, start } = flags;
   const form = keyForms.find((known) => known === text);
   if (text !== null && form === undefined) {
     throw new CliError(

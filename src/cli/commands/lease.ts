@@ -2,15 +2,15 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
-import { type Flag, lastGiven, spellFlag } from '../arguments/flags.ts';
+import { lastGiven, spellFlag } from '../arguments/flags.ts';
 import { parseLeaseId } from '../arguments/numbers.ts';
-import { filterFlags } from '../leases/filter.ts';
+import { type LeaseContext, leaseFlags } from '../leases/flags.ts';
 import { listLeases } from '../leases/list.ts';
 import { revokeOne, revokeSelected } from '../leases/revoke.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { statusOfSignal } from '../process/child.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand, type Subcommand } from '../subcommand.ts';
 
 /**
  * The number of keep-alives sent per lease length, so that the lease survives two late ones in a
@@ -20,7 +20,7 @@ const keepAlivesPerLength = 3;
 /** The delay before retrying a keep-alive that failed. */
 const retryDelayMs = 200;
 
-type LeaseAction = Subcommand['run'];
+type LeaseAction = Subcommand<unknown, LeaseContext>['run'];
 
 const actions: Readonly<Record<string, LeaseAction>> = {
   grant: async ({ connect, print }, [, word = '']) => {
@@ -51,29 +51,14 @@ const etcdActions: ReadonlyMap<string, string> = new Map([
   ['timetolive', 'show'],
 ]);
 
-const flags: readonly Flag[] = [
-  ...filterFlags,
-  {
-    name: 'summary',
-    valuePlaceholder: null,
-    description: 'list: print only the number of leases per client',
-  },
-  {
-    name: 'yes',
-    aliases: ['y'],
-    valuePlaceholder: null,
-    description: 'revoke: do not ask for confirmation',
-  },
-];
-
 const usage = 'grant <length> | keep <id> | list | revoke [id] | show <id>';
 
-export const lease: Subcommand = {
+export const lease = defineCommand({
   name: 'lease',
   argumentNames: ['act', '[word]'],
   choicesByArgument: { act: Object.keys(actions) },
   usage,
-  flags,
+  flags: leaseFlags,
   summary: 'grant, keep alive, list, revoke or show leases',
   help: `Files that were written with a lease (with put --lease, or in a transaction) are deleted when the lease ends,
 either because it was revoked or because no keep-alive arrived within its length.
@@ -118,7 +103,7 @@ The exit status is 1 if the lease does not exist. With --json, grant prints {"le
       const use = `doozer lease [options] ${usage}`;
       throw new CliError(`doozer: wrong number of arguments; use: ${use}`, status.usage);
     }
-    for (const { name } of hasWord ? flags : []) {
+    for (const { name } of hasWord ? leaseFlags : []) {
       if (lastGiven(context.flags, name) === null) continue;
       context.printNotice(
         `doozer: ${spellFlag(name)} has no effect on lease ${act} with an argument`,
@@ -126,7 +111,7 @@ The exit status is 1 if the lease does not exist. With --json, grant prints {"le
     }
     return run(context, words);
   },
-};
+});
 
 /** Sends keep-alives until a signal arrives or the lease ends. */
 async function keepAlive({ connect, terminal }: CommandContext, id: number): Promise<number> {

@@ -1,5 +1,4 @@
-import { durationValidator, getDurationFlag } from '../arguments/durations.ts';
-import { isFlagOn } from '../arguments/flags.ts';
+import { getDurationFlag, parseDurationOption } from '../arguments/durations.ts';
 import { graceFlag, lengthFlag, timeoutFlag } from '../arguments/shared-flags.ts';
 import {
   describeThisProcess,
@@ -7,12 +6,12 @@ import {
   resolveHoldDirectory,
   runWithHold,
 } from '../process/hold.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
 /** The default `--timeout` with `--try`. */
 const tryTimeoutMs = 30_000;
 
-export const lock: Subcommand = {
+export const lock = defineCommand({
   name: 'lock',
   argumentNames: ['name', 'program...'],
   takesProgram: true,
@@ -28,7 +27,11 @@ export const lock: Subcommand = {
       name: 'min-hold',
       valuePlaceholder: 'duration',
       description: 'hold the lock for at least this long, even if the program exits sooner',
-      validate: durationValidator('min-hold'),
+      // `run` rejects a negative time, after it has checked the name.
+      parse: (text, spelling) => {
+        parseDurationOption(text, spelling);
+        return text;
+      },
     },
     timeoutFlag,
     lengthFlag,
@@ -60,18 +63,20 @@ The program's environment contains:
 ${holdHelp}`,
   run: (context, [name = '', ...words]) => {
     const directory = resolveHoldDirectory(name, '/lock');
-    const isTry = isFlagOn(context.flags, 'try');
     const minHoldMs = getDurationFlag(context.flags, 'min-hold', { minMs: 0 }) ?? 0;
     // A cron job must not start hours late, when an outage ends.
-    const timeoutMs = context.timeoutMs || (isTry ? tryTimeoutMs : 0);
+    const timeoutMs = context.timeoutMs || (context.flags.try ? tryTimeoutMs : 0);
     return runWithHold({ ...context, timeoutMs }, words, {
       subcommand: 'lock',
       lockDescription: `lock "${directory}"`,
       envPrefix: 'DOOZER_LOCK',
       acquire: (client, options) =>
-        client[isTry ? 'tryLock' : 'lock'](directory, { ...options, body: describeThisProcess() }),
+        client[context.flags.try ? 'tryLock' : 'lock'](directory, {
+          ...options,
+          body: describeThisProcess(),
+        }),
       release: (held) => held.release(),
       minHoldMs,
     });
   },
-};
+});

@@ -2,8 +2,7 @@
 
 import type { Client, FileStat } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { directoryPrefix, formatFileCount } from '../files/listing.ts';
@@ -11,7 +10,7 @@ import { describeMissingPath } from '../files/missing-path.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
 import { byHelp } from '../output/records.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
 /** The number of entries whose metadata is requested concurrently. */
 const concurrentStatsMax = 64;
@@ -19,7 +18,7 @@ const concurrentStatsMax = 64;
 type DirectoryEntry = { readonly name: string; readonly path: string; readonly stat: FileStat };
 type TreeAtRevision = { readonly client: Client; readonly revision: number };
 
-export const ls: Subcommand = {
+export const ls = defineCommand({
   name: 'ls',
   argumentNames: ['[path]'],
   flags: [
@@ -40,18 +39,17 @@ ${byHelp}`,
   examples: ['doozer ls /config', 'doozer ls -l /config'],
   run: (context, [path = '/']) =>
     printListing(context, path, async function* (snapshot, top) {
-      const isLong = isFlagOn(context.flags, 'long');
       for await (const entry of top.stat.kind === 'file'
         ? [top]
         : readDirectory(snapshot, top.path)) {
         yield context.isJson
           ? formatJson(entry)
-          : `${isLong ? formatLong(entry) : formatName(entry)}\n`;
+          : `${context.flags.long ? formatLong(entry) : formatName(entry)}\n`;
       }
     }),
-};
+});
 
-export const tree: Subcommand = {
+export const tree = defineCommand({
   name: 'tree',
   argumentNames: ['[path]'],
   flags: [
@@ -60,7 +58,7 @@ export const tree: Subcommand = {
       aliases: ['L'],
       valuePlaceholder: 'count',
       description: 'show only this many levels',
-      validate: numberValidator('depth'),
+      parse: parseWholeFlag,
     },
   ],
   summary: 'draw a directory tree',
@@ -72,14 +70,14 @@ export const tree: Subcommand = {
       const { flags, isJson } = context;
       yield isJson ? formatJson(top) : `${top.path}\n`;
       let files = top.stat.kind === 'file' ? 1 : 0;
-      const depth = getNumberFlag(flags, 'depth') ?? Number.POSITIVE_INFINITY;
+      const depth = flags.depth ?? Number.POSITIVE_INFINITY;
       for await (const [branch, entry] of walkBranches(snapshot, top, '', depth)) {
         if (entry.stat.kind === 'file') files++;
         yield isJson ? formatJson(entry) : `${branch}${formatName(entry)}\n`;
       }
       if (!isJson) yield `\n${formatFileCount(files)}\n`;
     }),
-};
+});
 
 async function printListing(
   context: CommandContext,

@@ -1,16 +1,15 @@
 import { utf8 } from '../../base/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
 import { parseLeaseLength } from '../arguments/durations.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parseFileArgument } from '../arguments/path-argument.ts';
 import { leaseFlag, messageFlag } from '../arguments/shared-flags.ts';
 import { warnIfRejected } from '../config/programs.ts';
 import { readLocalFile } from '../files/input.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
-export const put: Subcommand = {
+export const put = defineCommand({
   name: 'put',
   argumentNames: ['path', '[value]'],
   usage: '<path> [value | @file | -]',
@@ -20,7 +19,7 @@ export const put: Subcommand = {
       valuePlaceholder: 'rev',
       description:
         'write only if the file was last written at this revision; 0 means that it must not exist',
-      validate: numberValidator('if-revision'),
+      parse: parseWholeFlag,
     },
     {
       name: 'if-absent',
@@ -51,12 +50,8 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
     'doozer put /maintenance on --ttl 10m',
   ],
   run: async (context, [given = '', value]) => {
-    const { flags } = context;
     const path = parseFileArgument(given);
-    const isAbsent = isFlagOn(flags, 'if-absent');
-    const expected = getNumberFlag(flags, 'if-revision');
-    const lease = getNumberFlag(flags, 'lease');
-    const ttl = lastGiven(flags, 'ttl');
+    const { 'if-absent': isAbsent, 'if-revision': expected, lease, ttl } = context.flags;
     if (isAbsent && expected !== null) throw conflict('--if-absent', '--if-revision');
     if (ttl !== null && lease !== null) throw conflict('--ttl', '--lease');
     const ttlMs = ttl === null ? null : parseLeaseLength(ttl, '--ttl');
@@ -71,7 +66,7 @@ Prints the new revision. With --json: {"path": PATH, "revision": REV}. Exit stat
     await context.print(`${revision}\n`, { path, revision });
     await warnIfRejected(context, [path]);
   },
-};
+});
 
 const conflict = (one: string, other: string): CliError =>
   new CliError(`doozer: ${one} and ${other} cannot be combined`, status.usage);

@@ -3,8 +3,7 @@
 import type { FileContent } from '../../client/index.ts';
 import { formatWrittenBy, writtenByField } from '../../protocol/native/index.ts';
 import type { Flag } from '../arguments/flags.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { parseWholeFlag } from '../arguments/numbers.ts';
 import {
   isAbsolutePath,
   parsePathArgument,
@@ -20,20 +19,20 @@ import { CliError, status } from '../output/cli-error.ts';
 import { withErrorPath } from '../output/errors.ts';
 import { bytesField, jsonLine } from '../output/output.ts';
 import { byHelp } from '../output/records.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand, type Subcommand } from '../subcommand.ts';
 
-const atRevisionFlag: Flag = {
+const atRevisionFlag = {
   name: 'rev',
   aliases: ['revision'],
   valuePlaceholder: 'rev',
   description: 'read the files as they were at this revision',
-  validate: numberValidator('rev'),
-};
+  parse: parseWholeFlag,
+} as const satisfies Flag;
 
 const fileJsonHelp = `With --json, each line is {"path": PATH, "revision": REV, "created": REV, "lease": ID, "body": TEXT}. A body that is not
 UTF-8 is in "bodyBase64" instead.`;
 
-export const cat: Subcommand = {
+export const cat = defineCommand({
   name: 'cat',
   argumentNames: ['path', '[more...]'],
   usage: '<path>...',
@@ -63,22 +62,24 @@ ${byHelp}`,
     }
     return exit;
   },
-};
+});
 
-export const get: Subcommand = {
+const getFlags = [
+  prefixFlag,
+  { name: 'keys-only', valuePlaceholder: null, description: 'print only the paths' },
+  {
+    name: 'print-value-only',
+    valuePlaceholder: null,
+    description: 'with --prefix, print only the bodies',
+  },
+  atRevisionFlag,
+] as const satisfies Flag[];
+
+export const get = defineCommand({
   name: 'get',
   argumentNames: ['path', '[more...]'],
   usage: '<path>...',
-  flags: [
-    prefixFlag,
-    { name: 'keys-only', valuePlaceholder: null, description: 'print only the paths' },
-    {
-      name: 'print-value-only',
-      valuePlaceholder: null,
-      description: 'with --prefix, print only the bodies',
-    },
-    atRevisionFlag,
-  ],
+  flags: getFlags,
   summary: 'print files, or all files with a prefix, ignoring missing ones',
   help: `Prints the body of the file at <path>, byte for byte, and nothing else. A missing file prints nothing.
 
@@ -93,28 +94,28 @@ ${byHelp}`,
   examples: ['doozer get --prefix /config/', 'doozer get --prefix /config/ --keys-only'],
   run: async (context, paths) => {
     const { flags, isJson, print, terminal } = context;
-    if (isFlagOn(flags, 'prefix')) {
+    if (flags.prefix) {
       await writeBuffered(terminal, formatPrefixes(context, paths.map(parsePrefixArgument)));
       return;
     }
     for (const path of paths) warnIfInvalidPath(context, path);
     for await (const [path, file] of readFiles(context, paths)) {
       if (file === null) await warnIfEtcdKey(context, path);
-      const plain = file && (isFlagOn(flags, 'keys-only') ? `${path}\n` : file.body);
+      const plain = file && (flags['keys-only'] ? `${path}\n` : file.body);
       if (isJson || plain?.length) await print(plain ?? '', fileToJson(path, file));
     }
   },
-};
+});
 
 const newline = Buffer.from('\n');
 
 /** Reads several paths at one revision, so that the output is a consistent snapshot. */
 async function* readFiles(
-  { connect, flags }: CommandContext,
+  { connect, flags }: CommandContext<[typeof atRevisionFlag]>,
   paths: readonly string[],
 ): AsyncGenerator<readonly [string, FileContent | null]> {
   const client = await connect();
-  const revision = getNumberFlag(flags, 'rev') || (paths.length === 1 ? null : await client.rev());
+  const revision = flags.rev || (paths.length === 1 ? null : await client.rev());
   for (const path of paths) {
     const read = isAbsolutePath(path)
       ? client.get(path, revision === null ? {} : { revision })
@@ -127,19 +128,19 @@ async function* readFiles(
 }
 
 async function* formatPrefixes(
-  context: CommandContext,
+  context: CommandContext<typeof getFlags>,
   prefixes: readonly string[],
 ): AsyncGenerator<string | Uint8Array> {
   const { connect, flags, isJson } = context;
   const client = await connect();
-  const revision = getNumberFlag(flags, 'rev') || (await client.rev());
+  const revision = flags.rev || (await client.rev());
   for (const prefix of prefixes) {
     let isEmpty = true;
     for await (const file of walkPrefix(client, prefix, { revision })) {
       isEmpty = false;
       if (isJson) yield jsonLine(fileToJson(file.path, file));
-      if (!isJson && !isFlagOn(flags, 'print-value-only')) yield `${file.path}\n`;
-      if (!isJson && !isFlagOn(flags, 'keys-only')) yield* [file.body, newline];
+      if (!isJson && !flags['print-value-only']) yield `${file.path}\n`;
+      if (!isJson && !flags['keys-only']) yield* [file.body, newline];
     }
     if (isEmpty) await warnIfEtcdKey(context, prefix);
   }

@@ -1,5 +1,4 @@
 import { checkFlags, parseChecks } from '../arguments/check-options.ts';
-import { allGiven, lastGiven } from '../arguments/flags.ts';
 import { parseInstanceFlags, withUsageErrors } from '../arguments/instance.ts';
 import {
   advertiseFlag,
@@ -10,9 +9,9 @@ import {
   tagFlag,
 } from '../arguments/shared-flags.ts';
 import { status } from '../output/cli-error.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
-export const register: Subcommand = {
+export const register = defineCommand({
   name: 'register',
   argumentNames: ['service', 'address'],
   flags: [lengthFlag, ...checkFlags, advertiseFlag, idFlag, tagFlag, portFlag, metaFlag],
@@ -40,19 +39,14 @@ again at each check.`,
     // Imported lazily, like all networking code.
     const registrar = await import('../../agent/registration/index.ts');
     const plan = await withUsageErrors(async () => {
-      const given = lastGiven(context.flags, 'advertise');
+      const given = context.flags.advertise;
       const checkAddress = registrar.parseServiceAddress(address, given !== null);
       const advertisedAddress =
         given === null ? checkAddress : registrar.parseAdvertisedAddress(given, checkAddress);
       // As in 0.2.0, --alive is accepted and ignored.
       const checkOptions = context.flags.given.filter(([name]) => name !== 'alive');
       const { check } = await parseChecks({ given: checkOptions }, 'tcp', '.');
-      const instance = parseInstanceFlags(
-        context,
-        service,
-        advertisedAddress,
-        allGiven(context.flags, 'port'),
-      );
+      const instance = parseInstanceFlags(context, service, advertisedAddress, context.flags.port);
       return {
         service,
         checkAddress,
@@ -76,4 +70,4 @@ again at each check.`,
     }
     return status.done;
   },
-};
+});

@@ -1,7 +1,6 @@
 import { limits } from '../../base/index.ts';
 import type { ChangeSize } from '../../client/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { getNumberFlag, numberValidator } from '../arguments/numbers.ts';
+import { parseWholeFlag } from '../arguments/numbers.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { messageFlag } from '../arguments/shared-flags.ts';
 import { warnIfRejected } from '../config/programs.ts';
@@ -11,10 +10,10 @@ import { listFiles, rejectClusterPath } from '../files/listing.ts';
 import { describeMissingPath, warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { rethrowWithUnknownEffect } from '../output/errors.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 import { statIfAllowed } from './write.ts';
 
-export const rm: Subcommand = {
+export const rm = defineCommand({
   name: 'rm',
   outlivesReader: () => true,
   argumentNames: ['path', '[more...]'],
@@ -42,7 +41,7 @@ export const rm: Subcommand = {
       name: 'if-revision',
       valuePlaceholder: 'rev',
       description: 'delete one file only if it was last written at this revision',
-      validate: numberValidator('if-revision'),
+      parse: parseWholeFlag,
     },
     messageFlag,
   ],
@@ -59,15 +58,14 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
   examples: ['doozer rm /config/colour', 'doozer rm -r /config/old'],
   run: async (context, given) => {
     const paths = given.map(parsePathArgument);
-    const ifRevision = getNumberFlag(context.flags, 'if-revision');
-    const isRecursive = isFlagOn(context.flags, 'recursive');
+    const { 'if-revision': ifRevision, recursive: isRecursive } = context.flags;
     if (ifRevision !== null && (isRecursive || paths.length > 1)) {
       throw new CliError('doozer: --if-revision takes one file, and no --recursive', status.usage);
     }
     if (isRecursive) for (const path of paths) rejectClusterPath(path);
     const guards = isRecursive ? given.map((text) => new DeletionGuard(context, text)) : [];
     await requireUndo(context, paths, guards);
-    const isForced = context.isForced || isFlagOn(context.flags, 'yes');
+    const isForced = context.isForced || context.flags.yes;
     let worst: number = status.done;
     let hasDeleted = false;
     for (const [index, path] of paths.entries()) {
@@ -87,7 +85,7 @@ With --json, prints {"path": PATH, "deleted": COUNT, "changed": [PATH...]} for e
     if (hasDeleted) await warnIfRejected(context, paths);
     return worst;
   },
-};
+});
 
 /** Checks all paths before the first deletion. Their files must fit into the history together. */
 async function requireUndo(

@@ -27,17 +27,16 @@ import {
   serviceDirectory,
   wildcardLabel,
 } from '../../core/services/index.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { messageFlag, tagFlag } from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
 /** The maximum number of attempts when other clients change the same host's routes concurrently. */
 const attemptsMax = 20;
 
-export const route: Subcommand = {
+export const route = defineCommand({
   name: 'route',
   argumentNames: ['[host/path]', '[service]'],
   flags: [
@@ -80,16 +79,16 @@ Without arguments, lists all routes. With --json, each line is {"host", "path", 
   run: async (context, [hostAndPath, service]) => {
     if (hostAndPath === undefined) return print(context);
     const { host, prefix } = parseHostAndPath(hostAndPath);
-    const isRemoval = isFlagOn(context.flags, 'remove');
-    const target = isRemoval ? null : parseTarget(service, lastGiven(context.flags, 'tag'));
-    const to = target && createRoute(prefix, target, (option) => isFlagOn(context.flags, option));
+    const isRemoval = context.flags.remove;
+    const target = isRemoval ? null : parseTarget(service, context.flags.tag.at(-1) ?? null);
+    const to = target && createRoute(prefix, target, (option) => context.flags[option]);
     if (to?.strip === '/') {
       throw new CliError(
         'Error: --strip needs a path prefix, as in shop.example/api',
         status.usage,
       );
     }
-    if (isRemoval && routeOptions.some((option) => isFlagOn(context.flags, option))) {
+    if (isRemoval && routeOptions.some((option) => context.flags[option])) {
       throw new CliError(
         'Error: --remove removes the whole route; to drop an option, set the route again without it',
         status.usage,
@@ -116,7 +115,7 @@ Without arguments, lists all routes. With --json, each line is {"host", "path", 
     }
     return status.done;
   },
-};
+});
 
 function formatTarget(to: Route): string {
   const tag = to.tag === null ? [] : [`(${escapeControls(to.tag)})`];

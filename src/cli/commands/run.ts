@@ -12,19 +12,6 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
-import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
-import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
-import {
-  advertiseFlag,
-  backupKeyFlag,
-  graceFlag,
-  idFlag,
-  lengthFlag,
-  metaFlag,
-  portFlag,
-  startFlag,
-  tagFlag,
-} from '../arguments/shared-flags.ts';
 import { formatTable } from '../operators/table.ts';
 import { formatTitledRows } from '../operators/wrap-text.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -42,6 +29,7 @@ import {
 } from '../run/cluster-state.ts';
 import { createVariableSource } from '../run/env-from.ts';
 import { parseEnvOption, warnAboutNodeOptions } from '../run/env-option.ts';
+import { type RunContext, runFlags } from '../run/flags.ts';
 import { parseDataOptions, parseUnsavedWait } from '../run/kept.ts';
 import { forgetRun, printLogs, signalProgram } from '../run/manage.ts';
 import { parseRunAction } from '../run/options.ts';
@@ -52,154 +40,14 @@ import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
 import { parseStopTimes, sendRunRequest } from '../run/stop.ts';
 import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
 import { runUsageError } from '../run/usage-error.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
-export const run: Subcommand = {
+export const run = defineCommand({
   name: 'run',
   argumentNames: ['[name]', '[program...]'],
   usage: '[name] [-- program [args]]',
   takesProgram: true,
-  flags: [
-    lengthFlag,
-    graceFlag,
-    backupKeyFlag,
-    startFlag,
-    ...checkFlags,
-    ...aliveFlags,
-    {
-      name: 'watchdog',
-      valuePlaceholder: 'duration',
-      description:
-        'restart the program if it does not touch the file $DOOZER_ALIVE within this time',
-    },
-    advertiseFlag,
-    idFlag,
-    tagFlag,
-    portFlag,
-    metaFlag,
-    {
-      name: 'local',
-      valuePlaceholder: null,
-      description: 'supervise the program on this machine only, without a cluster',
-    },
-    {
-      name: 'one',
-      valuePlaceholder: null,
-      description:
-        'run the program on only one of the machines that run this command, with the others on standby',
-    },
-    { name: 'stop', valuePlaceholder: null, description: 'stop the program without restarting it' },
-    { name: 'restart', valuePlaceholder: null, description: 'stop the program and start it again' },
-    { name: 'logs', valuePlaceholder: null, description: "print the program's recent output" },
-    {
-      name: 'follow',
-      aliases: ['f'],
-      valuePlaceholder: null,
-      description: 'with --logs, also print new output until the run stops',
-    },
-    {
-      name: 'signal',
-      valuePlaceholder: 'name',
-      description: "send a signal, such as HUP, to the program's main process on this machine",
-    },
-    {
-      name: 'forget',
-      valuePlaceholder: null,
-      description: 'delete the state and the output of a stopped run',
-    },
-    {
-      name: 'force',
-      valuePlaceholder: null,
-      description:
-        'with --forget, proceed even if data may be unsaved; with --stop, let a standby start even if the final save fails',
-    },
-    {
-      name: 'env',
-      valuePlaceholder: 'name=value',
-      description:
-        'set an environment variable for the program, but not for the supervisor; overrides --env-from, and may be repeated',
-    },
-    {
-      name: 'env-from',
-      valuePlaceholder: 'path',
-      description:
-        'pass the files below this directory in the cluster as environment variables, and restart the program when they change; may be repeated',
-    },
-    {
-      name: 'env-allow',
-      valuePlaceholder: 'name',
-      description: 'let --env-from set a protected variable, such as NODE_OPTIONS; may be repeated',
-    },
-    {
-      name: 'unit',
-      valuePlaceholder: null,
-      description: 'print a systemd unit that runs this command at boot',
-    },
-    {
-      name: 'stop-signal',
-      valuePlaceholder: 'name',
-      description:
-        'the signal that asks the main process to exit, such as INT or QUIT (default TERM)',
-    },
-    {
-      name: 'stop-time',
-      valuePlaceholder: 'duration',
-      description: 'how long a stop may take, including retries of the final save (default 90s)',
-    },
-    {
-      name: 'keep',
-      valuePlaceholder: 'dir=store',
-      description:
-        'a data directory that follows the program between machines, and the store that it is saved to; may be repeated',
-    },
-    {
-      name: 'from',
-      valuePlaceholder: 'dir=store',
-      description:
-        'start an additional instance with a copy of the data that --keep has saved; its changes are not saved',
-    },
-    {
-      name: 'exclude',
-      valuePlaceholder: 'path',
-      description:
-        'a file or directory inside the --keep directory that is not saved; may be repeated',
-    },
-    {
-      name: 'choose',
-      valuePlaceholder: 'choice',
-      description:
-        'if the run is waiting for a decision, which data to use for its --keep directory: consistent, newest, local or store',
-    },
-    {
-      name: 'unsaved-wait',
-      valuePlaceholder: 'duration',
-      description:
-        'with --one, how long to wait for a machine that could not save its changes, before starting without them (default: until a choice is made)',
-    },
-    {
-      name: 'before-save',
-      valuePlaceholder: 'command',
-      description:
-        'a command that prepares the --keep directory for copying while the program runs; without it, the program is paused briefly',
-    },
-    {
-      name: 'save',
-      valuePlaceholder: 'command',
-      description: 'instead of --keep, a command that saves the data every minute and after a stop',
-    },
-    {
-      name: 'load',
-      valuePlaceholder: 'command',
-      description:
-        'a command that loads the data saved by --save if another machine ran the program last; needs --one',
-    },
-    {
-      name: 'state',
-      valuePlaceholder: 'folder',
-      description:
-        'the directory for the state of runs on this machine (default ~/.local/state/doozer)',
-    },
-  ],
+  flags: runFlags,
   summary: 'supervise a program',
   help: `Supervises a program under a name:
 
@@ -279,7 +127,7 @@ prints {"name", "record", "program", "keepers", "stopped", "isDiskFull", "kept",
   run: async (context, [name, ...words]) => {
     const { flags } = context;
     const runs = await import('../../agent/supervisor/index.ts');
-    const state = resolve(lastGiven(flags, 'state') ?? runs.stateDirectory(context.terminal.env));
+    const state = resolve(flags.state ?? runs.stateDirectory(context.terminal.env));
     const action = parseRunAction(flags);
     const signal = parseSignal(flags);
     if (name === undefined && action === 'look') return list(context, state);
@@ -307,7 +155,7 @@ prints {"name", "record", "program", "keepers", "stopped", "isDiskFull", "kept",
     }
     if (action === 'choose') {
       if (words.length > 0) throw runUsageError('--choose takes the name of a run, and no program');
-      return chooseDataVersion(context, folder, lastGiven(flags, 'choose') ?? '');
+      return chooseDataVersion(context, folder, flags.choose ?? '');
     }
     if (order === null && (action === 'start' || words.length > 0)) {
       return start(context, folder, words);
@@ -332,28 +180,20 @@ prints {"name", "record", "program", "keepers", "stopped", "isDiskFull", "kept",
     if (signal !== null) return signalProgram(context, view, signal);
     return show(context, folder, view, others);
   },
-};
+});
 
 /** The cluster settings of a `--local` run. */
 const localOnly = { serviceAddress: null, connectToCluster: null, env: {} };
 
 const usageExample = 'doozer run --local NAME -- PROGRAM';
 
-async function start(
-  context: CommandContext,
-  runDirectory: RunDirectory,
-  words: readonly string[],
-) {
+async function start(context: RunContext, runDirectory: RunDirectory, words: readonly string[]) {
   const { flags, terminal } = context;
   const [separator, ...program] = words;
   const [file] = program;
   if (separator !== '--' || file === undefined) {
     const typed = separator === undefined || separator === '--' ? 'PROGRAM' : words.join(' ');
-    const how = isFlagOn(flags, 'local')
-      ? '--local '
-      : isFlagOn(flags, 'one')
-        ? '--one '
-        : '--port 8080 ';
+    const how = flags.local ? '--local ' : flags.one ? '--one ' : '--port 8080 ';
     throw runUsageError(
       `missing "--" and program; for example: doozer run ${how}${runDirectory.name} -- ${truncateForMessage(typed)}`,
     );
@@ -362,9 +202,7 @@ async function start(
   const { graceMs: stopGraceMs } = times;
   const stopSignal = parseStopSignal(flags);
   const programEnv = parseEnvOption(context);
-  const cluster = isFlagOn(flags, 'local')
-    ? localOnly
-    : await createClusterPlan(context, runDirectory, times);
+  const cluster = flags.local ? localOnly : await createClusterPlan(context, runDirectory, times);
   const cwd = getWorkingDirectory(terminal.env);
   const checks = await createChecks(flags, cluster.serviceAddress, cwd);
   const variables = await createVariableSource(context, runDirectory.name, times.stopMs);
@@ -381,8 +219,8 @@ async function start(
   } = await import('../../agent/supervisor/index.ts');
   if (!isSuccessor()) {
     checkProgram(file, programEnv['PATH'] ?? terminal.env['PATH'], cwd);
-    if (isFlagOn(flags, 'unit')) return printUnit(context, runDirectory, cwd, times.stopMs);
-    if (isFlagOn(flags, 'one')) await checkCluster(context);
+    if (flags.unit) return printUnit(context, runDirectory, cwd, times.stopMs);
+    if (flags.one) await checkCluster(context);
   }
   const restartCommand = [process.execPath, ...process.execArgv, ...process.argv.slice(1)];
   createStateDirectory(runDirectory);
@@ -441,7 +279,7 @@ async function start(
 }
 
 async function printUnit(
-  context: CommandContext,
+  context: RunContext,
   folder: RunDirectory,
   cwd: string,
   stopTimeoutMs: number,
@@ -461,7 +299,7 @@ async function printUnit(
       'doozer: the unit contains a secret, and units are world-readable; use chmod 0600, or move the variables to an EnvironmentFile= and headers to --check-header @FILE',
     );
   }
-  const stores = [...allGiven(context.flags, 'keep'), ...allGiven(context.flags, 'from')];
+  const stores = [...context.flags.keep, ...context.flags.from];
   const missing = stores.some((store) => store.includes('=s3:')) ? omittedVariables({ env }) : [];
   if (missing.length > 0) {
     const hint =
@@ -570,7 +408,7 @@ async function showRemoteRun(
 
 /** Restarts the program on all machines, one at a time. */
 async function restartEverywhere(
-  context: CommandContext,
+  context: RunContext,
   name: string,
   others: ClusterRunState,
 ): Promise<number> {

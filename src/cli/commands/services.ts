@@ -15,30 +15,33 @@ import {
   weightFile,
   weightMax,
 } from '../../core/services/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
+import type { Flag } from '../arguments/flags.ts';
 import { adminFlag } from '../arguments/shared-flags.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 
 /** The timeout for fetching a gateway's service table. */
 const gatewayTimeoutMs = 5000;
 
 type Services = ReadonlyMap<string, readonly ListedInstance[]>;
 
-export const services: Subcommand = {
+const flagTable = [
+  adminFlag,
+  {
+    name: 'weight',
+    valuePlaceholder: 'number',
+    description: "the instance's share of requests, from 0 (none) to 1000; instances start at 100",
+  },
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const services = defineCommand({
   name: 'services',
   argumentNames: ['[service]', '[instance]'],
-  flags: [
-    adminFlag,
-    {
-      name: 'weight',
-      valuePlaceholder: 'number',
-      description:
-        "the instance's share of requests, from 0 (none) to 1000; instances start at 100",
-    },
-  ],
+  flags: flagTable,
   summary: 'print services and their instances',
   help: `Lists all services, with the unhealthy ones last. With <service>, lists its instances with their address, state and time
 in that state.
@@ -63,26 +66,23 @@ Exit status 1 if the service or instance does not exist.`,
       if (reason !== null)
         throw new CliError(`Error: invalid name "${truncateForMessage(name ?? '')}": ${reason}`);
     }
-    const weight = lastGiven(context.flags, 'weight');
+    const { weight } = context.flags;
     if (weight !== null) return setWeight(context, weight, service, instance);
     const all = await loadServices(context, service);
     if (service === undefined) return printAll(context, all);
     return printOne(context, service, selectInstances(all, service, instance), all);
   },
-};
+});
 
 /**
  * Reads the services from the cluster, or from the local gateway if the cluster does not respond.
  */
-async function loadServices(
-  context: CommandContext,
-  service: string | undefined,
-): Promise<Services> {
+async function loadServices(context: Context, service: string | undefined): Promise<Services> {
   try {
     return await readServices(await context.connect(), service);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.retry === 'never') throw error;
-    const admin = lastGiven(context.flags, 'admin') ?? '127.0.0.1:8047';
+    const admin = context.flags.admin ?? '127.0.0.1:8047';
     const answer = await fetchGatewayTable(admin);
     if (answer === null) throw error;
     const age = answer.ageMs === null ? 'before it started' : `${formatElapsed(answer.ageMs)} ago`;

@@ -5,9 +5,9 @@ import { messageFlag } from '../arguments/shared-flags.ts';
 import { parseTransaction } from '../arguments/txn-text.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { bytesField, type Json, jsonLine } from '../output/output.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
-export const txn: Subcommand = {
+export const txn = defineCommand({
   name: 'txn',
   argumentNames: [],
   flags: [messageFlag],
@@ -60,7 +60,7 @@ get adds "body", or "bodyBase64" if the body is not UTF-8.
     if (lines.length > 0) await terminal.write(lines.join(''));
     return decision.succeeded ? status.done : status.not;
   },
-};
+});
 
 function decodeInput(bytes: Uint8Array): string {
   const text = decodeText(bytes);

@@ -1,71 +1,11 @@
-import { backupKeyFlag, messageFlag } from '../arguments/shared-flags.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
+import { undoFlags } from '../undo/flags.ts';
 
-export const undo: Subcommand = {
+export const undo = defineCommand({
   name: 'undo',
   outlivesReader: () => true,
   argumentNames: ['[path...]'],
-  flags: [
-    {
-      name: 'to',
-      valuePlaceholder: 'when',
-      description:
-        'the state to return to: "10 minutes ago", "2026-12-01 10:00", a revision, or etcd:REVISION',
-    },
-    {
-      name: 'change',
-      valuePlaceholder: 'id',
-      description: 'undo only this change, such as 41:0a1b2c3d or 42-57',
-    },
-    {
-      name: 'last',
-      valuePlaceholder: null,
-      description: 'undo your latest command that is not undone yet',
-    },
-    {
-      name: 'force',
-      valuePlaceholder: null,
-      description: 'also restore the files that were changed again later',
-    },
-    {
-      name: 'deleted',
-      valuePlaceholder: null,
-      description: 'only restore deleted files, and leave all existing ones alone',
-    },
-    {
-      name: 'etcd-prefix',
-      valuePlaceholder: 'prefix',
-      description: 'select the etcd keys that start with this text; may be repeated',
-    },
-    {
-      name: 'kubernetes-namespace',
-      valuePlaceholder: 'name',
-      description: 'select a Kubernetes namespace and all objects in it; may be repeated',
-    },
-    {
-      name: 'skip-controller-check',
-      valuePlaceholder: null,
-      description: 'restore Kubernetes objects even if kube-controller-manager has not restarted',
-    },
-    {
-      name: 'dry-run',
-      valuePlaceholder: null,
-      description: 'print the whole plan, and write nothing',
-    },
-    {
-      name: 'yes',
-      aliases: ['y'],
-      valuePlaceholder: null,
-      description: 'do not ask for confirmation',
-    },
-    {
-      name: 'backup',
-      valuePlaceholder: 'store',
-      description: "the backup to read if the history is too short (default the node's own)",
-    },
-    { ...backupKeyFlag, description: 'the key that encrypts the backup' },
-    messageFlag,
-  ],
+  flags: undoFlags,
   summary: 'return files or etcd keys to an earlier state',
   help: `Undoes changes to the files at and below each <path>, which may also be a glob. The rest of the cluster is not affected.
 
@@ -99,4 +39,4 @@ that both writes and deletes is preceded by a line, with "part": true, for its d
     'doozer undo --etcd-prefix /app/ --to etcd:1200 --dry-run',
   ],
   run: async (context, paths) => (await import('../undo/run.ts')).runUndo(context, paths),
-};
+});

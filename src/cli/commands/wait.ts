@@ -5,9 +5,9 @@ import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError } from '../output/cli-error.ts';
 import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
 
-export const wait: Subcommand = {
+export const wait = defineCommand({
   name: 'wait',
   argumentNames: ['glob'],
   flags: [revisionFlag, timeoutFlag],
@@ -42,4 +42,4 @@ ${globAndRecordHelp}`,
       throw new CliError(`Error: wait timeout: ${what} within ${durationText(timeoutMs)}`);
     }
   },
-};
+});

@@ -2,7 +2,7 @@ import { ClusterError, limits } from '../../base/index.ts';
 import { type Client, type Event, oldestRevision } from '../../client/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
 import { type DurationRule, getDurationFlag } from '../arguments/durations.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import type { Flag } from '../arguments/flags.ts';
 import {
   parsePrefixArgument,
   warnIfDirectory,
@@ -16,7 +16,7 @@ import { formatRecord, globAndRecordHelp, recordJson } from '../output/records.t
 import { type ChildProgram, statusOfSignal } from '../process/child.ts';
 import type { TerminatingSignal } from '../process/signals.ts';
 import { reconnectHelp, withReachabilityReports } from '../reachable.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand } from '../subcommand.ts';
 import { burstDelaysMax, lastOfEachBurst } from '../watch-bursts.ts';
 
 const debounceRule: DurationRule = {
@@ -25,31 +25,34 @@ const debounceRule: DurationRule = {
   toError: (problem) => new CliError(`doozer: ${problem}`, status.usage),
 };
 
-export const watch: Subcommand = {
+const flagTable = [
+  revisionFlag,
+  prefixFlag,
+  {
+    name: 'initial',
+    valuePlaceholder: null,
+    description: 'also run the program once at the start',
+  },
+  {
+    name: 'per-transaction',
+    valuePlaceholder: null,
+    description: 'run the program once for a transaction or import, with its last change',
+  },
+  {
+    name: 'debounce',
+    valuePlaceholder: 'duration',
+    description: 'run the program once per burst of changes, when none has followed for this time',
+  },
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const watch = defineCommand({
   name: 'watch',
   argumentNames: ['glob', '[program...]'],
   takesProgram: true,
   usage: '<glob> [-- <program> [args]]',
-  flags: [
-    revisionFlag,
-    prefixFlag,
-    {
-      name: 'initial',
-      valuePlaceholder: null,
-      description: 'also run the program once at the start',
-    },
-    {
-      name: 'per-transaction',
-      valuePlaceholder: null,
-      description: 'run the program once for a transaction or import, with its last change',
-    },
-    {
-      name: 'debounce',
-      valuePlaceholder: 'duration',
-      description:
-        'run the program once per burst of changes, when none has followed for this time',
-    },
-  ],
+  flags: flagTable,
   summary: 'print changes as they happen, or run a program for each',
   help: `Prints a record for every change to a file that matches <glob>, from the current revision until it is interrupted.
 If the connected node fails, the command continues on another one without missing or repeating a record.
@@ -88,13 +91,12 @@ ${globAndRecordHelp}`,
     }
     const hasProgram = program.length > 0;
     const { debounceMs, isInitial, isPerTransaction } = parseProgramFlags(flags, hasProgram);
-    const isPrefix = isFlagOn(flags, 'prefix');
-    const glob = isPrefix ? `${parsePrefixArgument(given)}**` : given;
+    const glob = flags.prefix ? `${parsePrefixArgument(given)}**` : given;
     warnIfRelative({ printNotice }, glob);
     const client = await connect();
     const signal = terminal.interrupted;
     // The change at the current revision has already happened. Only the plain form repeats it.
-    const from = revision ?? (await client.rev()) + (isPrefix || hasProgram ? 1 : 0);
+    const from = revision ?? (await client.rev()) + (flags.prefix || hasProgram ? 1 : 0);
     if (!hasProgram) await warnIfDirectory(context, client, glob, signal);
     await warnIfEtcdKey(context, glob);
     let last: number | null = null;
@@ -131,19 +133,19 @@ ${globAndRecordHelp}`,
       throw error;
     }
   },
-};
+});
 
 function parseProgramFlags(
-  flags: CommandContext['flags'],
+  flags: Context['flags'],
   hasProgram: boolean,
 ): {
   readonly debounceMs: number | null;
   readonly isInitial: boolean;
   readonly isPerTransaction: boolean;
 } {
-  const isInitial = isFlagOn(flags, 'initial');
-  const isDebounced = lastGiven(flags, 'debounce') !== null;
-  const isPerTransaction = isDebounced || isFlagOn(flags, 'per-transaction');
+  const isInitial = flags.initial;
+  const isDebounced = flags.debounce !== null;
+  const isPerTransaction = isDebounced || flags['per-transaction'];
   if (!hasProgram && (isInitial || isPerTransaction)) {
     const name = isInitial ? 'initial' : isDebounced ? 'debounce' : 'per-transaction';
     const line = `doozer: --${name} needs a program: doozer watch GLOB -- PROGRAM`;

@@ -3,16 +3,15 @@
 import { ClusterError, limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
-import { getNumberFlag, parseRevisionArgument } from '../arguments/numbers.ts';
+import { parseRevisionArgument } from '../arguments/numbers.ts';
 import { checkPathArgument } from '../arguments/path-argument.ts';
 import { leaseFlag, messageFlag, prefixFlag, yesFlag } from '../arguments/shared-flags.ts';
 import { deletePrefix, deleteTree } from '../files/delete-tree.ts';
 import { warnIfEtcdKey } from '../files/missing-path.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../subcommand.ts';
+import { type CommandContext, defineCommand, type Subcommand } from '../subcommand.ts';
 
-export const add: Subcommand = {
+export const add = defineCommand({
   name: 'add',
   argumentNames: ['path'],
   flags: [leaseFlag, messageFlag],
@@ -24,9 +23,9 @@ the file exists. A body of more than 1 MiB is rejected before anything is sent.
 With --lease, the file is deleted when that lease ends.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
   run: (context, [path = '']) => write(context, path, 0),
-};
+});
 
-export const set: Subcommand = {
+export const set = defineCommand({
   name: 'set',
   argumentNames: ['path', 'rev'],
   flags: [leaseFlag, messageFlag],
@@ -43,18 +42,17 @@ A body of more than 1 MiB is rejected before anything is sent.
 With --lease, the file is deleted when that lease ends.
 Prints the new revision. With --json: {"path": PATH, "revision": REV}.`,
   run: async (context, [path = '', rev = '']) => write(context, path, parseRevisionArgument(rev)),
-};
+});
 
 /** Writes standard input to the file at `path`. */
 async function write(
-  { connect, flags, printNotice, print, terminal }: CommandContext,
+  { connect, flags: { lease }, printNotice, print, terminal }: CommandContext<[typeof leaseFlag]>,
   path: string,
   guard: number,
 ): Promise<undefined> {
   checkPathArgument(path);
   const client = await connect();
   const body = await terminal.readInput(valueBytesMaxAt(path));
-  const lease = getNumberFlag(flags, 'lease');
   const warning = body.length === 0 ? await checkEmptyBody(client, path, guard) : null;
   const revision = await client.set(path, body, guard, lease === null ? {} : { lease });
   if (warning !== null) printNotice(warning);
@@ -89,7 +87,7 @@ export const statIfAllowed = (client: Client, path: string) =>
     throw error;
   });
 
-export const del: Subcommand = {
+export const del = defineCommand({
   name: 'del',
   outlivesReader: () => true,
   argumentNames: ['path', '[rev]'],
@@ -119,11 +117,11 @@ terminal. In a script, only the prefix "/" needs --yes. Both options print the c
 
 With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "changed": [PATH...]}.`,
   run: async (context, [path = '', rev = null]) => {
-    if (isFlagOn(context.flags, 'prefix')) {
+    if (context.flags.prefix) {
       if (rev === null) return deletePrefix(context, path);
       throw new CliError('doozer: --prefix takes no revision', status.usage);
     }
-    if (isFlagOn(context.flags, 'recursive')) {
+    if (context.flags.recursive) {
       return deleteTree(context, path, rev === null ? -1 : parseRevisionArgument(rev));
     }
     if (rev === null) {
@@ -139,9 +137,9 @@ With --json, --recursive and --prefix print {"path": PATH, "deleted": COUNT, "ch
     await client.delete(path, guard);
     return status.done;
   },
-};
+});
 
-export const touch: Subcommand = {
+export const touch = defineCommand({
   name: 'touch',
   argumentNames: ['path'],
   flags: [messageFlag],
@@ -154,7 +152,7 @@ Fails with REV_MISMATCH and exit status 1 if another client writes the file at t
     const file = await client.get(path);
     await client.set(path, file?.body ?? new Uint8Array(0), file?.revision ?? 0);
   },
-};
+});
 
 export const nop: Subcommand = {
   name: 'nop',

@@ -5,14 +5,14 @@ import { readInput } from '../files/import-input.ts';
 import { readLocalFile } from '../files/input.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import { applyToDirectory, rejectForgottenName } from './directory.ts';
 import { toStoredBody } from './encoding.ts';
+import type { ConfigContext } from './flags.ts';
 import { parseBody, updateDocument } from './stored-document.ts';
 import { findTarget } from './target.ts';
 
 export async function applyFile(
-  context: CommandContext,
+  context: ConfigContext,
   [given = '', file = '-']: readonly string[],
 ): Promise<number> {
   if (

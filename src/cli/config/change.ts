@@ -12,10 +12,10 @@ import {
   describeUnread,
   findObjection,
 } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { ConfigContext } from './flags.ts';
 import {
   type Confirmation,
   confirm,
@@ -48,13 +48,13 @@ const forcedOfferMs = 200;
 
 /** Makes the change that `plan` returns, and starts again if another client writes first. Returns the exit status. */
 export async function makeChange(
-  context: CommandContext,
+  context: ConfigContext,
   path: string,
   plan: () => Promise<ConfigChange>,
 ): Promise<number> {
   const waitMs = getWaitMs(context);
-  const isDryRun = isFlagOn(context.flags, 'dry-run');
-  const isOfferMoot = context.isForced && !isDryRun && getProgramsMin(context) === 0;
+  const isOfferMoot =
+    context.isForced && !context.flags['dry-run'] && getProgramsMin(context) === 0;
   const offerMs = isOfferMoot ? Math.min(waitMs, forcedOfferMs) : waitMs;
   for (let attempt = 0; attempt < limits.documentWriteAttemptsMax; attempt++) {
     const change = await plan();
@@ -75,14 +75,14 @@ export async function makeChange(
       return status.not;
     }
     const isOverridden =
-      context.isForced || (isFlagOn(context.flags, 'ignore-silent') && !hasRejection(offered));
+      context.isForced || (context.flags['ignore-silent'] && !hasRejection(offered));
     const objection = isOverridden ? null : findObjection(offered);
     if (write === null) {
       const exitStatus = await reportUse(context, outcome, { ...offered, gone: [] });
       return objection === null ? exitStatus : status.not;
     }
     if (objection !== null) return refuse(context, outcome, objection, offered);
-    if (isDryRun) return reportDryRun(context, outcome, offered);
+    if (context.flags['dry-run']) return reportDryRun(context, outcome, offered);
     const revision = await write().catch((error: unknown) => {
       if (error instanceof ClusterError && error.code === 'ERR_REV_MISMATCH') return null;
       throw error;

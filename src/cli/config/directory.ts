@@ -10,7 +10,6 @@ import {
   type SettingKey,
 } from '../../core/documents/index.ts';
 import { parsePath, pathSyntaxHint } from '../../core/paths/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
 import { beginChange } from '../begin-change.ts';
 import { type ImportChange, planImport, toStep } from '../files/import-plan.ts';
 import { directoryPrefix, rejectClusterPath } from '../files/listing.ts';
@@ -20,6 +19,7 @@ import { CliError, status } from '../output/cli-error.ts';
 import { formatNames } from '../output/name-list.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { type ConfigChange, makeChange } from './change.ts';
+import type { ConfigContext } from './flags.ts';
 import {
   describeNewSetting,
   type FoundSetting,
@@ -99,13 +99,13 @@ function describeBlanks(changes: readonly FileChange[]): string[] {
 }
 
 export async function toConfigChange(
-  context: CommandContext,
+  context: ConfigContext,
   directory: string,
   changes: readonly FileChange[],
   warnings: readonly string[],
 ): Promise<ConfigChange> {
-  for (const name of ['if-revision', 'type']) {
-    if (lastGiven(context.flags, name) !== null)
+  for (const name of ['if-revision', 'type'] as const) {
+    if (context.flags[name] !== null)
       throw new CliError(
         `doozer: --${name} needs a document, and ${directory} is a directory`,
         status.usage,
@@ -182,7 +182,7 @@ function removeItem(files: readonly WalkedFile[], list: string, index: number): 
 
 /** Sets a file to `text`, or removes a file or a subdirectory for `null`. */
 export function setInDirectory(
-  context: CommandContext,
+  context: ConfigContext,
   directory: string,
   setting: string,
   text: string | null,
@@ -250,7 +250,7 @@ function checkSettable(path: string, { missing, value }: FoundSetting): void {
 
 /** Writes what `doozer import` would, if that is one transaction. */
 export function applyToDirectory(
-  context: CommandContext,
+  context: ConfigContext,
   directory: string,
   contents: DocumentContents,
 ): Promise<number> {

@@ -11,20 +11,19 @@ import {
   listSurveyFindings,
 } from '../../protocol/native/index.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
-import { getNumberFlag } from '../arguments/numbers.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { ConfigContext } from './flags.ts';
 
-export const getWaitMs = ({ flags }: CommandContext): number =>
+export const getWaitMs = ({ flags }: ConfigContext): number =>
   Math.ceil(
     getDurationFlag(flags, 'wait', { minMs: 1, maxMs: limits.configSurveyMsMax }) ??
       limits.configSurveyMs,
   );
 
-export const getProgramsMin = ({ flags }: CommandContext): number =>
-  getNumberFlag(flags, 'min-programs') ?? 0;
+export const getProgramsMin = ({ flags }: ConfigContext): number => flags['min-programs'] ?? 0;
 
 /** Returns why a survey does not satisfy --min-programs, or `null`. */
-export function findShortage(context: CommandContext, { programs }: ConfigSurvey): string | null {
+export function findShortage(context: ConfigContext, { programs }: ConfigSurvey): string | null {
   const count = programs.filter(({ verdict }) => verdict !== 'silent').length;
   const min = getProgramsMin(context);
   return count < min

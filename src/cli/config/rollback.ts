@@ -1,10 +1,11 @@
 // `doozer config rollback`: finds the earlier state as `doozer undo` does, and writes it as a checked change.
 import { DocumentError } from '../../core/documents/index.ts';
 import { describeGaps, skipReasons } from '../../core/undo/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
+import { readFlags } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
+import { undoFlags } from '../undo/flags.ts';
 import { CommandPlan } from '../undo/plan.ts';
 import { parseToRequest, type UndoRequest } from '../undo/request.ts';
 import { beginUndo } from '../undo/run.ts';
@@ -14,14 +15,15 @@ import { checkArguments } from '../undo/unmatched-arguments.ts';
 import { describeMassDeletion } from '../undo/warnings.ts';
 import { type ConfigChange, makeChange } from './change.ts';
 import { toConfigChange } from './directory.ts';
+import type { ConfigContext } from './flags.ts';
 import { parseBody, planDocumentUpdate, requireValid } from './stored-document.ts';
 import { type DocumentName, findTarget } from './target.ts';
 
 export async function rollBack(
-  context: CommandContext,
+  context: ConfigContext,
   [given = '']: readonly string[],
 ): Promise<number> {
-  const to = lastGiven(context.flags, 'to');
+  const { to } = context.flags;
   if (to === null)
     throw new CliError(
       'doozer: rollback needs --to, with a time such as 1h or a revision from "doozer history"',
@@ -29,13 +31,14 @@ export async function rollBack(
     );
   const target = await findTarget(context, given);
   const { path } = target;
-  const selection = parseSelection(context, [path]);
+  const undo = { ...context, flags: readFlags(undoFlags, context.flags) };
+  const selection = parseSelection(undo, [path]);
   const request = parseToRequest(context, selection, to);
   const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
   return makeChange(context, path, async () => {
     const plan = new CommandPlan(await BodyStore.open(context.terminal), selection, options);
     try {
-      const { revision } = await fillPlan(context, request, plan);
+      const { revision } = await fillPlan(undo, request, plan);
       await checkArguments(context, request, plan);
       if (plan.gapsEndRevision > 0)
         context.printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
@@ -45,7 +48,7 @@ export async function rollBack(
           `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
         );
       if (target.format === null) await checkDirectoryPlan(context, given, request, plan);
-      await beginUndo(context, request, revision, plan);
+      await beginUndo(undo, request, revision, plan);
       return await (target.format === null
         ? planDirectory(context, path, plan)
         : planDocument(context, target, plan, revision));
@@ -74,7 +77,7 @@ async function checkDirectoryPlan(
 }
 
 async function planDocument(
-  context: CommandContext,
+  context: ConfigContext,
   name: DocumentName,
   { bodies, changes }: CommandPlan,
   revision: number,
@@ -99,7 +102,7 @@ async function planDocument(
 }
 
 async function planDirectory(
-  context: CommandContext,
+  context: ConfigContext,
   directory: string,
   plan: CommandPlan,
 ): Promise<ConfigChange> {

@@ -6,13 +6,13 @@ import {
   parseDocument,
 } from '../../core/documents/index.ts';
 import { valueBytesMaxAt } from '../../core/paths/index.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { setInDirectory } from './directory.ts';
 import { type Edit, EditError, editDocument } from './edit/edit-document.ts';
 import { encodeEdit } from './encoding.ts';
+import type { ConfigContext } from './flags.ts';
 import { describeType, findModel, parseNewValue, type ValueType, valueTypes } from './new-value.ts';
 import {
   describeNewSetting,
@@ -28,11 +28,11 @@ import { type DocumentName, findTarget } from './target.ts';
 type PlannedEdit = { readonly edit: Edit; readonly warnings: readonly string[] };
 
 export async function setSetting(
-  context: CommandContext,
+  context: ConfigContext,
   [given = '', setting = '', argument]: readonly string[],
 ): Promise<number> {
-  const type = parseValueType(lastGiven(context.flags, 'type'));
-  if (isFlagOn(context.flags, 'remove') !== (argument === undefined)) {
+  const type = parseValueType(context.flags.type);
+  if (context.flags.remove !== (argument === undefined)) {
     throw new CliError(
       argument === undefined
         ? "doozer: the value is missing; use: doozer config set <path> <setting> <value>, with '' for an empty one, or --remove"

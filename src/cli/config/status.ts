@@ -3,7 +3,7 @@ import { parsePathArgument } from '../arguments/path-argument.ts';
 import { directoryPrefix } from '../files/listing.ts';
 import { formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { ConfigContext } from './flags.ts';
 import {
   findShortage,
   getWaitMs,
@@ -24,7 +24,7 @@ function describeState(program: ConfigProgram): string {
 }
 
 export async function showStatus(
-  context: CommandContext,
+  context: ConfigContext,
   [given = '/']: readonly string[],
 ): Promise<number> {
   const path = parsePathArgument(given);

@@ -8,10 +8,10 @@ import {
   listDifferences,
   parseDocument,
 } from '../../core/documents/index.ts';
-import { getNumberFlag } from '../arguments/numbers.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { type ConfigChange, makeChange } from './change.ts';
+import type { ConfigContext } from './flags.ts';
 import type { DocumentName } from './target.ts';
 
 /** Returns the value of `body`, or the mistake in it. */
@@ -63,19 +63,19 @@ type CreateVersion = (stored: StoredDocument | null) => NextVersion | Promise<Ne
 
 /** Writes what `create` makes of the stored document. Returns the exit status. */
 export const updateDocument = (
-  context: CommandContext,
+  context: ConfigContext,
   name: DocumentName,
   create: CreateVersion,
 ): Promise<number> =>
   makeChange(context, name.path, () => planDocumentUpdate(context, name, create));
 
 export async function planDocumentUpdate(
-  context: CommandContext,
+  context: ConfigContext,
   name: DocumentName,
   create: CreateVersion,
 ): Promise<ConfigChange> {
   const { path } = name;
-  const expected = getNumberFlag(context.flags, 'if-revision');
+  const expected = context.flags['if-revision'];
   const stored = await readStored(context, name);
   const revision = stored?.revision ?? 0;
   if (expected !== null && expected !== revision) {

@@ -1,7 +1,7 @@
 // `doozerd check` and `doozerd new-epoch`, which operate on the data directory of a stopped node.
 import { ClusterError, formatByteSize, formatEpoch, formatShellCommand } from '../../base/index.ts';
 import type { DataDirReport, EpochPlan, MemberProbe } from '../../server/daemon/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
+import { type Flag, isFlagOn, readFlags } from '../arguments/flags.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import { CliError } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
@@ -34,33 +34,34 @@ export const checkCommand: CommandSpec = {
   settingNames: [],
 };
 
+const newEpochFlags = [
+  {
+    name: 'yes',
+    valuePlaceholder: null,
+    description: 'start the new epoch instead of only showing the plan',
+  },
+  {
+    name: 'backup',
+    valuePlaceholder: 'store',
+    description: 'the backup store of the cluster, if it has one',
+  },
+  {
+    name: 'force',
+    valuePlaceholder: null,
+    description: 'proceed even if the backup has other writes, and supersede any running cluster',
+  },
+  {
+    name: 'copy',
+    valuePlaceholder: null,
+    description: 'start an independent cluster with a new id, without using the backup',
+  },
+] as const satisfies Flag[];
+
 export const newEpochCommand: CommandSpec = {
   name: 'new-epoch',
   usage: 'new-epoch [--yes] [--backup STORE [--backup-key FILE] [--force] | --copy] DIR',
   description: 'Makes a stopped node the only voter of a new epoch of its cluster.',
-  flags: [
-    {
-      name: 'yes',
-      valuePlaceholder: null,
-      description: 'start the new epoch instead of only showing the plan',
-    },
-    {
-      name: 'backup',
-      valuePlaceholder: 'store',
-      description: 'the backup store of the cluster, if it has one',
-    },
-    {
-      name: 'force',
-      valuePlaceholder: null,
-      description: 'proceed even if the backup has other writes, and supersede any running cluster',
-    },
-    {
-      name: 'copy',
-      valuePlaceholder: null,
-      description: 'start an independent cluster with a new id, without using the backup',
-    },
-    ...recoveryFlags,
-  ],
+  flags: [...newEpochFlags, ...recoveryFlags],
   settingNames: recoverySettings,
 };
 
@@ -108,7 +109,7 @@ async function startNewEpoch(
   terminal: Terminal,
 ): Promise<void> {
   const [url, keyFile] = [settingValue(settings, 'backup'), settingValue(settings, 'backup-key')];
-  const [isCopy, isForced] = [isFlagOn(flags, 'copy'), isFlagOn(flags, 'force')];
+  const { copy: isCopy, force: isForced, yes: isConfirmed } = readFlags(newEpochFlags, flags);
   if (isCopy && isForced)
     throw commandUsageError(
       newEpochCommand,
@@ -119,7 +120,6 @@ async function startNewEpoch(
     throw new CliError(`doozerd: ${option} needs --backup`, checkStatus.unusable);
   }
   const { newEpoch } = await import('../../server/daemon/index.ts');
-  const isConfirmed = isFlagOn(flags, 'yes');
   const { plan, otherMembers } = await newEpoch(dataDirectory, {
     isConfirmed,
     ...((isCopy || isForced) && { mode: isCopy ? 'copy' : 'forced' }),
@@ -131,7 +131,7 @@ async function startNewEpoch(
   const repeated = flags.given.flatMap(([name, value]) =>
     ['yes', 'help', 'data-dir', 'copy', 'force'].includes(name) ? [] : [`--${name}`, value],
   );
-  const modes = ['copy', 'force'].flatMap((name) => (isFlagOn(flags, name) ? [`--${name}`] : []));
+  const modes = isCopy ? ['--copy'] : isForced ? ['--force'] : [];
   const words = ['doozerd', 'new-epoch', '--yes', ...modes, ...repeated, dataDirectory];
   const isRefused =
     !isForced && otherMembers.some(({ responderDescription }) => responderDescription !== null);

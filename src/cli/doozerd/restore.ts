@@ -5,7 +5,7 @@ import { listReachableAddresses } from '../../io/system/index.ts';
 import { nodeOptions } from '../../server/daemon/config/index.ts';
 import type { RestoreSummary } from '../../server/daemon/index.ts';
 import type { Flag } from '../arguments/flags.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { readFlags } from '../arguments/flags.ts';
 import { parseRestorePoint, throttleProgress } from '../backup/restore-point.ts';
 import { describeHeldSpaces } from '../held-keys.ts';
 import type { CliError } from '../output/cli-error.ts';
@@ -21,7 +21,7 @@ import {
 } from './command.ts';
 import { describeSetting, type Settings, settingValue } from './setting.ts';
 
-const flagTable: readonly Flag[] = [
+const flagTable = [
   {
     name: 'from',
     valuePlaceholder: 'store',
@@ -55,14 +55,13 @@ const flagTable: readonly Flag[] = [
     valuePlaceholder: 'addr',
     description: 'the address that the node will listen on',
   },
-  ...recoveryFlags,
-];
+] as const satisfies Flag[];
 
 export const restoreCommand: CommandSpec = {
   name: 'restore',
   usage: 'restore DIR --from STORE --cluster NAME [--at TIME | --at REVISION] [--replace]',
   description: 'Creates a data directory from a backup.',
-  flags: flagTable,
+  flags: [...flagTable, ...recoveryFlags],
   settingNames: ['cluster', 'listen', 'advertise', ...recoverySettings],
 };
 const usageError = (reason: string): CliError => commandUsageError(restoreCommand, reason);
@@ -72,14 +71,14 @@ export async function runRestore(words: readonly string[], terminal: Terminal): 
   const line = await parseCommand(restoreCommand, words, terminal);
   if (line === null) return 0;
   const { dataDirectory, flags, settings } = line;
-  const url = lastGiven(flags, 'from') ?? settingValue(settings, 'backup');
+  const { at, force: isForced, from, replace: replacesCluster } = readFlags(flagTable, flags);
+  const url = from ?? settingValue(settings, 'backup');
   const cluster = settingValue(settings, 'cluster');
   if (!url || !cluster) throw usageError('--from and --cluster are required');
-  const [replacesCluster, isForced] = [isFlagOn(flags, 'replace'), isFlagOn(flags, 'force')];
   // Otherwise a hurried operator could start a second cluster with the same name.
   if (isForced && !replacesCluster) throw usageError('--force needs --replace');
   const report = (text: string) => terminal.printError(`doozerd: ${text}`);
-  const restoreTarget = parseRestorePoint(lastGiven(flags, 'at'), report, usageError);
+  const restoreTarget = parseRestorePoint(at, report, usageError);
   const address = resolveWildcard(restoredAddress(settings));
   // A relative or local time would mean another state later.
   const exact =

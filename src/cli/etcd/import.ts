@@ -6,10 +6,10 @@ import {
   SnapshotFileError,
   type SnapshotSummary,
 } from '../../protocol/etcd/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { EtcdContext } from './flags.ts';
 import { toImportedAuth } from './import-auth.ts';
 import { ImportCommands, ImportRejected } from './import-commands.ts';
 import { SnapshotFile } from './snapshot-file.ts';
@@ -29,7 +29,7 @@ const consequences = {
   },
 } as const;
 
-export async function importSnapshot(context: CommandContext, path: string): Promise<void> {
+export async function importSnapshot(context: EtcdContext, path: string): Promise<void> {
   let file: SnapshotFile | undefined;
   let commands: ImportCommands | undefined;
   try {
@@ -38,13 +38,12 @@ export async function importSnapshot(context: CommandContext, path: string): Pro
     const reader = new EtcdSnapshotReader(opened);
     const result = await withProgress(context.terminal, async (show) => {
       const progress = toProgress(show);
-      if (!isFlagOn(context.flags, 'skip-hash-check'))
-        opened.verifyHash(progress('verifying', opened.size));
+      if (!context.flags['skip-hash-check']) opened.verifyHash(progress('verifying', opened.size));
       const snapshot = reader.readSummary({
         onProgress: (count) => show(() => `${count} changes read`),
       });
       const size = checkLimits(snapshot, progress('checking', snapshot.keyCount));
-      const users = isFlagOn(context.flags, 'skip-users') ? null : toImportedAuth(snapshot.auth);
+      const users = context.flags['skip-users'] ? null : toImportedAuth(snapshot.auth);
 
       const client = await context.connect();
       // The keys of an unfinished import count as used memory until `begin` has removed them.

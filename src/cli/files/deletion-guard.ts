@@ -3,7 +3,8 @@
 
 import { formatShellCommand } from '../../base/index.ts';
 import { type ChangeSize, findUndoObstacle, leasedFilesCaveat } from '../../client/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
+import { readFlags } from '../arguments/flags.ts';
+import { forceFlag, yesFlag } from '../arguments/shared-flags.ts';
 import { askYesOrNo } from '../ask.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
@@ -43,12 +44,11 @@ export class DeletionGuard {
       needsConfirmation = false,
     }: DeletionGuardOptions = {},
   ) {
-    const { flags } = context;
+    const { force: isForced, yes } = readFlags([forceFlag, yesFlag], context.flags);
     const isRoot = given === '/';
     const endsInEmptyName = !isRoot && !isPrefix && given.endsWith('/');
-    const isForced = isFlagOn(flags, 'force');
     // Scripts pass -f out of habit, so it does not show that a trailing slash is intended.
-    this.isConfirmed = isFlagOn(flags, 'yes') || (isForced && !endsInEmptyName);
+    this.isConfirmed = yes || (isForced && !endsInEmptyName);
     this.#prompt = isForced ? undefined : prompt;
     this.#context = context;
     this.#doubtfulPath = endsInEmptyName && !this.isConfirmed && !this.#prompt ? given : null;

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import { limits, truncateForMessage } from '../../base/index.ts';
 import { parsePath } from '../../core/paths/index.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { readFlags } from '../arguments/flags.ts';
 import type { DocumentContents } from '../formats/collector.ts';
 import {
   type Document,
@@ -15,6 +15,7 @@ import { describeLosses, listApplyWords } from '../formats/losses.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { Terminal } from '../terminal.ts';
+import { importFlags } from './import-flags.ts';
 import { readLocalFile } from './input.ts';
 import { directoryPrefix, rejectClusterPath } from './listing.ts';
 import { formatDoozerCommand } from './undo-advice.ts';
@@ -24,15 +25,15 @@ export async function readInput(
   file: string,
   path: string,
 ): Promise<DocumentContents> {
-  const { flags, printNotice, terminal } = context;
-  const name = lastGiven(flags, 'format');
-  const given = name === null ? null : parseFormatName(name, parsers);
+  const { printNotice, terminal } = context;
+  const flags = readFlags(importFlags, context.flags);
+  const given = flags.format === null ? null : parseFormatName(flags.format, parsers);
   const options = {
     pathPrefix: directoryPrefix(path),
-    documentNumber: parseDocumentNumber(lastGiven(flags, 'document')),
-    escapesKeys: isFlagOn(flags, 'escape-keys'),
-    nestsKeys: isFlagOn(flags, 'nest'),
-    directoryValueName: parseDirectoryValueName(lastGiven(flags, 'directory-value')),
+    documentNumber: parseDocumentNumber(flags.document),
+    escapesKeys: flags['escape-keys'],
+    nestsKeys: flags.nest,
+    directoryValueName: parseDirectoryValueName(flags['directory-value']),
   };
   const { bytes, format, localFile, sourceName: source } = await readSource(terminal, file);
   const contents = await readDocument(

@@ -1,32 +1,11 @@
-import { limits } from '../../base/index.ts';
-import type { Subcommand } from '../subcommand.ts';
+import { defineCommand } from '../subcommand.ts';
+import { initFlags } from './flags.ts';
 
-export const init: Subcommand = {
+export const init = defineCommand({
   name: 'init',
   argumentNames: ['name'],
   usage: 'NAME --seed A,B,C --backup STORE',
-  flags: [
-    {
-      name: 'seed',
-      valuePlaceholder: 'addrs',
-      description: `the comma-separated addresses of the first 3 to ${limits.votersMax} servers, or one DNS name for them`,
-    },
-    {
-      name: 'seed-count',
-      valuePlaceholder: 'count',
-      description: 'the number of first servers, if a DNS name in --seed stands for several',
-    },
-    {
-      name: 'backup',
-      valuePlaceholder: 'store',
-      description: 'an unused s3://BUCKET/PREFIX, a directory that all servers mount, or "none"',
-    },
-    {
-      name: 'defer-backup',
-      valuePlaceholder: null,
-      description: 'do not access the store; the servers wait until you run "doozer backup init"',
-    },
-  ],
+  flags: initFlags,
   summary: 'write the configuration of a new, secure cluster',
   help: `Generates a certificate authority, the secrets and a backup key, initialises the backup store, and writes two files
 that only you can read into the current directory. It needs no running cluster, and never overwrites a file.
@@ -45,4 +24,4 @@ With --json, prints {"cluster", "serverFile", "operatorFile", "backup", "backupR
     await initCluster(context, name);
     return undefined;
   },
-};
+});

@@ -10,8 +10,8 @@ import {
   isWildcard,
   stripHostBrackets,
 } from '../../io/system/index.ts';
-import { allGiven, isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import type { InitContext } from './flags.ts';
 
 export type ClusterPlan = {
   readonly name: string;
@@ -29,7 +29,7 @@ export type ClusterPlan = {
   readonly isStoreDeferred: boolean;
 };
 
-type Flags = Pick<ParsedFlags, 'given'>;
+type Flags = InitContext['flags'];
 
 /** Fewer voters tolerate no failure. */
 export const votersMin = 3;
@@ -45,7 +45,7 @@ export function parsePlan(name: string, flags: Flags): ClusterPlan {
   const seeds = parseSeeds(flags);
   const seedCount = parseSeedCount(flags, seeds);
   const store = parseStore(flags);
-  const isStoreDeferred = isFlagOn(flags, 'defer-backup');
+  const isStoreDeferred = flags['defer-backup'];
   if (store === null && isStoreDeferred) throw usageError('--defer-backup needs a backup store');
   // Nothing else would notice a bucket without its scheme.
   if (store !== null && isStoreDeferred && !store.includes('://') && !isAbsolute(store))
@@ -58,7 +58,7 @@ export function parsePlan(name: string, flags: Flags): ClusterPlan {
 }
 
 function parseSeeds(flags: Flags): string[] {
-  const texts = allGiven(flags, 'seed').flatMap((list) => list.split(','));
+  const texts = flags.seed.flatMap((list) => list.split(','));
   if (texts.length === 0)
     throw usageError('init needs the first servers, as in --seed 10.0.0.1,10.0.0.2,10.0.0.3');
   if (texts.length > limits.votersMax)
@@ -87,7 +87,7 @@ function parseSeed(text: string): string {
 }
 
 function parseSeedCount(flags: Flags, seeds: readonly string[]): number | null {
-  const text = lastGiven(flags, 'seed-count');
+  const text = flags['seed-count'];
   if (text === null) {
     if (seeds.length >= votersMin) return null;
     throw usageError(
@@ -125,7 +125,7 @@ function chooseListen(
 
 /** No message quotes the store, because a URL may contain credentials. */
 function parseStore(flags: Flags): string | null {
-  const store = lastGiven(flags, 'backup');
+  const store = flags.backup;
   if (!store)
     throw usageError(
       'init needs --backup with s3://BUCKET/PREFIX or a directory that all servers mount; to do without a backup, pass --backup none',

@@ -6,15 +6,15 @@ import { loadSettings } from '../doozerd/load-settings.ts';
 import { reportMistakes } from '../doozerd/mistakes.ts';
 import { daemonOptions } from '../doozerd/options.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
 import { releaseVersion } from '../version.ts';
 import { formatOperatorFile, formatServerFile, generateSecrets } from './contents.ts';
+import type { InitContext } from './flags.ts';
 import { formatNextSteps, formatStoreCommand } from './next-steps.ts';
 import { parsePlan } from './plan.ts';
 import { createPrivateFiles, removeFiles, requireAbsent } from './private-files.ts';
 import { requireOutsideStore, testStore } from './store.ts';
 
-export async function initCluster(context: CommandContext, name: string): Promise<void> {
+export async function initCluster(context: InitContext, name: string): Promise<void> {
   const given = parsePlan(name, context.flags);
   const [serverFile, operatorFile] = [`${name}.yaml`, `${name}.env`];
   for (const path of [serverFile, operatorFile]) requireAbsent(path);

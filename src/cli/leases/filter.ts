@@ -4,12 +4,11 @@ import { truncateForMessage, unmapIpv4Address } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
 import type { Flag } from '../arguments/flags.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
 import { CliError } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { LeaseContext } from './flags.ts';
 
-export const filterFlags: readonly Flag[] = [
+export const filterFlags = [
   {
     name: 'owner',
     valuePlaceholder: 'name',
@@ -27,7 +26,7 @@ export const filterFlags: readonly Flag[] = [
   },
   { name: 'length', valuePlaceholder: 'duration', description: 'select the leases of this length' },
   { name: 'empty', valuePlaceholder: null, description: 'select the leases without files' },
-];
+] as const satisfies Flag[];
 
 /** A field that is `null` matches every lease. */
 export type LeaseFilter = {
@@ -43,10 +42,8 @@ const none = '-';
 export const orNone = (text: string | null): string => text || none;
 
 /** @throws CliError */
-export function parseFilter({ flags, leaseLengthMs }: CommandContext): LeaseFilter {
-  const owner = lastGiven(flags, 'owner');
-  const from = lastGiven(flags, 'from');
-  const kind = lastGiven(flags, 'kind');
+export function parseFilter({ flags, leaseLengthMs }: LeaseContext): LeaseFilter {
+  const { from, kind, owner } = flags;
   // An unset variable in a script must not select the leases of all anonymous clients.
   if (owner === '') throw invalid('owner', owner, `a client's name, or "${none}"`);
   if (kind !== null && !['lease', 'session', 'etcd'].includes(kind)) {
@@ -57,7 +54,7 @@ export function parseFilter({ flags, leaseLengthMs }: CommandContext): LeaseFilt
     address: from === null ? null : parseAddress(from),
     kind,
     lengthMs: leaseLengthMs,
-    files: isFlagOn(flags, 'empty') ? 0 : null,
+    files: flags.empty ? 0 : null,
   };
 }
 

@@ -1,30 +1,28 @@
 import { limits } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { writeBuffered } from '../files/buffered-output.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
-import type { CommandContext } from '../subcommand.ts';
 import { findLeases, orNone, parseFilter } from './filter.ts';
+import type { LeaseContext } from './flags.ts';
 import { formatGroups, formatLeakAdvice, groupLeases } from './summary.ts';
 
 type LiveLease = LeaseEntry & { readonly leftMs: number };
 
 /** Runs `doozer lease list`. */
-export async function listLeases(context: CommandContext): Promise<number> {
+export async function listLeases(context: LeaseContext): Promise<number> {
   const { connect, flags, isJson, printNotice, terminal } = context;
   const filter = parseFilter(context);
   const client = await connect();
   const found = await findLeases(client, filter);
-  const isSummary = isFlagOn(flags, 'summary');
-  const live = isSummary ? [] : await addTimeLeft(client, found);
-  const groups = groupLeases(isSummary ? found : live);
+  const live = flags.summary ? [] : await addTimeLeft(client, found);
+  const groups = groupLeases(flags.summary ? found : live);
   const [largest] = groups;
   if (largest === undefined) printNotice('doozer: no leases found');
-  else if (isJson) await writeBuffered(terminal, (isSummary ? groups : live).map(jsonLine));
-  else if (isSummary) {
+  else if (isJson) await writeBuffered(terminal, (flags.summary ? groups : live).map(jsonLine));
+  else if (flags.summary) {
     await writeBuffered(terminal, [formatGroups(groups), '\n', formatLeakAdvice(largest, filter)]);
   } else await writeBuffered(terminal, [formatLeases(live), '\n', formatGroups(groups)]);
   return status.done;

@@ -3,12 +3,12 @@
 import { ClusterError, formatCount } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { askYesOrNo } from '../ask.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatBar, withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { findLeases, formatFilter, parseFilter } from './filter.ts';
+import type { LeaseContext } from './flags.ts';
 
 const attemptsMax = 5;
 /** Bounds the leases, and roughly their files, that are revoked at once, so that other writes are not delayed. */
@@ -21,7 +21,7 @@ export async function revokeOne(context: CommandContext, id: number): Promise<un
 }
 
 /** Runs `doozer lease revoke` with options that select the leases. */
-export async function revokeSelected(context: CommandContext): Promise<number> {
+export async function revokeSelected(context: LeaseContext): Promise<number> {
   const filter = parseFilter(context);
   if (formatFilter(filter).length === 0) {
     throw new CliError(
@@ -34,7 +34,7 @@ export async function revokeSelected(context: CommandContext): Promise<number> {
     context.printNotice('doozer: no leases found');
     return status.not;
   }
-  if (!isFlagOn(context.flags, 'yes')) await confirm(context, leases);
+  if (!context.flags.yes) await confirm(context, leases);
   const revoked = await withoutSession(context, (client) => revokeAll(context, client, leases));
   await context.print(`revoked ${formatCount(revoked, 'lease')}\n`, { revoked });
   return status.done;

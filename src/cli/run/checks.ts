@@ -3,18 +3,17 @@ import { errorMessage, truncateForMessage } from '../../base/index.ts';
 import { followOwnAddress, parseHostPort } from '../../io/system/index.ts';
 import { parseChecks } from '../arguments/check-options.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
-import { allGiven, isFlagOn, type ParsedFlags } from '../arguments/flags.ts';
+import type { RunContext } from './flags.ts';
 import { runDurationRule, runUsageError } from './usage-error.ts';
 
 const defaultStartMs = 300_000;
 
 /** Returns the program's main `--port`, ignoring the NAME=PORT values that are only registered. */
-export const mainPort = (flags: Pick<ParsedFlags, 'given'>): string | null =>
-  allGiven(flags, 'port').findLast((port) => isFlagOn(flags, 'local') || !port.includes('=')) ??
-  null;
+export const mainPort = (flags: RunContext['flags']): string | null =>
+  flags.port.findLast((port) => flags.local || !port.includes('=')) ?? null;
 
 /** Returns `--start`, or `null` if it was not given. @throws CliError */
-export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =>
+export const givenStartMs = (flags: RunContext['flags']): number | null =>
   getDurationFlag(flags, 'start', runDurationRule);
 
 /**
@@ -24,7 +23,7 @@ export const givenStartMs = (flags: Pick<ParsedFlags, 'given'>): number | null =
  * @throws CliError
  */
 export async function createChecks(
-  flags: Pick<ParsedFlags, 'given'>,
+  flags: RunContext['flags'],
   address: string | null,
   cwd: string,
 ): Promise<Pick<RunPlan, 'watchHealth' | 'hangOptions' | 'port' | 'getCheckedHost'>> {

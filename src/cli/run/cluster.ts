@@ -11,12 +11,13 @@ import type {
 import { ClusterError } from '../../base/index.ts';
 import { readEnvVariable } from '../../client/discovery/index.ts';
 import type { Registration } from '../../client/index.ts';
-import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
+import { readFlags } from '../arguments/flags.ts';
 import { parseInstanceFlags, withUsageErrors } from '../arguments/instance.ts';
+import { globalFlags } from '../arguments/shared-flags.ts';
 import { CliError } from '../output/cli-error.ts';
 import { describeThisProcess, validateLeaseLength } from '../process/hold.ts';
-import type { CommandContext } from '../subcommand.ts';
 import { mainPort } from './checks.ts';
+import type { RunContext } from './flags.ts';
 import { handleRestartRequests, isRestartDenied } from './restarts.ts';
 import { runUsageError } from './usage-error.ts';
 
@@ -30,15 +31,14 @@ const retryDelayMs = 5000;
  * @throws CliError
  */
 export async function createClusterPlan(
-  context: CommandContext,
+  context: RunContext,
   runDirectory: RunDirectory,
   times: { readonly graceMs: number; readonly stopMs: number },
 ): Promise<Pick<RunPlan, 'env' | 'connectToCluster'> & { readonly serviceAddress: string | null }> {
   const { bootUri, flags, leaseLengthMs, uri } = context;
   const { name } = runDirectory;
-  const isSingleton = isFlagOn(flags, 'one');
   const port = mainPort(flags);
-  if (port === null && !isSingleton) {
+  if (port === null && !flags.one) {
     throw runUsageError(
       `registering "${name}" needs a port, such as --port 8080; to supervise it on this machine only, use --local`,
     );
@@ -64,7 +64,7 @@ export async function createClusterPlan(
           );
       });
     };
-  if (!isSingleton) {
+  if (!flags.one) {
     if (service === null) throw new Error('a run without --one must have a port');
     return {
       serviceAddress,
@@ -96,12 +96,8 @@ export async function createClusterPlan(
 }
 
 /** @throws CliError if no cluster was specified and none responds at the default address. */
-export async function checkCluster({
-  connectOptions,
-  flags,
-  terminal,
-}: CommandContext): Promise<void> {
-  if (lastGiven(flags, 'a') ?? readEnvVariable(terminal.env, 'DOOZER_URI')) return;
+export async function checkCluster({ connectOptions, flags, terminal }: RunContext): Promise<void> {
+  if (readFlags(globalFlags, flags).a ?? readEnvVariable(terminal.env, 'DOOZER_URI')) return;
   const { connect } = await import('../../client/connect/index.ts');
   try {
     const client = await connect({ ...(await connectOptions()), openTimeoutMs });
@@ -113,16 +109,16 @@ export async function checkCluster({
   }
 }
 
-async function parseService(context: CommandContext, name: string, port: string) {
+async function parseService(context: RunContext, name: string, port: string) {
   const { parseAdvertisedAddress, parseServiceAddress } = await import(
     '../../agent/registration/index.ts'
   );
-  const given = lastGiven(context.flags, 'advertise');
+  const given = context.flags.advertise;
   return withUsageErrors(async () => {
     const checkAddress = parseServiceAddress(port, given !== null);
     const advertisedAddress =
       given === null ? checkAddress : parseAdvertisedAddress(given, checkAddress);
-    const ports = allGiven(context.flags, 'port').filter((one) => one.includes('='));
+    const ports = context.flags.port.filter((one) => one.includes('='));
     const instance = parseInstanceFlags(context, name, advertisedAddress, ports);
     return { service: name, checkAddress, advertisedAddress, instance };
   });

@@ -2,27 +2,25 @@
 import type { VariableSource } from '../../agent/supervisor/index.ts';
 import { limits, timerMsMax, truncateForMessage } from '../../base/index.ts';
 import { type Client, walkTogether } from '../../client/index.ts';
-import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { parsePathArgument } from '../arguments/path-argument.ts';
 import { isClusterPath } from '../files/listing.ts';
 import { toVariableName } from '../formats/env-names.ts';
 import { toText } from '../formats/format.ts';
 import { describeThisProcess } from '../process/hold.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { RunContext } from './flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** Returns `null` without `--env-from`. @throws CliError, ERR_BAD_PATH */
 export async function createVariableSource(
-  context: CommandContext,
+  context: RunContext,
   name: string,
   stopMs: number,
 ): Promise<VariableSource | null> {
-  const { flags } = context;
-  const { allowed, paths } = parseEnvFlags(flags);
+  const { allowed, paths } = parseEnvFlags(context.flags);
   if (paths.length === 0) return null;
   const options = { ...(await context.connectOptions()), addHint: context.addHint };
   const { stayConnected } = await import('../../agent/registration/index.ts');
-  const hasPeers = !isFlagOn(flags, 'local') && !isFlagOn(flags, 'one');
+  const hasPeers = !context.flags.local && !context.flags.one;
   let connected: Client | null = null;
   return {
     follow: (report, note, signal) => {
@@ -51,9 +49,9 @@ export async function createVariableSource(
   };
 }
 
-function parseEnvFlags(flags: CommandContext['flags']) {
-  const paths = allGiven(flags, 'env-from').map(parsePathArgument);
-  const allowed = allGiven(flags, 'env-allow').flatMap((names) => names.split(','));
+function parseEnvFlags(flags: RunContext['flags']) {
+  const paths = flags['env-from'].map(parsePathArgument);
+  const allowed = flags['env-allow'].flatMap((names) => names.split(','));
   const example = '--env-from /config/web';
   const tooWide = paths.find((path) => path === '/' || isClusterPath(path));
   if (tooWide !== undefined) {

@@ -4,8 +4,7 @@ import { dirname, isAbsolute, join, normalize, resolve, sep } from 'node:path';
 import type { DataOptions, KeptDirectorySpec, RunDirectory } from '../../agent/supervisor/index.ts';
 import { showFileName, truncateForMessage } from '../../base/index.ts';
 import { getDurationFlag } from '../arguments/durations.ts';
-import { allGiven, isFlagOn, lastGiven } from '../arguments/flags.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { RunContext } from './flags.ts';
 import { runDurationRule, runUsageError } from './usage-error.ts';
 
 /**
@@ -13,21 +12,20 @@ import { runDurationRule, runUsageError } from './usage-error.ts';
  * and `--load`. @throws CliError, ERR_BAD_ARGUMENT
  */
 export async function parseDataOptions(
-  context: CommandContext,
+  context: RunContext,
   runDirectory: RunDirectory,
 ): Promise<DataOptions | null> {
   const { flags, terminal } = context;
-  const copied = allGiven(flags, 'from');
-  const given = [...allGiven(flags, 'keep'), ...copied];
-  if (copied.length > 0 && (given.length > copied.length || !isFlagOn(flags, 'local'))) {
+  const copied = flags.from;
+  const given = [...flags.keep, ...copied];
+  if (copied.length > 0 && (given.length > copied.length || !flags.local)) {
     throw runUsageError(
       '--from starts an additional instance, so it needs --local and cannot be combined with --keep',
     );
   }
   const commands = parseSaveCommands(flags, given.length > 0);
-  const beforeSaveCommand = lastGiven(flags, 'before-save');
-  const keyFile = lastGiven(flags, 'backup-key');
-  const excludedPaths = allGiven(flags, 'exclude').map(parseExcluded);
+  const { 'backup-key': keyFile, 'before-save': beforeSaveCommand } = flags;
+  const excludedPaths = flags.exclude.map(parseExcluded);
   if (excludedPaths.length > 0 && given.length === copied.length) {
     throw runUsageError(`--exclude needs --keep, as in: ${example}`);
   }
@@ -97,11 +95,11 @@ export async function parseDataOptions(
 
 /** Returns `--unsaved-wait`, or `null` if it was not given. @throws CliError */
 export function parseUnsavedWait(
-  flags: CommandContext['flags'],
+  flags: RunContext['flags'],
   data: DataOptions | null,
 ): number | null {
   const waitMs = getDurationFlag(flags, 'unsaved-wait', runDurationRule);
-  if (waitMs === null || (data !== null && isFlagOn(flags, 'one'))) return waitMs;
+  if (waitMs === null || (data !== null && flags.one)) return waitMs;
   throw runUsageError('--unsaved-wait needs --one, and --keep or --save');
 }
 
@@ -120,14 +118,14 @@ function parseExcluded(text: string): string {
 }
 
 /** Returns `--save` and `--load`, or `null` if neither was given. @throws CliError */
-function parseSaveCommands(flags: CommandContext['flags'], isStored: boolean) {
-  const [save, load] = ['save', 'load'].map((name) => lastGiven(flags, name) || null);
+function parseSaveCommands(flags: RunContext['flags'], isStored: boolean) {
+  const [save, load] = [flags.save || null, flags.load || null];
   if (!save && !load) return null;
   if (isStored) throw runUsageError('--save and --load cannot be combined with --keep or --from');
-  if (load && !isFlagOn(flags, 'one')) {
+  if (load && !flags.one) {
     throw runUsageError('--load needs --one, which records the machine that has the latest data');
   }
-  if (!save || (!load && isFlagOn(flags, 'one'))) {
+  if (!save || (!load && flags.one)) {
     throw runUsageError(
       '--save and --load must be used together, so that the next machine can load the saved data',
     );

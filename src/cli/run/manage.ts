@@ -3,17 +3,17 @@ import { stripVTControlCharacters } from 'node:util';
 import { findUnsaved } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import { errorMessage } from '../../base/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { RunContext } from './flags.ts';
 
 export async function printLogs(
-  { flags, isJson, print, terminal }: CommandContext,
+  { flags, isJson, print, terminal }: RunContext,
   folder: RunDirectory,
 ): Promise<number> {
   const { readLog } = await import('../../agent/supervisor/index.ts');
   const decoder = new TextDecoder();
-  const follow = isFlagOn(flags, 'follow') ? terminal.interrupted : null;
+  const follow = flags.follow ? terminal.interrupted : null;
   for await (const bytes of readLog(folder, follow)) {
     const text = decoder.decode(bytes, { stream: true });
     if (isJson ? text === '' : bytes.length === 0) continue;

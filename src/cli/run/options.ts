@@ -1,5 +1,5 @@
 import { aliveFlags, checkFlags } from '../arguments/check-options.ts';
-import { isFlagOn, lastGiven, type ParsedFlags } from '../arguments/flags.ts';
+import type { RunContext } from './flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** The options that apply only when starting a program. */
@@ -29,15 +29,15 @@ const orders = ['stop', 'restart', 'logs', 'signal', 'forget'] as const;
 
 /** Determines the requested action from the flags. @throws CliError if the options conflict. */
 export function parseRunAction(
-  flags: Pick<ParsedFlags, 'given'>,
+  flags: RunContext['flags'],
 ): (typeof orders)[number] | 'start' | 'choose' | 'look' {
   const given = new Set(flags.given.flatMap(([name, value]) => (value === 'false' ? [] : [name])));
   const [order, other] = orders.filter((name) =>
-    name === 'signal' ? lastGiven(flags, name) !== null : isFlagOn(flags, name),
+    name === 'signal' ? flags[name] !== null : flags[name],
   );
   const start = startOptions.find((name) => given.has(name));
   if (other !== undefined) throw runUsageError(`--${order} and --${other} cannot be combined`);
-  if (isFlagOn(flags, 'follow') && order !== 'logs') {
+  if (flags.follow && order !== 'logs') {
     throw runUsageError('--follow needs --logs, as in: doozer run --logs --follow web');
   }
   if (flags.given.some(([name]) => name === 'choose')) {
@@ -52,8 +52,8 @@ export function parseRunAction(
       `--${order} takes no --${start}; to change the options, stop the run and start it again`,
     );
   }
-  if (isFlagOn(flags, 'local')) {
-    if (isFlagOn(flags, 'one')) {
+  if (flags.local) {
+    if (flags.one) {
       throw runUsageError(
         '--one and --local cannot be combined: --one needs a cluster, and --local uses none',
       );

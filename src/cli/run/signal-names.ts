@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import { truncateForMessage } from '../../base/index.ts';
-import { lastGiven, type ParsedFlags } from '../arguments/flags.ts';
+import type { RunContext } from './flags.ts';
 import { runUsageError } from './usage-error.ts';
 
 /** These suspend or resume a process, and cannot ask it to exit. */
@@ -17,8 +17,8 @@ function findSignal(text: string): NodeJS.Signals | undefined {
 }
 
 /** Parses `--stop-signal`. @throws CliError */
-export function parseStopSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signals {
-  const text = lastGiven(flags, 'stop-signal') ?? 'TERM';
+export function parseStopSignal(flags: RunContext['flags']): NodeJS.Signals {
+  const text = flags['stop-signal'] ?? 'TERM';
   const name = findSignal(text);
   if (name !== undefined && !jobControl.includes(name)) return name;
   throw runUsageError(
@@ -27,8 +27,8 @@ export function parseStopSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signa
 }
 
 /** Parses `--signal`, or returns `null` if it was not given. @throws CliError */
-export function parseSignal(flags: Pick<ParsedFlags, 'given'>): NodeJS.Signals | null {
-  const text = lastGiven(flags, 'signal');
+export function parseSignal(flags: RunContext['flags']): NodeJS.Signals | null {
+  const text = flags.signal;
   const name = text === null ? null : findSignal(text);
   if (name !== undefined) return name;
   throw runUsageError(

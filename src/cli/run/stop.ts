@@ -3,17 +3,14 @@ import { findUnsaved, type KeptView } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
 import { durationText, getDurationFlag } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { RunContext } from './flags.ts';
 import { runDurationRule, runUsageError } from './usage-error.ts';
 
 const defaultGraceMs = 10_000;
 const defaultStopMs = 90_000;
 
 /** Returns `--grace` and `--stop-time`, or their defaults. */
-export function parseStopTimes(
-  { flags, graceMs: grace }: CommandContext,
-  fallbackMs = defaultStopMs,
-) {
+export function parseStopTimes({ flags, graceMs: grace }: RunContext, fallbackMs = defaultStopMs) {
   const stopMs = getDurationFlag(flags, 'stop-time', runDurationRule) ?? fallbackMs;
   const graceMs = grace ?? Math.min(defaultGraceMs, stopMs / 2);
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
@@ -23,7 +20,7 @@ export function parseStopTimes(
 }
 
 export async function sendRunRequest(
-  context: CommandContext,
+  context: RunContext,
   folder: RunDirectory,
   order: 'stop' | 'restart',
 ): Promise<number> {

@@ -5,8 +5,8 @@ import { openBackupStoreAt } from '../backup/action.ts';
 import { throttleProgress } from '../backup/restore-point.ts';
 import { withProgress } from '../output/progress.ts';
 import { readHistory } from '../retained-history.ts';
-import type { CommandContext } from '../subcommand.ts';
 import { FileCollector } from './collector.ts';
+import type { UndoContext } from './flags.ts';
 import { collectChanges } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
 import type { CommandPlan } from './plan.ts';
@@ -14,7 +14,7 @@ import type { Selection } from './selection.ts';
 
 /** @throws ClusterError if the two together do not have all writes since the change began. */
 export async function planChangeFromBackup(
-  context: CommandContext,
+  context: UndoContext,
   { lineage, url }: { readonly url: string; readonly lineage: Lineage },
   { id, selection }: { readonly id: string; readonly selection: Selection },
   plan: CommandPlan,

@@ -1,29 +1,27 @@
 // The commands that an undo prints: to reverse it, to finish it, and to restore what it has skipped.
 import { formatChangeReference } from '../../base/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { findScopes, formatDoozerCommand } from '../files/undo-advice.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { UndoContext } from './flags.ts';
 import type { UndoRequest } from './request.ts';
 import type { Selection } from './selection.ts';
 
 export class UndoCommands {
-  readonly #context: CommandContext;
+  readonly #context: UndoContext;
   readonly #selection: Selection;
   readonly #targetWords: readonly string[];
   readonly #needsForce: boolean;
 
   /** @param revision  the state of --to, since "10 minutes ago" would mean another one in a second run. */
-  constructor(context: CommandContext, { change, selection }: UndoRequest, revision: number) {
-    const isOnlyDeleted = isFlagOn(context.flags, 'deleted');
+  constructor(context: UndoContext, { change, selection }: UndoRequest, revision: number) {
     this.#context = context;
     this.#selection = selection;
     this.#targetWords = [
       ...(change === null
         ? ['--to', `doozer:${revision}`]
         : ['--change', formatChangeReference(change)]),
-      ...(isOnlyDeleted ? ['--deleted'] : []),
+      ...(context.flags.deleted ? ['--deleted'] : []),
     ];
-    this.#needsForce = change !== null || isOnlyDeleted;
+    this.#needsForce = change !== null || context.flags.deleted;
   }
 
   formatRepeated(): string {

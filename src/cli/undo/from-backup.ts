@@ -8,12 +8,13 @@ import type { PastPoint } from '../backup/restore-point.ts';
 import { walkResuming } from '../files/listing.ts';
 import { withProgress } from '../output/progress.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { UndoContext } from './flags.ts';
 import type { CommandPlan } from './plan.ts';
 import type { Selection } from './selection.ts';
 
 /** Returns the state of the cluster `lineage` at `target`. The caller must close its values. */
 export async function readTargetState(
-  context: CommandContext,
+  context: UndoContext,
   url: string,
   lineage: Lineage,
   target: PastPoint,

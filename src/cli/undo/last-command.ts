@@ -2,7 +2,6 @@
 import { escapeControls, limits, undoActions } from '../../base/index.ts';
 import { getRevisionBefore } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import { isFlagOn } from '../arguments/flags.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { formatAuthor } from '../output/records.ts';
@@ -10,6 +9,7 @@ import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
 import { describeMissingWrite } from './busy-files.ts';
 import { describeChange, formatChangeTable } from './change-table.ts';
+import type { UndoContext } from './flags.ts';
 import { withLongestHistory } from './members.ts';
 import { listNamedChanges, type NamedChange } from './named-changes.ts';
 import { CommandPlan } from './plan.ts';
@@ -28,10 +28,7 @@ const shownCandidatesMax = 10;
  * @throws CliError if there is none, if the user did something else since, or if --yes would confirm one
  * that may not be the last.
  */
-export async function findLastCommand(
-  context: CommandContext,
-  selection: Selection,
-): Promise<string> {
+export async function findLastCommand(context: UndoContext, selection: Selection): Promise<string> {
   const { flags, printNotice } = context;
   const formatUndo = (...words: string[]): string =>
     formatDoozerCommand(context, 'undo', ...selection.words, ...words);
@@ -88,7 +85,7 @@ export async function findLastCommand(
     missing === undefined
       ? describeDoubt(later, reader, isOwn)
       : `your later change ${missing.changeId} cannot be undone from the history: ${describeMissingWrite(missing)}`;
-  if (doubt !== null && isFlagOn(flags, 'yes') && !isFlagOn(flags, 'dry-run'))
+  if (doubt !== null && flags.yes && !flags['dry-run'])
     throw new CliError(
       `Error: ${doubt}; nothing was changed; omit --yes to see the plan first, or run: ${formatUndo('--change', last.id)}`,
     );
@@ -150,7 +147,7 @@ function createChoiceError(
 
 /** Only its plan shows whether a command is undone, because an undo may have failed or covered a part. */
 async function findFirstOpen(
-  context: CommandContext,
+  context: UndoContext,
   selection: Selection,
   candidates: readonly NamedChange[],
 ): Promise<NamedChange | null> {

@@ -14,13 +14,13 @@ import {
   type Span,
 } from '../../core/undo/index.ts';
 import { writtenByField } from '../../protocol/native/index.ts';
-import { allGiven } from '../arguments/flags.ts';
 import { formatDoozerCommand } from '../files/undo-advice.ts';
 import { jsonLine } from '../output/output.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { describeBusyGaps } from './busy-files.ts';
 import { formatChangeTable, formatPlace, toDirectory } from './change-table.ts';
+import type { UndoContext } from './flags.ts';
 import { findRevisionBeforeDeletion, namespacePath } from './kubernetes/namespaces.ts';
 import type { Selection } from './selection.ts';
 import { adviseOnEtcdKeys } from './unmatched-arguments.ts';
@@ -30,7 +30,7 @@ const shownCount = 8;
 const shownPerDirectoryMax = 3;
 
 export async function listChanges(
-  context: CommandContext,
+  context: UndoContext,
   source: Client,
   selection: Selection,
 ): Promise<void> {
@@ -82,7 +82,7 @@ export async function listChanges(
       `doozer: the history starts after revision ${after}; --to can read earlier states from the backup`,
     );
 
-  const namespaces = allGiven(flags, 'kubernetes-namespace');
+  const namespaces = flags['kubernetes-namespace'];
   for (const name of namespaces) await adviseOnNamespace(context, source, name);
   if (all.length === 0 || namespaces.length > 0) return;
   const formatUndo = (...words: string[]): string =>

@@ -5,10 +5,10 @@ import {
   truncateForMessage,
 } from '../../base/index.ts';
 import { getRevisionBefore } from '../../core/undo/index.ts';
-import { isFlagOn, lastGiven } from '../arguments/flags.ts';
 import { isBareRevision, type PastPoint, parsePastPoint } from '../backup/restore-point.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
+import type { UndoContext } from './flags.ts';
 import { isEtcdSelector, type Selection } from './selection.ts';
 
 export type UndoRequest = {
@@ -22,16 +22,12 @@ export type UndoRequest = {
 
 /** Parses --to, --change or --last. Returns `null` if none is given. */
 export async function parseUndoRequest(
-  context: CommandContext,
+  context: UndoContext,
   selection: Selection,
   findLastId: () => Promise<string>,
 ): Promise<UndoRequest | null> {
   const { flags } = context;
-  const [to, named, isLast] = [
-    lastGiven(flags, 'to'),
-    parseChange(context),
-    isFlagOn(flags, 'last'),
-  ];
+  const [to, named, isLast] = [flags.to, parseChange(context), flags.last];
   if (to !== null && named !== null)
     throw new CliError('doozer: give either --to or --change', status.usage);
   if (isLast && (to ?? named) !== null)
@@ -39,7 +35,7 @@ export async function parseUndoRequest(
       `doozer: give either --last or --${to === null ? 'change' : 'to'}`,
       status.usage,
     );
-  const modifier = ['deleted', 'force'].find((name) => isFlagOn(flags, name));
+  const modifier = (['deleted', 'force'] as const).find((name) => flags[name]);
   // After a partial undo, the user would mean that command, but --last has moved on to the one before.
   if (isLast && modifier !== undefined)
     throw new CliError(
@@ -52,7 +48,7 @@ export async function parseUndoRequest(
     const target = { kind: 'revision', revision: getRevisionBefore(change) } as const;
     return { selection, target, change, bareRevision: null };
   }
-  const unused = ['yes', 'deleted', 'force'].find((name) => isFlagOn(flags, name));
+  const unused = (['yes', 'deleted', 'force'] as const).find((name) => flags[name]);
   if (unused === undefined) return null;
   throw new CliError(
     `doozer: --${unused} needs --to or --change, as in --to 1h${unused === 'yes' ? ', or --last' : ''}; omit it to list the recent changes`,
@@ -105,8 +101,8 @@ function parseTarget(
 }
 
 /** Returns the change that --change names, or `null` if it is not given. */
-export function parseChange({ flags }: CommandContext): ChangeReference | null {
-  const text = lastGiven(flags, 'change');
+export function parseChange({ flags }: UndoContext): ChangeReference | null {
+  const text = flags.change;
   if (text === null) return null;
   const change = parseChangeReference(text);
   if (change !== null) return change;

@@ -2,7 +2,6 @@
 
 import { formatChangeReference, isChangeId, undoActions } from '../../base/index.ts';
 import { describeGaps } from '../../core/undo/index.ts';
-import { allGiven, isFlagOn } from '../arguments/flags.ts';
 import { askYesOrNo } from '../ask.ts';
 import { beginChange } from '../begin-change.ts';
 import { warnOfObjection } from '../config/programs.ts';
@@ -14,6 +13,7 @@ import { rethrowWithUnknownEffect } from '../output/errors.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from './body-store.ts';
 import { UndoCommands } from './commands.ts';
+import type { UndoContext } from './flags.ts';
 import { checkKubernetesPlan } from './kubernetes/check.ts';
 import { verifyKubernetesObjects } from './kubernetes/verify.ts';
 import { findLastCommand } from './last-command.ts';
@@ -28,7 +28,7 @@ import { fillPlan, type PlanOrigin } from './sources.ts';
 import { checkArguments } from './unmatched-arguments.ts';
 import { warnAboutPlan } from './warnings.ts';
 
-export async function runUndo(context: CommandContext, paths: readonly string[]): Promise<number> {
+export async function runUndo(context: UndoContext, paths: readonly string[]): Promise<number> {
   const { flags, printNotice, terminal } = context;
   for (const path of paths) rejectChangeId(path);
   const selection = parseSelection(context, needsNoPath(context, paths) ? ['/'] : paths);
@@ -41,23 +41,22 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
     );
     return status.done;
   }
-  const isDryRun = isFlagOn(flags, 'dry-run');
   const plan = new CommandPlan(await BodyStore.open(terminal), selection, {
     isOneChange: request.change !== null,
-    isOnlyDeleted: isFlagOn(flags, 'deleted'),
+    isOnlyDeleted: flags.deleted,
     isForced: context.isForced,
   });
   try {
     const { revision, source } = await fillPlan(context, request, plan);
     await checkArguments(context, request, plan);
-    await printPlan(context, plan, isDryRun);
+    await printPlan(context, plan, flags['dry-run']);
     printNotice(`doozer: revision ${revision}, from the ${source}: ${summarisePlan(plan)}`);
     if (plan.gapsEndRevision > 0)
       printNotice(`doozer: warning: ${describeGaps(plan.gapsEndRevision)}`);
     adviseOnLaterFiles(context, request, source, plan);
     if (plan.changes.length > 0) await warnAboutPlan(context, request, plan);
     await checkKubernetesPlan(context, plan, revision);
-    if (isDryRun) {
+    if (flags['dry-run']) {
       printNotice('doozer: dry run, so nothing was written');
       return status.done;
     }
@@ -94,14 +93,15 @@ export async function runUndo(context: CommandContext, paths: readonly string[])
 }
 
 /** An id and --last select their files by themselves. */
-const needsNoPath = (context: CommandContext, paths: readonly string[]): boolean =>
+const needsNoPath = (context: UndoContext, paths: readonly string[]): boolean =>
   paths.length === 0 &&
-  ['etcd-prefix', 'kubernetes-namespace'].every((name) => !allGiven(context.flags, name).length) &&
-  (isFlagOn(context.flags, 'last') || parseChange(context)?.kind === 'id');
+  context.flags['etcd-prefix'].length === 0 &&
+  context.flags['kubernetes-namespace'].length === 0 &&
+  (context.flags.last || parseChange(context)?.kind === 'id');
 
 /** --to does not restore a file that was created after the target, which the user may not expect. */
 function adviseOnLaterFiles(
-  context: CommandContext,
+  context: UndoContext,
   { change, selection }: UndoRequest,
   source: PlanOrigin['source'],
   plan: CommandPlan,
@@ -115,17 +115,14 @@ function adviseOnLaterFiles(
     context.printNotice(
       `doozer: warning: this does not restore ${formatFileCount(count)} that did not exist yet; give a later state, or choose the deletion from: ${list}`,
     );
-  else if (source === 'backup' && isFlagOn(context.flags, 'deleted'))
+  else if (source === 'backup' && context.flags.deleted)
     context.printNotice(
       'doozer: warning: this does not restore files that were created after that state; for those, give a later one',
     );
 }
 
-async function confirm(
-  { flags, terminal }: CommandContext,
-  { changes }: CommandPlan,
-): Promise<void> {
-  if (isFlagOn(flags, 'yes')) return;
+async function confirm({ flags, terminal }: UndoContext, { changes }: CommandPlan): Promise<void> {
+  if (flags.yes) return;
   if (terminal.prompt === undefined)
     throw new CliError(
       'Error: there is no terminal to confirm the undo; nothing was changed; add --yes',
@@ -136,17 +133,17 @@ async function confirm(
 
 /** These writes change no value, so a script without --yes succeeds without them. */
 async function confirmRewrites(
-  { flags, terminal }: CommandContext,
+  { flags, terminal }: UndoContext,
   { rewrites }: CommandPlan,
 ): Promise<boolean> {
   if (rewrites.length === 0) return false;
   const question = `The change wrote the same value again to ${formatFileCount(rewrites.length)}. Mark it as undone?`;
-  return isFlagOn(flags, 'yes') || (await askYesOrNo(terminal.prompt, question));
+  return flags.yes || (await askYesOrNo(terminal.prompt, question));
 }
 
 /** @param revision  the state that the plan returns to. */
 export async function beginUndo(
-  { connect, flags, purpose }: CommandContext,
+  { connect, flags, purpose }: UndoContext,
   { change }: UndoRequest,
   revision: number,
   { forcedCount, undoneSenders }: CommandPlan,
@@ -154,7 +151,7 @@ export async function beginUndo(
   const client = await connect();
   const [sender, other] = undoneSenders;
   const only = other === undefined ? sender : undefined;
-  const action = isFlagOn(flags, 'last') ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
+  const action = flags.last ? 'last' : forcedCount > 0 ? 'forced' : 'plain';
   const undoes =
     only !== undefined && isChangeId(only)
       ? only

@@ -11,11 +11,10 @@ import {
   type Path,
 } from '../../core/paths/index.ts';
 import { isSupervisorRecord } from '../../core/undo/index.ts';
-import { allGiven } from '../arguments/flags.ts';
 import { checkPathArgument, parsePathArgument } from '../arguments/path-argument.ts';
 import { directoryPrefix, isClusterPath, rejectClusterPath } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
-import type { CommandContext } from '../subcommand.ts';
+import type { UndoContext } from './flags.ts';
 import { isClusterScopedCustomResource, listNamespaceGlobs } from './kubernetes/namespaces.ts';
 
 export type Selector = { readonly glob: Glob; readonly matches: (path: string) => boolean };
@@ -47,19 +46,19 @@ export type Selection = {
   readonly words: readonly string[];
 };
 
-export function parseSelection({ flags }: CommandContext, paths: readonly string[]): Selection {
+export function parseSelection({ flags }: UndoContext, paths: readonly string[]): Selection {
   const given: SelectedArgument[] = [
     ...paths.map((path) => ({
       words: [path],
       selectors: listPathGlobs(path).map((text) => createSelector(text, isClusterPath)),
       etcdTwins: listEtcdTwins(path),
     })),
-    ...allGiven(flags, 'etcd-prefix').map((prefix) => ({
+    ...flags['etcd-prefix'].map((prefix) => ({
       words: ['--etcd-prefix', prefix],
       selectors: [selectEtcdPrefix(prefix)],
       etcdTwins: [],
     })),
-    ...allGiven(flags, 'kubernetes-namespace').map((name) => ({
+    ...flags['kubernetes-namespace'].map((name) => ({
       words: ['--kubernetes-namespace', name],
       selectors: listNamespaceGlobs(name).map((text) =>
         createSelector(text, isClusterScopedCustomResource),

@@ -3,12 +3,12 @@ import { ClusterError, must } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { getRevisionBefore, isUndoable } from '../../core/undo/index.ts';
 import { formatTimestamp } from '../../protocol/native/index.ts';
-import { lastGiven } from '../arguments/flags.ts';
 import { CliError } from '../output/cli-error.ts';
 import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { describeMissingWrite, findMissingWrite } from './busy-files.ts';
 import { planChangeFromBackup } from './change-from-backup.ts';
+import type { UndoContext } from './flags.ts';
 import { planFromBackup, readTargetState } from './from-backup.ts';
 import { planFromHistory } from './from-history.ts';
 import { withLongestHistory } from './members.ts';
@@ -19,7 +19,7 @@ export type PlanOrigin = { readonly source: 'history' | 'backup'; readonly revis
 
 /** Fills `plan`. @throws CliError with the reasons, if no source has the target. */
 export async function fillPlan(
-  context: CommandContext,
+  context: UndoContext,
   request: UndoRequest,
   plan: CommandPlan,
 ): Promise<PlanOrigin> {
@@ -83,7 +83,7 @@ async function fillFromHistory(
 }
 
 async function fillFromBackup(
-  context: CommandContext,
+  context: UndoContext,
   { change, selection, target }: UndoRequest,
   plan: CommandPlan,
 ): Promise<number> {
@@ -92,7 +92,7 @@ async function fillFromBackup(
   if (alarms.some(({ name }) => name === 'backup-conflict'))
     fail("it may have another cluster's history; follow the advice of `doozer status` first");
   const url =
-    lastGiven(context.flags, 'backup') ??
+    context.flags.backup ??
     backup?.store ??
     fail('the node runs without one; if there is one, name it with --backup');
   if (change?.kind === 'range')

@@ -5,7 +5,6 @@ import {
   truncateForMessage,
   unmapIpv4Address,
 } from '../../../base/index.ts';
-import { isFlagOn } from '../../arguments/flags.ts';
 import {
   type ClientConnection,
   type ClientGroup,
@@ -15,12 +14,12 @@ import {
 } from '../../operators/connections.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import { type CommandContext, defineCommand } from '../../subcommand.ts';
 
 /** Selects all connections from an address or, with a port, a single one. */
 type ClientSelector = { readonly address: string; readonly port: number | null };
 
-export const clients: Subcommand = {
+export const clients = defineCommand({
   name: 'clients',
   isForOperators: true,
   argumentNames: ['[address]'],
@@ -57,7 +56,7 @@ With --json, each line is {"address", "port", "node", "protocol", "program", "na
 "requests".`,
   run: async (context, [text = null]) => {
     const from = text === null ? null : parseSelector(text);
-    if (isFlagOn(context.flags, 'close')) return close(context, from);
+    if (context.flags.close) return close(context, from);
     const { results, isComplete } = await runOnAllNodes(context, sampleConnections);
     const exitStatus = isComplete ? status.done : status.failed;
     if (from === null) {
@@ -72,7 +71,7 @@ With --json, each line is {"address", "port", "node", "protocol", "program", "na
     await printAll(context, chosen, connectionTitles, connectionRow);
     return exitStatus;
   },
-};
+});
 
 async function close(context: CommandContext, from: ClientSelector | null): Promise<number> {
   if (from === null) {

@@ -11,9 +11,9 @@ import {
   waitUntil,
 } from '../../operators/members.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { Subcommand } from '../../subcommand.ts';
+import { defineCommand } from '../../subcommand.ts';
 
-export const demote: Subcommand = {
+export const demote = defineCommand({
   name: 'demote',
   isForOperators: true,
   argumentNames: ['node'],
@@ -54,4 +54,4 @@ With --json: {"demoted": ID, "address": ADDRESS, "slot": SLOT, "voters": COUNT}.
     const line = `${id} at ${address} is now a spare; slot ${slot} was deleted`;
     await printChange(context, after, line, { demoted: id, address, slot });
   },
-};
+});

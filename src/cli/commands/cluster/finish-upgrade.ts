@@ -5,7 +5,7 @@ import { forceFlag } from '../../arguments/shared-flags.ts';
 import { getLeaderView } from '../../operators/members.ts';
 import { type ClusterSurvey, surveyCluster } from '../../operators/survey.ts';
 import { listBlockingReplicas, listOlderMembers } from '../../operators/upgrade-blockers.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import { type CommandContext, defineCommand } from '../../subcommand.ts';
 
 /** Orders releases by their major and minor version. It is NaN for any other text. */
 function toReleaseNumber(version: string): number {
@@ -62,7 +62,7 @@ async function wouldTakeEffect(context: CommandContext, client: Client): Promise
 const replicaAdvice =
   'upgrade or stop these nodes, or use --force to let the replicas stop serving';
 
-export const finishUpgrade: Subcommand = {
+export const finishUpgrade = defineCommand({
   name: 'finish-upgrade',
   argumentNames: [],
   flags: [{ ...forceFlag, description: 'proceed even if replicas may stop serving' }],
@@ -91,4 +91,4 @@ With --json: {"finished": true}.`,
     }
     await context.print('the upgrade is finished\n', { finished: true });
   },
-};
+});

@@ -15,9 +15,9 @@ import {
   waitUntil,
 } from '../../operators/members.ts';
 import { CliError } from '../../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import { type CommandContext, defineCommand } from '../../subcommand.ts';
 
-export const kick: Subcommand = {
+export const kick = defineCommand({
   name: 'kick',
   isForOperators: true,
   argumentNames: ['node'],
@@ -66,7 +66,7 @@ With --json: {"kicked": ID, "address": ADDRESS, "emptySlot": SLOT or null, "vote
       );
     }
   },
-};
+});
 
 const changePendingMessage = 'Error: another membership change is in progress; try again';
 

@@ -1,31 +1,35 @@
 import { decodeUtf8, formatCount } from '../../../base/index.ts';
 import { etcdPathToKey } from '../../../core/paths/index.ts';
 import type { LostValue } from '../../../protocol/native/index.ts';
-import { isFlagOn } from '../../arguments/flags.ts';
+import type { Flag } from '../../arguments/flags.ts';
 import { forceFlag } from '../../arguments/shared-flags.ts';
 import { askYesOrNo } from '../../ask.ts';
 import { dropLosses } from '../../lost-keys/drop.ts';
 import { findLosses, type Losses } from '../../lost-keys/search.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import { type CommandContext, defineCommand } from '../../subcommand.ts';
 
-export const lostKeys: Subcommand = {
+const flagTable = [
+  { name: 'drop', valuePlaceholder: null, description: 'delete the keys after listing them' },
+  {
+    name: 'yes',
+    aliases: ['y'],
+    valuePlaceholder: null,
+    description: 'do not ask for confirmation',
+  },
+  {
+    ...forceFlag,
+    description: 'drop the keys even if an unreachable node or backup may have them',
+  },
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const lostKeys = defineCommand({
   name: 'lost-keys',
   outlivesReader: () => true,
   argumentNames: [],
-  flags: [
-    { name: 'drop', valuePlaceholder: null, description: 'delete the keys after listing them' },
-    {
-      name: 'yes',
-      aliases: ['y'],
-      valuePlaceholder: null,
-      description: 'do not ask for confirmation',
-    },
-    {
-      ...forceFlag,
-      description: 'drop the keys even if an unreachable node or backup may have them',
-    },
-  ],
+  flags: flagTable,
   summary: 'list or drop the keys whose values are damaged beyond repair',
   help: `Makes every member verify its values and repair them from the other members, its log and the backup. Then lists the
 values of which no copy was found. Needs the read-write secret.
@@ -41,15 +45,14 @@ Without --drop, the exit status is 1 if values are lost, and otherwise 2 if a me
 With --json, each line is {"path", "etcdKey", "replacedAt"}, where "replacedAt" is the etcd revision that replaced an old
 version. --drop ends with {"deleted", "restored", "compactedAt"}.`,
   run: async (context) => {
-    const isDropping = isFlagOn(context.flags, 'drop');
-    if (!isDropping && (context.isForced || isFlagOn(context.flags, 'yes')))
+    if (!context.flags.drop && (context.isForced || context.flags.yes))
       throw new CliError('Error: --yes and --force have no effect without --drop');
     const losses = await findLosses(context, 'all');
     const { values, doubts } = losses;
     for (const value of values) await printValue(context, value);
     for (const doubt of doubts) context.printNotice(`doozer: ${doubt}`);
     if (values.length === 0) return reportNoLoss(context, losses);
-    if (isDropping) return drop(context, losses);
+    if (context.flags.drop) return drop(context, losses);
     const restores = losses.replicas.length > 0 ? ', which first restores what a replica has' : '';
     const advice = losses.isOutdated
       ? 'check "doozer status", and run this command again'
@@ -59,7 +62,7 @@ version. --drop ends with {"deleted", "restored", "compactedAt"}.`,
     );
     return status.not;
   },
-};
+});
 
 function printValue({ print }: CommandContext, { path, replacedAt }: LostValue): Promise<void> {
   const key = etcdPathToKey(path);
@@ -79,7 +82,7 @@ function reportNoLoss({ printNotice }: CommandContext, { damagedMembers, doubts 
   return doubts.length === 0 ? status.done : status.failed;
 }
 
-async function drop(context: CommandContext, losses: Losses): Promise<number> {
+async function drop(context: Context, losses: Losses): Promise<number> {
   if (losses.blocksLog)
     throw new CliError(
       'Error: the leader cannot apply its log without a lost value; nothing was deleted; follow the advice of "doozer status"',
@@ -101,11 +104,8 @@ async function drop(context: CommandContext, losses: Losses): Promise<number> {
   return status.done;
 }
 
-async function confirm(
-  { flags, terminal }: CommandContext,
-  { replicas, values }: Losses,
-): Promise<void> {
-  if (isFlagOn(flags, 'yes')) return;
+async function confirm({ flags, terminal }: Context, { replicas, values }: Losses): Promise<void> {
+  if (flags.yes) return;
   if (terminal.prompt === undefined)
     throw new CliError(
       'Error: there is no terminal to confirm this; nothing was deleted; add --yes',

@@ -15,9 +15,9 @@ import {
   waitUntil,
 } from '../../operators/members.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import { type CommandContext, defineCommand } from '../../subcommand.ts';
 
-export const promote: Subcommand = {
+export const promote = defineCommand({
   name: 'promote',
   isForOperators: true,
   argumentNames: ['node', '[slot]'],
@@ -72,7 +72,7 @@ With --json: {"promoted": ID, "address": ADDRESS, "slot": SLOT, "instead": ID or
       instead: former?.id ?? null,
     });
   },
-};
+});
 
 function checkSlot(name: string): void {
   if (name.startsWith('-')) {

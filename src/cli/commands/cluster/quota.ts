@@ -9,7 +9,7 @@ import {
   toQuotaFile,
 } from '../../../core/tree/index.ts';
 import type { QuotaEntry } from '../../../protocol/native/index.ts';
-import { isFlagOn, lastGiven, type ParsedFlags } from '../../arguments/flags.ts';
+import type { Flag } from '../../arguments/flags.ts';
 import { parsePathArgument } from '../../arguments/path-argument.ts';
 import { writeBuffered } from '../../files/buffered-output.ts';
 import { adviseOnMissingPath } from '../../files/missing-path.ts';
@@ -17,26 +17,30 @@ import { explainOlderNode } from '../../operators/older-node.ts';
 import { formatTable } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
 import { jsonLine } from '../../output/output.ts';
-import type { CommandContext, Subcommand } from '../../subcommand.ts';
+import { type CommandContext, defineCommand } from '../../subcommand.ts';
 
-export const quota: Subcommand = {
+const flagTable = [
+  {
+    name: 'files',
+    valuePlaceholder: 'count',
+    description: 'allow this many files below <path>, or "none" for no limit',
+    parse: (text) => ({ filesMax: parseMaximum(text, 'files') }),
+  },
+  {
+    name: 'bytes',
+    valuePlaceholder: 'size',
+    description: 'allow this size below <path>, such as 64MiB, or "none" for no limit',
+    parse: (text) => ({ bytesMax: parseMaximum(text, 'bytes') }),
+  },
+  { name: 'remove', valuePlaceholder: null, description: 'remove the quota of <path>' },
+] as const satisfies Flag[];
+
+type Context = CommandContext<typeof flagTable>;
+
+export const quota = defineCommand({
   name: 'quota',
   argumentNames: ['[path]'],
-  flags: [
-    {
-      name: 'files',
-      valuePlaceholder: 'count',
-      description: 'allow this many files below <path>, or "none" for no limit',
-      validate: (flags) => void parseMaximum(flags, 'files'),
-    },
-    {
-      name: 'bytes',
-      valuePlaceholder: 'size',
-      description: 'allow this size below <path>, such as 64MiB, or "none" for no limit',
-      validate: (flags) => void parseMaximum(flags, 'bytes'),
-    },
-    { name: 'remove', valuePlaceholder: null, description: 'remove the quota of <path>' },
-  ],
+  flags: flagTable,
   summary: 'limit the files and bytes in a directory',
   help: `Sets a quota on the directory <path>, which need not exist yet. A write that would take the directory beyond it fails
 with ERR_QUOTA_EXCEEDED, in every protocol. Deleting and shrinking always work. A maximum that you omit stays as it is.
@@ -84,15 +88,10 @@ With --json, each line is {"path", "files", "filesMax", "bytes", "bytesMax"}, wh
     else await set(context, path, wanted, guard);
     return status.done;
   },
-};
+});
 
-/** Returns `undefined` if the option is not given, and `null` for "none". @throws CliError */
-function parseMaximum(
-  flags: Pick<ParsedFlags, 'given'>,
-  name: 'files' | 'bytes',
-): number | null | undefined {
-  const text = lastGiven(flags, name);
-  if (text === null) return undefined;
+/** Returns `null` for "none". @throws CliError */
+function parseMaximum(text: string, name: 'files' | 'bytes'): number | null {
   if (text === 'none') return null;
   const count = /^[0-9]+$/.test(text) ? Number(text) : null;
   const maximum = name === 'files' ? count : parseByteSize(text);
@@ -104,20 +103,14 @@ function parseMaximum(
 }
 
 /** Returns `null` if no option changes the quota. */
-function parseChanges(flags: Pick<ParsedFlags, 'given'>): Partial<QuotaLimits> | null {
-  const [filesMax, bytesMax] = [parseMaximum(flags, 'files'), parseMaximum(flags, 'bytes')];
-  const isRemoval = isFlagOn(flags, 'remove');
-  if (filesMax === undefined && bytesMax === undefined)
-    return isRemoval ? { filesMax: null, bytesMax: null } : null;
-  if (isRemoval)
+function parseChanges({ bytes, files, remove }: Context['flags']): Partial<QuotaLimits> | null {
+  if (files === null && bytes === null) return remove ? { filesMax: null, bytesMax: null } : null;
+  if (remove)
     throw new CliError(
       'Error: --remove removes both maximums; to remove one, use "--files none" or "--bytes none"',
       status.usage,
     );
-  return {
-    ...(filesMax !== undefined && { filesMax }),
-    ...(bytesMax !== undefined && { bytesMax }),
-  };
+  return { ...files, ...bytes };
 }
 
 const listQuotas = (client: Client): Promise<readonly QuotaEntry[]> =>

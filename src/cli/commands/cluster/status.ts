@@ -1,6 +1,5 @@
 import { formatByteSize, formatCount } from '../../../base/index.ts';
 import { findObstacles, firstObstacle } from '../../../core/health/index.ts';
-import { isFlagOn } from '../../arguments/flags.ts';
 import {
   type ClusterStatus,
   type ClusterVerdict,
@@ -18,14 +17,14 @@ import { surveyCluster } from '../../operators/survey.ts';
 import { formatElapsed, formatTable } from '../../operators/table.ts';
 import { addWaitingRuns } from '../../operators/waiting-runs.ts';
 import { formatTitledRows, wrapText } from '../../operators/wrap-text.ts';
-import type { Subcommand } from '../../subcommand.ts';
+import { defineCommand } from '../../subcommand.ts';
 
 const exitStatuses = { healthy: 0, degraded: 1, unhealthy: 2 } as const satisfies Record<
   ClusterVerdict,
   number
 >;
 
-export const clusterStatus: Subcommand = {
+export const clusterStatus = defineCommand({
   name: 'status',
   isForOperators: true,
   argumentNames: [],
@@ -76,12 +75,12 @@ With --json: one object with "cluster", "verdict", "why", "writes", "sinceCommit
       : nodes;
     const showsDirectories =
       context.terminal.isOutputTty !== true ||
-      isFlagOn(context.flags, 'all') ||
+      context.flags.all ||
       found.members.some(hasDiskConcern);
     await context.print(formatStatus(found, showsDirectories), found);
     return exitStatuses[found.verdict];
   },
-};
+});
 
 function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus {
   const { clients, invalidCount: count, problems } = files;

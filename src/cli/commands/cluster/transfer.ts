@@ -8,11 +8,11 @@ import {
   transferAndWait,
 } from '../../operators/members.ts';
 import { CliError } from '../../output/cli-error.ts';
-import type { Subcommand } from '../../subcommand.ts';
+import { defineCommand } from '../../subcommand.ts';
 
 const isVoting = ({ part }: Member): boolean => part === 'voter';
 
-export const transfer: Subcommand = {
+export const transfer = defineCommand({
   name: 'transfer',
   isForOperators: true,
   argumentNames: ['[node]'],
@@ -51,4 +51,4 @@ With --json: {"leader": ID, "before": ID, "term": TERM}.`,
       term: after.term,
     });
   },
-};
+});

@@ -3,8 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { nodesDirectory } from '../../../core/paths/index.ts';
 import { rootName } from '../../../core/tree/index.ts';
 import { createClientTlsLoader } from '../../../io/tls/index.ts';
-import { lastGiven } from '../../arguments/flags.ts';
-import type { CommandContext } from '../../subcommand.ts';
+import type { EtcdContext } from '../flags.ts';
 import { GrpcError } from './errors.ts';
 import { type EtcdAccess, EtcdClient } from './etcd-client.ts';
 import { parseEndpoints } from './options.ts';
@@ -14,12 +13,12 @@ const publishMsMax = 10_000;
 
 /** Tries the certificates for etcd before those of the URI. The caller must close the result. */
 export async function connectToMirror(
-  context: CommandContext,
+  context: EtcdContext,
   target: MirrorTarget,
   source: EtcdAccess,
 ): Promise<EtcdClient> {
   const { tls } = await context.connectOptions();
-  const given = lastGiven(context.flags, 'mirror-endpoints');
+  const given = context.flags['mirror-endpoints'];
   const urls =
     given === null
       ? await listAdvertisedUrls(target)

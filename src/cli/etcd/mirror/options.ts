@@ -1,9 +1,8 @@
 // Reads how to reach etcd from the flags, or from the variables of etcdctl.
 import { truncateForMessage } from '../../../base/index.ts';
 import { createClientTlsLoader } from '../../../io/tls/index.ts';
-import { lastGiven } from '../../arguments/flags.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { CommandContext } from '../../subcommand.ts';
+import type { EtcdContext } from '../flags.ts';
 import type { EtcdAccess } from './etcd-client.ts';
 
 const defaultPort = '2379';
@@ -14,12 +13,12 @@ export const usageError = (problem: string): CliError =>
   new CliError(`doozer: ${problem}`, status.usage);
 
 export function readEtcdAccess(
-  { flags, terminal: { env } }: CommandContext,
+  { flags, terminal: { env } }: EtcdContext,
   argument: string | null,
 ): EtcdAccess {
-  const read = (name: string): string | undefined =>
-    lastGiven(flags, `etcd-${name}`) ?? (env[`ETCDCTL_${name.toUpperCase()}`] || undefined);
-  const [caFile, certFile, keyFile] = ['cacert', 'cert', 'key'].map(read);
+  const read = (name: 'cacert' | 'cert' | 'key' | 'user'): string | undefined =>
+    flags[`etcd-${name}`] ?? (env[`ETCDCTL_${name.toUpperCase()}`] || undefined);
+  const [caFile, certFile, keyFile] = [read('cacert'), read('cert'), read('key')];
   const files = {
     ...(caFile && { caFile }),
     ...(certFile && { certFile }),

@@ -1,8 +1,7 @@
 // The forms of `doozer etcd import` that work with a running etcd. Start at `Follower` and `cutOver`.
 import { SnapshotFileError } from '../../../protocol/etcd/index.ts';
-import { isFlagOn } from '../../arguments/flags.ts';
 import { CliError } from '../../output/cli-error.ts';
-import type { CommandContext } from '../../subcommand.ts';
+import type { EtcdContext } from '../flags.ts';
 import { ImportRejected } from '../import-commands.ts';
 import { compare } from './compare.ts';
 import { abortCutOver, cutOver } from './cut-over.ts';
@@ -24,7 +23,7 @@ const ownErrors = [
 ];
 
 export async function runMirrorCommand(
-  context: CommandContext,
+  context: EtcdContext,
   modes: readonly Mode[],
   endpoints: string | null,
 ): Promise<number | undefined> {
@@ -34,13 +33,13 @@ export async function runMirrorCommand(
   );
   if (other !== undefined)
     throw usageError(`--${mode} and --${other} exclude each other; give one`);
-  const [guards = false, reloads = false] = ['guard', 'reload'].map((name) => {
-    const isOn = isFlagOn(context.flags, name);
+  const [guards = false, reloads = false] = (['guard', 'reload'] as const).map((name) => {
+    const isOn = context.flags[name];
     if (isOn && mode !== 'follow') throw usageError(`--${name} needs --follow`);
     return isOn;
   });
-  for (const name of ['skip-users', 'skip-hash-check'])
-    if (isFlagOn(context.flags, name)) throw usageError(`--${name} applies only to a file`);
+  for (const name of ['skip-users', 'skip-hash-check'] as const)
+    if (context.flags[name]) throw usageError(`--${name} applies only to a file`);
   let sides: Sides | undefined;
   try {
     if (mode === 'take-over') return void (await takeOver(context, endpoints));

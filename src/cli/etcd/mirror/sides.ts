@@ -1,4 +1,4 @@
-import type { CommandContext } from '../../subcommand.ts';
+import type { EtcdContext } from '../flags.ts';
 import { MirrorError } from './errors.ts';
 import { type EtcdAccess, EtcdClient } from './etcd-client.ts';
 import { connectToMirror } from './mirror-client.ts';
@@ -7,19 +7,19 @@ import { MirrorTarget } from './target.ts';
 
 /** The connections of one command to etcd and to the mirror. */
 export class Sides {
-  readonly context: CommandContext;
+  readonly context: EtcdContext;
   readonly etcd: EtcdClient;
   readonly target: MirrorTarget;
   readonly snapshots = new SnapshotBudget();
   #mirror: EtcdClient | null = null;
 
-  private constructor(context: CommandContext, etcd: EtcdClient, target: MirrorTarget) {
+  private constructor(context: EtcdContext, etcd: EtcdClient, target: MirrorTarget) {
     this.context = context;
     this.etcd = etcd;
     this.target = target;
   }
 
-  static async open(context: CommandContext, access: EtcdAccess): Promise<Sides> {
+  static async open(context: EtcdContext, access: EtcdAccess): Promise<Sides> {
     return new Sides(context, new EtcdClient(access), await MirrorTarget.open(context));
   }
 

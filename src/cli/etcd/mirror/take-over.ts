@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import { limits } from '../../../base/index.ts';
 import { formatElapsed } from '../../operators/table.ts';
 import { CliError, status } from '../../output/cli-error.ts';
-import type { CommandContext } from '../../subcommand.ts';
+import type { EtcdContext } from '../flags.ts';
 import { confirm } from './confirm.ts';
 import { ClaimLost, isTransient, MirrorError } from './errors.ts';
 import { parseEndpoints } from './options.ts';
@@ -11,7 +11,7 @@ import { MirrorTarget, requireMirror } from './target.ts';
 
 const probeMs = 2000;
 
-export async function takeOver(context: CommandContext, endpoints: string | null): Promise<void> {
+export async function takeOver(context: EtcdContext, endpoints: string | null): Promise<void> {
   const target = await MirrorTarget.open(context);
   const { source, completeAtMs, etcdRevision } = requireMirror(await target.readState());
   const urls = [

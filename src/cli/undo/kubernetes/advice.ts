@@ -1,11 +1,10 @@
-import { lastGiven } from '../../arguments/flags.ts';
-import type { CommandContext } from '../../subcommand.ts';
+import type { UndoContext } from '../flags.ts';
 
 const manifest = 'kube-controller-manager.yaml';
 
 /** Returns the instruction to repeat the undo. A time such as "10 minutes ago" would have moved on. */
-export const formatRepeat = ({ flags }: CommandContext, revision: number): string =>
-  `Run this command again${lastGiven(flags, 'to') === null ? '' : `, with --to doozer:${revision}`}.`;
+export const formatRepeat = ({ flags }: UndoContext, revision: number): string =>
+  `Run this command again${flags.to === null ? '' : `, with --to doozer:${revision}`}.`;
 
 /**
  * Returns the steps for an undo without a running controller manager. A restart also clears the

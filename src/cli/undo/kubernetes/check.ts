@@ -2,9 +2,9 @@
 //
 // The garbage collector records the UIDs of deleted owners (`absentOwnerCache`), and does not remove
 // one when the owner returns. It then deletes dependents without asking the API server for the owner.
-import { isFlagOn } from '../../arguments/flags.ts';
 import { CliError } from '../../output/cli-error.ts';
 import type { CommandContext } from '../../subcommand.ts';
+import type { UndoContext } from '../flags.ts';
 import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { findControllerManagerState } from './controller-manager.ts';
@@ -20,7 +20,7 @@ const overrideFlag = 'skip-controller-check';
  * @throws CliError if the controller manager that saw their deletion still runs, except in a dry run.
  */
 export async function checkKubernetesPlan(
-  context: CommandContext,
+  context: UndoContext,
   plan: CommandPlan,
   revision: number,
 ): Promise<void> {
@@ -32,7 +32,7 @@ export async function checkKubernetesPlan(
   }
   for (const objects of await findPlannedObjects(plan)) {
     await warnAboutObjects(context, objects);
-    if (!isFlagOn(context.flags, overrideFlag)) await checkCollector(context, objects, revision);
+    if (!context.flags[overrideFlag]) await checkCollector(context, objects, revision);
   }
 }
 
@@ -72,7 +72,7 @@ async function warnAboutObjects(
 }
 
 async function checkCollector(
-  context: CommandContext,
+  context: UndoContext,
   objects: PlannedObjects,
   revision: number,
 ): Promise<void> {
@@ -103,7 +103,7 @@ async function checkCollector(
     case 'unchanged': {
       const problem = 'kube-controller-manager has not restarted since the deletion';
       const details = `It runs as ${state.holder}. Its ${risk}.\n${steps}\nTo write anyway, add --${overrideFlag}.`;
-      if (!isFlagOn(flags, 'dry-run'))
+      if (!flags['dry-run'])
         throw new CliError(`Error: ${problem}; nothing was changed\n${details}`);
       printNotice(`doozer: warning: ${problem}, so the undo would be refused\n${details}`);
     }

@@ -7,10 +7,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { ClusterError, limits, must } from '../../../base/index.ts';
 import type { Client } from '../../../client/index.ts';
 import { compileGlob } from '../../../core/paths/index.ts';
-import { lastGiven } from '../../arguments/flags.ts';
 import { CliError } from '../../output/cli-error.ts';
 import { readHistory } from '../../retained-history.ts';
 import type { CommandContext } from '../../subcommand.ts';
+import type { UndoContext } from '../flags.ts';
 import { readTargetState } from '../from-backup.ts';
 import { withLongestHistory } from '../members.ts';
 import { type LeaderLease, parseLease } from './objects.ts';
@@ -33,7 +33,7 @@ type CurrentLease = LeaderLease & { readonly path: string; readonly revision: nu
 const pollIntervalMs = 200;
 
 export async function findControllerManagerState(
-  context: CommandContext,
+  context: UndoContext,
   deletion: Deletion,
 ): Promise<ControllerManagerState> {
   try {
@@ -46,7 +46,7 @@ export async function findControllerManagerState(
 }
 
 async function evaluateLease(
-  context: CommandContext,
+  context: UndoContext,
   deletion: Deletion,
 ): Promise<ControllerManagerState> {
   const path = `${deletion.root}/leases/kube-system/kube-controller-manager=`;
@@ -124,12 +124,12 @@ async function observeLease(
 }
 
 async function findHolderInBackup(
-  context: CommandContext,
+  context: UndoContext,
   revision: number,
   path: string,
 ): Promise<string | null> {
   const { admin } = await context.connect();
-  const url = lastGiven(context.flags, 'backup') ?? (await admin.health()).backup?.store;
+  const url = context.flags.backup ?? (await admin.health()).backup?.store;
   const { lineage } = await admin.members();
   if (!url || !lineage) return null;
   context.printNotice('doozer: reading the earlier holder of that Lease from the backup');

@@ -2,7 +2,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { limits } from '../../../base/index.ts';
 import type { Client, FileContent } from '../../../client/index.ts';
-import { lastGiven } from '../../arguments/flags.ts';
 import { writeBuffered } from '../../files/buffered-output.ts';
 import { formatDoozerCommand } from '../../files/undo-advice.ts';
 import { CliError, status } from '../../output/cli-error.ts';
@@ -10,6 +9,7 @@ import { rethrowWithUnknownEffect } from '../../output/errors.ts';
 import { jsonLine } from '../../output/output.ts';
 import { formatBar, withProgress } from '../../output/progress.ts';
 import type { CommandContext } from '../../subcommand.ts';
+import type { UndoContext } from '../flags.ts';
 import type { CommandPlan } from '../plan.ts';
 import { formatRepeat, formatSteps } from './advice.ts';
 import { isNamespacePath } from './namespaces.ts';
@@ -31,7 +31,7 @@ const progressIntervalMs = 100;
  * @throws CliError with status 1 if some were deleted again, after it has printed their paths.
  */
 export async function verifyKubernetesObjects(
-  context: CommandContext,
+  context: UndoContext,
   plan: CommandPlan,
   revision: number,
 ): Promise<void> {
@@ -50,7 +50,7 @@ export async function verifyKubernetesObjects(
     isJson ? jsonLine({ path, action: 'lost' }) : `lost ${path}: it was deleted or replaced\n`;
   await writeBuffered(terminal, lost.map(formatLost));
   const repeat =
-    lastGiven(context.flags, 'to') === null
+    context.flags.to === null
       ? `Run: ${formatRestore(context, [...lost, ...expected.filter(mayHaveOwner)], revision)}`
       : formatRepeat(context, revision);
   throw new CliError(
