@@ -63,6 +63,14 @@ export const kubernetesCases = [
     ],
     measure: measureNode,
   }),
+  {
+    name: 'kube-restart',
+    about: 'restarts of one node with that data, each after 20,000 more writes',
+    systems: ['doozer', 'etcd'],
+    tool: 'etcd',
+    metrics: [cost('restart', 's')],
+    open: openRestarts,
+  },
   createCase({
     name: 'kube-cluster',
     about: 'three nodes with half of that data, at 500 writes per second',
@@ -236,6 +244,23 @@ function createCase({ voters, scale, measure, ...description }) {
     close: () => {},
   });
   return { systems: ['doozer', 'etcd'], tool: 'etcd', ...description, open };
+}
+
+/** The rounds share one node, so that the kills fall at different times since its last snapshot. */
+function openRestarts(stage) {
+  return new Promise((resolve, reject) => {
+    const ended = withFilledCluster(stage, {}, ({ cluster, kubeload }) => {
+      const round = async () => {
+        await kubeload('churn', unpaced(missedWritesMax));
+        await cluster.restart(0);
+        const restart = await timeUntilServing(kubeload, 0);
+        await waitUntilIdle(cluster);
+        return { restart };
+      };
+      return new Promise((end) => resolve({ round, close: () => Promise.all([end(), ended]) }));
+    });
+    ended.catch(reject);
+  });
 }
 
 /** All contenders start on the same snapshot, which etcd has saved. */
