@@ -64,7 +64,6 @@ export class Player {
         text: `no recovery within ${recoveryMs / 1000} s: ${obstacle}`,
       });
     else await this.#checkData(episode);
-    this.#ledger.addWrites(this.#entries);
     this.#findings.push(...this.#ledger.check(episode, this.#entries), ...this.#findSecrets());
     this.#entries = [];
     await this.resources.sample(
