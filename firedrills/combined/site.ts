@@ -269,7 +269,9 @@ export class Site {
   /** Moves the data directories of stopped nodes aside. */
   async emptyNodes(hosts: readonly Host[]): Promise<void> {
     for (const host of hosts)
-      await host.run(`rm -rf disk/old; [ ! -e ${dataDirectory} ] || mv ${dataDirectory} disk/old`);
+      await host.run(
+        `rm -rf disk/old; [ ! -e ${dataDirectory} ] || mv ${dataDirectory} disk/old; sync -f disk`,
+      );
   }
 
   readOption(name: string): string {
