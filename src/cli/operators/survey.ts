@@ -1,6 +1,13 @@
+import { lookup } from 'node:dns/promises';
 import { ClusterError } from '../../base/index.ts';
 import { parseUri } from '../../client/discovery/index.ts';
 import type { Client, Health } from '../../client/index.ts';
+import {
+  formatHostPort,
+  getAddressHost,
+  getAddressPort,
+  stripHostBrackets,
+} from '../../io/system/index.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { CommandContext } from '../subcommand.ts';
 
@@ -94,13 +101,41 @@ export async function surveyCluster(context: CommandContext): Promise<ClusterSur
     for (const [address, answer] of await Promise.all(queries)) responses.set(address, answer);
     return unqueried.size > 0;
   };
-  for (let round = 0; round < roundsMax; round++) {
-    const named = collectHealth(
-      toSurvey(first, responses, given, clusterName).responsesByAddress,
-    ).flatMap(({ members, replicas }) => [...members, ...(replicas ?? [])]);
-    if (!(await query([...named.map(({ address }) => address), ...given]))) break;
+  const queryNamed = async (): Promise<void> => {
+    for (let round = 0; round < roundsMax; round++) {
+      const named = collectHealth(
+        toSurvey(first, responses, given, clusterName).responsesByAddress,
+      ).flatMap(({ members, replicas }) => [...members, ...(replicas ?? [])]);
+      if (!(await query([...named.map(({ address }) => address), ...given]))) return;
+    }
+  };
+  await queryNamed();
+  if (!collectHealth(responses).some(({ role }) => role === 'leader')) {
+    await Promise.all(given.map((name) => queryBehindName(context, name, responses)));
+    await queryNamed();
   }
   return toSurvey(first, responses, given, clusterName);
+}
+
+/**
+ * Adds the other nodes that respond at the addresses of a name. A connection to the name reaches only
+ * one, which may be empty while another has the data.
+ */
+async function queryBehindName(
+  context: CommandContext,
+  name: string,
+  responses: Map<string, NodeResponse>,
+): Promise<void> {
+  const host = stripHostBrackets(getAddressHost(name));
+  const queries = (await lookup(host, { all: true }).catch(() => []))
+    .map(({ address }) => formatHostPort(address, getAddressPort(name)))
+    .filter((address) => !responses.has(address))
+    .map(async (address) => [address, await queryNode(context, address)] as const);
+  for (const [address, answer] of await Promise.all(queries)) {
+    const knownIds = collectHealth(responses).map(({ nodeId }) => nodeId);
+    if (answer.kind === 'health' && !knownIds.includes(answer.health.nodeId))
+      responses.set(address, answer);
+  }
 }
 
 /**

@@ -3,13 +3,13 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { formatByteSize, logIndex, term } from '../../../src/base/index.ts';
+import { ClusterError, formatByteSize, logIndex, term } from '../../../src/base/index.ts';
 import { summariseBackup } from '../../../src/cli/backup/status.ts';
 import { members as membersCommand } from '../../../src/cli/commands/cluster/members.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
 import { summariseCluster } from '../../../src/cli/operators/cluster-status.ts';
 import { checkQuorum, findMember, getLeaderView } from '../../../src/cli/operators/members.ts';
-import { toSurvey } from '../../../src/cli/operators/survey.ts';
+import { surveyCluster, toSurvey } from '../../../src/cli/operators/survey.ts';
 import { formatElapsed, formatTable } from '../../../src/cli/operators/table.ts';
 import { wrapText } from '../../../src/cli/operators/wrap-text.ts';
 import type { Health } from '../../../src/client/index.ts';
@@ -292,6 +292,20 @@ test('the connection to the leader allows for the round trip to the first node',
   };
   await getLeaderView({ connect: async () => follower, connectTo });
   expect(timeouts[0]).toBeGreaterThan(7 * roundTripMs);
+});
+
+test('status finds the only node with data behind a name that leads to an empty one', async () => {
+  const empty = health(1, { nodeId: idD, role: 'follower', leader: null, term: 0, members: [] });
+  const survivor = health(0, { role: 'follower', leader: null });
+  const nodes = { 'localhost:1': empty, 'n1:1': empty, '127.0.0.1:1': survivor, 'n0:1': survivor };
+  const connectTo = async (address: string) => {
+    if (!nodes[address]) throw new ClusterError('ERR_UNREACHABLE', 'connection refused');
+    return { health: async () => nodes[address], close: () => {} };
+  };
+  const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n1:1'), connectTo };
+  const [problem] = summariseCluster(await surveyCluster(context)).problems;
+  expect(problem.cause).toContain('1 of 3 voters is up to date');
+  expect(problem.next).toContain('permanently lost');
 });
 
 test('status is degraded if two clusters have the same name', () => {
