@@ -84,6 +84,7 @@ export async function inspectStore(
   const isNewest = own !== null && latestHolder > 0 && !isOutdated;
   const available = isNewest ? saveName(own.holder, own.count) : (baseSave ?? '');
   const saves = last?.saves ?? {};
+  const hasOtherSaves = baseSave !== null && isOtherStore(saves, identity);
   let problem: string | null = null;
   if (matchesLocalMetadata && mark.state === 'held' && mark.holder > latestHolder) {
     problem = `${store.name} has lost the latest saves of "${root}"`;
@@ -104,8 +105,10 @@ export async function inspectStore(
     problem = divergedText(location);
   } else if (available < (saves[id] ?? '')) {
     problem = `${store.name} has lost the latest saves, which ${last?.host} made`;
-  } else if (lastRanElsewhere && !isNewest && baseSave !== null && isOtherStore(saves, identity)) {
+  } else if (hasOtherSaves && lastRanElsewhere && !isNewest) {
     problem = `${last?.host} ran the program last, but did not save to ${store.name}; compare the --keep options`;
+  } else if (hasOtherSaves && mark?.state === 'held' && mark.store in saves) {
+    problem = `"${root}" was last saved to ${mark.address ?? 'another store'}, and ${store.name} has other saves`;
   }
   if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata, isNewest };
   const effect = `load the store's data and move the contents of "${root}" aside`;

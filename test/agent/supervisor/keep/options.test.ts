@@ -66,6 +66,21 @@ describe('a machine with other options', () => {
     expect(await b.start()).toBe(true);
   });
 
+  it('asks before it returns to a store that lacks the saves under a misspelt address', async () => {
+    const { a, on, readStored, store } = await startOnA();
+    const typo = on('a', [emptyStore('typo')]);
+    expect(await typo.start()).toBe(true);
+    a.write(2);
+    expect(await typo.saveFinal()).toBe(true);
+    const corrected = on('a', [store]);
+    expect([await corrected.start(), corrected.view().problem]).toEqual([
+      false,
+      expect.stringContaining('was last saved to typo'),
+    ]);
+    corrected.choose('local');
+    expect([await corrected.start(), await readStored()]).toEqual([true, 2]);
+  });
+
   it('may drop --keep where the data is, after which the others do not load unasked', async () => {
     const { a, machine, on, readStored, started } = await startOnA();
     expect(await on('a').start()).toBe(true);
