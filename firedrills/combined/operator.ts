@@ -114,11 +114,21 @@ const remedies: readonly Remedy[] = [
     /^start (\w+) on the machine that ran it last; only if that is lost, [^`]*`([^`]+)`/g,
     async (site, [, , command]) => site.hasLostShop && run(site, command),
   ],
+  [
+    /^list the choices on that machine: `([^`]+)`/g,
+    async (site, [, command = '']) => {
+      for (const host of site.select('shops')) {
+        const choice = /doozer run --choose local \w+/.exec((await host.try(command)).stdout)?.[0];
+        if (choice !== undefined) return host.run(choice).then(() => true);
+      }
+      return false;
+    },
+  ],
 ];
 
 /** Advice to wait, or to repair a machine or its network, which the end of each fault does. */
 const passive =
-  /^(wait|retry|an election|do not stop|use another node|free up space|fix the cause|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ `timedatectl)/;
+  /^(wait|retry|an election|do not stop|use another node|free up space|fix the cause|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ (wait|`timedatectl))/;
 
 export class Operator {
   /** The advice that matched no remedy. */
