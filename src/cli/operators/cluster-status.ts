@@ -1,7 +1,8 @@
-import { type Advice, adviseOnMismatch, getAdvice, isMismatch, limits } from '../../base/index.ts';
+import { type Advice, getAdvice, isMismatch, limits } from '../../base/index.ts';
 import type { Health } from '../../client/index.ts';
 import {
   type Alarm,
+  adviseOnRejection,
   type ClusterAlarm,
   type ClusterView,
   clusterAlarmNames,
@@ -395,8 +396,8 @@ function unresponsiveMemberProblems(
 
 function adviceForMember(one: MemberStatus, view: ClusterView): string {
   const { address, part, reason } = one;
-  const mismatch = adviseOnMismatch(address, reason);
-  if (mismatch !== null) return mismatch;
+  const rejection = adviseOnRejection(address, reason);
+  if (rejection !== null) return rejection;
   if (isResponsive(one, view)) {
     return 'it is running and reaches the leader, but is unreachable from here; on its machine, check the firewall and `ip address`';
   }
@@ -439,7 +440,8 @@ const unresponsiveReplicaProblems = (
     .map(({ address, reason }) => ({
       name: 'no-answer',
       cause: `the replica at ${address} does not respond: ${reason}`,
-      next: adviseOnMismatch(address, reason) ?? formatRestartAdvice(getAdvice('doozerd'), address),
+      next:
+        adviseOnRejection(address, reason) ?? formatRestartAdvice(getAdvice('doozerd'), address),
       forMs: null,
       at: null,
     }));

@@ -1,7 +1,7 @@
 // Finds the replicas that the cluster has a record of, but that read from none of its nodes. Such a
 // replica may still serve old data.
-import { adviseOnMismatch, isMismatch, type NodeId } from '../../base/index.ts';
-import type { ClusterAlarm } from '../../core/health/index.ts';
+import { isMismatch, type NodeId } from '../../base/index.ts';
+import { adviseOnRejection, type ClusterAlarm } from '../../core/health/index.ts';
 import { replicaFile, replicasDirectory } from '../../core/paths/index.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { ReplicaStatus } from './replicas.ts';
@@ -87,7 +87,7 @@ export function missingReplicaProblems(missing: readonly MissingReplica[]): Prob
     .map(({ address, node, reason }) =>
       problem(
         `the replica at ${address} reads from no node that responds, and has not reported a clean stop, so it may be serving old data: ${reason}`,
-        `${adviseOnMismatch(address, reason) ?? `at ${address}: restart the replica, or check its network`}; if it has been stopped for good, dismiss it: \`doozer del ${replicaFile(node)} -1\``,
+        `${adviseOnRejection(address, reason) ?? `at ${address}: restart the replica, or check its network`}; if it has been stopped for good, dismiss it: \`doozer del ${replicaFile(node)} -1\``,
       ),
     );
   if (missing.length <= reportedMax) return problems;

@@ -166,11 +166,17 @@ export const formatRestartAdvice = (advice: Advice, addresses: string): string =
 const areAllRunning = (missing: readonly MemberHealth[]): boolean =>
   missing.length > 0 && missing.every(({ trouble }) => isMismatch(trouble));
 
+/** Returns the advice for a node that has rejected a connection for `reason`, or `null` if it may be down. */
+export const adviseOnRejection = (address: string, reason?: string | null): string | null =>
+  reason?.includes('is loading its data')
+    ? `at ${address}: wait, because a restart would begin the loading again`
+    : adviseOnMismatch(address, reason);
+
 function formatRecoveryAdvice(advice: Advice, missing: readonly MemberHealth[]): string[] {
-  const mismatches = missing.flatMap((one) => adviseOnMismatch(one.address, one.trouble) ?? []);
-  const down = missing.filter(({ trouble }) => !isMismatch(trouble));
-  if (down.length === 0) return mismatches;
-  return [...mismatches, formatRestartAdvice(advice, formatAddresses(down))];
+  const rejections = missing.flatMap((one) => adviseOnRejection(one.address, one.trouble) ?? []);
+  const down = missing.filter((one) => adviseOnRejection(one.address, one.trouble) === null);
+  if (down.length === 0) return rejections;
+  return [...rejections, formatRestartAdvice(advice, formatAddresses(down))];
 }
 
 const formatRestart = (advice: Advice, addresses: string): string =>

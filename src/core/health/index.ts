@@ -12,6 +12,7 @@ export type {
   MemberHealth,
 } from './cluster-evaluation.ts';
 export {
+  adviseOnRejection,
   clusterAlarmNames,
   evaluateCluster,
   formatRestartAdvice,

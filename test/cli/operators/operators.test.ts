@@ -242,6 +242,19 @@ test('status explains why a node does not respond and how to bring it back', () 
   expect(heard.problems[0]?.next).toContain('is unreachable from here');
 });
 
+test('status does not advise restarting a node that is loading its data', () => {
+  const loading = 'the node is loading its data';
+  const members = three.map((one, i) => (i === 2 ? { ...one, silentMs: 9000 } : one));
+  const leader = health(0, { members, replicas: [{ address: 'n3:1', index: logIndex(9) }] });
+  const surveys = [
+    createSurvey(leader, health(1), loading, loading),
+    createSurvey(health(0, { role: 'follower', leader: null }), loading, loading),
+  ];
+  const advice = surveys.flatMap((one) => summariseCluster(one).problems.map(({ next }) => next));
+  expect(advice).toEqual(Array(3).fill(expect.stringMatching(/^at n\d:1: wait/)));
+  expect(advice.join()).not.toContain('systemctl restart');
+});
+
 test('status advises a removal only if the leader reports the member as unresponsive', () => {
   const advise = (silentMs: number, changes = {}, isLeaderReached = true) => {
     const members = [...three, member(idD, 3, { part: 'spare', slot: null, silentMs })];
