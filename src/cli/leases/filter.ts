@@ -3,30 +3,9 @@ import { isIP, SocketAddress } from 'node:net';
 import { truncateForMessage, unmapIpv4Address } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import type { LeaseEntry } from '../../protocol/native/index.ts';
-import type { Flag } from '../arguments/flags.ts';
 import { explainOlderNode } from '../operators/older-node.ts';
 import { CliError } from '../output/cli-error.ts';
 import type { LeaseContext } from './flags.ts';
-
-export const filterFlags = [
-  {
-    name: 'owner',
-    valuePlaceholder: 'name',
-    description: 'select the leases of this client name, or of none with "-"',
-  },
-  {
-    name: 'from',
-    valuePlaceholder: 'ip',
-    description: 'select the leases from this address, or from an unknown one with "-"',
-  },
-  {
-    name: 'kind',
-    valuePlaceholder: 'kind',
-    description: 'select one kind: lease, session or etcd',
-  },
-  { name: 'length', valuePlaceholder: 'duration', description: 'select the leases of this length' },
-  { name: 'empty', valuePlaceholder: null, description: 'select the leases without files' },
-] as const satisfies Flag[];
 
 /** A field that is `null` matches every lease. */
 export type LeaseFilter = {
