@@ -1,6 +1,5 @@
 import type { Flag } from '../arguments/flags.ts';
 import { messageFlag } from '../arguments/shared-flags.ts';
-import type { CommandContext } from '../subcommand.ts';
 
 export const importFlags = [
   {
@@ -51,5 +50,3 @@ export const importFlags = [
   },
   messageFlag,
 ] as const satisfies Flag[];
-
-export type ImportContext = CommandContext<typeof importFlags>;
