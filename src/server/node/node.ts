@@ -615,7 +615,10 @@ export class Node {
     if (raft.role === 'leader' && !raft.isTransferringLeadership)
       membershipChanges.settleTransfers('stillLeader');
     membershipChanges.expire(nowMs);
-    parts.peers.expireRemovedMembers(nowMs, parts.rollbackDetector.shouldQueryAgain(nowMs));
+    // Peers report their boot histories only on a new link.
+    if (parts.rollbackDetector.shouldQueryAgain(nowMs))
+      parts.peers.redial(parts.rollbackDetector.reportAddressByPeer);
+    parts.peers.expireRemovedMembers(nowMs);
     parts.linkReports.sendIfDue(nowMs);
     parts.proposalGate.expire(nowMs);
     parts.keyGuard.expire(nowMs);

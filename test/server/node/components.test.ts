@@ -353,6 +353,15 @@ test('notifies a revision waiter when the revision is reached or skipped', () =>
   expect(reportCommit).toEqual(['20 ERR_STOPPED']);
 });
 
+test('a node without members dials the peers that have reported, to get their reports again', () => {
+  const dialled: string[][] = [];
+  const peers = new Peers(a, { setPeers: (all) => dialled.push([...all.values()]) }, 1000);
+  peers.redial(new Map([[b, 'b:2']]));
+  expect(dialled).toEqual([[], ['b:2']]);
+  peers.setMembers(joint.addresses, 0);
+  expect(dialled.at(-1)).not.toContain('b:2');
+});
+
 test('keeps dialling a removed member briefly, so that it learns of its removal', () => {
   let dialled: string[] = [];
   const links = {

@@ -313,6 +313,10 @@ export class RollbackDetector {
     return newest.membership;
   }
 
+  get reportAddressByPeer(): ReadonlyMap<NodeId, string> {
+    return this.#reportAddressByPeer;
+  }
+
   /** Returns all known addresses of other members, from the log and from peers' reports. */
   otherMemberAddresses(): string[] {
     const { id } = this.#deps;

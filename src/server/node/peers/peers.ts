@@ -52,8 +52,9 @@ export class Peers {
     this.#updateDialledPeers();
   }
 
-  /** Closes and reopens all outgoing links. */
-  redial(): void {
+  /** Closes and reopens all outgoing links. A node that knows no other member dials `reporters`. */
+  redial(reporters: ReadonlyMap<NodeId, string> = new Map()): void {
+    this.#fallbackMemberAddresses = new Map([...this.#fallbackMemberAddresses, ...reporters]);
     this.#links.setPeers(new Map());
     this.#updateDialledPeers();
   }
@@ -79,12 +80,8 @@ export class Peers {
     return this.#otherMemberAddressById.has(id);
   }
 
-  /**
-   * Stops dialling removed members once their grace period has passed. With `shouldRedial`, also
-   * reconnects so that peers send their boot histories again.
-   */
-  expireRemovedMembers(nowMs: number, shouldRedial = false): void {
-    if (shouldRedial) this.redial();
+  /** Stops dialling removed members once their grace period has passed. */
+  expireRemovedMembers(nowMs: number): void {
     let ended = false;
     for (const [id, { untilMs }] of this.#lingeringRemovedMembers) {
       if (untilMs > nowMs) continue;
