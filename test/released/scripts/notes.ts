@@ -38,6 +38,7 @@ export const notesTestedElsewhere: readonly (readonly [
   ['[whose address another service has claimed]', 'two machines', 'agent/gateway/faults'],
   ['[keeps its routes]', 'a replaced cluster', 'agent/gateway/claims'],
   ['refuses to stand by with other', 'several supervisors', 'agent/supervisor/keep/options'],
+  ['a store that it has left', 'two stores', 'agent/supervisor/keep/options'],
   ['starts only after the longest', 'a restored cluster', 'agent/supervisor/faults'],
   ['program waits for a choice', 'several supervisors', 'agent/supervisor/faults'],
   ['[keeps its spelling as a key]', 'a release that keeps it', 'cli/config/checks'],

@@ -21,6 +21,7 @@ import {
 } from './holders.ts';
 import { readSaveManifest } from './load.ts';
 import {
+  addFormerStore,
   createMetadataDirectory,
   type DirectoryMark,
   readMark,
@@ -140,7 +141,10 @@ export class KeptDirectory {
     const lastSave = last?.saves[id];
     const used = Math.max(latestHolder, own?.holder ?? 0, lastSave ? parseHolder(lastSave) : 0);
     if (isNewest || baseSave === null) {
-      if (own === null && mark?.state === 'held') writeMark(root, { ...mark, state: 'left' });
+      if (own === null && mark?.state === 'held') {
+        addFormerStore(root, mark.store);
+        writeMark(root, { ...mark, state: 'left' });
+      }
       // Claim a new holder number. Another machine may have claimed one since the old number and
       // may still start, which would invalidate saves made under the old number.
       const next = { store: id, holder: await this.#claimHolder(baseSave, used), boot };

@@ -110,6 +110,12 @@ export const readMark = (root: string): DirectoryMark | null =>
 export const writeMark = (root: string, mark: DirectoryMark): void =>
   writeMetadata(root, 'mark', mark);
 
+/** Returns the ids of the stores from which the directory's contents were moved to another store. */
+export const readFormerStores = (root: string): string[] =>
+  [readMetadata<string[]>(root, 'former-stores') ?? []].flat();
+export const addFormerStore = (root: string, id: string): void =>
+  writeMetadata(root, 'former-stores', [...new Set([...readFormerStores(root), id])]);
+
 export const listContents = (root: string): readonly string[] =>
   readdirSync(root, 'latin1').filter((name) => !isReserved(root, name));
 

@@ -13,7 +13,13 @@ import { latestAttempt, readAttempts } from './attempts.ts';
 import { hasLaterClaim, isReplaced, readLatestState, restoreHolder } from './holders.ts';
 import { createIdentity, type KeptStoreIdentity, readIdentity } from './identity.ts';
 import { readSaveManifest } from './load.ts';
-import { type DirectoryMark, listContents, readMark, writeMark } from './metadata.ts';
+import {
+  type DirectoryMark,
+  listContents,
+  readFormerStores,
+  readMark,
+  writeMark,
+} from './metadata.ts';
 import { parseSaveNumber, saveName } from './names.ts';
 import { readSaveRecord, referencedPacks, type SaveRecord } from './save-record.ts';
 import type { KeptLocation } from './saver.ts';
@@ -85,6 +91,8 @@ export async function inspectStore(
   const available = isNewest ? saveName(own.holder, own.count) : (baseSave ?? '');
   const saves = last?.saves ?? {};
   const hasOtherSaves = baseSave !== null && isOtherStore(saves, identity);
+  const isReturning =
+    baseSave !== null && !matchesLocalMetadata && readFormerStores(root).includes(id);
   let problem: string | null = null;
   if (matchesLocalMetadata && mark.state === 'held' && mark.holder > latestHolder) {
     problem = `${store.name} has lost the latest saves of "${root}"`;
@@ -107,7 +115,7 @@ export async function inspectStore(
     problem = `${store.name} has lost the latest saves, which ${last?.host} made`;
   } else if (hasOtherSaves && lastRanElsewhere && !isNewest) {
     problem = `${last?.host} ran the program last, but did not save to ${store.name}; compare the --keep options`;
-  } else if (hasOtherSaves && mark?.state === 'held' && mark.store in saves) {
+  } else if (mark?.state === 'held' && (isReturning || (hasOtherSaves && mark.store in saves))) {
     problem = `"${root}" was last saved to ${mark.address ?? 'another store'}, and ${store.name} has other saves`;
   }
   if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata, isNewest };

@@ -81,6 +81,31 @@ describe('a machine with other options', () => {
     expect([await corrected.start(), await readStored()]).toEqual([true, 2]);
   });
 
+  it('also asks without a cluster, and again if the same mistake is repeated', async () => {
+    const { a, on, store } = await startOnA();
+    const typo = emptyStore('typo');
+    for (const [i, next] of [typo, store, typo].entries()) {
+      const one = on('a', [next], { cluster: null });
+      expect(await one.start()).toBe(i === 0);
+      if (i > 0) {
+        one.choose('local');
+        expect(await one.start()).toBe(true);
+      }
+      expect(a.read()).toBe(i + 1);
+      a.write(i + 2);
+      expect(await one.saveFinal()).toBe(true);
+    }
+  });
+
+  it('loads unasked from a store that the directory has never used, without a cluster', async () => {
+    const { a, on } = await startOnA();
+    const other = await startOnA();
+    other.a.write(7);
+    expect(await other.a.saveFinal()).toBe(true);
+    const store = Object.assign(other.store, { name: 'other' });
+    expect([await on('a', [store], { cluster: null }).start(), a.read()]).toEqual([true, 7]);
+  });
+
   it('may drop --keep where the data is, after which the others do not load unasked', async () => {
     const { a, machine, on, readStored, started } = await startOnA();
     expect(await on('a').start()).toBe(true);
