@@ -4,7 +4,11 @@
 /** The first match counts. */
 const adviceByReason: readonly (readonly [RegExp, string])[] = [
   [
-    /permission denied|secret: peer|wrong secrets|no response to the secret/,
+    /no response to the secret/,
+    'check again, because this node may only be slow; if that persists, check that it has the same secret as the others and the URI (sk=)',
+  ],
+  [
+    /permission denied|secret: peer|wrong secrets/,
     'check that this node has the same secret as the others, and that the URI has it too (sk=)',
   ],
   [

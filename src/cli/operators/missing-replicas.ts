@@ -71,7 +71,10 @@ export function listMissingReplicas(
 export const explainMissingReplicas = (missing: readonly MissingReplica[]): string[] =>
   missing
     .filter(({ reason }) => isMismatch(reason))
-    .map(({ address }) => `the replica at ${address} has other security settings`);
+    .map(({ address, reason }) => {
+      const doubt = reason.includes('no response') ? 'is slow, or ' : '';
+      return `the replica at ${address} ${doubt}has other security settings`;
+    });
 
 export function missingReplicaProblems(missing: readonly MissingReplica[]): Problem[] {
   const problem = (cause: string, next: string): Problem => ({

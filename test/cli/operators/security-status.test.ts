@@ -156,7 +156,7 @@ describe('a node with other settings', () => {
       return reason.includes('no response to');
     });
     const { problems } = summariseCluster(createSurvey(health(0), health(1), reason));
-    expect(problems).toMatchObject([{ next: expect.stringContaining('same secret') }]);
+    expect(problems).toMatchObject([{ next: expect.stringMatching(/only be slow.*same secret/) }]);
   });
 
   test('does not pass for a lost leader', () => {
