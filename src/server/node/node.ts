@@ -102,7 +102,7 @@ export class Node {
       transferLeadership: (to) => this.transferLeadership(to),
       queueRaftInput: (input) => this.#loop.queueRaftInput(input),
       wakeLoop: () => this.#loop.wake(),
-      tickSingly: () => this.#ticker.markBusy(),
+      tickSingly: () => this.#ticker.tickSingly(),
       onTermApplied: (term) => this.#notifications.onTermApplied(term),
       onMembershipApplied: (membership, at) => {
         this.#notifications.onMembershipApplied(membership, at);
@@ -141,7 +141,7 @@ export class Node {
       },
       onFrameProgress: (peer, direction) => this.#loop.onLinkProgress(peer, direction),
       onLinkClosed: (peer) => {
-        this.#ticker.markBusy();
+        this.#ticker.tickSingly();
         this.#loop.onLinkClosed(peer);
       },
       createHandshakeReport: (peer, isLinkedElsewhere) =>
@@ -544,7 +544,7 @@ export class Node {
       diskSpace,
     } = this.#components;
     const nowMs = this.#components.clock.now();
-    if (this.#isElectionNear(nowMs) || !this.#localReadGate.isOpen) this.#ticker.markBusy();
+    if (this.#isElectionNear(nowMs) || !this.#localReadGate.isOpen) this.#ticker.tickSingly();
     // Deferred, so that messages queued in the sockets are read first.
     this.#components.clock.soon(() => liveness.onTick(nowMs, sleepMs));
     this.#localReadGate.onTick(nowMs);

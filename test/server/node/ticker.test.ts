@@ -13,13 +13,13 @@ test('an idle node takes its ticks in batches, and single ones again as soon as 
   ticker.start();
   await clock.advance(720);
   expect(counts.splice(0)).toEqual([...Array(50).fill(1), 10, 10]);
-  ticker.markBusy();
+  ticker.tickSingly();
   await clock.advance(20);
   expect(counts).toEqual([1, 1]);
   await clock.advance(1000);
   counts.length = 0;
   ticker.stop();
-  ticker.markBusy();
+  ticker.tickSingly();
   await clock.advance(100);
   expect(counts).toEqual([]);
 });
