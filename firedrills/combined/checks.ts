@@ -151,9 +151,6 @@ export class Ledger {
   #checkOrders(episode: Episode, entries: readonly Entry[]): Finding[] {
     const findings: Finding[] = [];
     const isStoreRolledBack = episode.some(({ name }) => name === 'store-rolled-back');
-    const isGentle = listHealthyServices(
-      episode.filter((fault) => !hasTrait(fault, 'gentle') || touches([fault], groups.servers)),
-    ).includes('shop');
     for (const entry of entries) {
       if (entry.kind === 'response' && entry.service === 'shop' && entry.wanted === 'shop')
         this.#orders.set(entry.order, entry.server);
@@ -166,6 +163,7 @@ export class Ledger {
       const present = new Set(entry.orders);
       const lost = [...this.#orders.keys()].filter((order) => !present.has(order));
       const saved = lost.filter((order) => this.#savedOrders.has(order));
+      const isExcused = lost.every((order) => mayMissFinalSave(episode, this.#orders.get(order)));
       for (const [order, server] of this.#orders) {
         if (!present.has(order)) this.#orders.delete(order);
         else if (server !== entry.host) this.#savedOrders.add(order);
@@ -179,9 +177,9 @@ export class Ledger {
           excuse,
         });
       } else if (lost.length > 0) {
-        const excuse = isGentle
-          ? undefined
-          : 'a machine that is lost or cut off loses the changes since its last save';
+        const excuse = isExcused
+          ? 'a machine that is lost or cut off loses the changes since its last save'
+          : undefined;
         findings.push({
           promise: 1,
           text: `the shop started on ${entry.host} without the latest orders: ${summarise(lost)}`,
@@ -191,6 +189,16 @@ export class Ledger {
     }
     return findings;
   }
+}
+
+/** Returns true if a fault stopped this shop's machine abruptly, or cut it off from the cluster or the store. */
+function mayMissFinalSave(episode: Episode, server = ''): boolean {
+  const shop = server.replace('-copy', '');
+  return episode.some((fault) => {
+    if (!touches([fault], [shop])) return false;
+    if (hasTrait(fault, 'link')) return touches([fault], [...groups.servers, 'store']);
+    return !hasTrait(fault, 'gentle') || touches(episode, ['store']);
+  });
 }
 
 function checkLocks(episode: Episode, entries: readonly Entry[]): Finding[] {

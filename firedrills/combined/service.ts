@@ -24,6 +24,8 @@ async function openShop(path: string): Promise<(order: string) => Promise<unknow
     const { done, value } = await lines.next();
     return done ? process.exit(1) : value;
   };
+  // By default, a power loss can bring back the journal of the last commit.
+  await query('PRAGMA synchronous = EXTRA; SELECT 1');
   const integrity = await query('SELECT * FROM pragma_integrity_check LIMIT 1');
   const orders = await query(
     'CREATE TABLE IF NOT EXISTS orders (id); SELECT group_concat(id) FROM orders',
