@@ -32,8 +32,8 @@ export class Player {
   readonly #ledger = new Ledger();
   readonly #readRecords: () => string[];
   readonly #readLogs = new Map<string, () => string[]>();
-  /** Every address that a node's machine has had. */
-  readonly #nodeAddresses = new Set<string>();
+  /** Every address that a node's machine has had, with the last such machine. */
+  readonly #nodesByAddress = new Map<string, Host>();
   readonly #startMs = sharedMs();
   #entries: Entry[] = [];
   #findings: Finding[] = [];
@@ -187,13 +187,14 @@ export class Player {
     this.#noteAddresses();
     const status = await this.operator.readStatus(machine);
     for (const { address, part, reason } of status?.members ?? []) {
-      const host = this.#site.findByAddress(address);
-      if (!this.#nodeAddresses.has(address))
+      // A node that has moved responds through the DNS name, until the membership has its new address.
+      const host = this.#nodesByAddress.get(address);
+      if (host === undefined)
         this.#findings.push({
           promise: 5,
           text: `the status shows a ${part === 'leader' ? 'voter' : part} at ${address}, which no node's machine ever had`,
         });
-      else if (reason === null && (!host?.isOn || host.isPaused))
+      else if (reason === null && (!host.isOn || host.isPaused))
         this.#findings.push({
           promise: 5,
           text: `the status shows a response from ${address}, which is down`,
@@ -203,8 +204,9 @@ export class Player {
   }
 
   #noteAddresses(): void {
-    for (const { address, name } of this.#site.hosts.values())
-      if (/^(server|replica)/.test(name)) this.#nodeAddresses.add(`${address}:8046`);
+    for (const host of this.#site.hosts.values())
+      if (/^(server|replica)/.test(host.name))
+        this.#nodesByAddress.set(`${host.address}:8046`, host);
   }
 
   #listSince(ms: number): Entry[] {
