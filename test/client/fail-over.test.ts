@@ -352,6 +352,18 @@ describe('a client whose node is lost', () => {
     expect(leader.count('change')).toBe(1);
     expect(bystander.hellos).toBe(0);
   });
+
+  it.each([400, 2000])('reaches a leader to which a connection takes %i ms', async (dialMs) => {
+    const { client, here, others, world } = await opened(3);
+    const [bystander, leader] = others;
+    world.dialMsByAddress.set(leader.address, dialMs);
+    for (const node of [here, bystander])
+      node.refuse = ({ kind }) =>
+        kind === 'change' ? { code: 'ERR_NOT_LEADER', leaderAddress: leader.address } : null;
+    const change = client.changeMembership({ kind: 'promote', id: here.id }, null);
+    expect(await world.outcomeAfter(4000, change)).toMatchObject({ clusterName: 'local' });
+    expect([world.connected(), leader.count('change')]).toEqual([leader, 1]);
+  });
 });
 
 describe('a client without a majority', () => {
@@ -393,6 +405,16 @@ describe('a client without a majority', () => {
     expect(later.hellos).toBeLessThanOrEqual(24);
     for (const node of others) node.mood = 'up';
     expect(await recover()).toBeLessThanOrEqual(2000 * upCount);
+  });
+
+  it('finds a majority that is too distant for the first connect timeout', async () => {
+    const { others, recover, world } = await struggle(1);
+    for (const node of others) {
+      node.mood = 'up';
+      world.dialMsByAddress.set(node.address, 2000);
+    }
+    await recover();
+    expect(others).toContain(world.connected());
   });
 
   it('finds another node behind the same address', async () => {

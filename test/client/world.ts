@@ -41,6 +41,7 @@ export class World {
   readonly nodes: readonly FakeNode[];
   /** Addresses dialled, in order. */
   readonly dialled: string[] = [];
+  readonly dialMsByAddress = new Map<string, number>();
 
   constructor(count = 1) {
     this.nodes = Array.from({ length: count }, (_, i) => this.cluster.node(`n${i + 1}:1`));
@@ -86,8 +87,13 @@ export class World {
   }
 
   readonly dial: Dial = {
-    connect: async (address) => {
+    connect: async (address, timeoutMs) => {
       this.dialled.push(address);
+      const delayMs = this.dialMsByAddress.get(address) ?? 0;
+      if (delayMs > 0)
+        await new Promise<void>((done) => this.clock.after(Math.min(delayMs, timeoutMs), done));
+      if (delayMs > timeoutMs)
+        throw new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: no response`);
       const node = this.cluster.nodes.find((known) => known.address === address);
       if (node === undefined || node.mood === 'down') {
         throw new ClusterError('ERR_UNREACHABLE', `Cannot reach ${address}: connection refused`);

@@ -92,6 +92,8 @@ export class ConnectionManager {
   #search: { readonly replaces: Connection; isFresh: boolean } | null = null;
   /** The delay before the next round of dialling. A new request cuts an idle delay short. */
   #scheduledRedial: { readonly timer: Timer; readonly isIdleDelay: boolean } | null = null;
+  #lastNamedLeader: string | null = null;
+  #leaderSwitch: Promise<void> | null = null;
   #failedDialRounds = 0;
   #slowDialRounds = 0;
   readonly #closeController = new AbortController();
@@ -202,7 +204,14 @@ export class ConnectionManager {
 
   /** Tries `address` first for the next connection. */
   preferLeader(address: string): void {
-    if (!this.#options.isDiscoveryDisabled) this.#addressBook.preferLeader(address);
+    if (this.#options.isDiscoveryDisabled) return;
+    this.#addressBook.preferLeader(address);
+    // A distant leader loses every race against nearer nodes, and is then named again.
+    if (address === this.#lastNamedLeader)
+      this.#leaderSwitch ??= this.#switchTo([address]).finally(() => {
+        this.#leaderSwitch = null;
+      });
+    this.#lastNamedLeader = address;
   }
 
   /** Records a response that a node without a majority could not have sent. */
@@ -265,20 +274,29 @@ export class ConnectionManager {
 
   #dial(): void {
     this.#isDialling = true;
+    void this.#raceWithGrowingTimeout(this.#addressBook.listBestFirst()).then((outcome) => {
+      this.#isDialling = false;
+      if (outcome.kind === 'connected') {
+        if (this.#connection === null) this.#onConnected(outcome.connection);
+        else outcome.connection.close(closed());
+      } else if (this.#connection === null)
+        this.#onDialRoundFailed([...outcome.errorsByAddress.values()]);
+    });
+  }
+
+  async #raceWithGrowingTimeout(
+    addresses: readonly string[],
+    excludedNode: NodeId | null = null,
+  ): Promise<DialOutcome<Connection>> {
     const { connectTimeoutMs } = this.#options;
     const timeoutMs = connectTimeoutMs * 2 ** Math.min(this.#slowDialRounds, doublingsMax);
     let isSlow = true;
     const failed = (tookMs: number): void => {
       isSlow &&= tookMs >= timeoutMs / 2;
     };
-    void this.#raceAddresses(this.#addressBook.listBestFirst(), timeoutMs, failed).then(
-      (outcome) => {
-        this.#isDialling = false;
-        this.#slowDialRounds = outcome.kind === 'failed' && isSlow ? this.#slowDialRounds + 1 : 0;
-        if (outcome.kind === 'connected') this.#onConnected(outcome.connection);
-        else this.#onDialRoundFailed([...outcome.errorsByAddress.values()]);
-      },
-    );
+    const outcome = await this.#raceAddresses(addresses, timeoutMs, failed, excludedNode);
+    this.#slowDialRounds = outcome.kind === 'failed' && isSlow ? this.#slowDialRounds + 1 : 0;
+    return outcome;
   }
 
   #raceAddresses(
@@ -295,44 +313,36 @@ export class ConnectionManager {
       clock,
       connect: async (address) => {
         const startedMs = clock.now();
+        let connection: Connection;
         try {
-          const connection = this.#verifyCluster(
-            await openConnection(address, {
-              ...this.#deps,
-              hello,
-              secretAdvice,
-              signal,
-              timeoutMs,
-            }),
-          );
-          if (connection.welcome.nodeId !== excludedNode) return connection;
-          const failure = notServing(address);
-          connection.close(failure);
-          throw failure;
+          const options = { ...this.#deps, hello, secretAdvice, signal, timeoutMs };
+          connection = this.#verifyCluster(await openConnection(address, options));
         } catch (error) {
           failedAfter(clock.now() - startedMs);
           throw error;
         }
+        if (connection.welcome.nodeId !== excludedNode) return connection;
+        const failure = notServing(address);
+        connection.close(failure);
+        throw failure;
       },
       discard: (connection) => connection.close(closed()),
       onAttemptFailed: (address, error) => this.#recordFailure(address, error),
     });
   }
 
-  /** Switches back to a preferred node once one is reachable again. */
-  async #switchToPreferred(current: Connection): Promise<void> {
-    const { preferredAddresses } = this.#addressBook;
-    if (preferredAddresses.length === 0 || preferredAddresses.includes(current.address)) return;
-    const outcome = await this.#raceAddresses(
-      preferredAddresses,
-      this.#options.connectTimeoutMs,
-      () => {},
-    );
+  /** Switches to one of `addresses` if it responds. No request waits for that, so it may take long. */
+  async #switchTo(addresses: readonly string[]): Promise<void> {
+    const hasArrived = (): boolean => addresses.includes(this.#connection?.address ?? '');
+    if (addresses.length === 0 || hasArrived()) return;
+    const timeoutMs = this.#options.connectTimeoutMs * 2 ** doublingsMax;
+    const outcome = await this.#raceAddresses(addresses, timeoutMs, () => {});
     if (outcome.kind === 'failed') return;
-    if (this.#connection !== current || this.isClosed) return outcome.connection.close(closed());
-    this.#retiredConnections.add(current);
+    if (hasArrived() || this.isClosed) return outcome.connection.close(closed());
+    const current = this.#connection;
+    if (current !== null) this.#retiredConnections.add(current);
     this.#onConnected(outcome.connection);
-    current.retire(
+    current?.retire(
       new ClusterError('ERR_UNREACHABLE', `Switching to the preferred node ${outcome.address}`),
     );
   }
@@ -416,7 +426,7 @@ export class ConnectionManager {
           this.setMemberAddresses([...reply.membership.addresses.values()]);
       });
       connection.send(question);
-      void this.#switchToPreferred(connection);
+      void this.#switchTo(this.#addressBook.preferredAddresses);
       this.#scheduleMemberRefresh(connection);
     });
   }
@@ -444,8 +454,7 @@ export class ConnectionManager {
       search.isFresh = false;
       this.#sendQueued();
     });
-    const { connectTimeoutMs } = this.#options;
-    const outcome = await this.#raceAddresses(addresses, connectTimeoutMs, () => {}, nodeId);
+    const outcome = await this.#raceWithGrowingTimeout(addresses, nodeId);
     timer.cancel();
     if (this.#search === search) this.#search = null;
     if (outcome.kind === 'failed') return this.#sendQueued();
