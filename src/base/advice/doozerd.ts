@@ -40,7 +40,8 @@ export const doozerdAdvice: Advice = {
   startInitialMembers:
     'start the other seeds; if they are gone for good, restart this node without --seed',
 
-  recoverQuorum: 'see docs/operations/troubleshooting.md, "Loss of the quorum"',
+  recoverQuorum:
+    'stop all nodes, and have the most current one show a plan: `doozerd new-epoch --config FILE DIR`; see docs/operations/recovery.md, "Loss of the quorum"',
   newEpoch: '`doozerd new-epoch`',
   recoverSoleVoter:
     'restore the data directory from a copy, or discard the missing entries permanently with "doozerd new-epoch DIR" (see "doozerd check DIR" for details)',
