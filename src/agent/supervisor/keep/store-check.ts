@@ -7,6 +7,7 @@ import {
   isBehind,
   type LastRun,
   type OperatorAnswers,
+  type Question,
   StoreEmpty,
 } from '../../run-state/index.ts';
 import { latestAttempt, readAttempts } from './attempts.ts';
@@ -119,12 +120,11 @@ export async function inspectStore(
     problem = `"${root}" was last saved to ${mark.address ?? 'another store'}, and ${store.name} has other saves`;
   }
   if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata, isNewest };
-  const effect = `load the store's data and move the contents of "${root}" aside`;
-  const options = [useLocal(location), ...(baseSave ? [{ choice: 'store', effect } as const] : [])];
-  const choice = new ChoiceNeeded(problem, {
-    id: `differs ${root} ${id}`,
-    options,
-  }).getChoiceOrThrow(answers);
+  if (lastRanElsewhere && last !== null)
+    problem += `; start ${run} on ${last.host}, and choose here only if that machine is lost`;
+  const options = await listChoices(location, baseSave);
+  const question = { id: `differs ${root} ${id}`, options };
+  const choice = new ChoiceNeeded(problem, question).getChoiceOrThrow(answers);
   return {
     id,
     latestHolder,
@@ -132,6 +132,23 @@ export async function inspectStore(
     matchesLocalMetadata: false,
     isNewest: false,
   };
+}
+
+/** The times let the operator pick the newer data. An empty directory never replaces a save. */
+async function listChoices(
+  location: KeptLocation,
+  baseSave: string | null,
+): Promise<Question['options']> {
+  const { root } = location;
+  const { choice, effect } = useLocal(location);
+  const asOf = readSaveRecord(root)?.asOf;
+  const local = { choice, effect: asOf ? `${effect} (they are from ${asOf} or later)` : effect };
+  if (baseSave === null) return [local];
+  // A damaged save must not hide the choice that replaces it.
+  const manifest = await readSaveManifest(location, baseSave).catch(() => null);
+  const from = manifest ? ` from ${manifest.savedAt}` : '';
+  const load = `load the store's data${from} and move the contents of "${root}" aside`;
+  return [...(listContents(root).length > 0 ? [local] : []), { choice: 'store', effect: load }];
 }
 
 function isOtherStore(saves: LastRun['saves'], { id, replaces = id }: KeptStoreIdentity): boolean {

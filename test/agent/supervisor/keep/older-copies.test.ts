@@ -320,7 +320,11 @@ describe('a store that changes', () => {
     rollBack();
     const c = machine('c');
     expect(await c.start()).toBe(false);
-    expect(c.view().problem).toContain('has lost the latest saves');
+    expect(c.view().problem).toMatch(/has lost the latest saves.*; start shop on \S+, and choose/);
+    // This machine's directory is empty.
+    expect(c.view().question.options).toEqual([
+      { choice: 'store', effect: expect.stringMatching(/data from \d{4}-/) },
+    ]);
     c.choose('store');
     expect([await c.start(), c.read()]).toEqual([true, 1]);
     c.write(5);
