@@ -176,6 +176,10 @@ function formatRecoveryAdvice(advice: Advice, missing: readonly MemberHealth[]):
   const rejections = missing.flatMap((one) => adviseOnRejection(one.address, one.trouble) ?? []);
   const down = missing.filter((one) => adviseOnRejection(one.address, one.trouble) === null);
   if (down.length === 0) return rejections;
+  // A node whose disk is not mounted starts with an empty directory, and a new id.
+  const replaced = down.filter(({ trouble }) => trouble?.endsWith('responds at that address'));
+  if (replaced.length > 0)
+    rejections.push(`at ${formatAddresses(replaced)}: check that the data's disk is mounted`);
   return [...rejections, formatRestartAdvice(advice, formatAddresses(down))];
 }
 

@@ -318,6 +318,7 @@ test('status finds the only node with data behind a name that leads to an empty 
   const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n1:1'), connectTo };
   const [problem] = summariseCluster(await surveyCluster(context)).problems;
   expect(problem.cause).toContain('1 of 3 voters is up to date');
+  expect(problem.next).toMatch(/^at n1:1: check that the data's disk is mounted/);
   expect(problem.next).toMatch(/permanently lost, .*`doozerd new-epoch --config FILE DIR`/);
 });
 
