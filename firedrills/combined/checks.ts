@@ -1,6 +1,7 @@
 // Checks the applications' records against the promises. No check here depends on the machine's speed.
 import { KeyRanges } from '../keys/ranges.ts';
 import { findLockViolations } from '../lock/check.ts';
+import type { FaultName } from './faults.ts';
 import { expand, groups } from './machines.ts';
 import type { Entry } from './records.ts';
 import { type Episode, hasTrait, listStruck } from './schedule.ts';
@@ -15,6 +16,18 @@ export type Service = 'cluster' | 'web' | 'shop';
 
 /** A node stops waiting for the backup before it issues keys if an upload takes this long. */
 const slowUploadMs = 3000;
+
+/** Saves are a minute apart, and worked before the episode, so any older order is in the store. */
+const unsavedMsMax = 150_000;
+/** The time in which a resumed machine must notice that its lease has expired. */
+const resumedMsMax = 10_000;
+/** After these, a standby has no reason to wait. */
+const takeoverFaults: readonly FaultName[] = [
+  'power-loss',
+  'pause',
+  'gone-for-good',
+  'address-taken',
+];
 
 const ofKind = <K extends Entry['kind']>(entries: readonly Entry[], kind: K) =>
   entries.filter((entry): entry is Extract<Entry, { kind: K }> => entry.kind === kind);
@@ -53,13 +66,17 @@ export function listHealthyServices(episode: Episode): Service[] {
     !episode.some((fault) => hasTrait(fault, 'cluster-wide'));
   const hasGateway =
     !struck.includes('gateway') && clients.some((client) => reaches(client, ['gateway']));
+  const isConnected = (shop: string): boolean => reaches(shop, [...servers, 'gateway']);
+  const isDown = (shop: string): boolean =>
+    episode.some((fault) => takeoverFaults.includes(fault.name) && touches([fault], [shop]));
   const isHealthy = {
     cluster: hasQuorum && clients.some((client) => reaches(client, servers)),
     web: hasGateway && webs.some((web) => reaches(web, ['gateway'])),
     shop:
       hasGateway &&
       hasQuorum &&
-      shops.every((shop) => reaches(shop, [...servers, 'gateway'])) &&
+      shops.some(isConnected) &&
+      shops.every((shop) => isConnected(shop) || isDown(shop)) &&
       !touches(episode, ['store']),
   };
   return (['cluster', 'web', 'shop'] as const).filter((service) => isHealthy[service]);
@@ -79,8 +96,9 @@ export class Ledger {
   readonly #writes = new Set<string>();
   #keys = new KeyRanges();
   #duplicateCount = 0;
-  /** The machine that acknowledged each order. */
-  readonly #orders = new Map<string, string>([['first', 'shop1']]);
+  /** The machine that acknowledged each order, and when. */
+  readonly #orders = new Map([['first', { server: 'shop1', atMs: Number.NEGATIVE_INFINITY }]]);
+  #lastLock: Entry[] = [];
   /** The orders that are known to have reached the store. */
   readonly #savedOrders = new Set(['first']);
 
@@ -112,10 +130,12 @@ export class Ledger {
 
   /** Checks the entries of one episode, each of which must be passed once. */
   check(episode: Episode, entries: readonly Entry[]): Finding[] {
+    const locks = [...this.#lastLock, ...ofKind(entries, 'lock').filter((one) => !one.isStaging)];
+    this.#lastLock = locks.slice(-1);
     return [
       ...this.#checkOrders(episode, entries),
       ...this.#checkKeys(episode, entries),
-      ...checkLocks(episode, entries),
+      ...checkLocks(episode, locks),
       ...checkSingleShop(episode, entries),
       ...checkResponses(entries),
     ];
@@ -134,7 +154,8 @@ export class Ledger {
     this.#duplicateCount = duplicates.length;
     if (count === 0) return [];
     const isBlind =
-      touches(episode, ['store']) || keys.some(({ tookMs }) => tookMs >= slowUploadMs);
+      episode.some((fault) => touches([fault], ['store']) && !touches([fault], groups.shops)) ||
+      keys.some(({ tookMs }) => tookMs >= slowUploadMs);
     const excuse =
       isBlind && episode.some((fault) => hasTrait(fault, 'old-counters'))
         ? 'images repeat keys while the store is away, rolled back or slow'
@@ -153,7 +174,7 @@ export class Ledger {
     const isStoreRolledBack = episode.some(({ name }) => name === 'store-rolled-back');
     for (const entry of entries) {
       if (entry.kind === 'response' && entry.service === 'shop' && entry.wanted === 'shop')
-        this.#orders.set(entry.order, entry.server);
+        this.#orders.set(entry.order, { server: entry.server, atMs: entry.atMs });
       if (entry.kind !== 'shop-opened') continue;
       if (entry.integrity !== 'ok')
         findings.push({
@@ -163,14 +184,16 @@ export class Ledger {
       const present = new Set(entry.orders);
       const lost = [...this.#orders.keys()].filter((order) => !present.has(order));
       const saved = lost.filter((order) => this.#savedOrders.has(order));
-      const isExcused = lost.every((order) => mayMissFinalSave(episode, this.#orders.get(order)));
-      for (const [order, server] of this.#orders) {
+      const origins = lost.flatMap((order) => this.#orders.get(order) ?? []);
+      const areRecent = origins.every(({ atMs }) => atMs > (entries[0]?.atMs ?? 0) - unsavedMsMax);
+      const isExcused =
+        areRecent && origins.every(({ server }) => mayMissFinalSave(episode, server));
+      for (const [order, { server }] of this.#orders) {
         if (!present.has(order)) this.#orders.delete(order);
         else if (server !== entry.host) this.#savedOrders.add(order);
       }
       if (saved.length > 0) {
-        const excuse =
-          isStoreRolledBack && !saved.includes('first') ? 'the store was rolled back' : undefined;
+        const excuse = isStoreRolledBack && areRecent ? 'the store was rolled back' : undefined;
         findings.push({
           promise: 1,
           text: `the shop started on ${entry.host} without saved orders: ${summarise(saved)}`,
@@ -192,7 +215,7 @@ export class Ledger {
 }
 
 /** Returns true if a fault stopped this shop's machine abruptly, or cut it off from the cluster or the store. */
-function mayMissFinalSave(episode: Episode, server = ''): boolean {
+function mayMissFinalSave(episode: Episode, server: string): boolean {
   const shop = server.replace('-copy', '');
   return episode.some((fault) => {
     if (!touches([fault], [shop])) return false;
@@ -202,7 +225,7 @@ function mayMissFinalSave(episode: Episode, server = ''): boolean {
 }
 
 function checkLocks(episode: Episode, entries: readonly Entry[]): Finding[] {
-  const held = ofKind(entries, 'lock').filter(({ isStaging }) => !isStaging);
+  const held = ofKind(entries, 'lock');
   const violations = findLockViolations(
     held.map((lock) => ({ ...lock, wroteAt: null, write: 'failed' })),
   );
@@ -217,26 +240,23 @@ function checkLocks(episode: Episode, entries: readonly Entry[]): Finding[] {
 }
 
 function checkSingleShop(episode: Episode, entries: readonly Entry[]): Finding[] {
-  const superseded = new Set<string>();
-  let current = '';
-  for (const { host, instance } of ofKind(entries, 'shop-runs').toSorted(
-    (a, b) => a.atMs - b.atMs,
-  )) {
-    if (superseded.has(instance)) {
-      const wasPaused = episode.some(
-        ({ name, targets }) => name === 'pause' && targets.includes(host),
-      );
-      const excuse = wasPaused
-        ? 'a suspended machine runs its program for a moment when it resumes'
-        : undefined;
-      return [
-        { promise: 2, text: `the shop on ${host} ran after its successor had started`, excuse },
-      ];
-    }
-    if (instance !== current) superseded.add(current);
-    current = instance;
-  }
-  return [];
+  /** The instances in the order of their starts, with the time of their first overlap. */
+  const overlapMsByInstance = new Map<string, number | null>();
+  return ofKind(entries, 'shop-runs')
+    .toSorted((a, b) => a.atMs - b.atMs)
+    .flatMap(({ atMs, host, instance }): Finding[] => {
+      if (!overlapMsByInstance.has(instance)) overlapMsByInstance.set(instance, null);
+      if ([...overlapMsByInstance.keys()].at(-1) === instance) return [];
+      const sinceMs = overlapMsByInstance.get(instance) ?? atMs;
+      overlapMsByInstance.set(instance, sinceMs);
+      const wasPaused = episode.some((fault) => fault.name === 'pause' && touches([fault], [host]));
+      const excuse =
+        wasPaused && atMs - sinceMs < resumedMsMax
+          ? 'a suspended machine runs its program for a moment when it resumes'
+          : undefined;
+      const text = `the shop on ${host} ran after its successor had started`;
+      return [{ promise: 2, text, excuse }];
+    });
 }
 
 function checkResponses(entries: readonly Entry[]): Finding[] {

@@ -29,10 +29,12 @@ async function isListed(service: string, address: string): Promise<boolean> {
 }
 
 function callRepeatedly(wanted: string): Promise<never> {
-  let stranger: { service: string; address: string } | null = null;
+  /** The other services that have responded, by address. */
+  const strangers = new Map<string, string>();
   return repeat(wanted, async () => {
-    const listed =
-      stranger && (await isListed(stranger.service, stranger.address)) ? stranger : null;
+    const listed = new Map<string, string>();
+    for (const [address, service] of strangers)
+      if (await isListed(service, address)) listed.set(address, service);
     const order = `${self}-${count++}`;
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const options = {
@@ -46,9 +48,10 @@ function callRepeatedly(wanted: string): Promise<never> {
     const body = await text(response);
     if (response.statusCode !== 200) throw new Error(`${response.statusCode} ${body.trim()}`);
     const [service = '', address = '', server = ''] = body.split(' ');
-    const wasListed = listed?.service === service && listed.address === address;
+    const wasListed = listed.get(address) === service;
     record({ kind: 'response', wanted, service, address, wasListed, order, server });
-    if (service !== wanted) stranger = { service, address };
+    if (service !== wanted) strangers.set(address, service);
+    else strangers.delete(address);
   });
 }
 

@@ -53,6 +53,11 @@ export const drill: Drill = async (scratch, reporter, argv) => {
   if (job !== undefined) return playSchedule(scratch, reporter, JSON.parse(job) as Job);
   const rest = argv.filter((word) => word !== '--shorten');
   const [given, release] = [takeOption(rest, '--schedule'), takeOption(rest, '--package')];
+  const unknown = rest.find((word) => word.startsWith('--') && !/^--(minutes|seed)$/.test(word));
+  if (unknown !== undefined)
+    throw new UsageError(
+      `unknown option "${unknown}"; the options are --minutes N, --seed N, --package VERSION|FILE, --schedule FAULTS and --shorten`,
+    );
   const { minutes, seed } = parseIntegerOptions(rest, { minutes: 20, seed: randomInt(1_000_000) });
   const shortens = argv.includes('--shorten');
   if (shortens && given === null)
@@ -65,6 +70,7 @@ export const drill: Drill = async (scratch, reporter, argv) => {
 
   const outcomeFile = join(scratch.folder, 'outcome.json');
   const play = async (candidate: Schedule): Promise<Outcome | null> => {
+    if (candidate !== schedule) reporter.log(`trying ${formatSchedule(candidate)}`);
     const network = Network.make(portCount, undefined, productionSubnet, true);
     scratch.atEnd(async () => network.remove());
     rmSync(outcomeFile, { force: true });
@@ -120,7 +126,7 @@ async function installPackages(scratch: Scratch, name: string | null): Promise<P
     return { tested: installRelease(top, tested, release), other: await installOwn(other) };
   if (name !== null && !(name.endsWith('.tgz') && existsSync(name)))
     throw new UsageError(
-      `--package ${name}: must be the version of a release, or a .tgz file from "npm pack"`,
+      `--package ${name}: must be one of ${releases.map(({ version }) => version).join(', ')}, or a .tgz file from "npm pack"`,
     );
   return {
     tested: name === null ? await installOwn(tested) : installArchive(top, tested, name),

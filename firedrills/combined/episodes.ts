@@ -11,7 +11,7 @@ import { groups } from './machines.ts';
 import { type ClusterStatus, Operator } from './operator.ts';
 import { type Entry, followLines, sharedMs } from './records.ts';
 import { ResourceLog } from './resources.ts';
-import { type Episode, getKind, hasTrait } from './schedule.ts';
+import { type Episode, getKind } from './schedule.ts';
 import type { Site } from './site.ts';
 
 /** Longer than the leases, the member timeout and the frozen disk. */
@@ -49,8 +49,11 @@ export class Player {
   /** An episode without faults checks the fresh deployment. */
   async play(episode: Episode): Promise<Finding[]> {
     this.#findings = [];
+    this.#site.wasEmptied = false;
     this.#site.hasLostShop = episode.some(
-      (fault) => hasTrait(fault, 'erases') && groups.shops.includes(fault.targets[0] ?? ''),
+      ({ name, targets }) =>
+        ['gone-for-good', 'image-replaces'].includes(name) &&
+        groups.shops.includes(targets[0] ?? ''),
     );
     const undos = await this.#begin(episode);
     if (episode.length > 0) await this.#endure(episode);
@@ -70,7 +73,7 @@ export class Player {
       [...this.#site.hosts.values()],
       (sharedMs() - this.#startMs) / 1000,
     );
-    return [...new Map(this.#findings.map((one) => [one.text, one])).values()];
+    return [...new Map(this.#findings.map((one) => [`${one.text} ${one.excuse}`, one])).values()];
   }
 
   async #begin(episode: Episode): Promise<Undo[]> {

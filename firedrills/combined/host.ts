@@ -11,7 +11,7 @@ import { type Lan, shell, stagingSubnet, type Undo } from './lan.ts';
 import { sharedMs } from './records.ts';
 
 const restartMs = 3000;
-const stopMs = 40_000;
+const stopMs = 100_000;
 const commandMs = 120_000;
 const frozenSeconds = 30;
 /** The statuses after which the shipped units are not restarted. */
@@ -168,7 +168,10 @@ export class Host {
   }
 
   async signalAll(name: NodeJS.Signals): Promise<void> {
-    for (const pid of await this.listPids()) signal(pid, name);
+    // `nsenter` stops itself when its child stops. If it notices that only later, it stays stopped.
+    const spared =
+      name === 'SIGSTOP' ? [...this.#running.values()].map(({ child }) => child.pid) : [];
+    for (const pid of await this.listPids()) if (!spared.includes(pid)) signal(pid, name);
   }
 
   /** Starts the units that are not running. */

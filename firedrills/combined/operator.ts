@@ -56,6 +56,27 @@ async function restart(site: Site, addresses: string): Promise<boolean> {
 
 const run = (site: Site, command = ''): Promise<boolean> => site.operate(command).then(() => true);
 
+const fillIn = (command: string): string =>
+  command.replace('FILE', 'prod.yaml').replace('DIR', dataDirectory);
+
+/** Stops the servers, prepares the survivor's directory, and starts the others empty. */
+async function rebuildFrom(
+  site: Site,
+  survivor: Host | undefined,
+  prepare: (survivor: Host) => Promise<unknown>,
+): Promise<boolean> {
+  const servers = site.select('servers').filter(({ isLost }) => !isLost);
+  if (!servers.every(isUp) || survivor === undefined || !servers.includes(survivor)) return false;
+  await Promise.all(servers.map((host) => host.stop()));
+  try {
+    await prepare(survivor);
+    await site.emptyNodes(servers.filter((host) => host !== survivor));
+  } finally {
+    for (const host of new Set([survivor, ...servers])) host.start();
+  }
+  return true;
+}
+
 /** Each returns true if its condition held. Every remedy whose text occurs in the advice is followed. */
 const remedies: readonly Remedy[] = [
   [
@@ -75,6 +96,13 @@ const remedies: readonly Remedy[] = [
     async (site, [, command], { cause }) =>
       listAddresses(cause).every((address) => isGone(site, address)) && run(site, command),
   ],
+  [
+    /^fix the cause/g,
+    async (site, _, { cause }) => {
+      const command = /Initialise a new store with `\S+ (doozer backup init [^`]+)`/.exec(cause);
+      return command?.[1]?.endsWith(site.store) === true && run(site, command[1]);
+    },
+  ],
   [/^`(doozer promote [\d.:]+)`/g, (site, [, command]) => run(site, command)],
   [
     /^restart the node with the current --backup/g,
@@ -93,21 +121,29 @@ const remedies: readonly Remedy[] = [
   ],
   [
     /^stop all nodes of this cluster, .*?if this is the real cluster, `([^`]+)`.*then start that node, and the others with empty data/g,
-    async (site, [, command = ''], { at }) => {
-      const [servers, survivor] = [
-        site.select('servers').filter(({ isLost }) => !isLost),
-        site.findByAddress(at ?? ''),
-      ];
-      if (!servers.every(isUp) || survivor === undefined || !servers.includes(survivor))
-        return false;
-      await Promise.all(servers.map((host) => host.stop()));
-      try {
-        await survivor.run(command.replace('FILE', 'prod.yaml').replace('DIR', dataDirectory));
-        await site.emptyNodes(servers.filter((host) => host !== survivor));
-      } finally {
-        for (const host of new Set([survivor, ...servers])) host.start();
-      }
-      return true;
+    (site, [, command = ''], { at }) =>
+      rebuildFrom(site, site.findByAddress(at ?? ''), (survivor) => survivor.run(fillIn(command))),
+  ],
+  [
+    /directories are permanently lost, stop all nodes, [^`]*`([^`]+)`/g,
+    async (site, [, command = ''], { cause }) => {
+      const missing = listAddresses(cause);
+      const isErased = (address: string) =>
+        isGone(site, address) ||
+        (site.wasEmptied && new RegExp(`${address} \\(\\w+ responds at`).test(cause));
+      const survivor = site
+        .select('servers')
+        .find(({ address }) => !missing.includes(`${address}:8046`));
+      if (!missing.every(isErased)) return false;
+      return rebuildFrom(site, survivor, async (host) => {
+        const { stderr, stdout } = await host.try(fillIn(command));
+        const next = /run "([^"]+)" to start it/.exec(stdout)?.[1];
+        if (next !== undefined) return host.run(next);
+        if (!stderr.includes('doozerd restore')) throw new Error(stderr);
+        // The page's step for a backup that is ahead.
+        await site.emptyNodes([host]);
+        return host.run(fillIn('doozerd restore --config FILE DIR --replace --force'));
+      });
     },
   ],
   [
@@ -118,7 +154,12 @@ const remedies: readonly Remedy[] = [
     /^list the choices on that machine: `([^`]+)`/g,
     async (site, [, command = '']) => {
       for (const host of site.select('shops')) {
-        const choice = /doozer run --choose local \w+/.exec((await host.try(command)).stdout)?.[0];
+        const { stdout } = await host.try(command);
+        const text = stdout.split('the end of ')[0]?.replace(/\s+/g, ' ') ?? '';
+        const isStandby = text.includes('choose here only if that machine is lost');
+        if (isStandby && !site.hasLostShop) continue;
+        const offered = text.match(/doozer run --choose (local|store) \w+/g) ?? [];
+        const choice = offered.at(isStandby ? -1 : 0);
         if (choice !== undefined) return host.run(choice).then(() => true);
       }
       return false;
@@ -128,7 +169,7 @@ const remedies: readonly Remedy[] = [
 
 /** Advice to wait, or to repair a machine or its network, which the end of each fault does. */
 const passive =
-  /^(wait|retry|an election|do not stop|use another node|free up space|fix the cause|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ (wait|`timedatectl))/;
+  /^(wait|retry|an election|do not stop|use another node|free up space|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ (wait|check again|`timedatectl))/;
 
 export class Operator {
   /** The advice that matched no remedy. */

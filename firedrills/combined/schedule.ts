@@ -32,6 +32,9 @@ function canCombine(a: Fault, b: Fault): boolean {
     return false;
   // These two need the old store and a running machine.
   if (either(isWide) && either(({ name }) => name === 'old-configuration')) return false;
+  // The old cluster would be back, and the procedure of founding could not end.
+  const restoresServer = (fault: Fault) => fault.name === 'image-replaces' && erasesServer(fault);
+  if (either((fault) => hasTrait(fault, 'founds')) && either(restoresServer)) return false;
   if (either(({ name }) => name === 'power-loss-of-all'))
     return either((fault) => listStruck(fault).every((name) => name === 'store'));
   // Any other cluster-wide fault leaves its machines running once it has begun.
@@ -80,6 +83,8 @@ export const parseSchedule = (text: string): Schedule =>
 
 function parseFault(text: string): Fault {
   const [given, ...targets] = text.split(':');
+  if (given === '')
+    throw new UsageError('--schedule: a fault is missing; write it like pause:shop1');
   const name = faultNames.find((one) => one === given);
   if (name === undefined)
     throw new UsageError(

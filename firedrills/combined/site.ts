@@ -47,6 +47,8 @@ export class Site {
   oldConfig: string | null = null;
   /** True if a machine of the shop has lost its data for good in this episode. */
   hasLostShop = false;
+  /** True if the operator has moved the servers' data aside in this episode. */
+  wasEmptied = false;
   store = 's3://bucket/prod-0';
   readonly #around: Surroundings;
   #operatorFile = '';
@@ -268,6 +270,7 @@ export class Site {
 
   /** Moves the data directories of stopped nodes aside. */
   async emptyNodes(hosts: readonly Host[]): Promise<void> {
+    this.wasEmptied = true;
     for (const host of hosts)
       await host.run(
         `rm -rf disk/old; [ ! -e ${dataDirectory} ] || mv ${dataDirectory} disk/old; sync -f disk`,

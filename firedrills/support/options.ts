@@ -32,7 +32,7 @@ export function parseIntegerOptions<T extends Readonly<Record<string, number>>>(
     }
     const value = Number(text);
     if (text === '' || !Number.isInteger(value) || value < 0 || value > 2 ** 31) {
-      throw new UsageError(`${flag} ${text}: must be a whole number`);
+      throw new UsageError(`${flag} ${text}: must be a whole number from 0 to ${2 ** 31}`);
     }
     given[name] = value;
   }

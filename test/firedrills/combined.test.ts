@@ -62,6 +62,11 @@ describe('the checks', () => {
     ['pause:shop1', [runs('a'), runs('b'), runs('a')], ['2 excused']],
     ['gone-for-good:shop1', [order, opened('first')], ['1']],
     ['power-loss:shop1', [order, opened('first')], ['1 excused']],
+    [
+      'pause:shop1',
+      [runs('a'), runs('b'), runs('a'), { ...runs('a'), atMs: 20_000 }],
+      ['2 excused', '2'],
+    ],
     ['power-loss:shop2', [order, opened('first')], ['1']],
     ['at-quota:servers+misspelt-path:shop1', [order, opened('first')], ['1']],
     ['link-drops:gateway:shops', [order, opened('first')], ['1']],
@@ -70,11 +75,19 @@ describe('the checks', () => {
     ['port-taken:webs', [{ ...stray, wasListed: true }], ['3']],
     ['port-taken:webs', [{ ...stray, wasListed: false }], ['3 excused']],
   ])('judge the records of %s (case %#)', (episode, facts, expected) => {
-    const entries = facts.map((fact, atMs) => ({ ...fact, atMs, host: 'shop1' }));
+    const entries = facts.map((fact, atMs) => ({ atMs, host: 'shop1', ...fact }));
     const findings = new Ledger().check(parseEpisode(episode), entries);
     expect(findings.map(({ excuse, promise }) => `${promise}${excuse ? ' excused' : ''}`)).toEqual(
       expected,
     );
+  });
+
+  it('remember the orders and the token of earlier episodes', () => {
+    const ledger = new Ledger();
+    ledger.check([], [{ ...order, atMs: 0 }, lock(100, 0)]);
+    const later = [{ ...opened('first'), atMs: 200_000 }, lock(5, 200_000)];
+    const findings = ledger.check(parseEpisode('power-loss:shop1'), later);
+    expect(findings.map(({ excuse, promise }) => excuse ?? promise)).toEqual([1, 2]);
   });
 
   it('let a rollback lose only the writes of its episode', () => {
@@ -94,6 +107,8 @@ describe('the checks', () => {
     ['power-loss:server1+link-drops:server2:server3', 'web'],
     ['link-drops:webs:servers+store-away:store', 'cluster web'],
     ['pause:gateway', 'cluster'],
+    ['power-loss:shop1', 'cluster web shop'],
+    ['disk-full:shop1', 'cluster web'],
   ])('expect that during %s these serve: %s', (episode, services) => {
     expect(listHealthyServices(parseEpisode(episode)).join(' ')).toBe(services);
   });
