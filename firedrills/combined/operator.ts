@@ -125,6 +125,16 @@ const remedies: readonly Remedy[] = [
       rebuildFrom(site, site.findByAddress(at ?? ''), (survivor) => survivor.run(fillIn(command))),
   ],
   [
+    /^stop these nodes, unless this is the cluster that you want to keep/g,
+    async (site, _, { at, cause }) => {
+      // A successor that has started on this very machine no longer exists.
+      const [, successor, command] =
+        /started at (\S+); to keep this [^`]+`([^`]+)`/.exec(cause) ?? [];
+      if (command === undefined || successor !== at) return false;
+      return rebuildFrom(site, site.findByAddress(at), (host) => host.run(fillIn(command)));
+    },
+  ],
+  [
     /directories are permanently lost, stop all nodes, [^`]*`([^`]+)`/g,
     async (site, [, command = ''], { cause }) => {
       const missing = listAddresses(cause);
