@@ -135,6 +135,16 @@ const remedies: readonly Remedy[] = [
     },
   ],
   [
+    /and remove ([\d.:]+) from .* started by mistake, stop its nodes, move their data directories aside/g,
+    async (site, [, address = '']) => {
+      const host = site.findByAddress(address);
+      if (!site.wasEmptied || !isUp(host)) return false;
+      await host.stop();
+      await site.emptyNodes([host]).finally(() => host.start());
+      return true;
+    },
+  ],
+  [
     /directories are permanently lost, stop all nodes, [^`]*`([^`]+)`/g,
     async (site, [, command = ''], { cause }) => {
       const missing = listAddresses(cause);
@@ -179,7 +189,7 @@ const remedies: readonly Remedy[] = [
 
 /** Advice to wait, or to repair a machine or its network, which the end of each fault does. */
 const passive =
-  /^(wait|retry|an election|do not stop|use another node|free up space|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ (wait|check again|`timedatectl))/;
+  /^(wait|retry|an election|start the (missing voters|other seeds)|do not stop|use another node|free up space|find the largest|check (the|each) (node's|disk|firewall)|it is running and reaches|at \S+ (wait|check again|`timedatectl))/;
 
 export class Operator {
   /** The advice that matched no remedy. */

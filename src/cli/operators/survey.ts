@@ -110,7 +110,8 @@ export async function surveyCluster(context: CommandContext): Promise<ClusterSur
     }
   };
   await queryNamed();
-  if (!collectHealth(responses).some(({ role }) => role === 'leader')) {
+  const isComplete = ({ emptySlots, role }: Health) => role === 'leader' && emptySlots.length === 0;
+  if (!collectHealth(responses).some(isComplete)) {
     await Promise.all(given.map((name) => queryBehindName(context, name, responses)));
     await queryNamed();
   }
@@ -119,7 +120,7 @@ export async function surveyCluster(context: CommandContext): Promise<ClusterSur
 
 /**
  * Adds the other nodes that respond at the addresses of a name. A connection to the name reaches only
- * one, which may be empty while another has the data.
+ * one, although another may have the only data, or old data that keeps it from filling a slot.
  */
 async function queryBehindName(
   context: CommandContext,

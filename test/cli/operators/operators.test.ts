@@ -322,6 +322,22 @@ test('status finds the only node with data behind a name that leads to an empty 
   expect(problem.next).toMatch(/permanently lost, .*`doozerd new-epoch --config FILE DIR`/);
 });
 
+test('status finds the node behind a name whose old data keeps it from filling a slot', async () => {
+  const leader = health(0, { emptySlots: ['2'], members: [member(idA, 0)] });
+  const old = health(1, { nodeId: idD, members: [member(idD, 1)] });
+  const nodes = { 'localhost:1': leader, 'n0:1': leader, '127.0.0.1:1': old };
+  const connectTo = async (address: string) => {
+    if (!nodes[address]) throw new ClusterError('ERR_UNREACHABLE', 'connection refused');
+    return { health: async () => nodes[address], close: () => {} };
+  };
+  const context = { uri: 'doozer:?ca=localhost:1', connect: () => connectTo('n0:1'), connectTo };
+  const [problem] = summariseCluster(await surveyCluster(context)).problems;
+  expect(problem).toMatchObject({
+    name: 'two-clusters',
+    next: expect.stringContaining('127.0.0.1:1'),
+  });
+});
+
 test('status is degraded if two clusters have the same name', () => {
   const other = health(1, { nodeId: idD, members: [member(idD, 1)], commitIndex: logIndex(900) });
   const best = health(0, { members: [member(idA, 0)] });
