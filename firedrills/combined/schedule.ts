@@ -32,9 +32,10 @@ function canCombine(a: Fault, b: Fault): boolean {
     return false;
   // These two need the old store and a running machine.
   if (either(isWide) && either(({ name }) => name === 'old-configuration')) return false;
-  // The old cluster would be back, and the procedure of founding could not end.
-  const restoresServer = (fault: Fault) => fault.name === 'image-replaces' && erasesServer(fault);
-  if (either((fault) => hasTrait(fault, 'founds')) && either(restoresServer)) return false;
+  // The founding cannot end without three empty servers.
+  const takesServer = (fault: Fault): boolean =>
+    ['image-replaces', 'gone-for-good'].includes(fault.name) && erasesServer(fault);
+  if (either((fault) => hasTrait(fault, 'founds')) && either(takesServer)) return false;
   if (either(({ name }) => name === 'power-loss-of-all'))
     return either((fault) => listStruck(fault).every((name) => name === 'store'));
   // Any other cluster-wide fault leaves its machines running once it has begun.
