@@ -19,8 +19,8 @@ const slowUploadMs = 3000;
 
 /** Saves are a minute apart, and worked before the episode, so any older order is in the store. */
 const unsavedMsMax = 150_000;
-/** The time in which a resumed machine must notice that its lease has expired. */
-const resumedMsMax = 10_000;
+/** The time in which a resumed machine, or a revived registration, must lose its lease. */
+const staleLeaseMsMax = 10_000;
 /** After these, a standby has no reason to wait. */
 const takeoverFaults: readonly FaultName[] = [
   'power-loss',
@@ -137,7 +137,7 @@ export class Ledger {
       ...this.#checkKeys(episode, entries),
       ...checkLocks(episode, locks),
       ...checkSingleShop(episode, entries),
-      ...checkResponses(entries),
+      ...checkResponses(episode, entries),
     ];
   }
 
@@ -251,7 +251,7 @@ function checkSingleShop(episode: Episode, entries: readonly Entry[]): Finding[]
       overlapMsByInstance.set(instance, sinceMs);
       const wasPaused = episode.some((fault) => fault.name === 'pause' && touches([fault], [host]));
       const excuse =
-        wasPaused && atMs - sinceMs < resumedMsMax
+        wasPaused && atMs - sinceMs < staleLeaseMsMax
           ? 'a suspended machine runs its program for a moment when it resumes'
           : undefined;
       const text = `the shop on ${host} ran after its successor had started`;
@@ -259,14 +259,22 @@ function checkSingleShop(episode: Episode, entries: readonly Entry[]): Finding[]
     });
 }
 
-function checkResponses(entries: readonly Entry[]): Finding[] {
+function checkResponses(episode: Episode, entries: readonly Entry[]): Finding[] {
   const wrong = ofKind(entries, 'response').filter(({ service, wanted }) => service !== wanted);
+  const listedMs = wrong.filter(({ wasListed }) => wasListed).map(({ atMs }) => atMs);
+  const isOldLease =
+    episode.some(({ name }) => name === 'port-taken') &&
+    episode.some((fault) => hasTrait(fault, 'rewinds')) &&
+    Math.max(...listedMs) - Math.min(...listedMs) < staleLeaseMsMax;
+  const excuseIfListed = isOldLease
+    ? 'on one machine, a registration that a rollback has revived counts until its lease ends'
+    : undefined;
   return [true, false].flatMap((isKnown): Finding[] => {
     const found = wrong
       .filter(({ wasListed }) => wasListed === isKnown)
       .map(({ address, service, wanted }) => `one for ${wanted} at ${service} (${address})`);
     const excuse = isKnown
-      ? undefined
+      ? excuseIfListed
       : 'a gateway cannot recognise a program before it sees its registration';
     return found.length === 0
       ? []

@@ -73,6 +73,12 @@ describe('the checks', () => {
     ['link-drops:shop1:servers', [order, opened('first')], ['1 excused']],
     ['power-loss:shop1', [opened()], ['1']],
     ['port-taken:webs', [{ ...stray, wasListed: true }], ['3']],
+    ['images-replace:all+port-taken:webs', [{ ...stray, wasListed: true }], ['3 excused']],
+    [
+      'images-replace:all+port-taken:webs',
+      [0, 20_000].map((atMs) => ({ ...stray, wasListed: true, atMs })),
+      ['3'],
+    ],
     ['port-taken:webs', [{ ...stray, wasListed: false }], ['3 excused']],
   ])('judge the records of %s (case %#)', (episode, facts, expected) => {
     const entries = facts.map((fact, atMs) => ({ atMs, host: 'shop1', ...fact }));
