@@ -209,12 +209,12 @@ test('undo, history and import show what changes, but no secret', async () => {
     `db:\n  port: ${port}\n  password: ${password}\n`;
   const first = await client().set('/hidden/shop.yaml', text(5432, 'hunter2'));
   await client().set('/hidden/shop.conf', text(5432, 'hunter2'));
-  await client().set('/hidden/password', 'hunter2');
+  const third = await client().set('/hidden/password', 'hunter2');
   await run('config apply /hidden/shop.yaml --message pooling', text(6432, 'hunter3'));
   await client().set('/hidden/shop.conf', text(6432, 'hunter2'));
   await client().set('/hidden/password', 'hunter3');
 
-  const plan = (await runOnTty(`undo /hidden --to ${first + 2} --dry-run`)).output;
+  const plan = (await runOnTty(`undo /hidden --to ${third} --dry-run`)).output;
   expect(plan).toContain(
     'revert /hidden/shop.yaml\n  - db.port: 6432\n  + db.port: 5432\n  - db.password: (hidden)',
   );
@@ -222,7 +222,7 @@ test('undo, history and import show what changes, but no secret', async () => {
   const piped = (await run(`undo /hidden/shop.yaml --to ${first} --dry-run`)).output;
   expect(piped).toContain('revert /hidden/shop.yaml\n  @ line 1\n');
   expect((await run('history /hidden/shop.yaml')).output).not.toContain('db.port');
-  const skipped = (await run(`undo /hidden --change ${first + 2} --dry-run`)).output;
+  const skipped = (await run(`undo /hidden --change ${third} --dry-run`)).output;
   expect(skipped).toContain('now: "(hidden)"');
   const history = (await runOnTty('history /hidden/shop.yaml')).output;
   expect(history.split('\n')).toEqual([
