@@ -14,6 +14,7 @@ import { readLineFile, toStrings, writeLineFile } from '../line-file.ts';
 import type { ProcessInfo } from '../processes.ts';
 import { latestAttempt, readAttempts } from './attempts.ts';
 import type { CommandRunner } from './command.ts';
+import { retryWithSpace } from './full-store.ts';
 import { readLatestNumber } from './holders.ts';
 import { readIdentity } from './identity.ts';
 import { KeptDirectory } from './kept-directory.ts';
@@ -116,7 +117,9 @@ export class DirectoryData implements KeptData {
     const isLoaded = earlier !== null && readMark(this.#location.root)?.state === 'loaded';
     if (isLoaded && (await this.findNewerSave()) === null) return { line: null, loaded: earlier };
     const beforeSave = (): Promise<void> => this.#beforeFirstSave(request);
-    const line = await this.#directory.prepare(signal, ranElsewhere, answers, { beforeSave, last });
+    const line = await this.#retryWithSpace(() =>
+      this.#directory.prepare(signal, ranElsewhere, answers, { beforeSave, last }),
+    );
     const { loaded } = this.#directory;
     return loaded === null ? { line } : { line, loaded };
   }
@@ -126,7 +129,7 @@ export class DirectoryData implements KeptData {
   }
 
   async recordStart(): Promise<void> {
-    await this.#directory.recordStart();
+    await this.#retryWithSpace(() => this.#directory.recordStart());
     this.#loadToken = null;
   }
 
@@ -136,9 +139,9 @@ export class DirectoryData implements KeptData {
     await this.#beforeSave(request, !isFinal);
     const findProcesses = isFinal || beforeSaveCommand !== null ? null : findProgram();
     const directory = this.#directory;
-    const saved = await directory
-      .save(findProcesses, { answers, hasLock, isFinal, log, token })
-      .finally(() => this.#restoreStarts().catch(() => undefined));
+    const saved = await this.#retryWithSpace(() =>
+      directory.save(findProcesses, { answers, hasLock, isFinal, log, token }),
+    ).finally(() => this.#restoreStarts().catch(() => undefined));
     return {
       save: { store: directory.storeId, name: saved.name },
       isConsistent: saved.isConsistent,
@@ -153,6 +156,11 @@ export class DirectoryData implements KeptData {
         name ? `"${name}" in ${store} is damaged; the next save uploads the data again` : null,
       (error: unknown) => `cannot verify the save of "${folder}": ${describeError(error)}`,
     );
+  }
+
+  #retryWithSpace<T>(work: () => Promise<T>): Promise<T> {
+    const writer = { runName: this.#deps.runName, getHolder: () => this.#directory.holder };
+    return retryWithSpace(this.#location, writer, work);
   }
 
   /** Without its latest start, the directory would not be recognised as the one that ran last. */

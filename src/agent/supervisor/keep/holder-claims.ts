@@ -15,6 +15,10 @@ export class HolderClaims {
     this.#abandoned = before && (before.#pending?.holder ?? before.#abandoned);
   }
 
+  get pendingHolder(): number {
+    return this.#pending?.holder ?? 0;
+  }
+
   /** Returns a number above `used`, whose holder continues from `baseSave`. */
   async claim(baseSave: string | null, used: number): Promise<number> {
     const before = this.#pending;

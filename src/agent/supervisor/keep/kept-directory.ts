@@ -105,6 +105,11 @@ export class KeptDirectory {
     return this.#loaded;
   }
 
+  /** The highest holder number that this process has or has claimed, or 0. */
+  get holder(): number {
+    return Math.max(this.#ownHolderMark?.holder ?? 0, this.#claims.pendingHolder);
+  }
+
   get storeId(): string {
     return this.#ownHolderMark?.store ?? '';
   }
