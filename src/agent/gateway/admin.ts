@@ -18,8 +18,16 @@ export class AdminPort {
   constructor(table: GatewayTable, registry: Registry, errors: InternalErrors) {
     this.#table = table;
     this.#registry = registry;
-    this.#catalog = new CatalogServer(table, systemClock());
-    table.onChange(() => this.#catalog.notifyChange());
+    const clock = systemClock();
+    this.#catalog = new CatalogServer(table, clock);
+    let clearedAtMs = clock.now();
+    table.onChange(() => {
+      this.#catalog.notifyChange();
+      if (clock.now() - clearedAtMs < limits.catalogIdleMs) return;
+      // The responses for removed services would otherwise stay until the cache is full.
+      this.#catalog.clearCache();
+      clearedAtMs = clock.now();
+    });
     this.#server = createServer((request, response) => {
       this.#handle(request, response).catch((error: unknown) => {
         errors.report('admin', error, request.method ?? '');

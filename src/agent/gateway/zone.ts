@@ -57,6 +57,7 @@ export class Zone {
   readonly #cache = new Map<string, ZoneCacheEntry>();
   readonly #udpTransport: DnsTransport;
   readonly #tcpTransport: DnsTransport;
+  #sweepAtSize = 0;
 
   constructor(deps: ZoneDeps) {
     this.#deps = deps;
@@ -119,11 +120,19 @@ export class Zone {
       : this.#resolveService(query, service, labels.join('.'), endpoints);
     // Cache only existing names and common types, because clients can invent any number of others.
     if (result.answer.responseCode === dnsCodes.NOERROR && cachedTypes.has(type)) {
-      if (this.#cache.size >= limits.dnsCachedNamesMax) this.#cache.clear();
+      if (this.#cache.size >= this.#sweepAtSize) this.#sweepCache();
       const answers = isCacheValid ? cached.answers : new Map<number, AnswerSet>();
       this.#cache.set(name, { service, endpoints, answers: answers.set(type, result) });
     }
     return result;
+  }
+
+  /** Evicts outdated entries each time the cache has doubled, so that removed names do not pile up. */
+  #sweepCache(): void {
+    if (this.#cache.size >= limits.dnsCachedNamesMax) this.#cache.clear();
+    for (const [name, { endpoints, service }] of this.#cache)
+      if (endpoints !== this.#deps.directory.endpoints(service)) this.#cache.delete(name);
+    this.#sweepAtSize = Math.min(2 * (this.#cache.size + 1), limits.dnsCachedNamesMax);
   }
 
   /** Resolves the zone's fixed names, which do not depend on the table. */

@@ -179,4 +179,6 @@ export const gatewayLimits = {
    * "-", and further instances are omitted.
    */
   proxyNamesMax: 1000,
+  /** A removed service loses its label after this long without a request. */
+  proxyNameIdleMs: 600_000,
 } as const;

@@ -104,6 +104,7 @@ export class HttpProxy {
     });
     this.#unsubscribe = directory.onChange(() => {
       this.#services.refresh();
+      this.#evictCounts();
       if (directory.isLoaded) this.#awaitingTable.wake();
     });
   }
@@ -125,6 +126,7 @@ export class HttpProxy {
 
   /** Returns the values for the metrics. */
   stats(): ProxyStats {
+    this.#evictCounts();
     const services = [...this.#services.all];
     const waitingRequestCount = services.reduce(
       (sum, { waitingRequests }) => sum + waitingRequests.size,
@@ -168,6 +170,11 @@ export class HttpProxy {
     this.#unsubscribe();
     await Promise.all(closed);
     this.#services.stop();
+  }
+
+  #evictCounts(): void {
+    const { clock, directory } = this.#deps;
+    this.#counts.evictRemoved((name) => directory.endpoints(name) !== null, clock.now());
   }
 
   #createServer(certificates: CertificateSet | null): Server {
@@ -292,9 +299,10 @@ export class HttpProxy {
     const { headersSent, statusCode } = response;
     const status = headersSent || statusCode === 101 ? statusCode : null;
     exchange?.close();
-    this.#counts.add(service?.name ?? unnamedService, service?.isRegistered ?? true, status);
+    const nowMs = clock.now();
+    this.#counts.add(service?.name ?? unnamedService, service?.isRegistered ?? true, status, nowMs);
     if (service !== null) this.#services.release(service);
-    accessLog?.add(toAccessEntry(open, status, clock.now()));
+    accessLog?.add(toAccessEntry(open, status, nowMs));
     this.#removeInFlight(response);
   }
 
