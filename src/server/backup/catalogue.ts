@@ -68,9 +68,9 @@ export async function readObject<T>(
 export const listClusterIds = async (store: ObjectStore): Promise<ClusterId[]> =>
   (await store.listTopDirectories()).flatMap((name) => parseClusterId(name) ?? []);
 
-export async function firstObject(
-  objects: AsyncIterable<StoredObject>,
-): Promise<StoredObject | null> {
+export async function firstObject<T extends StoredObject>(
+  objects: AsyncIterable<T>,
+): Promise<T | null> {
   for await (const object of objects) return object;
   return null;
 }
@@ -116,20 +116,26 @@ export async function readEpochState(
   return hasStarted ? 'begun' : 'given up';
 }
 
-/** Lists the increments that start at `from` or later, ordered by their first index. */
+/** Yields the increments that start at `from` or later, ordered by their first index. */
+export async function* iterateIncrements(
+  store: ObjectStore,
+  lineage: Lineage,
+  from = 0,
+): AsyncGenerator<StoredIncrement, void> {
+  const after = incrementListingStart(lineage, from);
+  for await (const object of store.list(`${logPrefix(lineage)}/`, after)) {
+    const parsed = parseIncrementName(object.name);
+    if (parsed !== null) yield Object.assign(parsed, object);
+  }
+}
+
 export async function listIncrements(
   store: ObjectStore,
   lineage: Lineage,
   from = 0,
 ): Promise<StoredIncrement[]> {
   const logs: StoredIncrement[] = [];
-  for await (const object of store.list(
-    `${logPrefix(lineage)}/`,
-    incrementListingStart(lineage, from),
-  )) {
-    const parsed = parseIncrementName(object.name);
-    if (parsed !== null) logs.push({ ...object, ...parsed });
-  }
+  for await (const log of iterateIncrements(store, lineage, from)) logs.push(log);
   return logs;
 }
 

@@ -5,9 +5,9 @@ import { isArchived } from './archived.ts';
 import {
   type BackupStore,
   firstObject,
+  iterateIncrements,
   listClusterIds,
   listFullCopies,
-  listIncrements,
   readObject,
   type StoredEpoch,
   type StoredFullCopy,
@@ -24,6 +24,7 @@ import {
   TooEarlyError,
 } from './restore.ts';
 import { isCorrupt } from './seal.ts';
+import { findLatestIncrement } from './stored-end.ts';
 import { listEpochs } from './stored-epochs.ts';
 
 export type StoredCluster = {
@@ -34,15 +35,11 @@ export type StoredCluster = {
   readonly epochs: readonly StoredEpoch[];
 };
 
+/** The last stored entry of an epoch. */
+type EpochTail = { readonly lastIndex: number; readonly lastWallMs: number };
+
 /** The time range, last index and size of an epoch's stored data. */
-export type EpochExtent = {
-  readonly firstWallMs: number;
-  readonly lastWallMs: number;
-  readonly lastIndex: number;
-  /** When the latest object was stored, by the store's clock. */
-  readonly lastStoredAtMs: number;
-  readonly bytes: number;
-};
+export type EpochExtent = EpochTail & { readonly firstWallMs: number; readonly bytes: number };
 
 /** Cluster names by id. A caller that polls passes the same map, because reading a name from the data is expensive. */
 export type NameCache = Map<string, string>;
@@ -79,7 +76,7 @@ export async function findCluster(
   const byId = all.find(({ clusterId }) => clusterId === wanted);
   const named = all.filter(({ clusterName }) => wanted === null || clusterName === wanted);
   if (byId !== undefined || named.length < 2) return byId ?? named[0] ?? null;
-  const extents = await Promise.all(named.map((cluster) => readLatestExtent(backupStore, cluster)));
+  const extents = await Promise.all(named.map((cluster) => readLatestTail(backupStore, cluster)));
   // Ignore clusters that ended before anything was copied.
   const stored = named.flatMap((cluster, i) => {
     const extent = extents[i];
@@ -121,7 +118,7 @@ export async function checkNoData(
   for (const cluster of await listClusters(backupStore, names)) {
     const { clusterId, clusterName } = cluster;
     if (clusterName !== name && clusterName !== '') continue;
-    const extent = await readLatestExtent(backupStore, cluster);
+    const extent = await readLatestTail(backupStore, cluster);
     if (extent === null) continue;
     throw new ClusterError(
       'ERR_BACKUP_CORRUPT',
@@ -130,12 +127,12 @@ export async function checkNoData(
   }
 }
 
-async function readLatestExtent(
+async function readLatestTail(
   backupStore: BackupStore,
   { epochs }: StoredCluster,
-): Promise<EpochExtent | null> {
+): Promise<EpochTail | null> {
   for (const epoch of epochs.toReversed()) {
-    const extent = await readExtent(backupStore, epoch);
+    const extent = await readTail(backupStore, epoch);
     if (extent !== null) return extent;
   }
   return null;
@@ -267,31 +264,32 @@ export async function readFullCopyRevision(
   return 0;
 }
 
-export async function readExtent(
-  { store }: BackupStore,
+/** Returns `null` if the epoch has no data. */
+export async function readTail(
+  backupStore: BackupStore,
   { claim }: StoredEpoch,
+): Promise<EpochTail | null> {
+  const log = await findLatestIncrement(backupStore, claim.lineage);
+  const full = (await listFullCopies(backupStore.store, claim.lineage)).at(-1);
+  if (full !== undefined && full.index >= (log?.lastIndex ?? 0))
+    return { lastIndex: full.index, lastWallMs: full.wallMs };
+  return log && { lastIndex: log.lastIndex, lastWallMs: log.wallMs };
+}
+
+/** Lists every object of the epoch, to add up their sizes. */
+export async function readExtent(
+  backupStore: BackupStore,
+  epoch: StoredEpoch,
 ): Promise<EpochExtent | null> {
-  const [logs, fulls] = await Promise.all([
-    listIncrements(store, claim.lineage),
-    listFullCopies(store, claim.lineage),
-  ]);
-  const ends = [...logs.map((log) => ({ ...log, index: log.lastIndex })), ...fulls];
-  const [first] = ends;
-  if (first === undefined) return null;
-  // Use a loop, because a busy day has more objects than a call accepts as arguments.
-  const extent = {
-    firstWallMs: first.wallMs,
-    lastWallMs: 0,
-    lastIndex: 0,
-    lastStoredAtMs: 0,
-    bytes: 0,
-  };
-  for (const { wallMs, index, storedAtMs, sizeBytes } of ends) {
-    extent.firstWallMs = Math.min(extent.firstWallMs, wallMs);
-    extent.lastWallMs = Math.max(extent.lastWallMs, wallMs);
-    extent.lastIndex = Math.max(extent.lastIndex, index);
-    extent.lastStoredAtMs = Math.max(extent.lastStoredAtMs, storedAtMs);
-    extent.bytes += sizeBytes;
+  const tail = await readTail(backupStore, epoch);
+  if (tail === null) return null;
+  const [{ store }, { lineage }] = [backupStore, epoch.claim];
+  const extent = { ...tail, firstWallMs: tail.lastWallMs, bytes: 0 };
+  for (const objects of [await listFullCopies(store, lineage), iterateIncrements(store, lineage)]) {
+    for await (const { sizeBytes, wallMs } of objects) {
+      extent.firstWallMs = Math.min(extent.firstWallMs, wallMs);
+      extent.bytes += sizeBytes;
+    }
   }
   return extent;
 }
@@ -339,7 +337,7 @@ async function nameInFull(backupStore: BackupStore, full: string): Promise<strin
  */
 async function nameInLog(backupStore: BackupStore, lineage: Lineage): Promise<string> {
   let state = emptyTree();
-  for (const { name, firstIndex } of await listIncrements(backupStore.store, lineage)) {
+  for await (const { name, firstIndex } of iterateIncrements(backupStore.store, lineage)) {
     if (firstIndex > state.appliedIndex + 1) break;
     for (const bytes of (await readObject(backupStore, name, decodeIncrement))?.entries ?? []) {
       const entry = decodeEntry(bytes);

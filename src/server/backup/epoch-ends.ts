@@ -8,7 +8,7 @@ import {
 } from '../../core/tree/index.ts';
 import { unlessArchived } from './archived.ts';
 import { type BackupStore, listFullCopies, type StoredEpoch } from './catalogue.ts';
-import { readExtent } from './clusters.ts';
+import { readTail } from './clusters.ts';
 import { findOpenNote } from './history/notes.ts';
 import { checkStore } from './marker.ts';
 import { type RestoreDeps, restore } from './restore.ts';
@@ -73,7 +73,7 @@ async function readEpochEnd(
 ): Promise<TreeState | 'archived' | 'unreadable' | null> {
   const { lineage } = epoch.claim;
   try {
-    if (epoch.state !== 'begun' || (await readExtent(deps, epoch)) === null) return null;
+    if (epoch.state !== 'begun' || (await readTail(deps, epoch)) === null) return null;
     if (known !== null && (await isLatestState(deps, lineage, known))) return known;
     const latest = await unlessArchived(restore(deps, lineage, { kind: 'newest' }));
     if (latest === 'archived') return latest;

@@ -12,7 +12,6 @@ export {
   type BackupStore,
   clustersWithData,
   listClusterIds,
-  listIncrements,
   type StoredEpoch,
 } from './catalogue.ts';
 export {
@@ -36,6 +35,7 @@ export { type StoredFile, walkRestoredFiles } from './files.ts';
 export { type KnownEpochs, type OwnLog, readKnownEpochs } from './history/known-epochs.ts';
 export { findOpenNote, noteMeanings, toNote } from './history/notes.ts';
 export { type BackupKey, parseBackupKey, parseBackupSecret } from './key.ts';
+export { listRecentIncrements } from './log-listing.ts';
 export { type MaintenanceRequest, runMaintenance } from './maintenance.ts';
 export { MaintenanceScheduler, noVerification } from './maintenance-scheduler.ts';
 export {

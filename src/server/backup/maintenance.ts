@@ -13,9 +13,10 @@ import {
 import { readFullCopy, readFullState } from './full-copy.ts';
 import { pruneLinks } from './history/links.ts';
 import { findOpenNote } from './history/notes.ts';
+import { listRecentIncrements } from './log-listing.ts';
 import { checkStore } from './marker.ts';
 import { findUnmerged, mergeIncrements, readIntactIncrement } from './merge.ts';
-import { markerName } from './names.ts';
+import { logPrefix, markerName } from './names.ts';
 import { NodeView } from './node-view.ts';
 import { formatWallTime } from './restore.ts';
 import type { EpochObjects, RetentionPolicy } from './retention.ts';
@@ -67,7 +68,7 @@ export async function runMaintenance(
   deps: MaintenanceDeps,
   request: MaintenanceRequest,
 ): Promise<VerificationReport | null> {
-  const maintenance = new MaintenanceRun(deps);
+  const maintenance = new MaintenanceRun(deps, request.proof.isDeletionDenied);
   return maintenance.tryStep(() =>
     maintenance.run(request).catch((error: unknown) => {
       if (!isCorrupt(error)) throw error;
@@ -82,7 +83,9 @@ type StoreInventory = {
   readonly storeNowMs: number;
   readonly lineage: Lineage;
   readonly epochs: readonly StoredEpoch[];
+  /** Has all increments only if the run may prune them. */
   readonly epochObjects: EpochObjects;
+  readonly mayPrune: boolean;
   readonly verifications: readonly StoredObject[];
 };
 
@@ -91,8 +94,10 @@ class MaintenanceRun {
   readonly #node: NodeView;
   /** Never aborted. A run is cancelled by killing its process. */
   readonly #neverAbortedSignal = new AbortController().signal;
+  #isDeletionDenied: boolean | undefined;
 
-  constructor(deps: MaintenanceDeps) {
+  constructor(deps: MaintenanceDeps, isDeletionDenied: boolean | undefined) {
+    this.#isDeletionDenied = isDeletionDenied;
     this.#deps = deps;
     this.#node = new NodeView(deps);
   }
@@ -111,15 +116,20 @@ class MaintenanceRun {
   }
 
   async run({ mayWork, isCopying, proof }: MaintenanceRequest): Promise<VerificationReport | null> {
-    const inventory = await this.#readInventory();
+    const inventory = await this.#readInventory(mayWork);
     if (inventory === null) return null;
     if (!mayWork) return this.#buildReport(inventory, proof);
-    const { epochObjects, storeNowMs: nowMs } = inventory;
+    const { epochObjects, mayPrune, storeNowMs: nowMs } = inventory;
     const extraDelayMs = isCopying ? limits.backupMaintenanceMs : 0;
     const isDue = (sinceMs: number | null) => sinceMs !== null && sinceMs + extraDelayMs <= nowMs;
     // Prune first, because the store may be full.
-    await this.tryStep(() => this.#prune(inventory).catch(this.#ignoreDeniedDeletion));
-    const small = findUnmerged(epochObjects.increments);
+    if (mayPrune && (await this.#tryDeletion(this.#prune(inventory))))
+      this.#isDeletionDenied = false;
+    // A partial listing may omit the merged increments before the latest full copy.
+    const full = mayPrune ? undefined : epochObjects.fullCopies.findLast((it) => it.isComplete);
+    const small = findUnmerged(epochObjects.increments).filter(
+      ({ lastIndex }) => lastIndex > (full?.index ?? 0),
+    );
     if (isDue((small[0]?.storedAtMs ?? nowMs) + limits.backupMaintenanceMs)) {
       await this.tryStep(() => mergeIncrements(this.#deps, inventory.lineage, small));
     }
@@ -132,7 +142,7 @@ class MaintenanceRun {
     return this.#buildReport(after, { ...proof, ...result });
   }
 
-  async #readInventory(): Promise<StoreInventory | null> {
+  async #readInventory(mayWork: boolean): Promise<StoreInventory | null> {
     const summary = await this.#node.readStatus(this.#neverAbortedSignal);
     if (summary === null) return null;
     const { lineage } = summary;
@@ -144,19 +154,24 @@ class MaintenanceRun {
     if (newest === undefined || !sameLineage(newest.claim.lineage, lineage)) return null;
     const nowMs = await this.#deps.store.nowMs();
     const verifications = await listVerifications(this.#deps, lineage);
+    const mayPrune = mayWork && (await this.#mayDelete(lineage));
     return {
+      mayPrune,
       storeNowMs: nowMs,
       lineage,
       epochs,
-      epochObjects: await this.#listObjects(lineage),
+      epochObjects: await this.#listObjects(
+        lineage,
+        mayPrune ? listIncrements : listRecentIncrements,
+      ),
       verifications,
     };
   }
 
-  async #listObjects(lineage: Lineage): Promise<EpochObjects> {
+  async #listObjects(lineage: Lineage, list = listIncrements): Promise<EpochObjects> {
     const { store } = this.#deps;
     return {
-      increments: await listIncrements(store, lineage),
+      increments: await list(store, lineage),
       fullCopies: await listAllFullCopies(store, lineage),
     };
   }
@@ -210,7 +225,13 @@ class MaintenanceRun {
     const atMs = Math.max(...proofs.map((proof) => proof?.storedAtMs ?? 0)) || null;
     const isOwn = known.atMs === null || known.atMs === atMs;
     const tookMs = isOwn ? known.tookMs : null;
-    const summary = { atMs, tookMs, ...(await checkSpaceForRestore(this.#deps, epochObjects)) };
+    const isDeletionDenied = this.#isDeletionDenied;
+    const summary = {
+      atMs,
+      tookMs,
+      ...(isDeletionDenied !== undefined && { isDeletionDenied }),
+      ...(await checkSpaceForRestore(this.#deps, epochObjects)),
+    };
     const { failedMs, trouble } = known;
     if (failedMs !== null && failedMs >= (atMs ?? 0)) return { ...summary, failedMs, trouble };
     const sinceMs = atMs ?? (increments[0] ?? fullCopies[0])?.storedAtMs ?? nowMs;
@@ -221,11 +242,27 @@ class MaintenanceRun {
     return { ...summary, failedMs: null, trouble: problem };
   }
 
-  /** Ignores a denied deletion. Some operators deliberately make their backup undeletable. */
-  readonly #ignoreDeniedDeletion = (error: unknown): void => {
-    if (!(error instanceof ClusterError) || error.code !== 'ERR_STORE_REFUSED') throw error;
-    this.#deps.logger.debug({ why: error.message }, 'not permitted to prune the backup');
-  };
+  /** Does not repeat a successful test, because each leaves a delete marker in a versioned bucket. */
+  async #mayDelete(lineage: Lineage): Promise<boolean> {
+    if (this.#isDeletionDenied === false) return true;
+    return this.#tryDeletion(this.#deps.store.remove([`${logPrefix(lineage)}/none`]));
+  }
+
+  /** Returns true on success. A denial is no error, because some operators make their backup undeletable. */
+  async #tryDeletion(deletion: Promise<void>): Promise<boolean> {
+    const onError = (error: unknown): false => {
+      if (!(error instanceof ClusterError) || error.code !== 'ERR_STORE_REFUSED') throw error;
+      if (this.#isDeletionDenied !== true) {
+        this.#deps.logger.info(
+          { why: error.message },
+          'warning: the store denies deletion, so the backup grows without limit; to apply --backup-keep, permit deletion (s3:DeleteObject in a bucket)',
+        );
+      }
+      this.#isDeletionDenied = true;
+      return false;
+    };
+    return (await this.tryStep(() => deletion.then(() => true, onError))) ?? false;
+  }
 
   async #prune({
     epochs,

@@ -15,9 +15,9 @@ import {
   clustersWithData,
   listDataLineages,
   listFullCopies,
-  listIncrements,
 } from './catalogue.ts';
 import type { BackupKey } from './key.ts';
+import { listRecentIncrements } from './log-listing.ts';
 import { fullCopyEndName, markerName } from './names.ts';
 import { isCorrupt, isEncrypted, isUnencrypted, unseal } from './seal.ts';
 
@@ -170,7 +170,7 @@ async function detectEncryption(
     const ends = (await listFullCopies(store, lineage)).map(({ prefix }) =>
       fullCopyEndName(prefix),
     );
-    const logs = (await listIncrements(store, lineage)).map(({ name }) => name);
+    const logs = (await listRecentIncrements(store, lineage)).map(({ name }) => name);
     for (const name of [...ends.slice(-samplesPerKind), ...logs.slice(-samplesPerKind)]) {
       const sample = await detectObjectEncryption(backupStore, name);
       if (sample === 'opens') return sample;

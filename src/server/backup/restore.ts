@@ -19,16 +19,17 @@ import type { Clock } from '../../io/interfaces/index.ts';
 import { decodeIncrement, findUnsupportedVersion, type Increment } from '../../protocol/index.ts';
 import {
   type BackupStore,
+  firstObject,
+  iterateIncrements,
   listFullCopies,
-  listIncrements,
   readObject,
   type StoredFullCopy,
-  type StoredIncrement,
 } from './catalogue.ts';
 import { ClockStepDetector } from './clock-steps.ts';
 import { type DatedEntry, dateEntries, getLastWriteMs } from './clocks.ts';
 import { type EntryIdentity, hashEntry, identifyEntryAt, isSameEntry, noHash } from './entries.ts';
 import { type ProgressListener, readFullCopy, readFullState } from './full-copy.ts';
+import { iterateIncrementsFrom, LogListing } from './log-listing.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
@@ -83,24 +84,20 @@ export async function restore(
   lineage: Lineage,
   target: RestoreTarget,
 ): Promise<RestoredState> {
-  const [fulls, logs] = await Promise.all([
-    listFullCopies(deps.store, lineage),
-    listIncrements(deps.store, lineage),
-  ]);
-  const result = await restoreFrom(deps, lineage, fulls, logs, target);
+  const fulls = await listFullCopies(deps.store, lineage);
+  const result = await restoreFrom(deps, lineage, fulls, target);
   if (target.kind !== 'time') return result;
   const { index } = result.lastEntry;
   const isFullCopy = fulls.some((full) => full.index === index && full.wallMs <= target.wallMs);
-  if (
-    !isFullCopy ||
-    !logs.some(({ firstIndex, lastIndex }) => firstIndex <= index && index <= lastIndex)
-  )
-    return result;
+  if (!isFullCopy) return result;
   // The timestamp of a full copy may come from a clock that was set back. That can only be detected
   // by replaying the log from an earlier full copy.
   const earlierFulls = fulls.filter((full) => full.index < index);
   try {
-    const replayed = await restoreFrom(deps, lineage, earlierFulls, logs, target);
+    const listing = new LogListing(iterateIncrementsFrom(deps.store, lineage, index));
+    await listing.extendBeyond(index);
+    if (listing.findContaining(index).length === 0) return result;
+    const replayed = await restoreFrom(deps, lineage, earlierFulls, target);
     const [chosen, other] =
       replayed.clockWarning === null ? [result, replayed] : [replayed, result];
     await other.values.close();
@@ -116,14 +113,13 @@ async function restoreFrom(
   deps: RestoreDeps,
   lineage: Lineage,
   fulls: readonly StoredFullCopy[],
-  logs: readonly StoredIncrement[],
   target: RestoreTarget,
 ): Promise<RestoredState> {
   const values = await ScratchValues.open(deps.scratchSpace);
   try {
     const damage: string[] = [];
-    const start = await findStart({ ...deps, values }, lineage, fulls, logs, target, damage);
-    return await new LogReplay({ ...deps, values }, lineage, logs, start, damage).run(target);
+    const start = await findStart({ ...deps, values }, lineage, fulls, target, damage);
+    return await new LogReplay({ ...deps, values }, lineage, start, damage).run(target);
   } catch (error) {
     await values.close();
     throw error;
@@ -150,12 +146,11 @@ export async function replayFrom(
   listener: ReplayListener,
 ): Promise<number> {
   const fulls = await listFullCopies(deps.store, lineage);
-  const logs = await listIncrements(deps.store, lineage);
   const target = { kind: 'revision', revision } as const;
   const values = await ScratchValues.open(deps.scratchSpace);
   try {
-    const start = await findStart({ ...deps, values }, lineage, fulls, logs, target, []);
-    const replay = new LogReplay({ ...deps, values }, lineage, logs, start, []);
+    const start = await findStart({ ...deps, values }, lineage, fulls, target, []);
+    const replay = new LogReplay({ ...deps, values }, lineage, start, []);
     return await replay.runWithListener(target, listener);
   } finally {
     await values.close();
@@ -169,7 +164,6 @@ async function findStart(
   deps: ReplayDeps,
   lineage: Lineage,
   fulls: readonly StoredFullCopy[],
-  logs: readonly StoredIncrement[],
   target: RestoreTarget,
   damage: string[],
 ): Promise<ReplayStart> {
@@ -191,8 +185,8 @@ async function findStart(
     }
   }
   const [first] = fulls;
-  const hasLogFromStart =
-    first === undefined ? logs.length > 0 : logs.some((log) => log.firstIndex === 1);
+  const firstLog = await firstObject(iterateIncrements(deps.store, lineage));
+  const hasLogFromStart = first === undefined ? firstLog !== null : firstLog?.firstIndex === 1;
   if (!hasLogFromStart && tooNew !== null) throw tooNew;
   if (!hasLogFromStart && first !== undefined && damage.length > 0) {
     const { epoch } = lineage;
@@ -291,11 +285,12 @@ export const formatWallTime = (wallMs: number): string =>
 class LogReplay {
   readonly #deps: ReplayDeps;
   readonly #lineage: Lineage;
-  #increments: readonly StoredIncrement[];
+  #listing: LogListing;
   /** The index of the entry whose absence last caused the increments to be listed again. */
   #relistedForIndex = 0;
   readonly #damageWarnings: string[];
-  readonly #lastStoredIndex: number;
+  /** The last index listed so far. The listing stays ahead of the replay. */
+  #lastStoredIndex = 0;
   #state: TreeState;
   #lastAppliedEntry: EntryIdentity;
   #lastAppliedWallMs: number;
@@ -315,11 +310,6 @@ class LogReplay {
    */
   #candidateAtTargetTime: RestoredState | null = null;
   #clockStepDetector: ClockStepDetector<RestoredState> | null = null;
-  /**
-   * Offset of the first increment that may still be needed. Avoids rescanning, as a busy day has
-   * 100,000 increments.
-   */
-  #incrementCursor = 0;
   /** True once a state may be returned, whose values must then stay readable. */
   #mustRetainOldValues = false;
   #listener: ReplayListener | null = null;
@@ -327,18 +317,13 @@ class LogReplay {
   constructor(
     deps: ReplayDeps,
     lineage: Lineage,
-    increments: readonly StoredIncrement[],
     { state, lastEntry, wallMs, mayBeDatedLate }: ReplayStart,
     damageWarnings: string[],
   ) {
     this.#deps = deps;
     this.#lineage = lineage;
-    this.#increments = increments;
+    this.#listing = new LogListing(iterateIncrementsFrom(deps.store, lineage, lastEntry.index));
     this.#damageWarnings = damageWarnings;
-    this.#lastStoredIndex = increments.reduce(
-      (most, { lastIndex }) => Math.max(most, lastIndex),
-      0,
-    );
     this.#state = state;
     this.#lastAppliedEntry = lastEntry;
     this.#lastAppliedWallMs = wallMs;
@@ -348,6 +333,7 @@ class LogReplay {
   }
 
   async run(target: RestoreTarget): Promise<RestoredState> {
+    await this.#listBeyond(target.kind === 'newest' ? Infinity : this.#lastAppliedEntry.index);
     // The starting state may already be the target. For older days only a full copy is retained,
     // without the log after it.
     let result = hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
@@ -371,7 +357,7 @@ class LogReplay {
     result ??= this.#candidateAtTargetTime ?? this.#captureCurrentState();
     const choice = this.#clockStepDetector?.chooseRestoreState(result);
     if (choice !== undefined) result = { ...choice.chosen, clockWarning: choice.warning };
-    if (result.lastEntry.index === 0) throw tooEarlyError(this.#increments, target);
+    if (result.lastEntry.index === 0) throw tooEarlyError(this.#listing.increments, target);
     await this.#verifyResult(result);
     const { revision } = result.state;
     if (target.kind === 'revision' && revision < target.revision) {
@@ -387,9 +373,15 @@ class LogReplay {
 
   /** Replays all entries, and returns the last revision. */
   async runWithListener(start: RestoreTarget, listener: ReplayListener): Promise<number> {
+    await this.#listBeyond(this.#lastAppliedEntry.index);
     if (this.#isLogPruned) throw this.#prunedError(start);
     this.#listener = listener;
     return (await this.run({ kind: 'newest' })).state.revision;
+  }
+
+  async #listBeyond(index: number): Promise<void> {
+    await this.#listing.extendBeyond(index);
+    this.#lastStoredIndex = Math.max(this.#lastStoredIndex, this.#listing.lastIndex);
   }
 
   /** True if the entries that directly follow the starting state are not retained. */
@@ -398,7 +390,7 @@ class LogReplay {
     return (
       index > 0 &&
       index < this.#lastStoredIndex &&
-      this.#incrementsContaining(index + 1).length === 0
+      this.#listing.findContaining(index + 1).length === 0
     );
   }
 
@@ -447,13 +439,13 @@ class LogReplay {
    */
   async #readNextIncrement(): Promise<LoadedIncrement> {
     const next = this.#lastAppliedEntry.index + 1;
-    while ((this.#increments[this.#incrementCursor]?.lastIndex ?? next) < next)
-      this.#incrementCursor++;
+    this.#listing.skipTo(next);
     const errors: string[] = [];
-    for (const { name, wallMs } of this.#incrementsContaining(next)) {
+    for (const { lastIndex, name, wallMs } of this.#listing.findContaining(next)) {
       try {
         const increment = await this.#readCached(name);
         const joined = this.#checkContinuity(name, increment);
+        await this.#listBeyond(lastIndex);
         this.#prefetch(increment);
         this.#damageWarnings.push(...errors);
         return { ...joined, wallMs };
@@ -465,8 +457,14 @@ class LogReplay {
     if (this.#relistedForIndex !== next) {
       // List again, because the increment may have been merged into a larger one in the meantime.
       this.#relistedForIndex = next;
-      this.#increments = await listIncrements(this.#deps.store, this.#lineage);
-      this.#incrementCursor = 0;
+      const { store } = this.#deps;
+      // The merged increment that replaces a damaged one may start anywhere before it.
+      this.#listing = new LogListing(
+        errors.length > 0
+          ? iterateIncrements(store, this.#lineage)
+          : iterateIncrementsFrom(store, this.#lineage, next),
+      );
+      await this.#listBeyond(next);
       return this.#readNextIncrement();
     }
     const what =
@@ -480,17 +478,6 @@ class LogReplay {
       if (isCorrupt(error)) return null;
       throw error;
     });
-  }
-
-  /** Returns the increments that contain `index`, furthest-reaching first. */
-  #incrementsContaining(index: number): StoredIncrement[] {
-    const result: StoredIncrement[] = [];
-    for (let at = this.#incrementCursor; at < this.#increments.length; at++) {
-      const log = this.#increments[at] as StoredIncrement;
-      if (log.firstIndex > index) break;
-      if (log.lastIndex >= index) result.push(log);
-    }
-    return result.sort((a, b) => b.lastIndex - a.lastIndex);
   }
 
   #prunedError(target: RestoreTarget): ClusterError {
@@ -536,7 +523,7 @@ class LogReplay {
     let at = before.index + entries.length;
     const target = new Set<string>();
     while (target.size < prefetchCount) {
-      const [next] = this.#incrementsContaining(at + 1);
+      const [next] = this.#listing.findContaining(at + 1);
       if (next === undefined) break;
       target.add(next.name);
       at = next.lastIndex;

@@ -12,6 +12,7 @@ import {
 } from './catalogue.ts';
 import { type EntryIdentity, identifyEntryAt, noHash } from './entries.ts';
 import { readFullCopy } from './full-copy.ts';
+import { listRecentIncrements } from './log-listing.ts';
 import { fullCopyEndName, logPrefix, parseIncrementName } from './names.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
@@ -36,23 +37,23 @@ const emptyEnd: StoredLogEnd = {
   objectName: null,
 };
 
-/** Returns the furthest-reaching increment among those that start at `from` or later. */
+/** Returns the furthest-reaching increment. `from` is the first index of a known one, or 0. */
 export async function findLatestIncrement(
   { store }: BackupStore,
   lineage: Lineage,
   from = 0,
 ): Promise<StoredIncrement | null> {
   let latest: StoredIncrement | null = null;
-  for (const log of await listIncrements(store, lineage, from)) {
+  const logs = await (from > 0
+    ? listIncrements(store, lineage, from)
+    : listRecentIncrements(store, lineage));
+  for (const log of logs) {
     if (latest === null || log.lastIndex > latest.lastIndex) latest = log;
   }
   return latest;
 }
 
-/**
- * Returns true if no increment goes beyond `index`. Lists all of them, because one that starts much
- * earlier may still end later.
- */
+/** Returns true if no increment goes beyond `index`. */
 export const isStoredEnd = async (
   backupStore: BackupStore,
   lineage: Lineage,
@@ -76,7 +77,7 @@ export async function readStoredEnd(
     fulls.some(({ index }) => index >= firstIndex - 1) ||
     logs.some((log) => log.firstIndex < firstIndex && log.lastIndex >= firstIndex - 1);
   for (let back = 1000; ; back *= 10) {
-    const from = Math.max(0, near - back);
+    const from = Math.max(0, Math.max(near, fulls.at(-1)?.index ?? 0) - back);
     logs = await listIncrements(backupStore.store, lineage, from);
     const last = logs.at(-1);
     if (from === 0 || (last !== undefined && followsOther(last))) break;

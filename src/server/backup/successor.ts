@@ -11,7 +11,7 @@ import type { TreeState } from '../../core/tree/index.ts';
 import { pause } from '../../io/async/index.ts';
 import type { EpochClaim } from '../../protocol/index.ts';
 import { type BackupStore, listFullCopies, readEpochState, type StoredEpoch } from './catalogue.ts';
-import { readExtent, readFullCopyRevision, type StoredCluster } from './clusters.ts';
+import { readFullCopyRevision, readTail, type StoredCluster } from './clusters.ts';
 import { noHash } from './entries.ts';
 import { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 import { claimEpoch, recordEpochOutcome } from './epochs.ts';
@@ -110,7 +110,7 @@ export async function readHighWaterMark(
       revision = Math.max(revision, claim.revision);
       continue;
     }
-    index = Math.max(index, claim.index, (await readExtent(backupStore, epoch))?.lastIndex ?? 0);
+    index = Math.max(index, claim.index, (await readTail(backupStore, epoch))?.lastIndex ?? 0);
     // The latest full copy is precise enough, because fewer than `limits.epochJump` revisions were
     // written after it.
     const fulls = (await listFullCopies(backupStore.store, claim.lineage)).toReversed();

@@ -98,6 +98,8 @@ export type VerificationReport = {
   readonly trouble: string | null;
   /** Set if the store may lack the space for the full copy that a restore stores first. */
   readonly spaceWarning?: string;
+  /** Whether the store denies deletion. Absent until a maintenance run has tried it. */
+  readonly isDeletionDenied?: boolean;
 };
 
 export type CopierReport = CopyReport & { readonly proof: VerificationReport };

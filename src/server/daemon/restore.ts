@@ -16,7 +16,7 @@ import {
   findOpenNote,
   hasMarker,
   initStore,
-  listIncrements,
+  listRecentIncrements,
   noteMeanings,
   type RestoredState,
   type ScratchValues,
@@ -182,7 +182,7 @@ async function checkClusterStopped(
   // Check only increments, which only a running cluster stores. An epoch's first full copy may come
   // from an interrupted restore.
   const logs = await Promise.all(
-    epochs.map(({ claim }) => listIncrements(backupStore.store, claim.lineage)),
+    epochs.map(({ claim }) => listRecentIncrements(backupStore.store, claim.lineage)),
   );
   const storedMs = logs.flat().reduce((newest, log) => Math.max(newest, log.storedAtMs), 0);
   const ageMs = (await backupStore.store.nowMs()) - storedMs;

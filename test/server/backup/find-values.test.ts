@@ -2,13 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { ClusterError, noBytes } from '../../../src/base/index.ts';
 import { encodeSnapshot, SnapshotValueScanner } from '../../../src/core/tree/index.ts';
+import { listIncrements } from '../../../src/server/backup/catalogue.ts';
 import { claimEpoch, recordEpochOutcome } from '../../../src/server/backup/epochs.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
-import {
-  createValueSearch,
-  listIncrements,
-  parseBackupKey,
-} from '../../../src/server/backup/index.ts';
+import { createValueSearch, parseBackupKey } from '../../../src/server/backup/index.ts';
 import { mergeIncrements } from '../../../src/server/backup/merge.ts';
 import { createBackupFinder } from '../../../src/server/lifecycle/restore/backup-values.ts';
 import { computeChecksum } from '../../../src/server/values/index.ts';

@@ -51,7 +51,7 @@ test('runs a test restore every day, and stores the result as a full copy if the
   await copied(3);
   const scheduler = upkeep();
   await clock.advance(23 * hourMs);
-  expect(scheduler.verificationReport).toEqual({
+  expect(scheduler.verificationReport).toMatchObject({
     atMs: null,
     tookMs: null,
     failedMs: null,
@@ -61,7 +61,12 @@ test('runs a test restore every day, and stores the result as a full copy if the
   expect(fullCopyNames(store)).toHaveLength(1);
   const { atMs } = scheduler.verificationReport;
   expect(atMs).toBeGreaterThan(fakeCluster.wallFrom + dayMs);
-  expect(scheduler.verificationReport).toEqual({ atMs, tookMs: 0, failedMs: null, trouble: null });
+  expect(scheduler.verificationReport).toMatchObject({
+    atMs,
+    tookMs: 0,
+    failedMs: null,
+    trouble: null,
+  });
   await clock.advance(3 * dayMs);
   expect(fullCopyNames(store)).toHaveLength(1);
 });

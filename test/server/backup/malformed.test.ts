@@ -7,8 +7,9 @@ import {
   encodeFullCopy,
   encodeIncrement,
 } from '../../../src/protocol/index.ts';
+import { listIncrements } from '../../../src/server/backup/catalogue.ts';
 import { storeFullCopy } from '../../../src/server/backup/full-copy.ts';
-import { formatWallTime, listIncrements, seal, unseal } from '../../../src/server/backup/index.ts';
+import { formatWallTime, seal, unseal } from '../../../src/server/backup/index.ts';
 import { createBackupFixture } from './fixture.ts';
 
 function rewrite(store, name, change) {

@@ -4,7 +4,7 @@ import { formatEpoch, type Lineage, limits, noIndex, sameLineage } from '../../.
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { decodeEpochClaim, type EpochClaim } from '../../../protocol/index.ts';
 import { type BackupStore, readEpochState, readObject, type StoredEpoch } from '../catalogue.ts';
-import { readExtent } from '../clusters.ts';
+import { readTail } from '../clusters.ts';
 import { claimEpoch, recordEpochOutcome } from '../epochs.ts';
 import { claimName } from '../names.ts';
 import { listEpochs } from '../stored-epochs.ts';
@@ -34,7 +34,7 @@ export async function describeMissedEpoch(
   for (const epoch of epochs.filter(isBegun).toReversed()) {
     const { lineage } = epoch.claim;
     if (sameLineage(lineage, own)) return null;
-    const extent = await readExtent(backupStore, epoch);
+    const extent = await readTail(backupStore, epoch);
     if (extent === null) continue;
     const stored = `epoch ${formatEpoch(lineage)}`;
     if (lineage.epoch >= own.epoch) return `the backup continues in ${stored}`;

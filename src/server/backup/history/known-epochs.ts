@@ -3,7 +3,7 @@ import { ClusterError, type Lineage, logIndex, sameLineage } from '../../../base
 import type { RecoveredState } from '../../../io/interfaces/index.ts';
 import { type EpochClaim, encodeEntry } from '../../../protocol/index.ts';
 import type { StoredEpoch } from '../catalogue.ts';
-import { listClusters, readExtent, type StoredCluster } from '../clusters.ts';
+import { listClusters, readTail, type StoredCluster } from '../clusters.ts';
 import { identifyEntry, isSameEntry } from '../entries.ts';
 import { type EpochEnds, readEpochEnds } from '../epoch-ends.ts';
 import { forceEpochCommand, recordEpochOutcome, restoreCommand } from '../epochs.ts';
@@ -88,7 +88,7 @@ async function readFinalEnds(
   epochs: readonly StoredEpoch[],
   latest: StoredEpoch,
 ): Promise<EpochEnds> {
-  const readLastIndex = async () => (await readExtent(deps, latest))?.lastIndex;
+  const readLastIndex = async () => (await readTail(deps, latest))?.lastIndex;
   for (;;) {
     await waitForMembers(deps);
     const lastIndex = await readLastIndex();
