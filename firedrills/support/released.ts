@@ -21,6 +21,7 @@ export const releases: readonly Release[] = [
   { version: '0.5.0', commit: 'f467700', behaviourVersion: 6 },
   { version: '0.6.0', commit: 'ab558d5', behaviourVersion: 7 },
   { version: '0.7.0', commit: 'e07c41b', behaviourVersion: 8 },
+  { version: '0.8.0', commit: '9fe379f', behaviourVersion: 8 },
 ];
 
 /**

@@ -14,6 +14,8 @@ import { checks as etcdChecksOf050 } from './samples-0.5-etcd.ts';
 import { checks as checksOf060 } from './samples-0.6.ts';
 import { checks as checksOf070 } from './samples-0.7.ts';
 import { checks as runChecksOf070 } from './samples-0.7-runs.ts';
+import { checks as checksOf080 } from './samples-0.8.ts';
+import { checks as agentChecksOf080 } from './samples-0.8-agents.ts';
 import { latest, pickReleases } from './selection.ts';
 import { Sandbox } from './support.ts';
 
@@ -25,6 +27,8 @@ const allChecks = [
   ...checksOf060,
   ...checksOf070,
   ...runChecksOf070,
+  ...checksOf080,
+  ...agentChecksOf080,
 ];
 const checkOptions = ['title', 'since', 'needs', 'programs', 'env', 'isMain', 'isSlow', 'run'];
 for (const check of allChecks) rejectUnknownOptions(check, checkOptions);
@@ -41,12 +45,22 @@ const isSince = (release, since = '0.1.0') =>
 const isLarge = (release, { needs }) =>
   isSince(release, '0.4.0') && needs.some((name) => large.includes(name));
 
+/** From 0.8.0, a release repeats only these samples of the earlier formats. */
+const repeated = ['29146', '29147', '29148', 'lone'];
+
+function hasSamples(release, { needs, since }) {
+  if (!isSince(release, since)) return false;
+  if (!isSince(release, '0.8.0') || release.version === since) return true;
+  return needs.length > 0 && needs.every((name) => repeated.includes(name));
+}
+
 function isSelected(release, check) {
-  if (isNightly && pickReleases(latest).includes(release)) return true;
-  if (isQuick) return release === latest && check.isMain;
+  const isLatest = release === releases.findLast((other) => hasSamples(other, check));
+  if (isNightly && (isLatest || pickReleases(latest).includes(release))) return true;
+  if (isQuick) return isLatest && check.isMain;
   if (check.isSlow || isLarge(release, check)) return false;
   // Only the earliest releases have a small sample with a snapshot and a log after it.
-  return release === latest || check.needs.includes('lone');
+  return isLatest || check.needs.includes('lone');
 }
 
 function unpack(release, checks) {
@@ -61,7 +75,7 @@ function unpack(release, checks) {
 
 for (const release of releases) {
   const checks = allChecks.filter(
-    (check) => isSince(release, check.since) && isSelected(release, check),
+    (check) => hasSamples(release, check) && isSelected(release, check),
   );
   if (checks.length === 0) continue;
   describe(`the data of ${release.version}`, () => {

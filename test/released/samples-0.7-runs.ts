@@ -12,7 +12,7 @@ const sample = (title, { needs, ...options }, run) =>
 const openRuns = (sandbox) => sandbox.open('runs', 15186, 'runs');
 
 /** A kept directory records the address of its store, which was below /srv. Another one would count as a move. */
-function relocateStore(sandbox, directory) {
+export function relocateStore(sandbox, directory) {
   const path = sandbox.path(directory, '.doozer/mark');
   writeFileSync(path, readFileSync(path, 'utf8').replace('/srv/', `${sandbox.folder}/`));
 }

@@ -115,7 +115,7 @@ async function expectFullEtcdData(sandbox, client) {
   expect(await client.get('/etcd/own/leased=')).toBeNull();
 }
 
-async function expectHigherKeys(sandbox, client, name) {
+export async function expectHigherKeys(sandbox, client, name) {
   const given = sandbox.lines(`given-keys-${name}.txt`).map((line) => line.split(' '));
   for (const [space, last] of new Map(given)) {
     const next = await client.keys(space).next();

@@ -41,7 +41,6 @@ export const notesTestedElsewhere: readonly (readonly [
   ['a store that it has left', 'two stores', 'agent/supervisor/keep/options'],
   ['starts only after the longest', 'a restored cluster', 'agent/supervisor/faults'],
   ['program waits for a choice', 'several supervisors', 'agent/supervisor/faults'],
-  ['[keeps its spelling as a key]', 'a release that keeps it', 'cli/config/checks'],
   ['no longer reads `off`', 'a schema library', 'client/config/parse-directory'],
   ['[hides likely secrets]', 'a release that hides them', 'cli/config/checks'],
   ['[waits for an upload]', 'a slow store', 'server/node/key-guard'],

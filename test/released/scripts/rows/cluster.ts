@@ -128,6 +128,26 @@ export const clusterRows: Row[] = [
       doozer -json get /a`,
   },
   {
+    name: 'retire and confirm a backup, and turn its node into a copy',
+    since: '0.8.0',
+    omitsClients: laterBackup,
+    isSlow: true,
+    sh: sh`
+      export DOOZER_URI="doozer:?ca=127.0.0.1:$PORT1"
+      mkdir store
+      doozer backup init "$HOME/store" >/dev/null
+      start_node $PORT1 -c shop -data data -backup "$HOME/store"
+      printf kept | doozer add /a >/dev/null
+      eventually doozer backup get "$HOME/store" /a
+      stop $node
+      doozer backup retire "$HOME/store" --json
+      doozer backup confirm "$HOME/store" --json
+      doozerd new-epoch --copy --yes data >/dev/null
+      start_node $PORT1 -c shop -data data
+      doozer -json get /a`,
+    comparesOnlyTypes: true,
+  },
+  {
     name: 'import a snapshot of etcd',
     since: '0.3.0',
     isSlow: true,

@@ -20,6 +20,23 @@ export const configRows: Row[] = [
     sh: 'doozer config get /keys.yaml',
   },
   {
+    name: 'YAML keys that have another spelling as numbers',
+    since: '0.7.0',
+    notes: ['[keeps its spelling as a key]'],
+    given: { '/keys.yaml': '1.10: a\n007: b\nnull: c\n' },
+    sh: 'doozer config get /keys.yaml --json',
+    differs: { '0.7.0': { in: ['output'], conflicts: 'the keys were "1.1", "7" and ""' } },
+  },
+  {
+    name: 'roll a document back to a revision, and demand a program',
+    since: '0.8.0',
+    sh: sh`
+      rev=$(printf 'a: 1\n' | doozer put /back/shop.yaml)
+      doozer config set /back/shop.yaml a 2 --min-programs 1 >/dev/null || echo "status $?"
+      doozer config set /back/shop.yaml a 3 >/dev/null
+      doozer config rollback /back/shop.yaml --to "$rev" --json`,
+  },
+  {
     name: 'read the history and the undo of a document from a pipe',
     since: '0.7.0',
     sh: sh`

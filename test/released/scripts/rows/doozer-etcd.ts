@@ -65,7 +65,7 @@ const rows: Row[] = [
   },
   {
     name: 'doozer-etcd: follow the advice of a sole member whose DOOZERD_SEED is a proxy for it',
-    since: 'next',
+    since: '0.8.0',
     sh: sh`${prelude}${startProxy}
       export DOOZERD_SEED="127.0.0.1:$PORT2"
       start_member "http://127.0.0.1:$PORT3"
