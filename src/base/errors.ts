@@ -71,6 +71,21 @@ export type Effect = ErrorTraits['effect'];
 /** Whether and where a failed request can be retried. */
 export type Retry = ErrorTraits['retry'];
 
+/**
+ * Makes `instanceof type` also true for the errors of another copy of the library, because a bundler
+ * may put several copies into one process. Subclasses keep the ordinary test.
+ */
+export function shareErrorClass(type: { readonly prototype: Error }, name: string): void {
+  const brand = Symbol.for(`doozer.${name}`);
+  Object.defineProperty(type.prototype, brand, { value: true });
+  Object.defineProperty(type, Symbol.hasInstance, {
+    value(this: unknown, value: unknown): boolean {
+      if (this !== type) return Function.prototype[Symbol.hasInstance].call(this, value);
+      return typeof value === 'object' && value !== null && brand in value;
+    },
+  });
+}
+
 /** An expected failure, identified by its `code`. Bugs throw `AssertionError` instead. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
@@ -122,6 +137,7 @@ export class ClusterError extends Error {
     };
   }
 }
+shareErrorClass(ClusterError, 'ClusterError');
 
 /**
  * Rethrows the error of one step as that of a whole operation, whose other steps may have had an

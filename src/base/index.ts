@@ -71,6 +71,7 @@ export {
   isDiskFull,
   isErrorCode,
   rethrowAsPartial,
+  shareErrorClass,
 } from './errors.ts';
 export {
   etcdApiVersion,

@@ -99,6 +99,26 @@ describe('the package, installed into an empty project', () => {
     expect(await project.run('extended.mjs')).toEqual(success);
   });
 
+  it('recognises the errors of its other copies and formats', async () => {
+    const program = `
+      import assert from 'node:assert/strict';
+      const files = ['doozer.js', 'doozer.cjs'];
+      const copies = await Promise.all(files.map((file) => import('./node_modules/doozer/dist/lib/' + file)));
+      const args = { ClusterError: ['ERR_TIMEOUT', 'late'], InvalidValueError: [[]] };
+      const classes = copies.flatMap((copy) =>
+        Object.entries(copy.default ?? copy).filter(([, value]) => value?.prototype instanceof Error));
+      assert.equal(new Set(classes.map(([, type]) => type)).size, 4);
+      for (const [name, type] of classes) {
+        class Own extends type {}
+        for (const [otherName, other] of classes)
+          assert.equal(new type(...args[name]) instanceof other, name === otherName);
+        assert.deepEqual([Own, type].map((one) => new one(...args[name]) instanceof Own), [true, false]);
+        for (const value of [null, name, Object.assign(new Error(), { name })]) assert.ok(!(value instanceof type));
+      }`;
+    project.write('copies.mjs', program);
+    expect(await project.run('copies.mjs')).toEqual(success);
+  });
+
   it('has a bill of materials', () => {
     const path = `${project.folder}/node_modules/doozer/dist/lib/sbom.cdx.json`;
     expect(JSON.parse(readFileSync(path, 'utf8')).metadata.component.name).toBe('doozer');

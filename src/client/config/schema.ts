@@ -1,4 +1,5 @@
 // The part of Standard Schema (https://standardschema.dev) that the library uses.
+import { shareErrorClass } from '../../base/index.ts';
 import type { ReadOptions } from '../types.ts';
 
 export type SchemaIssue = {
@@ -30,6 +31,7 @@ export class InvalidValueError extends Error {
     this.issues = issues;
   }
 }
+shareErrorClass(InvalidValueError, 'InvalidValueError');
 
 /** Some libraries make their schemas functions. */
 export const isSchema = (value: unknown): value is Schema =>
