@@ -1,5 +1,6 @@
 import { Component, createRef, type TargetedEvent } from 'preact';
 import { errorMessage, limits } from '../base/index.ts';
+import { locateEntry } from '../core/locks/index.ts';
 import type {
   BulkChange,
   ChangeNote,
@@ -56,6 +57,12 @@ const renderGapNotice = (revision: number) => (
     Up to revision {formatNumber(revision)}, the history omits counters and files with a lease.
   </li>
 );
+
+/** Returns true for a lock or a service instance, which would never expire if it were written back. */
+const needsLease = ({ path, wasLeased }: HistoryEntry): boolean =>
+  wasLeased &&
+  (/^\/(service|run)\//.test(path) ||
+    locateEntry({ path, created: 0, changed: 0, isLeased: true, etcdLeaseId: undefined }) !== null);
 
 type ChangeProps = {
   readonly entry: HistoryEntry;
@@ -316,7 +323,7 @@ export class History extends Component<HistoryProps, HistoryState> {
         path={path}
         go={go}
         onReverted={this.refresh}
-        isRevertible={canEdit(entry.path) && !hasForeignLease}
+        isRevertible={canEdit(entry.path) && !hasForeignLease && !needsLease(entry)}
       />
     );
     const renderRows = (entries: readonly HistoryEntry[]) =>

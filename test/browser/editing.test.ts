@@ -408,6 +408,17 @@ describe.runIf(hasBrowser)('the console', () => {
     expect([await readText('/gone/a'), await read('/gone/late')]).toEqual(['a', null]);
   });
 
+  test('offers to restore an expiring value, but not a lock', async () => {
+    const lease = await site.client.grant(300_000);
+    await site.client.lock('/ended/job', { lease });
+    await site.client.set('/ended/note', 'x', { lease });
+    await site.client.revoke(lease);
+    const page = await open('/ended/');
+    await page.waitForSelector('.history li:has-text("job/0") .kind.deleted');
+    await page.waitForSelector('.history li:has-text("note") > button:text-is("Restore")');
+    expect(await page.locator('.history button:text-is("Restore")').count()).toBe(1);
+  });
+
   test('closes an unchanged editor when the user leaves its file', async () => {
     await set('/left/password', 'hunter2');
     const page = await open('/left/password/');

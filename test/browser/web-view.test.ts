@@ -298,6 +298,7 @@ describe.runIf(hasBrowser)('in a browser', () => {
     );
     expect(await textAt(page, '[data-slot="1"]')).toContain('empty');
     expect(await page.locator('svg[role=img]').count()).toBe(3);
+    expect(await textAt(page, '.charts')).not.toContain('p99 under -');
     expect(await textAt(page, '.backup')).toMatch(/Up to date.*3\.0 s ago/s);
     expect(await textAt(page, 'main')).toMatch(/uses 2.* of the memory quota of 1/);
     alarms.raise({ name: 'slot-empty', cause: 'slot 1 is empty', next: '`doozer promote ID`' });

@@ -25,7 +25,7 @@ export function Chart({ title, unit, values, upper = [], show, upperName = '' }:
     <figure class="chart">
       <figcaption>
         <span>{title}</span> <b>{show(last)}</b>
-        {upperName !== '' && (
+        {upperLast !== null && (
           <>
             {' '}
             <span class="dim">
