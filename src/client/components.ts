@@ -30,6 +30,7 @@ export type ClientComponents = {
   readonly keepAlives: ClientKeepAlives;
   readonly connectionEvents: ConnectionEvents;
   readonly privateFiles: PrivateFiles | undefined;
+  readonly processId: string | undefined;
   readonly requests: Requests;
   readonly sessions: SessionManager;
   readonly watchQueue: WatchQueue;
@@ -97,6 +98,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
     leases,
     connectionEvents,
     privateFiles: deps.privateFiles,
+    processId: deps.processId,
     requests,
     sessions,
     warnOnce,

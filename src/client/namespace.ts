@@ -935,8 +935,14 @@ export class Namespace {
       checkString(captured.cacheFile, 'cacheFile option') === ''
     )
       throw new TypeError(`${action}: the cacheFile option is empty`);
-    const { privateFiles } = this.#components;
-    const deps = { ...this.#requests.deps, client: this, prefix: this.#prefix, privateFiles };
+    const { privateFiles, processId } = this.#components;
+    const deps = {
+      ...this.#requests.deps,
+      client: this,
+      prefix: this.#prefix,
+      privateFiles,
+      processId,
+    };
     return this.#withTimeout(action, captured, (bounds) =>
       openConfig(deps, { path, schema }, captured, bounds),
     );

@@ -34,6 +34,8 @@ export type ClientDeps = {
   readonly secretAdvice?: string;
   /** Without it, `config` ignores its `cacheFile`. */
   readonly privateFiles?: PrivateFiles;
+  /** `PID.START`, of up to 18 characters. It shows which calls of `config` are in one process. */
+  readonly processId?: string;
 };
 
 /** Local files that only this user may read. */

@@ -53,7 +53,7 @@ const actions = new Map<string, Action>([
   [
     'rollback',
     {
-      usage: 'rollback <path> --to <when>',
+      usage: 'rollback <path> [--to <when>]',
       argumentCounts: [1],
       flagNames: [
         'dry-run',
@@ -102,7 +102,7 @@ export const config = defineCommand({
 
   apply <path> [file]           parses the local <file>, or standard input, and stores it with its comments
   set <path> <setting> <value>  changes or adds one setting, and leaves all other text as it is
-  rollback <path> --to <when>   returns to an earlier state, from the history or the backup
+  rollback <path>               returns to the previous version or the one of --to, from the history or the backup
   get <path> [setting]          prints a string as it is, and any other value as JSON
   status [path]                 lists each program with its revision, or with what it rejects
 

@@ -122,6 +122,17 @@ const listUnreadWarnings = (
       .map(({ previous, setting }) => ({ setting, isNew: previous === null })),
   );
 
+/** Drops the warning about a new setting if the one about an unread setting will make its suggestion. */
+function dropRepeatedWarnings(outcome: Outcome, result: ConfigSurvey): Outcome {
+  const { change, path } = outcome;
+  const later = listUnreadWarnings(path, change, result);
+  const warnings = change.warnings.filter((warning) => {
+    const suggestion = /; did you mean .*/.exec(warning)?.[0];
+    return suggestion === undefined || !later.some((line) => line.endsWith(suggestion));
+  });
+  return { ...outcome, change: { ...change, warnings } };
+}
+
 /** Prints the warnings and the changed settings or, with --json, the whole result. */
 async function printChange(
   { isJson, printNotice, terminal }: CommandContext,
@@ -166,7 +177,7 @@ async function reportDryRun(
   outcome: Outcome,
   offered: ConfigSurvey,
 ): Promise<number> {
-  await printChange(context, outcome, offered);
+  await printChange(context, dropRepeatedWarnings(outcome, offered), offered);
   context.printNotice(
     `doozer: dry run, so nothing was written: ${summariseDifferences(outcome.change.differences)}`,
   );
@@ -183,7 +194,7 @@ async function reportUse(
   result: Confirmation,
 ): Promise<number> {
   const { isWritten, path, revision } = outcome;
-  await printChange(context, outcome, result);
+  await printChange(context, dropRepeatedWarnings(outcome, result), result);
   if (!isWritten) context.printNotice(`doozer: ${path} is unchanged`);
   const isSuperseded = result.programs.some(
     (program) => program.verdict === 'accepts' && program.revision > revision,

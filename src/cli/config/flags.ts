@@ -9,7 +9,7 @@ export const configFlags = [
   { ...forceFlag, description: 'apply, set, rollback: write even if a program rejects the change or does not respond' },
   { name: 'ignore-silent', valuePlaceholder: null, description: 'apply, set, rollback: write even if a program does not respond, provided that none rejects the change' },
   { name: 'min-programs', valuePlaceholder: 'count', description: 'fail, and write nothing, unless at least this many programs follow <path> and respond', parse: parseWholeFlag },
-  { name: 'to', valuePlaceholder: 'when', description: 'rollback: the state to return to: a revision, "10 minutes ago" or "2026-12-01 10:00"' },
+  { name: 'to', valuePlaceholder: 'when', description: 'rollback: the state to return to: a revision, "10 minutes ago" or "2026-12-01 10:00"', shownDefault: 'the previous version' },
   { name: 'wait', valuePlaceholder: 'duration', description: 'how long programs may take to respond', shownDefault: '5s' },
   { name: 'if-revision', valuePlaceholder: 'rev', description: 'apply, set, rollback: write only if the document was last written at this revision; 0 means that it must not exist', parse: parseWholeFlag },
   { name: 'remove', valuePlaceholder: null, description: 'set: remove the setting or list item, and take no value' },

@@ -2,7 +2,9 @@
 import { DocumentError } from '../../core/documents/index.ts';
 import { describeGaps, skipReasons } from '../../core/undo/index.ts';
 import { readFlags } from '../arguments/flags.ts';
+import { directoryPrefix } from '../files/listing.ts';
 import { CliError, status } from '../output/cli-error.ts';
+import { readHistory } from '../retained-history.ts';
 import type { CommandContext } from '../subcommand.ts';
 import { BodyStore } from '../undo/body-store.ts';
 import { undoFlags } from '../undo/flags.ts';
@@ -23,16 +25,11 @@ export async function rollBack(
   context: ConfigContext,
   [given = '']: readonly string[],
 ): Promise<number> {
-  const { to } = context.flags;
-  if (to === null)
-    throw new CliError(
-      'doozer: rollback needs --to, with a time such as 1h or a revision from "doozer history"',
-      status.usage,
-    );
   const target = await findTarget(context, given);
   const { path } = target;
   const undo = { ...context, flags: readFlags(undoFlags, context.flags) };
   const selection = parseSelection(undo, [path]);
+  const to = context.flags.to ?? `doozer:${(await findLastChange(context, path)) - 1}`;
   const request = parseToRequest(context, selection, to);
   const options = { isOneChange: false, isOnlyDeleted: false, isForced: false };
   return makeChange(context, path, async () => {
@@ -56,6 +53,27 @@ export async function rollBack(
       await plan.bodies.close();
     }
   });
+}
+
+/** Returns the first revision of the last command or request that changed `path`. @throws CliError */
+async function findLastChange({ connect }: CommandContext, path: string): Promise<number> {
+  const client = await connect();
+  const stored = await client.stat(path);
+  // A file knows its revision even if only the backup has its previous version.
+  if (stored?.kind === 'file') return stored.revision;
+  const history = await readHistory(client, `${path}**`, null, false, { allowsGaps: true });
+  let last: { readonly id: string | number; readonly revision: number } | null = null;
+  for await (const { isLeased, path: own, previous, revision, source } of history.changes) {
+    if (isLeased || previous?.isLeased || !`${own}/`.startsWith(directoryPrefix(path))) continue;
+    const first = source?.firstRevision ?? revision;
+    const id = typeof source?.tag === 'string' ? source.tag : first;
+    if (last === null || last.id !== id) last = { id, revision: first };
+  }
+  if (last !== null) return last.revision;
+  throw new CliError(
+    `Error: the history has no change of ${path}, so nothing was written; check the path, or name an earlier time with --to`,
+    status.not,
+  );
 }
 
 /** Unlike `undo`, a rollback asks nothing, and no program may be there to reject a mistake. @throws CliError */

@@ -49,7 +49,12 @@ export async function setSetting(
   const parts = parseSettingName(setting);
   return updateDocument(context, name, async (stored) => {
     const { body, document } = requireValid(path, stored);
-    const found = findSetting(document, parts);
+    // Quotes are the only way to add the key `1.1`, which must not overwrite `1.10`.
+    const found = findSetting(
+      document,
+      parts,
+      ({ kind, text }) => kind !== 'quoted' || !text.includes('.'),
+    );
     if (text === null && found.missing.length > 0) throw noSuchSetting(path, setting, found);
     const { edit, warnings }: PlannedEdit =
       text === null

@@ -1,6 +1,11 @@
 // Finds the setting that a name such as `db.port` or `hosts[0]` means in a document.
 import { limits, quoteForShell, suggestName, truncateForMessage } from '../../base/index.ts';
-import { formatSettingName, isMapping, type SettingKey } from '../../core/documents/index.ts';
+import {
+  formatSettingName,
+  getKeyNote,
+  isMapping,
+  type SettingKey,
+} from '../../core/documents/index.ts';
 import { CliError, status } from '../output/cli-error.ts';
 
 /** Consecutive `bare` parts may form one key with dots. An `index` without text is a new last item. */
@@ -54,8 +59,26 @@ export type FoundSetting = {
 const toIndex = ({ kind, text }: NamePart): number | null =>
   kind !== 'quoted' && /^(?:0|[1-9]\d*)$/.test(text) ? Number(text) : null;
 
-/** @throws CliError if keys with dots allow several meanings. */
-export function findSetting(document: object, parts: readonly NamePart[]): FoundSetting {
+/**
+ * Finds a setting by its spelling, or else by the value of a YAML key, as `2` finds `2.0`.
+ *
+ * @throws CliError if the name has several meanings.
+ */
+export function findSetting(
+  document: object,
+  parts: readonly NamePart[],
+  mayBeValue = (_: NamePart): boolean => true,
+): FoundSetting {
+  const exact = searchDocument(document, parts, () => false);
+  if (exact.missing.length === 0) return exact;
+  return searchDocument(document, parts, mayBeValue);
+}
+
+function searchDocument(
+  document: object,
+  parts: readonly NamePart[],
+  mayBeValue: (part: NamePart) => boolean,
+): FoundSetting {
   let best: FoundSetting[] = [];
   const visit = (found: FoundSetting): void => {
     const { keys, missing, value } = found;
@@ -70,14 +93,20 @@ export function findSetting(document: object, parts: readonly NamePart[]): Found
       const index = toIndex(first) ?? value.length;
       if (index < value.length) descend(index, value[index], 1);
     } else if (isMapping(value) && (first.kind !== 'index' || first.text !== '')) {
-      for (const [i, key] of listJoinedKeys(missing).entries())
-        if (Object.hasOwn(value, key)) descend(key, value[key], i + 1);
+      for (const [i, name] of listJoinedKeys(missing).entries())
+        for (const key of findKeys(value, name, mayBeValue(first))) descend(key, value[key], i + 1);
     }
   };
   visit({ keys: [], value: document, missing: parts });
   const [first = { keys: [], value: document, missing: parts }, second] = best;
   if (second === undefined) return first;
   throw ambiguity(best.map(({ keys, missing }) => [...keys, ...missing.map(({ text }) => text)]));
+}
+
+function findKeys(mapping: object, name: string, mayBeValue: boolean): string[] {
+  if (Object.hasOwn(mapping, name)) return [name];
+  if (!mayBeValue) return [];
+  return Object.keys(mapping).filter((key) => getKeyNote(mapping, key)?.valueName === name);
 }
 
 /** Returns `a`, `a.b` and `a.b.c` for the name `a.b.c`. */

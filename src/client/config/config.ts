@@ -85,6 +85,7 @@ type ConfigDeps = Pick<CallDeps, 'clock' | 'connections' | 'prng'> & {
   readonly client: ConfigClient;
   readonly prefix: PathPrefix;
   readonly privateFiles: PrivateFiles | undefined;
+  readonly processId: string | undefined;
 };
 
 type ConfigParts<Value> = {
@@ -148,6 +149,7 @@ export async function openConfig<Value>(
   const feed = new ConfigFeed({ client, clock, prefix, path, source, live, closing });
   const reporter: ConfigReporter = new ConfigReporter(deps, {
     path: fullPath,
+    processId: deps.processId,
     getState: () => live.state,
     respond: (query) => feed.respond(query),
   });

@@ -24,6 +24,7 @@ export type JsonSchema = {
   isCoerced?: boolean;
   isOptional?: boolean;
   isLoose?: boolean;
+  sides?: readonly JsonSchema[] | undefined;
 };
 
 /** One alternative of a declared type, without references, unions and intersections. */
@@ -63,6 +64,8 @@ function markZod(context: { zodSchema: ZodSchema; jsonSchema: JsonSchema }): voi
   // zod declares the result of a `preprocess` or `success`, and a bigint literal as a number.
   const isResult = first?._zod.def.type === 'transform' || type === 'success';
   if (isResult || values?.some((one) => typeof one === 'bigint')) jsonSchema.isUndeclared = true;
+  // zod later merges them into one object, which no longer shows that a side is loose.
+  if (type === 'intersection') jsonSchema.sides = jsonSchema.allOf;
   if (type === 'catch') jsonSchema.hasFallback = true;
   // A coerced date would also take a boolean or null, as 1 January 1970.
   if (coerce && type === 'date') jsonSchema.type = ['string', 'number'];
@@ -107,6 +110,7 @@ export class DeclaredTypes {
   /** False if any item of a list may be optional. */
   readonly showsOptionalItems: boolean;
   readonly #options = new WeakMap<JsonSchema, readonly Option[]>();
+  readonly #readers = new WeakMap<JsonSchema, readonly Option[]>();
 
   constructor(root: JsonSchema, vendor: unknown) {
     this.root = root;
@@ -135,6 +139,28 @@ export class DeclaredTypes {
     }
     this.#options.set(node, options);
     return options;
+  }
+
+  /** Like `listOptions`, but lists each side of an intersection, because each gets the whole value. */
+  listReaders(node: JsonSchema): readonly Option[] {
+    if (typeof node !== 'object' || node.isUndeclared) return [undeclared];
+    const known = this.#readers.get(node);
+    if (known !== undefined) return known;
+    this.#readers.set(node, [undeclared]);
+    const { $ref, allOf = node.sides ?? [], anyOf = [], oneOf = [], type = null } = node;
+    const inner = [
+      ...($ref === undefined ? [] : [this.#resolve($ref)]),
+      ...allOf,
+      ...anyOf,
+      ...oneOf,
+    ];
+    const own = type === null && inner.length > 0 ? [] : [type].flat();
+    const readers = [
+      ...own.map((one) => toOption(node, one)),
+      ...new Set(inner.flatMap((one) => this.listReaders(one))),
+    ];
+    this.#readers.set(node, readers);
+    return readers;
   }
 
   #resolve(reference: string): JsonSchema {

@@ -4,6 +4,7 @@ import {
   DocumentError,
   type DocumentFormat,
   decodeDocument,
+  describeAmbiguousKeys,
   findSecretSettings,
   formatSettingName,
   type Mapping,
@@ -27,7 +28,7 @@ const singleTurnBytesMax = 4096;
 export class DocumentParser {
   #last: { readonly body: Uint8Array; readonly document: object } | null = null;
 
-  /** Returns a copy, because a schema may change its input. @throws InvalidValueError */
+  /** The caller must not change the result. @throws InvalidValueError */
   async parse({ body, format, path }: StoredDocument, nextTurn: NextTurn): Promise<object> {
     try {
       if (this.#last === null || !sameBytes(this.#last.body, body))
@@ -35,7 +36,7 @@ export class DocumentParser {
           body,
           document: await parseDocument(format, decodeDocument(body), nextTurn),
         };
-      return copySettings(this.#last.document) as object;
+      return this.#last.document;
     } catch (error) {
       if (!(error instanceof DocumentError)) throw error;
       throw new InvalidValueError([{ path, message: error.message }]);
@@ -53,10 +54,15 @@ export async function validateDocument<Value>(
   stored: StoredDocument,
   parser: DocumentParser,
   yieldTurn: NextTurn,
+  onWarning: (message: string) => void,
 ): Promise<Value> {
-  const { body, path } = stored;
+  const { body, format, path } = stored;
   const nextTurn = body.length > singleTurnBytesMax ? yieldTurn : () => Promise.resolve();
-  const document = await parser.parse(stored, nextTurn);
+  const parsed = await parser.parse(stored, nextTurn);
+  const warning = format === 'yaml' ? describeAmbiguousKeys(parsed) : null;
+  if (warning !== null) onWarning(`In ${path}, ${warning}`);
+  // A schema may change its input.
+  const document = copySettings(parsed) as object;
   await nextTurn();
   const result = await runSchema(schema, document);
   if (!result.issues) return result.value;

@@ -3,10 +3,8 @@ import { isCollection, isDate } from '../../core/documents/index.ts';
 
 /** Returns the contents of the built-in types that schemas produce, and `null` for any other value. */
 function listContents(value: unknown): unknown[] | null {
-  if (isCollection(value))
-    return Object.entries(value)
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .flat();
+  // The order of keys counts, because a program may use the first entry that matches.
+  if (isCollection(value)) return Object.entries(value).flat();
   if (value instanceof Map) return [...value].flat();
   if (value instanceof Set || value instanceof Uint8Array) return [...value];
   if (isDate(value)) return [value.getTime()];

@@ -14,6 +14,7 @@ import type { Connection, PendingRequest } from '../transport/connection.ts';
 type Reported = {
   /** The path in the whole tree. */
   readonly path: string;
+  readonly processId: string | undefined;
   readonly getState: () => ConfigState;
   /** Rejects if it cannot judge. */
   readonly respond: (query: ConfigQuery) => Promise<ConfigVerdict>;
@@ -43,7 +44,8 @@ export class ConfigReporter implements PendingRequest {
   constructor(deps: Pick<CallDeps, 'clock' | 'connections' | 'prng'>, reported: Reported) {
     this.#deps = deps;
     this.#reported = reported;
-    this.#id = [0, 1].map(() => deps.prng.below(2 ** 30).toString(36)).join('-');
+    const random = [0, 1].map(() => deps.prng.below(2 ** 30).toString(36)).join('-');
+    this.#id = reported.processId === undefined ? random : `${reported.processId}.${random}`;
   }
 
   /** True while the client has a node that, as far as it knows, receives the cluster's changes. */

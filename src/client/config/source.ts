@@ -65,7 +65,13 @@ export class ConfigSource<Value> {
     const [path, format, { isFile, nextTurn }] = [this.#path, this.#format, this.#deps];
     const body = this.findDocument(files)?.body;
     if (format !== null && body !== undefined)
-      return validateDocument(this.#schema, { path, body, format }, this.#parser, nextTurn);
+      return validateDocument(
+        this.#schema,
+        { path, body, format },
+        this.#parser,
+        nextTurn,
+        onWarning,
+      );
     if (files.length === 0 && wasDocument)
       throw this.#reject('the document was deleted, or is no longer readable');
     if (files.length === 0 && format !== null) return this.#parseMissingDocument(onWarning);

@@ -1,6 +1,11 @@
 // Finds the settings that a schema does not declare, which are probably misspelt. It runs no validation.
 import { limits, suggestName } from '../../base/index.ts';
-import { formatSettingName, listChildren, type SettingKey } from '../../core/documents/index.ts';
+import {
+  formatSettingName,
+  getKeyNote,
+  listChildren,
+  type SettingKey,
+} from '../../core/documents/index.ts';
 import { measureUnread, type UnreadSetting } from '../../protocol/native/index.ts';
 import {
   DeclaredTypes,
@@ -85,17 +90,20 @@ export async function listUnread(
   const step = paceTurns(nextTurn);
   let charsLeft: number = limits.configProblemCharsMax;
   const visit = async (keys: SettingKey[], value: unknown, nodes: JsonSchema[]): Promise<void> => {
-    const options = nodes.flatMap((node) => types.listOptions(node));
+    const options = nodes.flatMap((node) => types.listReaders(node));
     const containers = options.filter(({ type }) => type === 'object' || type === 'array');
     if (containers.length === 0 || options.some(isOpen)) return;
     for (const [key, child] of listChildren(value) ?? []) {
       if (charsLeft < 0) return;
       await step();
       const name = String(key);
+      const anchor = getKeyNote(value, key)?.anchor;
+      // Editors read `$schema`.
+      if (anchor === 'own' || name === '$schema') continue;
       const inner = containers.flatMap(
         ({ isLoose, members, rest }) => members.get(name) ?? rest ?? (isLoose ? {} : []),
       );
-      if (inner.length > 0) {
+      if (inner.length > 0 || anchor === 'inner') {
         await visit([...keys, key], child, [...new Set(inner)]);
         continue;
       }

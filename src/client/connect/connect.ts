@@ -259,6 +259,10 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     hasAbortListener,
     secretAdvice: adviseOnSecret(process.env),
     privateFiles,
+    // The start distinguishes containers that have the same pid and address.
+    processId: `${process.pid}.${Math.round(performance.timeOrigin * 1000)
+      .toString(36)
+      .slice(-7)}`,
   };
   const client = new Client(deps, { client: getProgramName(process.argv), ...options });
   const keepProcessAlive = setInterval(() => undefined, 2 ** 30);

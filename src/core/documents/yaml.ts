@@ -13,6 +13,7 @@ import {
   type YAMLMap,
 } from 'yaml';
 import { limits } from '../../base/index.ts';
+import { addKeyNote, getKeyNote } from './key-notes.ts';
 import {
   defineKey,
   type NextTurn,
@@ -93,11 +94,14 @@ async function readDocuments(
   }
 }
 
+const hasAnchor = (node: unknown): boolean => (node as Node | null)?.anchor !== undefined;
+
 /** Like the library's `toJS`, which searches the document for each alias and allows only 100 of them. */
 class NodeReader {
   readonly #checker: ValueChecker;
   readonly #targetByAlias: ReadonlyMap<Alias, Node>;
   #charactersLeft: number = limits.documentCharsMax;
+  #anchorCount = 0;
 
   constructor(root: Node, checker: ValueChecker) {
     this.#checker = checker;
@@ -120,6 +124,7 @@ class NodeReader {
   read(given: unknown, depth: number): unknown {
     const node = this.#resolve(given);
     this.#checker.countValue(node && offsetOf(node), depth);
+    if (hasAnchor(given)) this.#anchorCount++;
     if (isSeq(node)) return node.items.map((item) => this.read(item, depth + 1));
     if (isMap(node)) return this.#readMapping(node, depth);
     if (!isScalar(node)) return null;
@@ -158,7 +163,13 @@ class NodeReader {
       this.#countCharacters(key);
       const name = readKeyName(key);
       this.#checker.addKey(offsetByKey, name, offset);
+      const anchorCount = this.#anchorCount;
       defineKey(mapping, name, this.read(pair.value, depth + 1));
+      const valueName = String((key.value as string | null) ?? '');
+      addKeyNote(mapping, name, {
+        valueName: valueName === name ? null : valueName,
+        anchor: hasAnchor(pair.value) ? 'own' : this.#anchorCount > anchorCount ? 'inner' : null,
+      });
     }
     return mapping;
   }
@@ -170,8 +181,12 @@ class NodeReader {
       if (!isMap(this.#resolve(base)))
         throw this.#checker.createError(offset, '"<<" needs a mapping, or a list of mappings');
       // A chain of merges counts as nesting, which bounds the recursion.
-      for (const [key, child] of Object.entries(this.read(base, depth + 1) as object))
-        if (!Object.hasOwn(mapping, key)) defineKey(mapping, key, child);
+      const merged = this.read(base, depth + 1) as object;
+      for (const [key, child] of Object.entries(merged)) {
+        if (Object.hasOwn(mapping, key)) continue;
+        defineKey(mapping, key, child);
+        addKeyNote(mapping, key, getKeyNote(merged, key));
+      }
     }
   }
 }

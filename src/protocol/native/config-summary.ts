@@ -30,6 +30,24 @@ export const listProblems = ({ problem }: ConfigProgram): string[] =>
     .split('\n')
     .map((line) => escapeControls(line));
 
+/** Returns a line for each process that follows a path several times, and rejects the value. */
+function describeCopies(programs: readonly ConfigProgram[]): string[] {
+  const copiesByKey = new Map<string, ConfigProgram[]>();
+  for (const program of programs) {
+    // Since 0.9.0, the library starts an id with the pid and the start time of its process.
+    const process = /^\d+\.\w+\./.exec(program.id)?.[0];
+    if (process === undefined) continue;
+    const key = `${process} ${program.address} ${program.path}`;
+    if (copiesByKey.get(key)?.push(program) === undefined) copiesByKey.set(key, [program]);
+  }
+  return [...copiesByKey]
+    .filter(([, all]) => all.length > 1 && all.some(({ verdict }) => verdict === 'rejects'))
+    .map(
+      ([key, all]) =>
+        `${all.length} of the programs are copies in one process (pid ${Number.parseInt(key, 10)}, ${formatPrograms(all)}); if it has reloaded its code, restart it, and close the old config at each reload`,
+    );
+}
+
 /** Returns a line for each distinct reason for a rejection, for the silent programs, and for each node that was not checked. */
 export function listSurveyFindings({ programs, unchecked }: ConfigSurvey): string[] {
   const programsByLine = new Map<string, ConfigProgram[]>();
@@ -42,6 +60,7 @@ export function listSurveyFindings({ programs, unchecked }: ConfigSurvey): strin
     Array.from(programsByLine, ([line, some]) => `${line} (${formatPrograms(some)})`),
     listedLinesMax,
   );
+  findings.push(...listFirst(describeCopies(programs), listedAddressesMax));
   const silent = programs.filter(({ verdict }) => verdict === 'silent');
   if (silent.length > 0) findings.push(`no response in time (${formatPrograms(silent)})`);
   for (const { node, reason } of unchecked)

@@ -1,8 +1,9 @@
 // What `doozer config` and `undo` say about misspelt settings and paths, rollbacks and secrets.
 import { writeFile } from 'node:fs/promises';
+import { toStandardJsonSchema } from '@valibot/to-json-schema';
 import { type } from 'arktype';
 import * as v from 'valibot';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { z } from 'zod';
 import { libraries } from '../../client/config/libraries.ts';
 import { until } from '../../support/until.ts';
@@ -174,7 +175,7 @@ test('a rollback neither deletes a document nor restores an invalid one', async 
       status: 1,
       errors: expect.stringContaining(reason),
     });
-  expect((await run('config rollback /young.toml')).errors).toContain('rollback needs --to');
+  expect((await run('config rollback /young.toml')).errors).toContain('was invalid');
   expect(await readText('/young.toml')).toBe('a = 1');
 });
 
@@ -272,3 +273,92 @@ test('a YAML key that programs look up by value keeps that name', async () => {
   const { value } = await follow('/values.yaml', z.any());
   expect(value).toEqual({ 200: 'a', true: 'b', 31: 'z', 15: 'd', Infinity: 'e', 1.5: 'f' });
 });
+
+test('a YAML key with two readings causes one warning, and is found by either', async () => {
+  const text = 'base: &b {09: 1}\nworkers: {<<: *b}\nvat: {19.0: a, "07": b, 8: c}\nv: {1.10: d}\n';
+  const readings = 'base.09 is read as "09", not "9"; vat["19.0"] is read as "19.0", not "19"; v[';
+  expect((await run('config apply /two.yaml', text)).errors.split(readings)).toHaveLength(2);
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => emitWarning.mockRestore());
+  await follow('/two.yaml', z.any());
+  for (const name of ['workers.9', 'workers[9]', 'workers["9"]', 'workers.09'])
+    expect((await run(`config get /two.yaml ${name}`)).output).toBe('1\n');
+  expect((await run('config get /two.yaml vat.7')).status).toBe(1);
+  for (const words of ['vat.19 x', 'base["9"] 2', 'v["1.1"] y'])
+    await run(`config set /two.yaml ${words}`);
+  expect(JSON.parse((await run('config get /two.yaml')).output)).toEqual({
+    base: { '09': 2 },
+    workers: { '09': 2 },
+    vat: { '19.0': 'x', '07': 'b', 8: 'c' },
+    v: { '1.10': 'd', 1.1: 'y' },
+  });
+  expect((await run('config apply /two.yaml', '"09": 1\n0x1F: 2')).errors).not.toContain(
+    'unquoted',
+  );
+  expect(emitWarning.mock.calls).toEqual([[expect.stringContaining(readings), 'DoozerWarning']]);
+});
+
+const zodDb = z.object({ db: z.object({ a: z.number() }) });
+const valibotDb = v.object({ db: v.object({ a: v.number() }) });
+const wrapped = (schema) => ({ '~standard': toStandardJsonSchema(schema)['~standard'] });
+const lazy = v.lazy(() => v.object({ b: v.number(), db: v.object({ c: v.number() }) }));
+
+test.each(
+  Object.entries({
+    looseObject: zodDb.and(z.looseObject({})),
+    record: zodDb.and(z.record(z.string(), z.unknown())),
+    preprocess: zodDb.and(z.preprocess((all) => ({ all }), z.object({ all: z.any() }))),
+    union: zodDb.and(z.union([z.looseObject({}), z.object({ d: z.number() })])),
+    nested: zodDb.and(z.looseObject({ db: z.looseObject({}) })).and(z.object({})),
+    valibot: v.intersect([valibotDb, v.looseObject({})]),
+    lazy: v.intersect([valibotDb, lazy]),
+    wrapped: wrapped(v.intersect([valibotDb, v.looseObject({})])),
+  }),
+)('an intersection reads what either side may read: %s', async (name, schema) => {
+  await client().set(`/both/${name}.yaml`, 'db: {a: 1, c: 2}\nb: 3');
+  await follow(`/both/${name}.yaml`, schema);
+  expect(await run(`config status /both/${name}.yaml`)).toMatchObject({ status: 0, errors: '' });
+});
+
+test('neither $schema nor an anchor is called unread, and a suggestion is printed once', async () => {
+  const text = '$schema: s\nx-defaults: &d {a: 1}\nx-more: [&p 2]\ndb: {<<: *d}\nport: *p\n';
+  await client().set('/meta.yaml', text);
+  await follow('/meta.yaml', zodDb.and(z.object({ port: z.number() })));
+  expect((await run('config status /meta.yaml')).errors).toBe('');
+  for (const flags of [' --dry-run', '']) {
+    const { errors } = await run(`config set /meta.yaml prot 1${flags}`);
+    expect(errors.match(/(?<=warning: ).*/g)).toEqual([unreadLine('prot', 'port')]);
+  }
+});
+
+test('a refusal says that several programs are copies in one process', async () => {
+  await client().set('/reloaded.yaml', 'a: 1');
+  await follow('/reloaded.yaml', z.object({ a: z.number().max(1) }));
+  expect((await run('config set /reloaded.yaml a 2')).errors).not.toContain('copies');
+  await follow('/reloaded.yaml', z.object({ a: z.number() }));
+  expect((await run('config set /reloaded.yaml a 2')).errors).toContain(
+    `2 of the programs are copies in one process (pid ${process.pid}, `,
+  );
+  expect((await run('config set /reloaded.yaml a 0')).output).not.toContain('copies');
+});
+
+test.each(['/previous.yaml', '/previous/'])(
+  'a rollback of %s takes back its last change',
+  async (given) => {
+    const path = given.replace(/\/$/, '');
+    const rollBack = async (name = path) => {
+      const { errors, status } = await run(`config rollback ${name}`);
+      expect(status, errors).toBe(0);
+      return JSON.parse((await run(`config get ${path}`)).output);
+    };
+    expect((await run(`config rollback ${given}`)).errors).toContain('the history has no change');
+    await run(`config apply ${given}`, 'a: x\nb: x');
+    expect((await run(`config rollback ${path}`)).status).toBe(1);
+    for (const text of ['a: y\nb: y', 'a: z\nb: z']) await run(`config apply ${given}`, text);
+    await client().set(`${path}.old`, '');
+    expect(await rollBack()).toEqual({ a: 'y', b: 'y' });
+    expect(await rollBack()).toEqual({ a: 'z', b: 'z' });
+    await run(`rm -r --yes ${path}`);
+    expect(await rollBack(given)).toEqual({ a: 'z', b: 'z' });
+  },
+);

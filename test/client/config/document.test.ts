@@ -152,6 +152,7 @@ test('changes skips an equal value only on request, and only if it can compare i
   const schema = z.object({
     hosts: z.array(z.string()).transform((hosts) => new Set(hosts)),
     since: z.coerce.date(),
+    rules: z.record(z.string(), z.number()).optional(),
     opaque: z.boolean().transform((isOn) => isOn && new Opaque()),
   });
   const text = 'hosts: [a]\nsince: 2030-01-01\nopaque: false\n';
@@ -170,6 +171,8 @@ test('changes skips an equal value only on request, and only if it can compare i
     [text.replace('[a]', '[b]').replace('2030', '2031'), [4, 3]],
     [withOpaque, [5, 4]],
     [`${withOpaque}# A comment`, [6, 5]],
+    [`${text}rules: {a: 1, b: 2}`, [7, 6]],
+    [`${text}rules: {b: 2, a: 1}`, [8, 7]],
   ]) {
     await config.waitForRevision(await client().set('/equal.yaml', next));
     await new Promise(setImmediate);
