@@ -105,14 +105,19 @@ async function readFullCopyEnd(
   { prefix, wallMs }: StoredFullCopy,
 ): Promise<StoredLogEnd> {
   const { meta, entryHash } = await readFullCopy(backupStore, prefix);
-  const lastEntry = { index: meta.index, term: meta.term, hash: entryHash };
-  return {
-    lastEntry,
-    secondToLastEntry: lastEntry,
-    lastEntryWallMs: wallMs,
-    objectName: fullCopyEndName(prefix),
-  };
+  return toFullCopyEnd(prefix, { index: meta.index, term: meta.term, hash: entryHash }, wallMs);
 }
+
+export const toFullCopyEnd = (
+  prefix: string,
+  lastEntry: EntryIdentity,
+  wallMs: number,
+): StoredLogEnd => ({
+  lastEntry,
+  secondToLastEntry: lastEntry,
+  lastEntryWallMs: wallMs,
+  objectName: fullCopyEndName(prefix),
+});
 
 async function readIncrementEnd(
   backupStore: BackupStore,

@@ -1,6 +1,6 @@
-import { ClusterError, limits } from '../../base/index.ts';
-import { pause } from '../../io/async/index.ts';
-import type { Clock } from '../../io/interfaces/index.ts';
+import { ClusterError, limits } from '../../../base/index.ts';
+import { pause } from '../../../io/async/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
 
 export type TakeoverWatchDeps = {
   readonly clock: Clock;

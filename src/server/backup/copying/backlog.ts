@@ -1,4 +1,4 @@
-import type { Clock } from '../../io/interfaces/index.ts';
+import type { Clock } from '../../../io/interfaces/index.ts';
 
 /**
  * The maximum number of samples. Beyond it, new entries are added to the latest sample, which

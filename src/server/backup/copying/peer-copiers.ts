@@ -1,6 +1,6 @@
-import { limits } from '../../base/index.ts';
-import type { Clock, ObjectStore } from '../../io/interfaces/index.ts';
-import type { BackupProgress } from '../../protocol/index.ts';
+import { limits } from '../../../base/index.ts';
+import type { Clock, ObjectStore } from '../../../io/interfaces/index.ts';
+import type { BackupProgress } from '../../../protocol/index.ts';
 
 type PeerCopier = {
   isLeader: boolean;

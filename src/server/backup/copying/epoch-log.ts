@@ -1,0 +1,180 @@
+// Reads and extends the stored log of one epoch. The copier decides when.
+import { formatEpoch, type Lineage, limits, noIndex, noTerm } from '../../../base/index.ts';
+import { newestVersion } from '../../../core/tree/index.ts';
+import type { Clock, Logger } from '../../../io/interfaces/index.ts';
+import { decodeEntry } from '../../../protocol/index.ts';
+import { identifyEntry, noHash } from '../entries.ts';
+import { storeFullCopy, storeSnapshot, toMeta } from '../full-copy.ts';
+import { ForkError } from '../history/fork.ts';
+import type { EpochRefusal } from '../history/grants.ts';
+import { StoredHistory, type StoredHistoryDeps } from '../history/stored-history.ts';
+import { hasOnlyCheckpoints, storeIncrement } from '../increment.ts';
+import { linkName } from '../names.ts';
+import type { NodeResponse } from '../node-view.ts';
+import {
+  findLatestIncrement,
+  readStoredEnd,
+  type StoredLogEnd,
+  toFullCopyEnd,
+} from '../stored-end.ts';
+import { findBootstrapState } from '../versions/bootstrap-state.ts';
+import { VersionFences } from '../versions/fences.ts';
+import { readStoredVersions } from '../versions/stored-version.ts';
+
+type EpochLogDeps = StoredHistoryDeps & {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly wallMs: () => number;
+};
+
+/** The methods that compare with the node's log throw ForkError if it differs. */
+export class EpochLog {
+  readonly #deps: EpochLogDeps;
+  readonly lineage: Lineage;
+  readonly history: StoredHistory;
+  /** Set if the store does not accept this epoch. */
+  readonly refusal: ForkError | null = null;
+  /** The store is verified to contain every entry up to this index that a restore needs. */
+  storedIndex = 0;
+  /** The node's commit index when it last supplied a full copy. The backlog has no ages up to there. */
+  #catchUpIndex = 0;
+  /** The first index of the latest known increment. Listings start there. */
+  #listingStartIndex = 0;
+  #uploadedDigestIndex = 0;
+  #uploadedAtMs = 0;
+  /** Replaced whenever the end is read, because earlier fences may not be in the store. */
+  #fences = new VersionFences();
+
+  constructor(deps: EpochLogDeps, refusal: EpochRefusal | null) {
+    this.#deps = deps;
+    this.lineage = deps.lineage;
+    this.history = new StoredHistory(deps);
+    if (refusal === null) return;
+    const reason = `the store does not accept epoch ${formatEpoch(deps.lineage)}: ${refusal.reason}`;
+    this.refusal = new ForkError({ index: noIndex, term: noTerm }, reason);
+    this.history.markAsDiverged(this.refusal);
+    this.history.settledEpochs.openNote = refusal.openNote;
+  }
+
+  get isCatchingUp(): boolean {
+    return this.storedIndex < this.#catchUpIndex;
+  }
+
+  /** Returns the last index that any copier has uploaded, or 0 if the listing shows none. */
+  async listLastIndex(): Promise<number> {
+    const latest = await findLatestIncrement(this.#deps, this.lineage, this.#listingStartIndex);
+    if (latest !== null) this.#listingStartIndex = latest.firstIndex;
+    return latest?.lastIndex ?? 0;
+  }
+
+  /** Returns the stored end if the node's log continues it, or `null` if that cannot be told yet. */
+  async verifyEnd(
+    nodeState: NodeResponse,
+    isStopping: boolean,
+    signal: AbortSignal,
+  ): Promise<StoredLogEnd | null> {
+    const { committed, digests, lineage } = nodeState;
+    const end = await readStoredEnd(this.#deps, lineage, committed.index);
+    // A stopping node that is behind the store has nothing to copy, and may have no majority to ask.
+    if (isStopping && committed.index < end.lastEntry.index) return null;
+    if (!(await this.history.isContinuedBy(nodeState, end, this.storedIndex, signal))) return null;
+    this.#fences = new VersionFences(
+      digests.some(({ version }) => version === newestVersion)
+        ? digests
+        : await readStoredVersions(this.#deps, lineage, end.lastEntry.index),
+    );
+    return end;
+  }
+
+  /** Returns true if the last object has disappeared, as after a rollback of the store. */
+  async isMissing({ objectName }: StoredLogEnd): Promise<boolean> {
+    if (objectName === null || (await this.#exists(objectName))) return false;
+    this.history.forgetClaims();
+    return true;
+  }
+
+  /** Returns true if any copier has claimed the log after `end`. */
+  hasLinkAfter(end: StoredLogEnd): Promise<boolean> {
+    return this.#exists(linkName(this.lineage, end.lastEntry.index + 1));
+  }
+
+  async #exists(name: string): Promise<boolean> {
+    return (await this.#deps.store.read(name, { from: 0, bytes: 1 })) !== null;
+  }
+
+  /** Returns true if the new entries can wait for a later upload. */
+  mayDefer(response: NodeResponse): boolean {
+    const isRecent = this.#deps.clock.now() - this.#uploadedAtMs < limits.backupCheckpointsMs;
+    return isRecent && hasOnlyCheckpoints(response);
+  }
+
+  /** Uploads the entries after `end`. Returns the new end, or `null` if another copier is ahead or the store has changed. */
+  async upload(
+    end: StoredLogEnd,
+    own: NodeResponse,
+    isStopping: boolean,
+    signal: AbortSignal,
+  ): Promise<StoredLogEnd | null> {
+    const { clock, node } = this.#deps;
+    const { index } = end.lastEntry;
+    const response = await this.history.linkEntries(own, index, isStopping, signal);
+    if (response === null) return null;
+    const bootstrapEnd = index === 0 ? await this.#storeBootstrapState(response, signal) : null;
+    if (bootstrapEnd !== null) return bootstrapEnd;
+    const clocks = node.trimAndGetClockPairsFrom(
+      decodeEntry(response.entries[0] as Uint8Array).time,
+    );
+    const agreed = response.digests.filter((digest) => digest.index > this.#uploadedDigestIndex);
+    const digests = this.#fences.addTo(agreed, response.entries);
+    const uploaded = await storeIncrement(this.#deps, end, { ...response, digests }, clocks);
+    // A rollback of the store during the upload leaves a gap before it.
+    if (await this.isMissing(end)) return null;
+    this.#uploadedAtMs = clock.now();
+    this.#listingStartIndex = index + 1;
+    this.#uploadedDigestIndex = Math.max(
+      this.#uploadedDigestIndex,
+      ...agreed.map((digest) => digest.index),
+    );
+    return uploaded;
+  }
+
+  /** Starts the backup with a full copy, if the cluster's behaviour version needs that. */
+  async #storeBootstrapState(
+    { committed, entries }: NodeResponse,
+    signal: AbortSignal,
+  ): Promise<StoredLogEnd | null> {
+    const state = findBootstrapState(entries);
+    if (state === null) return null;
+    this.#catchUpIndex = committed.index;
+    const lastEntry = identifyEntry(entries[state.appliedIndex - 1] as Uint8Array);
+    const wallMs = await this.#deps.node.dateState(toMeta(state), signal);
+    const origin = { wallMs, entryHash: lastEntry.hash, isRestored: false };
+    const name = await storeFullCopy(this.#deps, this.lineage, state, origin);
+    return toFullCopyEnd(name, lastEntry, wallMs);
+  }
+
+  /**
+   * Stores a full copy because the node has compacted the entries after `end`. States in the gap
+   * cannot be restored, but all later ones can.
+   */
+  async uploadSnapshot(
+    end: StoredLogEnd,
+    nodeState: NodeResponse,
+    signal: AbortSignal,
+  ): Promise<StoredLogEnd> {
+    const { logger, node } = this.#deps;
+    this.#catchUpIndex = nodeState.committed.index;
+    const { pieces } = await node.openSnapshot(signal);
+    const after = end.lastEntry.index;
+    const stored = await storeSnapshot(this.#deps, this.lineage, pieces, async (meta) => {
+      await this.history.linkFullCopy(nodeState, after, meta, signal);
+      return Math.max(end.lastEntryWallMs, await node.dateState(meta, signal));
+    });
+    const { index, term } = stored.meta;
+    logger.info(
+      { after, index },
+      'the log after the last upload was compacted; stored a full copy instead',
+    );
+    return toFullCopyEnd(stored.name, { index, term, hash: noHash }, stored.wallMs);
+  }
+}
