@@ -13,6 +13,8 @@ export class S3Store implements ObjectStore {
   readonly #prefix: string;
   readonly #client: S3Client;
   readonly #keysPerPage: number;
+  /** True once the server has rejected a conditional write as not implemented. */
+  #lacksConditions = false;
 
   constructor(bucket: Bucket, client: S3Client, keysPerPage: number) {
     this.name = formatBucketUrl(bucket);
@@ -32,14 +34,19 @@ export class S3Store implements ObjectStore {
         method: 'PUT',
         key: this.#prefix + name,
         body,
-        headers: { 'if-none-match': '*' },
-        expectedErrorCodes: ['PreconditionFailed', 'NotImplemented'],
+        ...(!this.#lacksConditions && {
+          headers: { 'if-none-match': '*' },
+          expectedErrorCodes: ['PreconditionFailed', 'NotImplemented'],
+        }),
       });
     } catch (error) {
       if (!(error instanceof ClusterError) || error.effect === 'none') throw error;
       return this.#checkClaimAfterLostResponse(name, body, error);
     }
-    if (response.code === 'NotImplemented') await this.create(name, body);
+    if (response.code === 'NotImplemented') {
+      await this.create(name, body);
+      this.#lacksConditions = true;
+    }
     if (response.code !== 'PreconditionFailed') return true;
     // The existing object may be our own, if the response to an earlier attempt was lost.
     const found = await this.read(name);

@@ -102,6 +102,10 @@ describe('S3', () => {
     server.fault = ({ headers }) =>
       headers['if-none-match'] ? { status: 501, code: 'NotImplemented' } : undefined;
     expect(await supportsExclusiveClaims(store)).toBe(false);
+    // The store does not try the condition again.
+    const countBefore = server.asked.length;
+    expect(await store.createIfAbsent('next', utf8('x'))).toBe(true);
+    expect(server.asked.length - countBefore).toBe(1);
     server.fault = () => ({ status: 403, code: 'AccessDenied' });
     expect((await expectFailure(supportsExclusiveClaims(store))).code).toBe('ERR_STORE_REFUSED');
   });
