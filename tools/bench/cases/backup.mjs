@@ -1,15 +1,17 @@
 // Measures the cost of backup to the leader at a steady put rate: its CPU time with the backup
 // processes running, relative to with them suspended. Covers a healthy store and stores that fail
-// while in use.
+// while in use. `keys-backup` measures the latency that a backup adds to occasional keys.
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { freePorts, pause } from '../../lib/rig.mjs';
 import { startHelper } from '../helpers.mjs';
 import { readMemory, startCpuMeter, sum } from '../kernel.mjs';
 import { listProcessTree } from '../processes.mjs';
+import { median } from '../statistics.mjs';
 import { startCluster } from '../systems/start.mjs';
 
 const settleMs = 2000;
+const keyIntervalMs = 3000;
 const putsEachSecond = 2000;
 const metrics = [
   { key: 'leaderCostRatio', unit: '', target: { most: 1.03 } },
@@ -33,30 +35,78 @@ export const backupCases = [
     'puts with backup to a store that takes a second per response, relative to without',
     'trickle',
   ),
+  {
+    name: 'keys-backup',
+    about: 'one key every 3 s with backup to a store with 100 ms of delay, relative to without',
+    systems: ['doozer'],
+    metrics: [
+      { key: 'p50Ratio', unit: '', target: { most: 1.2 } },
+      { key: 'p50Ms', unit: 'ms' },
+      { key: 'plainP50Ms', unit: 'ms' },
+    ],
+    open: openKeysCase,
+  },
 ];
+
+async function startWithBackup(stage, mode) {
+  const [port] = await freePorts(1);
+  const store = await startHelper('object-store', [mode ?? 'none', port]);
+  const env = {
+    AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
+    AWS_REGION: 'us-east-1',
+    AWS_ACCESS_KEY_ID: 'bench',
+    AWS_SECRET_ACCESS_KEY: 'bench',
+    AWS_EC2_METADATA_DISABLED: 'true',
+  };
+  const url = 's3://bench/store';
+  const doozer = join(stage.contender.stand.doozerd, '..', 'doozer.js');
+  const init = spawnSync(process.execPath, [doozer, 'backup', 'init', url], {
+    env: { ...process.env, ...env },
+    encoding: 'utf8',
+  });
+  if (init.status !== 0) throw new Error(`backup init failed: ${init.stderr}`);
+  const cluster = await startCluster(stage, { args: ['-backup', url], env });
+  // Let the first copy complete while the store is still healthy.
+  await pause(settleMs);
+  if (mode !== null) store.signal('SIGUSR2');
+  return { cluster, store };
+}
+
+async function openKeysCase(stage) {
+  const { cluster, store } = await startWithBackup(stage, 'distant');
+  const clusters = [cluster, await startCluster(stage)];
+  const leaders = await Promise.all(clusters.map(async (it) => it.addresses[await it.leader()]));
+  // The first key of a space waits for an upload, and the next ones warm up the code.
+  for (let i = 0; i < 20; i++) for (const address of leaders) await timeKey(address);
+  const round = async () => {
+    const samples = [[], []];
+    for (let ms = 0; ms < stage.options.secs * 1000; ms += keyIntervalMs) {
+      for (const [i, address] of leaders.entries()) {
+        await pause(keyIntervalMs / 2);
+        samples[i].push(await timeKey(address));
+      }
+    }
+    const [p50Ms, plainP50Ms] = samples.map(median);
+    return { p50Ratio: p50Ms / plainP50Ms, p50Ms, plainP50Ms };
+  };
+  const close = async () => {
+    for (const each of clusters) await each.end();
+    await store.kill();
+  };
+  return { round, close };
+}
+
+async function timeKey(address) {
+  const startMs = performance.now();
+  const response = await fetch(`http://${address}/v1/keys/orders?form=short`, { method: 'POST' });
+  const body = await response.text();
+  if (!response.ok) throw new Error(`cannot take a key at ${address}: ${body}`);
+  return performance.now() - startMs;
+}
 
 function backupCase(name, about, mode) {
   const open = async (stage) => {
-    const [port] = await freePorts(1);
-    const store = await startHelper('object-store', [mode ?? 'none', port]);
-    const env = {
-      AWS_ENDPOINT_URL: `http://127.0.0.1:${port}`,
-      AWS_REGION: 'us-east-1',
-      AWS_ACCESS_KEY_ID: 'bench',
-      AWS_SECRET_ACCESS_KEY: 'bench',
-      AWS_EC2_METADATA_DISABLED: 'true',
-    };
-    const url = 's3://bench/store';
-    const doozer = join(stage.contender.stand.doozerd, '..', 'doozer.js');
-    const init = spawnSync(process.execPath, [doozer, 'backup', 'init', url], {
-      env: { ...process.env, ...env },
-      encoding: 'utf8',
-    });
-    if (init.status !== 0) throw new Error(`backup init failed: ${init.stderr}`);
-    const cluster = await startCluster(stage, { args: ['-backup', url], env });
-    // Let the first copy complete while the store is still healthy.
-    await pause(settleMs);
-    if (mode !== null) store.signal('SIGUSR2');
+    const { cluster, store } = await startWithBackup(stage, mode);
     const leaderIndex = await cluster.leader();
     const load = await startHelper('paced-puts', [
       putsEachSecond,

@@ -1,6 +1,6 @@
 // An in-memory S3 server for one cluster. SIGUSR2 activates the fault named by the first argument:
-// `stall` never responds, `refuse` responds with 403, and `trickle` delays each response by a
-// second.
+// `stall` never responds, `refuse` responds with 403, `trickle` delays each response by a
+// second, and `distant` by 100 ms.
 import { createServer } from 'node:http';
 
 const [mode, port] = process.argv.slice(2);
@@ -18,7 +18,7 @@ const server = createServer((request, response) => {
     if (isBad && mode === 'refuse')
       return respond(response, 403, '<Error><Code>AccessDenied</Code></Error>');
     const act = () => serve(request, response, Buffer.concat(chunks));
-    if (isBad) setTimeout(act, 1000);
+    if (isBad) setTimeout(act, mode === 'distant' ? 100 : 1000);
     else act();
   });
 });
