@@ -13,8 +13,8 @@ import type { Host, Logger, LogStore, PeerLinks } from '../io/interfaces/index.t
 import {
   type Copier,
   type CopyReport,
-  getStoreVerdict,
   knowsSuccessor,
+  lacksOwnHistory,
 } from '../server/backup/index.ts';
 import {
   type Environment,
@@ -331,7 +331,7 @@ export class Machine {
       onReport: (report) => {
         if (knowsSuccessor(report))
           this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(report.progress, getStoreVerdict(report));
+        this.#instance?.node.onCopierReport(report.progress, lacksOwnHistory(report));
         onCopyReport(report);
       },
     });

@@ -119,11 +119,11 @@ export const backupLimits = {
    */
   backupRestoreWaitMs: 60_000,
   /**
-   * How often a backup copier verifies the store's marker object, the epoch and the last uploaded
-   * object, as long as no request fails.
+   * How often a backup copier verifies the store's marker object and both ends of the stored
+   * log, as long as no request fails.
    */
   backupStoreCheckMs: 30_000,
-  /** How long entries that only record lease deadlines may wait for an upload. */
+  /** How long entries that only record lease deadlines or a node's progress may wait for an upload. */
   backupCheckpointsMs: 60_000,
   /** A copier process that has not reported for this long counts as failing. */
   backupReportTimeoutMs: 5000,
@@ -140,15 +140,10 @@ export const backupLimits = {
    */
   backupKeysWaitMs: 3000,
   backupKeysAlarmMs: 2000,
-  /**
-   * After a request for `number` or `short` keys that has reached the store, a node issues such keys
-   * for this long without waiting. It is less than the time to take a disk image and start from it.
-   */
-  backupKeysTrustMs: 2000,
-  /** How long a restarted node refuses its first such keys while their upload is slow but the store responds. */
-  backupFirstKeysMs: 30_000,
-  /** A store that has not answered a small read for this long counts as away. */
-  backupStoreSilentMs: 2000,
+  /** How long issued `number` and `short` keys may wait for an upload, whatever the interval. */
+  backupKeysUploadMs: 2000,
+  /** How often an idle copier checks whether another cluster has continued its log. */
+  backupLinkCheckMs: 6000,
   /** How long a stopping node waits for its last writes to be backed up. */
   backupFlushMs: 5000,
   /** The range of the exponential backoff after a store failure. */

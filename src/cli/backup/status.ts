@@ -48,6 +48,8 @@ export type BackupStatus = {
    * cluster-wide.
    */
   readonly problems: readonly { readonly at: readonly string[]; readonly what: string }[];
+  /** What the set-up cannot survive. It does not change the verdict. */
+  readonly warning?: string;
 };
 
 type CopierStatus = NonNullable<Health['backup']> & Pick<Health, 'address' | 'clockMs'>;
@@ -68,6 +70,7 @@ export function summariseBackup({
   const newestMs = known?.newestMs ?? null;
   const isBehind = working !== undefined && evaluateBackup(working) === 'behind';
   const problems = findProblems(healths, copiers);
+  const warning = copiers.find((copier) => copier.warning)?.warning;
   const verdict =
     working === undefined ? 'unhealthy' : problems.length > 0 || isBehind ? 'degraded' : 'healthy';
   return {
@@ -83,6 +86,7 @@ export function summariseBackup({
     restoreMs: proofs.find(({ restoreMs }) => restoreMs !== null)?.restoreMs ?? null,
     keyFingerprint: known?.keyFingerprint ?? null,
     problems,
+    ...(warning && { warning }),
   };
 }
 
@@ -163,7 +167,8 @@ function formatBackupStatus(status: BackupStatus): string {
   for (const { at, what } of status.problems) {
     rows.push(['wrong', at.length === 0 ? what : `at ${at.join(', ')}: ${what}`]);
   }
-  if (status.problems.length === 0) rows.push(['next', 'nothing']);
+  if (status.warning !== undefined) rows.push(['warning', status.warning]);
+  else if (status.problems.length === 0) rows.push(['next', 'nothing']);
   return `${wrapText(head, 0)}\n\n${formatTitledRows(rows)}`;
 }
 

@@ -45,8 +45,9 @@ import { memberAddress } from './values.ts';
  *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; `revoke` can check
  *   that a file is gone; implies support for behaviour version 8.
  * - 16: programs report the settings that they do not read.
+ * - 17: `health` has a warning about the backup's set-up.
  */
-export const nativeProtocol = { newest: 16, oldest: 4 } as const;
+export const nativeProtocol = { newest: 17, oldest: 4 } as const;
 
 /** The first version with `after` and empty pages. */
 export const resumablePagesVersion = 11;

@@ -421,6 +421,8 @@ export type BackupHealth = {
   readonly provedMs: number | null;
   readonly restoreMs: number | null;
   readonly proofTrouble: string | null;
+  /** Set if the backup works, but its set-up cannot survive some failure. */
+  readonly warning?: string | undefined;
 };
 
 /** A client or node that has presented an old secret. */

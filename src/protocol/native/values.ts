@@ -373,6 +373,7 @@ const backup: MsgpackCodec<BackupHealth> = record({
   provedMs: orNull(whole),
   restoreMs: orNull(whole),
   proofTrouble: orNull(text),
+  warning: optionalSince(17, text),
 });
 
 const replica = record({ source: orNull(text), ageMs: orNull(whole) });

@@ -24,6 +24,7 @@ import {
   TooEarlyError,
 } from './restore.ts';
 import { isCorrupt } from './seal.ts';
+import { readStoreTime, redateFullCopies } from './store-clock.ts';
 import { findLatestIncrement } from './stored-end.ts';
 import { listEpochs } from './stored-epochs.ts';
 
@@ -201,9 +202,11 @@ export async function findEpoch(
   wanted: RestoreTarget,
 ): Promise<StoredEpoch | null> {
   const begun = epochs.filter(({ state }) => state === 'begun').toReversed();
+  const storeNowMs =
+    wanted.kind === 'time' ? await readStoreTime(backupStore.store, wanted.wallMs) : Infinity;
   let earliest: StoredEpoch | null = null;
   for (const epoch of begun) {
-    const firstMs = await readFirstTime(backupStore, epoch);
+    const firstMs = await readFirstTime(backupStore, epoch, storeNowMs);
     // The epoch may have ended before it stored anything.
     if (firstMs === null) continue;
     earliest = epoch;
@@ -225,9 +228,10 @@ export async function findEpoch(
 async function readFirstTime(
   { store }: BackupStore,
   { claim }: StoredEpoch,
+  storeNowMs: number,
 ): Promise<number | null> {
   const log = await firstObject(store.list(`${logPrefix(claim.lineage)}/`));
-  const [full] = await listFullCopies(store, claim.lineage);
+  const [full] = redateFullCopies(await listFullCopies(store, claim.lineage), storeNowMs);
   const times = [log && parseIncrementName(log.name), full].flatMap(
     (position) => position?.wallMs ?? [],
   );

@@ -35,6 +35,10 @@ export type CopierDeps = BackupStore & {
   readonly onReport: (report: CopyReport) => void;
 };
 
+const gapMessage =
+  'the store has lost objects, so the latest state cannot be restored until they are copied again; remove any expiry rule';
+const separateStoresWarning =
+  "the nodes do not share their store, so each writes a backup of its own. A backup on a server's disk is lost with that server, a restore from another may lack the last writes and repeat short keys, and a start from disk images is not detected; to survive these, use a bucket or a shared directory";
 const overdueMessage =
   'the store has not confirmed recent writes in time; check the store and the network';
 
@@ -94,6 +98,7 @@ export class Copier {
 
   /** Handles a report from another member's copier. */
   onPeerProgress(progress: BackupProgress): void {
+    this.#peerCopiers.recordEpoch(progress);
     if (this.#log === null || !sameLineage(this.#log.lineage, progress.lineage)) return;
     this.#peerCopiers.onPeerReport(progress);
     if (progress.active !== null) this.#log.history.onPeerUpload();
@@ -169,8 +174,7 @@ export class Copier {
       trouble: this.#describeError(),
       successor,
       conflict: successor === null ? (this.#log?.history.conflict ?? null) : null,
-      isStoreAway:
-        failure?.error.code.startsWith('ERR_STORE_') || this.#takeoverWatch.isStoreSilent,
+      ...(this.#end && this.#peerCopiers.hasSeparateStore && { warning: separateStoresWarning }),
       progress: this.#log && this.#toProgress(this.#log),
     };
   }
@@ -184,6 +188,7 @@ export class Copier {
 
   #describeError(): string | null {
     const error = this.#state.failure?.error;
+    if (error === undefined && this.#end !== null && this.#log?.hasGap) return gapMessage;
     if (error === undefined) return this.#isOverdue ? overdueMessage : null;
     const conflict = error instanceof ForkError ? this.#log?.history.conflict : null;
     return conflict ? `${error.message}; ${conflict.next}` : error.message;
@@ -373,13 +378,11 @@ export class Copier {
     const known = this.#log !== null && sameLineage(this.#log.lineage, lineage) ? this.#log : null;
     const ageMs = atMs - (this.#state.storeCheckedAtMs ?? Number.NEGATIVE_INFINITY);
     if (known !== null && ageMs < limits.backupStoreCheckMs) return known;
-    const log = await this.#registerEpoch(nodeState, known);
-    const end = this.#end;
-    if (end !== null && ((await log.isMissing(end)) || (await log.hasLinkAfter(end))))
-      this.#apply({ kind: 'endDoubted' });
+    const isUnchanged = known !== null && (await this.#passesRoutineCheck(known));
+    const log = isUnchanged ? known : await this.#registerEpoch(nodeState, known);
     // While the copier is copying, its takeover watch searches for a successor.
-    const isRoutine = this.#state.storeCheckedAtMs !== null && this.#end !== null;
-    const successor = isRoutine
+    const isWatched = this.#state.storeCheckedAtMs !== null && this.#end !== null;
+    const successor = isWatched
       ? null
       : await describeSuccessor(this.#deps, clusterName, lineage, log.history.settledEpochs);
     if (successor !== null) {
@@ -394,17 +397,37 @@ export class Copier {
     return log;
   }
 
+  /** Returns true if a few reads show that the store still has the epoch. */
+  async #passesRoutineCheck(log: EpochLog): Promise<boolean> {
+    const end = this.#end;
+    if (end !== null && ((await log.isMissing(end)) || (await log.isBaseMissing())))
+      this.#apply({ kind: 'endDoubted' }, { kind: 'storeDoubted' });
+    if (this.#state.storeCheckedAtMs === null) return false;
+    // An active peer checks the store, and this copier has found that peer's last object in it.
+    if (end === null) return !this.#isActive && this.#peerCopiers.activePeers.length > 0;
+    await checkStore(this.#deps);
+    return true;
+  }
+
   /** This is repeated, because a store may be unmounted, or replaced by one without this cluster. */
   async #registerEpoch(
-    { clusterName, lineage }: NodeResponse,
+    { clusterName, leads, lineage }: NodeResponse,
     known: EpochLog | null,
   ): Promise<EpochLog> {
     const { address, node } = this.#deps;
     const { holdsClaims } = await checkStore(this.#deps);
     if (known?.refusal === null && (await readEpochState(this.#deps, lineage)) === 'begun')
       return known;
-    const refusal = await enterEpoch(this.#deps, { address, clusterName, lineage }, () =>
-      node.readEpochStart({ signal: this.#interruptAnyWaitController.signal }),
+    const { signal } = this.#interruptAnyWaitController;
+    const refusal = await enterEpoch(
+      this.#deps,
+      { address, clusterName, lineage },
+      {
+        readStartIndex: () => node.readEpochStart({ signal }),
+        // The leader's copier decides first, so it does not wait for a report.
+        isStoredByPeer: () =>
+          this.#peerCopiers.waitForEpoch(lineage, leads ? 0 : limits.backupTakeoverMs, signal),
+      },
     );
     if (known?.refusal && refusal !== null) return known;
     if (known === null && this.#log !== null) this.#backlog.clear();
@@ -438,8 +461,12 @@ export class Copier {
     // The node has restarted, and is replaying its log.
     if (committed.index < end.lastEntry.index) return this.#giveWay(log, response);
     this.#backlog.recordCommitted(committed.index);
-    if (entries.length === 0) this.#setEnd(log, end);
-    else if (!isFlushing && log.mayDefer(response)) this.#setEnd(log, end, committed.index);
+    const isIdle = entries.length === 0 || (!isFlushing && log.mayDefer(response));
+    if (isIdle && (await log.pollNextLink(end))) {
+      this.#apply({ kind: 'endDoubted' });
+      return 0;
+    }
+    if (isIdle) this.#setEnd(log, end, entries.length > 0 ? committed.index : end.lastEntry.index);
     else if (!(await this.#upload(log, end, response, signal))) {
       this.#apply({ kind: 'endDoubted' }, { kind: 'storeDoubted' });
       return limits.backupRetryMsMin;

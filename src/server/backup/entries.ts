@@ -34,10 +34,13 @@ export function identifyEntryAt(
   return bytes === undefined ? null : identifyEntry(bytes);
 }
 
-/** Whether the entry only records lease deadlines and the cluster time. A restore discards deadlines. */
-export function isCheckpoint(bytes: Uint8Array): boolean {
+/** Whether the entry only records lease deadlines or a node's `applied` file. A restore discards both. */
+export function isBookkeeping(bytes: Uint8Array): boolean {
   const entry = decodeEntry(bytes);
-  return entry.kind === 'command' && decodeEnvelope(entry.bytes).command.kind === 'checkpoint';
+  if (entry.kind !== 'command') return false;
+  const { command } = decodeEnvelope(entry.bytes);
+  if (command.kind === 'publish') return command.files.every(({ name }) => name === 'applied');
+  return command.kind === 'checkpoint';
 }
 
 export const totalBytes = (entries: readonly Uint8Array[]): number =>

@@ -2,20 +2,21 @@ import { assert, limits } from '../../base/index.ts';
 import { type ClockPair, decodeEntry, encodeIncrement } from '../../protocol/index.ts';
 import type { BackupStore } from './catalogue.ts';
 import { wallMsAt } from './clocks.ts';
-import { hashEntry, identifyEntry, isCheckpoint, totalBytes } from './entries.ts';
+import { hashEntry, identifyEntry, isBookkeeping, totalBytes } from './entries.ts';
 import { formatIncrementName } from './names.ts';
 import type { NodeResponse } from './node-view.ts';
 import { seal } from './seal.ts';
+import { dateAfter } from './store-clock.ts';
 import type { StoredLogEnd } from './stored-end.ts';
 
 /**
- * Returns true if the new entries are all lease checkpoints. An idle cluster with a long lease
- * writes one every few seconds, and they do not justify an upload each.
+ * Returns true if the new entries are all bookkeeping, which does not justify an upload. Each voter
+ * adds some after every write, and a long lease does every few seconds.
  */
-export function hasOnlyCheckpoints({ committed, entries }: NodeResponse): boolean {
+export function hasOnlyBookkeeping({ committed, entries }: NodeResponse): boolean {
   const last = entries.at(-1);
   const isComplete = last !== undefined && decodeEntry(last).index === committed.index;
-  return isComplete && entries.every(isCheckpoint);
+  return isComplete && entries.every(isBookkeeping);
 }
 
 /** Uploads the entries that follow `end`, of which there is at least one. Returns the new end of the stored log. */
@@ -37,7 +38,7 @@ export async function storeIncrement(
   const range = {
     firstIndex: index + 1,
     lastIndex: lastEntry.index,
-    wallMs: Math.max(end.lastEntryWallMs, Math.round(committedMs)),
+    wallMs: await dateAfter(store, end.lastEntryWallMs, Math.round(committedMs)),
     isFinal: totalBytes(entries) >= limits.backupIncrementBytesMax / 2,
   };
   const objectName = formatIncrementName(lineage, range, hashEntry(body));

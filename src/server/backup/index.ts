@@ -67,4 +67,4 @@ export {
   startNextEpochUnattended,
 } from './successor.ts';
 export type { CopierReport, CopyReport, NodeLog, VerificationReport } from './types.ts';
-export { getStoreVerdict, knowsSuccessor } from './types.ts';
+export { knowsSuccessor, lacksOwnHistory } from './types.ts';

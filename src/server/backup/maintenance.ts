@@ -10,6 +10,7 @@ import {
   listIncrements,
   type StoredEpoch,
 } from './catalogue.ts';
+import { findChainBase, findGap } from './chain.ts';
 import { readFullCopy, readFullState } from './full-copy.ts';
 import { pruneLinks } from './history/links.ts';
 import { findOpenNote } from './history/notes.ts';
@@ -133,8 +134,12 @@ class MaintenanceRun {
     if (isDue((small[0]?.storedAtMs ?? nowMs) + limits.backupMaintenanceMs)) {
       await this.tryStep(() => mergeIncrements(this.#deps, inventory.lineage, small));
     }
-    if (!isDue(verificationDueMs(epochObjects, inventory.verifications.at(-1)?.storedAtMs ?? null)))
-      return this.#buildReport(inventory, proof);
+    const dueMs = verificationDueMs(
+      epochObjects,
+      inventory.verifications.at(-1)?.storedAtMs ?? null,
+    );
+    const gap = findGap(findChainBase(epochObjects.fullCopies), epochObjects.increments);
+    if (gap === null && !isDue(dueMs)) return this.#buildReport(inventory, proof);
     const result = await this.tryStep(() => this.#testRestoreOrStoreFullCopy(inventory));
     const fullCopies = await listAllFullCopies(this.#deps.store, inventory.lineage);
     const verifications = await listVerifications(this.#deps, inventory.lineage);

@@ -155,7 +155,7 @@ class MergedIncrement {
     }
     for (const digest of digests) this.#digestsByIndex.set(digest.index, digest);
     this.#lastEntry = identifyEntry(this.#entries.at(-1) as Uint8Array);
-    this.#latestWallMs = Math.max(this.#latestWallMs, wallMs);
+    this.#latestWallMs = wallMs;
     this.partCount++;
   }
 

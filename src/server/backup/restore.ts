@@ -24,6 +24,7 @@ import {
   listFullCopies,
   readObject,
   type StoredFullCopy,
+  type StoredIncrement,
 } from './catalogue.ts';
 import { ClockStepDetector } from './clock-steps.ts';
 import { type DatedEntry, dateEntries, getLastWriteMs } from './clocks.ts';
@@ -32,6 +33,7 @@ import { type ProgressListener, readFullCopy, readFullState } from './full-copy.
 import { iterateIncrementsFrom, LogListing } from './log-listing.ts';
 import { ScratchValues } from './scratch/values.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
+import { isAhead, readStoreTime, redateFullCopies } from './store-clock.ts';
 
 /** The state to restore: the latest, the one at a time, or the one at a revision of the tree or of etcd. */
 export type RestoreTarget =
@@ -84,8 +86,10 @@ export async function restore(
   lineage: Lineage,
   target: RestoreTarget,
 ): Promise<RestoredState> {
-  const fulls = await listFullCopies(deps.store, lineage);
-  const result = await restoreFrom(deps, lineage, fulls, target);
+  const storeNowMs =
+    target.kind === 'time' ? await readStoreTime(deps.store, target.wallMs) : Infinity;
+  const fulls = redateFullCopies(await listFullCopies(deps.store, lineage), storeNowMs);
+  const result = await restoreFrom({ ...deps, storeNowMs }, lineage, fulls, target);
   if (target.kind !== 'time') return result;
   const { index } = result.lastEntry;
   const isFullCopy = fulls.some((full) => full.index === index && full.wallMs <= target.wallMs);
@@ -97,7 +101,7 @@ export async function restore(
     const listing = new LogListing(iterateIncrementsFrom(deps.store, lineage, index));
     await listing.extendBeyond(index);
     if (listing.findContaining(index).length === 0) return result;
-    const replayed = await restoreFrom(deps, lineage, earlierFulls, target);
+    const replayed = await restoreFrom({ ...deps, storeNowMs }, lineage, earlierFulls, target);
     const [chosen, other] =
       replayed.clockWarning === null ? [result, replayed] : [replayed, result];
     await other.values.close();
@@ -110,7 +114,7 @@ export async function restore(
 }
 
 async function restoreFrom(
-  deps: RestoreDeps,
+  deps: Omit<ReplayDeps, 'values'>,
   lineage: Lineage,
   fulls: readonly StoredFullCopy[],
   target: RestoreTarget,
@@ -157,7 +161,11 @@ export async function replayFrom(
   }
 }
 
-type ReplayDeps = RestoreDeps & { readonly values: ScratchValues };
+type ReplayDeps = RestoreDeps & {
+  readonly values: ScratchValues;
+  /** See `readStoreTime`. */
+  readonly storeNowMs?: number;
+};
 
 /** Loads the latest usable full copy. Adds the reasons for skipping later ones to `damage`. */
 async function findStart(
@@ -206,8 +214,8 @@ type ReplayStart = {
   readonly mayBeDatedLate: boolean;
 };
 
-/** An increment with the time in its name. */
-type LoadedIncrement = Increment & { readonly wallMs: number };
+/** An increment with the time in its name, and that of its upload. */
+type LoadedIncrement = Increment & Pick<StoredIncrement, 'storedAtMs' | 'wallMs'>;
 
 const emptyStart: ReplayStart = {
   state: emptyTree(),
@@ -441,14 +449,14 @@ class LogReplay {
     const next = this.#lastAppliedEntry.index + 1;
     this.#listing.skipTo(next);
     const errors: string[] = [];
-    for (const { lastIndex, name, wallMs } of this.#listing.findContaining(next)) {
+    for (const { lastIndex, name, storedAtMs, wallMs } of this.#listing.findContaining(next)) {
       try {
         const increment = await this.#readCached(name);
         const joined = this.#checkContinuity(name, increment);
         await this.#listBeyond(lastIndex);
         this.#prefetch(increment);
         this.#damageWarnings.push(...errors);
-        return { ...joined, wallMs };
+        return { ...joined, storedAtMs, wallMs };
       } catch (error) {
         if (!isCorrupt(error)) throw error;
         errors.push(error.message);
@@ -564,11 +572,15 @@ class LogReplay {
     const datedEntries = dateEntries(increment, increment.wallMs);
     if (!this.#mustRetainOldValues) await this.#deps.values.cleanIfDue(this.#state);
     for (let at = this.#lastAppliedEntry.index - before.index; at < entries.length; at++) {
-      const { entry, wallMs: shownMs } = datedEntries[at] as DatedEntry;
+      const { entry } = datedEntries[at] as DatedEntry;
+      const shownMs = this.#correctClockAhead(datedEntries, at, increment.storedAtMs);
       if (shownMs !== null) this.#observeClock(entry.time, shownMs);
       if (hasReachedRevision(this.#state, target)) return this.#captureCurrentState();
       // Keep the time monotonic, because the clocks of different machines differ slightly.
-      const wallMs = Math.max(this.#lastAppliedWallMs, shownMs ?? 0);
+      const wasAhead =
+        shownMs !== null &&
+        isAhead(this.#lastAppliedWallMs, Math.max(shownMs, increment.storedAtMs));
+      const wallMs = wasAhead ? shownMs : Math.max(this.#lastAppliedWallMs, shownMs ?? 0);
       if (target.kind === 'time' && wallMs > target.wallMs) {
         this.#candidateAtTargetTime ??= this.#captureCurrentState();
         if (isAfter(this.#candidateAtTargetTime, entry.time, target.wallMs))
@@ -594,6 +606,27 @@ class LogReplay {
     if (last !== undefined)
       this.#lastAppliedEntry = { ...this.#lastAppliedEntry, hash: hashEntry(last) };
     return hasReachedRevision(this.#state, target) ? this.#captureCurrentState() : null;
+  }
+
+  /** Returns an entry's recorded time, or an estimate if the clock jumped to a time after its upload. */
+  #correctClockAhead(
+    entries: readonly DatedEntry[],
+    at: number,
+    storedAtMs: number,
+  ): number | null {
+    const { entry, wallMs } = entries[at] as DatedEntry;
+    const { storeNowMs = Infinity } = this.#deps;
+    const { index, term } = this.#lastAppliedEntry;
+    // A directory's timestamps may come from the same wrong clock.
+    const uploadMs = Math.min(storedAtMs, storeNowMs);
+    if (wallMs === null || storeNowMs === Infinity || index === 0 || !isAhead(wallMs, uploadMs))
+      return wallMs;
+    const earliestMs = this.#lastAppliedWallMs + entry.time - this.#state.clusterTime;
+    const hasJumped = isAhead(wallMs, earliestMs) && !isAhead(earliestMs, uploadMs);
+    if (!hasJumped || this.#candidateAtTargetTime !== null) return wallMs;
+    if (entry.term === term) return earliestMs;
+    // Cluster time stops between terms, so the upload gives the better estimate.
+    return Math.max(earliestMs, uploadMs - (entries.at(-1) as DatedEntry).entry.time + entry.time);
   }
 
   #observeClock(clusterMs: number, wallMs: number): void {

@@ -1,19 +1,19 @@
 // Finds the end of an epoch's stored log.
-import { type Lineage, type LogIndex, noTerm } from '../../base/index.ts';
+import { type Lineage, type LogIndex, limits, noTerm } from '../../base/index.ts';
 import { decodeIncrement } from '../../protocol/index.ts';
 import {
   type BackupStore,
-  firstObject,
   listFullCopies,
   listIncrements,
   readObject,
   type StoredFullCopy,
   type StoredIncrement,
 } from './catalogue.ts';
+import { findChainBase, findGap } from './chain.ts';
 import { type EntryIdentity, identifyEntryAt, noHash } from './entries.ts';
 import { readFullCopy } from './full-copy.ts';
-import { listRecentIncrements } from './log-listing.ts';
-import { fullCopyEndName, logPrefix, parseIncrementName } from './names.ts';
+import { iterateIncrementsFrom, listRecentIncrements } from './log-listing.ts';
+import { fullCopyEndName } from './names.ts';
 import { corruptObjectError, isCorrupt } from './seal.ts';
 
 export type StoredLogEnd = {
@@ -82,13 +82,46 @@ export async function readStoredEnd(
     const last = logs.at(-1);
     if (from === 0 || (last !== undefined && followsOther(last))) break;
   }
-  // A log that starts neither at index 1 nor at a full copy cannot be restored.
-  const first = await firstObject(backupStore.store.list(`${logPrefix(lineage)}/`));
-  if (fulls.length === 0 && (first === null || parseIncrementName(first.name)?.firstIndex !== 1))
-    return emptyEnd;
+  return readLastIntactEnd(backupStore, logs, fulls, followsOther);
+}
+
+/**
+ * Returns the end up to which the log can be restored, which precedes `end` if objects are missing,
+ * and the object that such a restore starts from. Objects expire by age, so this checks only two
+ * pages after that object, to keep a change of leader quick. Maintenance checks the rest.
+ */
+export async function readRestorableEnd(
+  backupStore: BackupStore,
+  lineage: Lineage,
+  end: StoredLogEnd,
+): Promise<{ readonly end: StoredLogEnd; readonly baseName: string | null }> {
+  const base = findChainBase(await listFullCopies(backupStore.store, lineage));
+  const baseIndex = base?.index ?? 0;
+  const logs: StoredIncrement[] = [];
+  const countMax = 2 * limits.storePageNames;
+  for await (const log of iterateIncrementsFrom(backupStore.store, lineage, baseIndex))
+    if (log.lastIndex > baseIndex && logs.push(log) === countMax) break;
+  const listedIndex = Math.max(baseIndex, ...logs.map(({ lastIndex }) => lastIndex));
+  const gap = findGap(base, logs) ?? (logs.length < countMax ? listedIndex + 1 : Infinity);
+  const isBeforeGap = ({ lastIndex }: StoredIncrement): boolean => lastIndex < gap;
+  return {
+    end:
+      gap > end.lastEntry.index
+        ? end
+        : await readLastIntactEnd(backupStore, logs, base ? [base] : [], isBeforeGap),
+    baseName: base?.objectNames[0] ?? logs.find(isBeforeGap)?.name ?? null,
+  };
+}
+
+async function readLastIntactEnd(
+  backupStore: BackupStore,
+  logs: readonly StoredIncrement[],
+  fulls: readonly StoredFullCopy[],
+  isUsable: (log: StoredIncrement) => boolean,
+): Promise<StoredLogEnd> {
   const ends = [...logs.map((log) => ({ ...log, index: log.lastIndex })), ...fulls];
   for (const end of ends.sort((a, b) => b.index - a.index)) {
-    if (!('prefix' in end || followsOther(end))) continue;
+    if (!('prefix' in end || isUsable(end))) continue;
     try {
       return 'prefix' in end
         ? await readFullCopyEnd(backupStore, end)

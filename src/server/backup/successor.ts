@@ -19,6 +19,7 @@ import { storeFullCopy } from './full-copy.ts';
 import { waitForMembers } from './history/grants.ts';
 import { hasObjection, recordClaimants, recordObjection } from './objections.ts';
 import type { RestoreDeps, RestoredState } from './restore.ts';
+import { dateAfter } from './store-clock.ts';
 
 /** The node that wants to continue the cluster. */
 export type EpochClaimant = {
@@ -244,7 +245,7 @@ async function beginEpoch(
 ): Promise<boolean> {
   // Date the new epoch from now, so that times after the restored state still select the previous
   // epoch.
-  const wallMs = Math.max(restored.wallMs, nowMs ?? (await deps.store.nowMs()));
+  const wallMs = await dateAfter(deps.store, restored.wallMs, nowMs ?? (await deps.store.nowMs()));
   await storeFullCopy(
     deps,
     lineage,

@@ -64,8 +64,8 @@ export type CopyReport = {
     readonly why: string;
   } | null;
   readonly conflict: HistoryConflict | null;
-  /** True if the store fails or does not respond. */
-  readonly isStoreAway: boolean;
+  /** Set if the backup works, but its set-up cannot survive some failure. */
+  readonly warning?: string;
   /**
    * The upload progress, which is passed to the node's `KeyGuard` and to the other members. `null`
    * before the first contact with the store.
@@ -80,11 +80,9 @@ export type CopyReport = {
 export const knowsSuccessor = ({ state, successor }: CopyReport): boolean =>
   successor !== null || state === 'copying' || state === 'standby';
 
-/** Returns what the node's `KeyGuard` must know about the store, apart from the progress. */
-export function getStoreVerdict({ conflict, isStoreAway }: CopyReport): 'conflict' | 'away' | null {
-  if (conflict && conflict.kind !== 'stored') return 'conflict';
-  return isStoreAway ? 'away' : null;
-}
+/** Returns true if the store lacks this cluster's latest history, so that the node must hold its keys. */
+export const lacksOwnHistory = ({ conflict }: CopyReport): boolean =>
+  conflict !== null && conflict.kind !== 'stored';
 
 /** The result of the periodic test restore of the latest state. */
 export type VerificationReport = {

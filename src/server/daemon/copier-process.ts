@@ -75,7 +75,6 @@ export const initialReport: CopierReport = {
   trouble: null,
   successor: null,
   conflict: null,
-  isStoreAway: false,
   progress: null,
   proof: noVerification,
 };

@@ -18,7 +18,7 @@ import type { EtcdEndpoint } from '../api/etcd/listener/index.ts';
 import type { BrowserRules } from '../api/http/index.ts';
 import { ConnectionLimiter } from '../api/listeners/index.ts';
 import { WebListener } from '../api/web/listener/index.ts';
-import { getStoreVerdict, knowsSuccessor } from '../backup/index.ts';
+import { knowsSuccessor, lacksOwnHistory } from '../backup/index.ts';
 import {
   checkEtcdSource,
   type InstanceDeps,
@@ -239,6 +239,7 @@ const toBackupHealth = (
   provedMs: report.proof.atMs,
   restoreMs: report.proof.tookMs,
   proofTrouble: report.proof.trouble,
+  warning: report.warning,
 });
 
 /** Resources that outlive individual node instances. */
@@ -418,7 +419,7 @@ class RunningDaemon implements Daemon {
         const { report } = message;
         if (knowsSuccessor(report))
           this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(report.progress, getStoreVerdict(report));
+        this.#instance?.node.onCopierReport(report.progress, lacksOwnHistory(report));
         this.#host.backupHealth = toBackupHealth(message, this.#host.backupHealth);
       },
     });

@@ -179,7 +179,8 @@ export class Components implements CommonDeps {
       clock,
       appliedIndex: () => this.applier.applied.index,
       heldRepliesMax: this.memory.pendingRequestsMax,
-      hasRestarted: bootNumber > 1,
+      isInCurrentTerm: () =>
+        this.raft.leader !== null && this.applier.applied.term === this.raft.term,
       requestUpload: () => this.backupRelay.requestUpload(),
     });
     this.keyGuard.load(deps.recoveredState, snapshot.index);

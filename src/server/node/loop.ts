@@ -398,7 +398,7 @@ export class Loop {
       case 'unlinked':
         return this.#components.linkReports.onReport(from, message.voters);
       case 'backupConflict':
-        return this.#components.keyGuard.onStoreVerdict('conflict');
+        return this.#components.keyGuard.onConflict();
       case 'backup':
         return this.#components.backupRelay.onMessage(message);
     }

@@ -39,7 +39,6 @@ import { createNodeStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
 import type { Cancel, LeaseWaiter, NodeStatus, ViewWaiter, Write } from './types.ts';
 import type { ValueRepair } from './values/repair.ts';
-import type { StoreVerdict } from './writes/history-trust.ts';
 import type { ChangeInput } from './writes/membership-changes.ts';
 
 /** Far more terms than a cluster could go through while one node is down. */
@@ -185,9 +184,9 @@ export class Node {
    * Passes the progress reported by this node's backup copier to `KeyGuard` and to the other
    * members.
    */
-  onCopierReport(progress: BackupProgress | null, verdict: StoreVerdict = null): void {
+  onCopierReport(progress: BackupProgress | null, hasConflict = false): void {
     if (this.#shutdownPhase === 'stopped') return;
-    this.#components.backupRelay.onCopierReport(progress, verdict);
+    this.#components.backupRelay.onCopierReport(progress, hasConflict);
   }
 
   /**

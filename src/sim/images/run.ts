@@ -20,6 +20,8 @@ import { countedForms, type Images, Site, type SiteDeps } from './site.ts';
 const statusWithinMs = 60_000;
 /** The manual excludes a copy that runs within about 3 s of its image. */
 const imageAgeMsMin = 3500;
+/** The manual lets an idle original issue keys for this long after its copy has taken the store. */
+const keysWindowMs = 2000;
 const faultsMs = 12_000;
 const restoreWaitMs = 3000;
 const weekMs = 7 * 86_400_000;
@@ -55,6 +57,9 @@ export class ImageRun extends Simulation {
   #hasOfflineEpoch = false;
   /** When the store could not tell a machine with this prefix that another cluster has its keys. */
   readonly #storeOutages: (Period & { readonly prefix: string })[] = [];
+  /** When the running original first issued keys after the start of its images. */
+  #firstRivalKeysAtMs: number | null = null;
+  #deferredKeyChecks: (() => void)[] | null = null;
   readonly #wrongClockPeriods: Period[] = [];
   readonly #counts = createTally([
     'runs',
@@ -168,8 +173,7 @@ export class ImageRun extends Simulation {
     this.#trace('machines start from the images');
     if (this.#event === 'snapshots') {
       // Without later writes, the snapshots would not be another history.
-      await this.#awaitService(original);
-      original.stop();
+      await this.#serveAndCrash(original, images);
     } else if (!original.isBusy) this.#counts.quietOriginals++;
     this.#mayConflict = true;
     const copy = this.#addSite(images.store);
@@ -190,6 +194,19 @@ export class ImageRun extends Simulation {
     copy.isBusy = below(3) > 0;
     if (below(4) === 0) original.isBusy = true;
     return copy;
+  }
+
+  /** The site's last keys count only if the store shows that it has run since the images. */
+  async #serveAndCrash(site: Site, images: Images): Promise<void> {
+    const lastKeys: (() => void)[] = [];
+    this.#deferredKeyChecks = lastKeys;
+    await this.#awaitService(site);
+    await sleep(this.world, this.#prng.below(1500));
+    site.stop();
+    this.#deferredKeyChecks = null;
+    const isStored = [...site.reports.values()].some(({ index }) => index > images.index);
+    if (isStored) for (const check of lastKeys) check();
+    else this.#counts.keySetsExcused += lastKeys.length;
   }
 
   /** Follows the manual's procedure for moving to another store. */
@@ -352,9 +369,7 @@ export class ImageRun extends Simulation {
     const errorMs = this.#pick([-3, 2]) * weekMs;
     const fromMs = this.world.nowMs;
     this.#trace(`clocks of ${machines.map(({ name }) => name)}: ${errorMs} ms for ${forMs} ms`);
-    // A write that is dated ahead stays hidden from later times until another write follows it.
-    const toMs = errorMs > 0 ? Number.POSITIVE_INFINITY : fromMs + forMs;
-    this.#wrongClockPeriods.push({ fromMs, toMs });
+    this.#wrongClockPeriods.push({ fromMs, toMs: fromMs + forMs });
     for (const machine of machines) site.wallClockErrorsMs.set(machine, errorMs);
     this.world.after(forMs, () => site.wallClockErrorsMs.clear());
   }
@@ -394,9 +409,19 @@ export class ImageRun extends Simulation {
           contains(outage, this.world.nowMs) &&
           site.machines.some(({ name }) => name.startsWith(outage.prefix)),
       );
-    if (isExcused) return void this.#counts.keySetsExcused++;
-    this.#issuedKeys.record(form, keys, `a client of ${site.name}`);
-    this.#issuedKeys.check();
+    if (isExcused || this.#isInKeysWindow(site)) return void this.#counts.keySetsExcused++;
+    const check = (): void => {
+      this.#issuedKeys.record(form, keys, `a client of ${site.name}`);
+      this.#issuedKeys.check();
+    };
+    if (this.#deferredKeyChecks === null) check();
+    else this.#deferredKeyChecks.push(check);
+  }
+
+  #isInKeysWindow(site: Site): boolean {
+    if (site !== this.#sites[0] || this.#counts.quietOriginals === 0) return false;
+    this.#firstRivalKeysAtMs ??= this.world.nowMs;
+    return this.world.nowMs - this.#firstRivalKeysAtMs <= keysWindowMs;
   }
 
   /** Checks the rule `status`: within a minute, every copier reports the truth twice in a row. */

@@ -173,6 +173,13 @@ describe('backup status', () => {
     expect(statusOf({ ...copying, behindMs: 20_000 }).verdict).toBe('degraded');
   });
 
+  test('shows a warning about the set-up, and stays healthy', () => {
+    expect(statusOf(copying, { ...copying, warning: 'not shared' })).toMatchObject({
+      verdict: 'healthy',
+      warning: 'not shared',
+    });
+  });
+
   test('ignores replicas, which have no --backup', () => {
     const replica = { source: 'n0:1', ageMs: 300 };
     const one = health(1, { replica, protocol: 6 });

@@ -1,10 +1,11 @@
 // @slow
-import { expect, test } from 'vitest';
-import { createBackupFixture, fullCopyNames, hourMs } from './fixture.ts';
+import { describe, expect, test } from 'vitest';
+import { findCluster, restoreCluster } from '../../../src/server/backup/index.ts';
+import { createBackupFixture, dayMs, firstFrom, fullCopyNames, hourMs } from './fixture.ts';
 
 /** Writes once a second, and records the correct time shortly after each write. */
-async function createClockFixture() {
-  const staged = await createBackupFixture();
+async function createClockFixture(options) {
+  const staged = await createBackupFixture(options);
   const { clock, fakeCluster, copier } = staged;
   const trueFromMs = fakeCluster.wallFrom;
   const { one } = copier();
@@ -78,4 +79,67 @@ test('after a clock that ran ahead is corrected, a restore warns only for times 
   const [first, last] = [after[0], after[7]];
   expect(await at(first)).toEqual({ revision: first.revision, clockWarning: expect.any(String) });
   expect(await at(last)).toEqual({ revision: last.revision, clockWarning: null });
+});
+
+describe.each([true, false])(
+  'a clock is 30 days ahead for one write (the store has its own: %s)',
+  (hasOwnStoreClock) => {
+    async function withWrongWrite() {
+      const fixture = await createClockFixture({ hasOwnStoreClock });
+      const { clock, fakeCluster, stepClock, write } = fixture;
+      const before = await write(2);
+      await stepClock(30 * dayMs);
+      await write(1);
+      await stepClock(-30 * dayMs);
+      const now = () => ({
+        wallMs: fakeCluster.wallFrom + clock.now(),
+        revision: fakeCluster.state.revision,
+      });
+      return { ...fixture, before, now };
+    }
+
+    test('other times select their states, and later objects have true dates', async () => {
+      const { at, before, clock, now, one, restored, write } = await withWrongWrite();
+      const idle = now();
+      expect((await at(idle)).revision).toBe(idle.revision);
+      await clock.advance(2000);
+      for (const moment of [...before, idle, ...(await write(2))])
+        expect((await at(moment)).revision).toBe(moment.revision);
+      for (const { wallMs } of [one.report(), await restored()])
+        expect(wallMs).toBe(now().wallMs - 1000);
+    });
+
+    test.each([0, 30])(
+      'a later time selects the epoch of a restore whose clock is %i days ahead',
+      async (days) => {
+        const { backupStore, beginEpoch, clock, now, one, restored } = await withWrongWrite();
+        await one.stop();
+        const found = await restored();
+        const claimant = { epochId: 'E', isForced: true, wallMs: now().wallMs + days * dayMs };
+        await beginEpoch(
+          await findCluster(backupStore, 'prod'),
+          claimant,
+          found,
+          firstFrom(found.state),
+        );
+        const reads = [-500, 500].map((ms) =>
+          restoreCluster({ ...backupStore, clock }, 'prod', {
+            kind: 'time',
+            wallMs: now().wallMs + ms,
+          }),
+        );
+        await clock.quiet();
+        expect((await Promise.all(reads)).map((it) => it.restored.state.lineage.epoch)).toEqual([
+          1, 2,
+        ]);
+      },
+    );
+  },
+);
+
+test("a store's clock that is behind changes no restore by time", async () => {
+  const { at, stepClock, write } = await createClockFixture({ hasOwnStoreClock: true });
+  await stepClock(dayMs);
+  for (const { revision, wallMs } of await write(3))
+    expect((await at({ wallMs: wallMs + dayMs })).revision).toBe(revision);
 });

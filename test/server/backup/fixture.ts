@@ -19,11 +19,18 @@ export const hourMs = 3_600_000;
 export const dayMs = 24 * hourMs;
 
 /** Creates a fake cluster and a store, with helpers that start copiers and restore. */
-export async function createBackupFixture({ key = null, ...unknown } = {}) {
+export async function createBackupFixture({
+  key = null,
+  hasOwnStoreClock = false,
+  ...unknown
+} = {}) {
   rejectUnknownOptions(unknown);
   const clock = new FakeClock();
   const fakeCluster = new FakeLogCluster(clock);
-  const store = memoryStore(() => fakeCluster.wallFrom + clock.now());
+  const { wallFrom } = fakeCluster;
+  const store = memoryStore(
+    () => (hasOwnStoreClock ? wallFrom : fakeCluster.wallFrom) + clock.now(),
+  );
   const backupStore = { store, key };
   await initStore(backupStore, true);
   const copier = (node = fakeCluster.node(), more = {}) => {

@@ -116,6 +116,24 @@ test.each([
   expect([image.report().conflict.kind, await note()]).toEqual([kind, open]);
 });
 
+test.each([
+  ['has', 5, null],
+  ['has not', 0, 'fork'],
+])(
+  "a follower's store has later writes, and the leader's %s accepted the epoch",
+  async (_, storedIndex, open) => {
+    const { clock, copier, note, production, running } = await withProduction();
+    await running.stop();
+    const cluster = new FakeLogCluster(clock, 'C', 2);
+    cluster.epochStart = production.index - 1 + limits.epochJump;
+    const { one } = copier(cluster.node({ leads: false }));
+    await clock.advance(5000);
+    one.onPeerProgress({ lineage: cluster.lineage, address: 'b:1', storedIndex, active: null });
+    await clock.advance(20_000);
+    expect([one.report().state, await note()]).toEqual([open ? 'failing' : 'copying', open]);
+  },
+);
+
 describe('new-epoch with the store', () => {
   test('fails if a running cluster objects, unless its members have no quorum', async () => {
     const { newEpoch, production, running } = await withProduction();

@@ -50,7 +50,7 @@ test('an idle cluster notices that its copy has continued the log, and both repo
   copy.term++;
   copy.set('/staging');
   const second = startCopier(copy);
-  await clock.advance(limits.backupStoreCheckMs + 5000);
+  await clock.advance(limits.backupLinkCheckMs + 3000);
   expect([sideOf(first), sideOf(second), await note()]).toEqual(['diverged', 'stored', 'fork']);
   expect(first.report().trouble).toMatch(
     /have diverged.*real cluster, `doozerd new-epoch --backup memory --force --yes DIR`.*copy, `doozerd new-epoch --copy --yes DIR`/,

@@ -17,7 +17,7 @@ import {
 import { createSearch } from '../lifecycle/restore/search-support.ts';
 import { createBackupFixture, firstFrom, incrementNames } from './fixture.ts';
 
-const origin = { wallMs: 1, entryHash: new Uint8Array(32), isRestored: true };
+const origin = { wallMs: 1, entryHash: new Uint8Array(), isRestored: true };
 const keyWith = (letter) => parseBackupKey(utf8(`${letter.repeat(43)}=`), 'key');
 
 async function backedUp(options = {}) {
@@ -175,3 +175,53 @@ describe('in cold storage', () => {
     expect(await look()).toMatchObject({ kind: 'wait' });
   });
 });
+
+describe('a gap after the latest full copy', () => {
+  async function withGap() {
+    const fixture = await backedUp();
+    const { addFull, copied, store } = fixture;
+    await addFull();
+    const { length } = incrementNames(store);
+    await copied(6);
+    store.objects.delete(incrementNames(store)[length + 1]);
+    await expect(fixture.newest()).rejects.toThrow('is missing');
+    return fixture;
+  }
+
+  test.each([false, true])(
+    'is reported until a copier has filled it (compacted: %s)',
+    async (isCompacted) => {
+      const { clock, copier, fakeCluster, newest, store } = await withGap();
+      if (isCompacted) fakeCluster.compacted = fakeCluster.index;
+      store.chooseFault = (call) =>
+        call === 'create' ? new Promise((resolve) => clock.after(500, resolve)) : null;
+      const { one } = copier();
+      await clock.advance(100);
+      expect(one.report().trouble).toContain('has lost objects');
+      await clock.advance(8000);
+      expect(one.report()).toMatchObject({ state: 'copying', trouble: null });
+      expect((await newest()).lastEntry.index).toBe(fakeCluster.index);
+    },
+  );
+
+  test('is reported and repaired by the next maintenance run', async () => {
+    const { clock, fakeCluster, newest, upkeep } = await withGap();
+    const scheduler = upkeep();
+    await clock.advance(limits.backupFirstCheckMs + limits.backupMaintenanceMs);
+    expect(scheduler.verificationReport.trouble).toContain('is missing');
+    expect((await newest()).lastEntry.index).toBe(fakeCluster.index);
+  });
+});
+
+test.each([/\/log\/0{15}1-/, /\/log\/0{15}1-|\/000000$/])(
+  'a running copier replaces the expired objects %s',
+  async (pattern) => {
+    const { addFull, busy, clock, copier, expire, fakeCluster, newest } = await backedUp();
+    if (pattern.test('/000000')) await addFull();
+    copier();
+    await busy(3);
+    expire(pattern);
+    await clock.advance(limits.backupStoreCheckMs + 2000);
+    expect((await newest()).lastEntry.index).toBe(fakeCluster.index);
+  },
+);

@@ -1,8 +1,10 @@
 // The cost of the store requests that three copiers send, and the guarantees that hold despite
 // minimising them.
 import { expect, test } from 'vitest';
+import { utf8 } from '../../../src/base/index.ts';
 import { findCluster, initStore } from '../../../src/server/backup/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
+import { idOf } from '../../support/cluster.ts';
 import { createBackupFixture, incrementNames } from './fixture.ts';
 
 /** S3 Standard in us-east-1. */
@@ -52,7 +54,7 @@ const checkpoint = (fakeCluster) => fakeCluster.write({ kind: 'checkpoint', term
 
 test('the S3 requests of three idle members cost less than $2 a month, also after a change of leader', async () => {
   const { clock, members, dollarsPerMonth, states } = await threeCopiers();
-  expect(await dollarsPerMonth()).toBeLessThan(2);
+  expect(await dollarsPerMonth()).toBeLessThan(1.6);
   members[0].leads = false;
   members[1].leads = true;
   await clock.advance(30_000);
@@ -81,6 +83,25 @@ test('the periodic checkpoints of a long lease add little to the S3 cost, and do
   fakeCluster.set('/a');
   await clock.advance(600);
   expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
+});
+
+test("the nodes' `applied` files are uploaded with the next write", async () => {
+  const { clock, fakeCluster, members, store } = await threeCopiers();
+  const countBefore = incrementNames(store).length;
+  for (let i = 0; i < 8; i++) {
+    fakeCluster.set('/a');
+    for (const delayMs of [600, 600, 600]) {
+      await clock.advance(delayMs);
+      fakeCluster.write({
+        kind: 'publish',
+        node: idOf('A'),
+        files: [{ name: 'applied', body: utf8('1') }],
+      });
+    }
+    await clock.advance(8200);
+  }
+  expect(incrementNames(store).length - countBefore).toBe(8);
+  for (const { one } of members) expect(one.report()).toMatchObject({ behindMs: 0, trouble: null });
 });
 
 test('with a long interval, followers stay on standby and an expedited upload happens at once', async () => {
@@ -123,9 +144,16 @@ test('every member finds out when a forced restore has replaced the cluster', as
 test("a follower's copier does not rely on the leader's if they write to different stores", async () => {
   const own = memoryStore(() => 0);
   await initStore({ store: own, key: null }, true);
-  const { busy } = await threeCopiers({ storeOf: (i, shared) => (i === 2 ? own : shared) });
+  const { busy, members } = await threeCopiers({
+    storeOf: (i, shared) => (i === 2 ? own : shared),
+  });
   await busy(5);
   expect(incrementNames(own).length).toBeGreaterThan(0);
+  expect(members.map(({ one }) => one.report().warning)).toEqual([
+    undefined,
+    undefined,
+    expect.stringContaining('lost with that server'),
+  ]);
 });
 
 test.each([[['create']], [['read', 'create']]])(
@@ -151,7 +179,6 @@ test('a copier keeps reporting its status while an upload hangs', async () => {
   fakeCluster.set('/a');
   await clock.advance(20_000);
   expect(reports.at(-1).behindMs).toBeGreaterThanOrEqual(19_000);
-  expect([reports[0].isStoreAway, reports.at(-1).isStoreAway]).toEqual([false, true]);
 });
 
 test('an idle cluster uploads its last entries again if they were deleted from the store', async () => {

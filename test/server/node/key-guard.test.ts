@@ -123,7 +123,6 @@ test('a restarted follower learns from the other members which keys are safe to 
   cluster.start('B');
   await cluster.converge();
   await store({ storedIndex });
-  cluster.node('B').onCopierReport(null, 'away');
   const [safe, beyond] = [await take('B', 10), await take('B', 1)];
   await cluster.run(limits.backupKeysWaitMs);
   expect(safe.value).toMatchObject({ first: 92 });
@@ -149,26 +148,22 @@ test('after startup, a request consumes no keys until the progress of the backup
   expect(waiting.value).toMatchObject({ first: 2 });
 });
 
-test('K3: the first counted keys after a pause wait for their upload, and the next ones do not', async () => {
-  const { cluster, expedited, store, take } = await guardedCluster();
-  expect((await take('B', 1, inForm('uuid'))).calls).toBe(1);
-  for (let round = 0; round < 2; round++) {
-    expedited.length = 0;
-    const first = await take('B', 1, inForm('number'));
-    expect([first.calls, expedited]).toEqual([0, ['B', 'A']]);
-    await store();
-    expect(first.value.kind).toBe('keys');
-    expect((await take('B', 1, inForm('number'))).value.kind).toBe('keys');
-    await store();
-    await cluster.run(limits.backupKeysTrustMs);
-  }
-});
+test.each(['number', 'short'])(
+  '%s keys do not wait for an upload, after any pause',
+  async (form) => {
+    const { cluster, take } = await storedSpace();
+    for (const pauseMs of [0, 3000, 0, 0, 0, 0]) {
+      await cluster.run(pauseMs);
+      expect((await take('B', 1, form === 'short' ? {} : inForm(form))).value.kind).toBe('keys');
+    }
+  },
+);
 
 test('K3: keys that were issued without waiting are uploaded soon, whatever the interval', async () => {
   const { cluster, expedited, take } = await storedSpace();
   expedited.length = 0;
   expect((await take('A', 1)).calls).toBe(1);
-  await cluster.run(limits.backupKeysTrustMs);
+  await cluster.run(limits.backupKeysUploadMs + 200);
   expect(expedited).toContain('A');
 });
 
@@ -176,55 +171,56 @@ test.each(['A', 'B', 'C'])(
   'K3: node %s refuses counted keys while a copier reports a conflict, but not other writes',
   async (letter) => {
     const { cluster, store, take } = await guardedCluster();
-    const waiting = await take(letter, 1, inForm('number'));
-    cluster.node('A').onCopierReport(null, 'conflict');
+    const waiting = await take(letter, 1, { space: 'new' });
+    cluster.node('A').onCopierReport(null, true);
     await cluster.run(50);
     for (const refused of [waiting, await take(letter, 1), await take(letter, 1, inForm('number'))])
       expect(refused.error).toMatchObject({ code: 'ERR_STORE_REFUSED' });
     expect((await take(letter, 1, inForm('uuid'))).value.kind).toBe('keys');
     await cluster.run(2 * limits.backupReportTimeoutMs);
+    await store();
     const later = await take(letter, 1);
     await store();
     expect(later.value).toMatchObject({ first: 1 });
   },
 );
 
-test('K3: after a start, number keys need an upload, unless the store is away', async () => {
-  const { cluster, store, take } = await guardedCluster();
+/** B has restarted, and the store lacks the latest entry. */
+async function afterRestart() {
+  const guarded = await storedSpace();
+  const { cluster, store, take } = guarded;
+  const storedIndex = cluster.status('A').appliedIndex;
+  await take('A', 1);
   await cluster.kill('B');
   cluster.start('B');
   await cluster.converge();
-  // Neither a long wait for a majority nor a comparison with the store is an upload.
-  await take('B', 1);
-  await cluster.run(limits.backupFirstKeysMs);
-  await store();
-  const early = await take('B', 1, inForm('number'));
+  await store({ storedIndex });
   await cluster.run(limits.backupKeysWaitMs);
-  expect(early.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
-  cluster.node('B').onCopierReport(null, 'away');
-  const delayed = await take('B', 1, inForm('number'));
-  await cluster.run(limits.backupKeysWaitMs);
-  expect(delayed.value.kind).toBe('keys');
-  expect((await take('B', 1, inForm('number'))).value.kind).toBe('keys');
+  return { ...guarded, takeNumber: () => take('B', 1, inForm('number')) };
+}
+
+test('K3: after a start, counted keys wait until the store has an entry from since then', async () => {
+  const { cluster, store, take, takeNumber } = await afterRestart();
+  const storedIndex = cluster.status('A').appliedIndex;
+  const requests = [await takeNumber(), await take('B', 1), await take('B', 1, inForm('uuid'))];
+  expect(requests.map(({ calls }) => calls)).toEqual([0, 0, 1]);
+  await store({ storedIndex });
+  expect(requests.map(({ value }) => value.kind)).toEqual(Array(3).fill('keys'));
 });
 
-test('K3: a store that never confirms an upload stops number keys only for a while', async () => {
-  const { cluster, take } = await guardedCluster();
-  await cluster.kill('B');
-  cluster.start('B');
-  await cluster.converge();
-  const [ofNewNode, early] = [
-    await take('A', 1, inForm('number')),
-    await take('B', 1, inForm('number')),
-  ];
-  await cluster.run(limits.backupFirstKeysMs);
-  const later = await take('B', 1, inForm('number'));
-  await cluster.run(limits.backupKeysWaitMs);
-  expect([ofNewNode.value.kind, early.error.code, later.value.kind]).toEqual([
-    'keys',
-    'ERR_STORE_UNREACHABLE',
-    'keys',
-  ]);
+test('the check after a start needs no request, so later failures of uploads delay no key', async () => {
+  const { store, takeNumber } = await afterRestart();
+  await store();
+  expect((await takeNumber()).value.kind).toBe('keys');
+});
+
+test('if uploads are slow or fail from the start, requests wait once and none is refused', async () => {
+  const { cluster, takeNumber } = await afterRestart();
+  const requests = [];
+  for (let i = 0; i < 5; i++) requests.push(await takeNumber());
+  await cluster.run(limits.backupKeysWaitMs - 300);
+  requests.push(await takeNumber());
+  expect(requests.map(({ value }) => value?.kind)).toEqual(Array(6).fill('keys'));
 });
 
 test('keys are never held back in a cluster without a backup', async () => {

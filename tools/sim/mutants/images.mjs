@@ -19,12 +19,19 @@ export const images = [
     edits: [['const isForced = hasRun || !epochs.some(isBegun);', 'const isForced = true;']],
   },
   {
+    id: 'keys-before-start-check',
+    bug: 'machines that start from images issue keys before they have checked the store',
+    wanted,
+    file: 'src/server/node/writes/history-trust.js',
+    edits: [['mayIssue(storedIndex) {', 'mayIssue(storedIndex) { return true;']],
+  },
+  {
     id: 'keys-ignore-store',
     bug: 'machines that return to snapshots issue keys whatever the store contains',
     wanted,
     file: 'src/server/node/writes/history-trust.js',
     edits: [
-      ['get mayIssue() {', 'get mayIssue() { return true;'],
+      ['mayIssue(storedIndex) {', 'mayIssue(storedIndex) { return true;'],
       ['get hasConflict() {', 'get hasConflict() { return false;'],
     ],
   },

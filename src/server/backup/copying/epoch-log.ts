@@ -3,16 +3,19 @@ import { formatEpoch, type Lineage, limits, noIndex, noTerm } from '../../../bas
 import { newestVersion } from '../../../core/tree/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { decodeEntry } from '../../../protocol/index.ts';
+import { unlessArchived } from '../archived.ts';
 import { identifyEntry, noHash } from '../entries.ts';
 import { storeFullCopy, storeSnapshot, toMeta } from '../full-copy.ts';
 import { ForkError } from '../history/fork.ts';
 import type { EpochRefusal } from '../history/grants.ts';
 import { StoredHistory, type StoredHistoryDeps } from '../history/stored-history.ts';
-import { hasOnlyCheckpoints, storeIncrement } from '../increment.ts';
-import { linkName } from '../names.ts';
+import { hasOnlyBookkeeping, storeIncrement } from '../increment.ts';
+import { chunkName, linkName } from '../names.ts';
 import type { NodeResponse } from '../node-view.ts';
+import { dateAfter } from '../store-clock.ts';
 import {
   findLatestIncrement,
+  readRestorableEnd,
   readStoredEnd,
   type StoredLogEnd,
   toFullCopyEnd,
@@ -42,6 +45,11 @@ export class EpochLog {
   #listingStartIndex = 0;
   #uploadedDigestIndex = 0;
   #uploadedAtMs = 0;
+  #linkCheckedAtMs = 0;
+  /** The oldest object that a restore of the latest state was last known to need. */
+  #baseName: string | null = null;
+  /** The last stored index when the end was read. It exceeds `storedIndex` while a gap is being filled. */
+  #lastListedIndex = 0;
   /** Replaced whenever the end is read, because earlier fences may not be in the store. */
   #fences = new VersionFences();
 
@@ -60,6 +68,10 @@ export class EpochLog {
     return this.storedIndex < this.#catchUpIndex;
   }
 
+  get hasGap(): boolean {
+    return this.storedIndex < this.#lastListedIndex;
+  }
+
   /** Returns the last index that any copier has uploaded, or 0 if the listing shows none. */
   async listLastIndex(): Promise<number> {
     const latest = await findLatestIncrement(this.#deps, this.lineage, this.#listingStartIndex);
@@ -74,15 +86,19 @@ export class EpochLog {
     signal: AbortSignal,
   ): Promise<StoredLogEnd | null> {
     const { committed, digests, lineage } = nodeState;
-    const end = await readStoredEnd(this.#deps, lineage, committed.index);
+    const last = await readStoredEnd(this.#deps, lineage, committed.index);
     // A stopping node that is behind the store has nothing to copy, and may have no majority to ask.
-    if (isStopping && committed.index < end.lastEntry.index) return null;
-    if (!(await this.history.isContinuedBy(nodeState, end, this.storedIndex, signal))) return null;
+    if (isStopping && committed.index < last.lastEntry.index) return null;
+    if (!(await this.history.isContinuedBy(nodeState, last, this.storedIndex, signal))) return null;
+    const { baseName, end } = await readRestorableEnd(this.#deps, lineage, last);
     this.#fences = new VersionFences(
       digests.some(({ version }) => version === newestVersion)
         ? digests
         : await readStoredVersions(this.#deps, lineage, end.lastEntry.index),
     );
+    this.#baseName = baseName;
+    this.#lastListedIndex = last.lastEntry.index;
+    this.storedIndex = end.lastEntry.index;
     return end;
   }
 
@@ -93,8 +109,20 @@ export class EpochLog {
     return true;
   }
 
-  /** Returns true if any copier has claimed the log after `end`. */
-  hasLinkAfter(end: StoredLogEnd): Promise<boolean> {
+  /** Returns true if the start of the log has disappeared, as under a lifecycle rule. */
+  async isBaseMissing(): Promise<boolean> {
+    return this.#baseName !== null && !(await unlessArchived(this.#exists(this.#baseName)));
+  }
+
+  /**
+   * Returns true if a periodic check finds that another copier has claimed the log after `end`. This
+   * is how an idle cluster notices its copy.
+   */
+  async pollNextLink(end: StoredLogEnd): Promise<boolean> {
+    const nowMs = this.#deps.clock.now();
+    if (nowMs - Math.max(this.#linkCheckedAtMs, this.#uploadedAtMs) < limits.backupLinkCheckMs)
+      return false;
+    this.#linkCheckedAtMs = nowMs;
     return this.#exists(linkName(this.lineage, end.lastEntry.index + 1));
   }
 
@@ -105,7 +133,7 @@ export class EpochLog {
   /** Returns true if the new entries can wait for a later upload. */
   mayDefer(response: NodeResponse): boolean {
     const isRecent = this.#deps.clock.now() - this.#uploadedAtMs < limits.backupCheckpointsMs;
-    return isRecent && hasOnlyCheckpoints(response);
+    return isRecent && !this.hasGap && hasOnlyBookkeeping(response);
   }
 
   /** Uploads the entries after `end`. Returns the new end, or `null` if another copier is ahead or the store has changed. */
@@ -129,6 +157,7 @@ export class EpochLog {
     const uploaded = await storeIncrement(this.#deps, end, { ...response, digests }, clocks);
     // A rollback of the store during the upload leaves a gap before it.
     if (await this.isMissing(end)) return null;
+    this.#baseName ??= uploaded.objectName;
     this.#uploadedAtMs = clock.now();
     this.#listingStartIndex = index + 1;
     this.#uploadedDigestIndex = Math.max(
@@ -150,6 +179,7 @@ export class EpochLog {
     const wallMs = await this.#deps.node.dateState(toMeta(state), signal);
     const origin = { wallMs, entryHash: lastEntry.hash, isRestored: false };
     const name = await storeFullCopy(this.#deps, this.lineage, state, origin);
+    this.#baseName = chunkName(name, 0);
     return toFullCopyEnd(name, lastEntry, wallMs);
   }
 
@@ -168,13 +198,14 @@ export class EpochLog {
     const after = end.lastEntry.index;
     const stored = await storeSnapshot(this.#deps, this.lineage, pieces, async (meta) => {
       await this.history.linkFullCopy(nodeState, after, meta, signal);
-      return Math.max(end.lastEntryWallMs, await node.dateState(meta, signal));
+      return dateAfter(this.#deps.store, end.lastEntryWallMs, await node.dateState(meta, signal));
     });
     const { index, term } = stored.meta;
     logger.info(
       { after, index },
       'the log after the last upload was compacted; stored a full copy instead',
     );
+    this.#baseName = chunkName(stored.name, 0);
     return toFullCopyEnd(stored.name, { index, term, hash: noHash }, stored.wallMs);
   }
 }

@@ -1,4 +1,5 @@
-import { limits } from '../../../base/index.ts';
+import { ClusterError, type Lineage, limits, sameLineage } from '../../../base/index.ts';
+import { pause } from '../../../io/async/index.ts';
 import type { Clock, ObjectStore } from '../../../io/interfaces/index.ts';
 import type { BackupProgress } from '../../../protocol/index.ts';
 
@@ -17,12 +18,16 @@ type PeerCopier = {
    */
   sharesStore: boolean;
   storeVerifiedAtMs: number;
+  /** Since when every probe has missed the peer's last object. */
+  missingSinceMs?: number;
 };
 
 /** The active copiers of other members, as their reports describe them. Relying on them saves requests to the store. */
 export class PeerCopiers {
   readonly #clock: Clock;
   readonly #peersByAddress = new Map<string, PeerCopier>();
+  /** The latest epoch of which a peer has reported stored entries. */
+  #storedLineage: Lineage | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -41,6 +46,29 @@ export class PeerCopiers {
    */
   get takeoverCheckedAtMs(): number {
     return Math.max(...this.activePeers.map(({ takeoverCheckedAtMs }) => takeoverCheckedAtMs));
+  }
+
+  /** True if a peer copies into another store. A single miss may be due to pruning or a rollback. */
+  get hasSeparateStore(): boolean {
+    return [...this.#peersByAddress.values()].some(
+      ({ missingSinceMs = Infinity, storeVerifiedAtMs }) =>
+        storeVerifiedAtMs - missingSinceMs >= limits.backupStandbyPollMs,
+    );
+  }
+
+  recordEpoch({ lineage, storedIndex }: BackupProgress): void {
+    if (storedIndex > 0) this.#storedLineage = lineage;
+  }
+
+  /** Returns true if a peer has stored entries of this epoch, or reports that within `waitMs`. */
+  async waitForEpoch(lineage: Lineage, waitMs: number, signal: AbortSignal): Promise<boolean> {
+    for (let leftMs = waitMs; ; leftMs -= limits.backupCheckMs) {
+      if (this.#storedLineage !== null && sameLineage(this.#storedLineage, lineage)) return true;
+      if (leftMs <= 0) return false;
+      await pause(this.#clock, limits.backupCheckMs, signal);
+      if (signal.aborted)
+        throw new ClusterError('ERR_CANCELLED', 'Cannot register the epoch: cancelled');
+    }
   }
 
   onPeerReport({ address, storedIndex, active }: BackupProgress): void {
@@ -69,6 +97,8 @@ export class PeerCopiers {
       else if (!peer.sharesStore || nowMs - peer.storeVerifiedAtMs >= limits.backupStoreCheckMs) {
         peer.sharesStore = (await store.read(peer.lastObjectName, { from: 0, bytes: 1 })) !== null;
         peer.storeVerifiedAtMs = nowMs;
+        if (peer.sharesStore) delete peer.missingSinceMs;
+        else peer.missingSinceMs ??= nowMs;
       }
     }
   }

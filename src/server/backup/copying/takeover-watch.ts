@@ -28,15 +28,9 @@ export class TakeoverWatch {
   readonly #deps: TakeoverWatchDeps;
   /** When the latest check started, or `null` if it failed or there was none. */
   successfulCheckStartedAtMs: number | null = null;
-  #checkingSinceMs: number | null = null;
 
   constructor(deps: TakeoverWatchDeps) {
     this.#deps = deps;
-  }
-
-  get isStoreSilent(): boolean {
-    const nowMs = this.#deps.clock.now();
-    return nowMs - (this.#checkingSinceMs ?? nowMs) >= limits.backupStoreSilentMs;
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -49,9 +43,7 @@ export class TakeoverWatch {
       dueMs = peerCheckedAtMs() + limits.backupCheckMs + peerSlackMs;
       if (dueMs > nowMs) continue;
       dueMs = nowMs + limits.backupCheckMs;
-      this.#checkingSinceMs = nowMs;
       await this.#check(nowMs);
-      this.#checkingSinceMs = null;
     }
   }
 

@@ -89,6 +89,12 @@ async function abandonEpochsBefore(
   return null;
 }
 
+type EpochEvidence = {
+  readonly readStartIndex: () => Promise<number>;
+  /** Resolves to true if the store of another member has accepted the epoch. */
+  readonly isStoredByPeer: () => Promise<boolean>;
+};
+
 /**
  * Registers the epoch of a running cluster. If the store has not granted it, it faces the checks of
  * `doozerd new-epoch`. A refused epoch stays abandoned.
@@ -96,7 +102,7 @@ async function abandonEpochsBefore(
 export async function enterEpoch(
   deps: GrantDeps,
   about: Pick<EpochClaim, 'address' | 'clusterName' | 'lineage'>,
-  readStartIndex: () => Promise<number>,
+  { isStoredByPeer, readStartIndex }: EpochEvidence,
 ): Promise<EpochRefusal | null> {
   const { lineage } = about;
   const stored = await readObject(
@@ -124,8 +130,11 @@ export async function enterEpoch(
     : await describeMissedEpoch(deps, epochs, lineage, await readStartIndex());
   // A refused epoch takes its number too, so that the note after it leaves no gap.
   const lost = await claimAfter(deps, epochs, claim);
-  if (lost === null && (await recordEpochOutcome(deps, lineage, missed === null)) === 'begun')
-    return null;
+  if (lost === null) {
+    // If each server has its own store, a restore knows only one, and the others may end later.
+    const isAccepted = missed === null || (await isStoredByPeer());
+    if ((await recordEpochOutcome(deps, lineage, isAccepted)) === 'begun') return null;
+  }
   const earlier = epochs.filter(({ claim }) => claim.lineage.epoch <= lineage.epoch);
   return { reason: missed ?? lost ?? abandonedReason, openNote: findOpenNote(earlier) };
 }

@@ -4,7 +4,6 @@ import type { BackupProgress, NodeMessage } from '../../../protocol/index.ts';
 import type { CommonDeps } from '../common.ts';
 import type { LocalCopier } from '../options.ts';
 import type { Peers } from '../peers/peers.ts';
-import type { StoreVerdict } from './history-trust.ts';
 import type { KeyGuard } from './key-guard.ts';
 
 export type BackupRelayDeps = CommonDeps & {
@@ -46,11 +45,13 @@ export class BackupRelay {
    * Handles a progress report from this node's backup copier. `progress` is `null` if the copier
    * knows nothing about the backup store.
    */
-  onCopierReport(progress: BackupProgress | null, verdict: StoreVerdict): void {
+  onCopierReport(progress: BackupProgress | null, hasConflict: boolean): void {
     const { keyGuard, raft } = this.#deps;
-    // The verdict comes first, because the progress releases keys.
-    keyGuard.onStoreVerdict(verdict);
-    if (verdict === 'conflict') this.#send({ kind: 'backupConflict', term: raft.term });
+    // The conflict comes first, because the progress releases keys.
+    if (hasConflict) {
+      keyGuard.onConflict();
+      this.#send({ kind: 'backupConflict', term: raft.term });
+    }
     this.#broadcast(progress, false);
     if (progress !== null) this.#record(progress);
   }

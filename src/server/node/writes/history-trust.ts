@@ -1,72 +1,41 @@
-// K3: two clusters that were started from the same disk images have the same counters. Only one of
-// them can continue the backup, so an upload decides which may issue keys.
+// K3: two clusters that were started from the same disk images have the same counters. An image
+// always begins with a start, so a node checks once after its start that the backup has its history.
 import { limits } from '../../../base/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
-
-/** `conflict`: the store lacks this cluster's latest history. `away`: the copier cannot use the store. */
-export type StoreVerdict = 'conflict' | 'away' | null;
 
 /** Decides whether keys of the forms `number` and `short` may be returned before they are in the store. */
 export class HistoryTrust {
   readonly #clock: Clock;
-  /** The oldest draw that is not stored yet. Each has random bits, so no other history contains it. */
-  #pendingDraw: { readonly index: number; readonly atMs: number } | null = null;
-  #lastDrawIndex = 0;
-  #storedIndex = 0;
-  #trustedUntilMs = Number.NEGATIVE_INFINITY;
+  /** The check passes once this entry is stored. It is of a term that no image of the cluster had. */
+  #checkIndex = Number.POSITIVE_INFINITY;
+  #waitUntilMs = Number.POSITIVE_INFINITY;
   #conflictUntilMs = Number.NEGATIVE_INFINITY;
-  #isStoreAway = false;
-  /** True from a restart until the first draw is stored. */
-  #mayBeImage: boolean;
-  /** Set when a wait was in vain, so that an outage of the store delays keys only once. */
-  #hasStoppedWaiting = false;
 
-  /** @param hasRestarted  false at the first start of a data directory, which then cannot be an image. */
-  constructor(clock: Clock, hasRestarted: boolean) {
+  constructor(clock: Clock) {
     this.#clock = clock;
-    this.#mayBeImage = hasRestarted;
   }
 
   get hasConflict(): boolean {
     return this.#clock.now() < this.#conflictUntilMs;
   }
 
-  get mayIssue(): boolean {
-    return this.#hasStoppedWaiting || this.#clock.now() < this.#trustedUntilMs;
+  mayIssue(storedIndex: number): boolean {
+    return storedIndex >= this.#checkIndex || this.#clock.now() >= this.#waitUntilMs;
   }
 
-  /** True if drawn keys cannot wait for the next regular upload. */
-  get needsUpload(): boolean {
-    return this.#lastDrawIndex > this.#storedIndex && !this.mayIssue && !this.hasConflict;
+  /** Call it when the node has applied entry `index` of a live leader's term. */
+  onCurrentEntry(index: number): void {
+    this.#checkIndex = Math.min(this.#checkIndex, index);
   }
 
-  onKeysDrawn(index: number): void {
-    this.#lastDrawIndex = index;
-    if (index > this.#storedIndex) this.#pendingDraw ??= { index, atMs: this.#clock.now() };
+  /** Starts the only wait for the check, unless that cannot run yet for lack of a leader. */
+  onRequest(): void {
+    if (this.#checkIndex === Number.POSITIVE_INFINITY) return;
+    this.#waitUntilMs = Math.min(this.#waitUntilMs, this.#clock.now() + limits.backupKeysWaitMs);
   }
 
-  onBackedUp(index: number): void {
-    this.#storedIndex = index;
-    this.#hasStoppedWaiting = false;
-    if (this.#pendingDraw === null || index < this.#pendingDraw.index) return;
-    this.#trustedUntilMs = this.#pendingDraw.atMs + limits.backupKeysTrustMs;
-    this.#mayBeImage = false;
-    this.#pendingDraw = null;
-  }
-
-  /** A copier repeats its verdict every second, so a conflict ends when none has reported it lately. */
-  onVerdict(verdict: StoreVerdict): void {
-    this.#isStoreAway = verdict === 'away';
-    if (verdict !== 'conflict') return;
-    this.#pendingDraw = null;
+  /** A copier repeats its report every second, so a conflict ends when none has reported it lately. */
+  onConflict(): void {
     this.#conflictUntilMs = this.#clock.now() + 2 * limits.backupReportTimeoutMs;
-    this.#hasStoppedWaiting = false;
-  }
-
-  /** A slow copier is no sign that the store is away, so a node that may be an image waits longer. */
-  onWaitExpired(): void {
-    if (this.#pendingDraw === null) return;
-    const isOverdue = this.#clock.now() - this.#pendingDraw.atMs >= limits.backupFirstKeysMs;
-    this.#hasStoppedWaiting = this.#isStoreAway || !this.#mayBeImage || isOverdue;
   }
 }

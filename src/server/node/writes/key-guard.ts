@@ -11,7 +11,7 @@ import {
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { overloadedError } from '../refusals.ts';
 import type { KeysAtRisk, ProposalWaiter } from '../types.ts';
-import { HistoryTrust, type StoreVerdict } from './history-trust.ts';
+import { HistoryTrust } from './history-trust.ts';
 
 type TakeKeys = Extract<Command, { readonly kind: 'takeKeys' }>;
 
@@ -48,7 +48,8 @@ export type KeyGuardDeps = {
   readonly clock: Clock;
   readonly appliedIndex: () => number;
   readonly heldRepliesMax: number;
-  readonly hasRestarted: boolean;
+  /** Returns true if the last applied entry is of a live leader's term. */
+  readonly isInCurrentTerm: () => boolean;
   /** Requests a backup upload now instead of at the next interval. */
   readonly requestUpload: () => void;
 };
@@ -83,10 +84,13 @@ export class KeyGuard {
    */
   #awaitingBackupSinceMs: number | null = null;
   #uploadRequestedAtMs = 0;
+  #lastDrawIndex = 0;
+  /** When to request an upload of the drawn keys, which only then count against a disk image. */
+  #drawUploadDueAtMs = 0;
 
   constructor(deps: KeyGuardDeps) {
     this.#deps = deps;
-    this.#trust = new HistoryTrust(deps.clock, deps.hasRestarted);
+    this.#trust = new HistoryTrust(deps.clock);
   }
 
   /**
@@ -159,20 +163,19 @@ export class KeyGuard {
     for (const [name, space] of this.#spacesAwaitingBackup) this.#refreshSafeCeiling(name, space);
     this.#awaitingBackupSinceMs = null;
     this.#requestUploadIfNeeded();
-    this.#trust.onBackedUp(index);
+    this.#drawUploadDueAtMs = this.#deps.clock.now() + limits.backupKeysUploadMs;
     this.#releaseSafeReplies();
   }
 
-  onStoreVerdict(verdict: StoreVerdict): void {
-    this.#trust.onVerdict(verdict);
-    if (verdict !== 'conflict') return;
+  onConflict(): void {
+    this.#trust.onConflict();
     for (const { keySpace, onFailed } of this.#heldReplies.splice(0))
       onFailed(conflictError(keySpace));
   }
 
   #releaseSafeReplies(): void {
-    const safe = this.#heldReplies.filter((reply) => this.#isSafe(reply));
-    this.#heldReplies = this.#heldReplies.filter((reply) => !this.#isSafe(reply));
+    const safe = new Set(this.#heldReplies.filter((reply) => this.#isSafe(reply)));
+    this.#heldReplies = this.#heldReplies.filter((reply) => !safe.has(reply));
     for (const { release } of safe) release();
   }
 
@@ -214,6 +217,7 @@ export class KeyGuard {
     const { clock, heldRepliesMax } = this.#deps;
     if (this.#heldReplies.length >= heldRepliesMax)
       return waiter.onFailed(overloadedError('requests for keys', heldRepliesMax));
+    this.#trust.onRequest();
     this.#heldReplies.push({
       keySpace,
       requiredBackupIndex: 1,
@@ -238,7 +242,7 @@ export class KeyGuard {
         const release = () => waiter.onApplied(reply);
         if (reply.kind !== 'keys' || reply.form === 'uuid' || reply.count === 0) return release();
         if (this.#trust.hasConflict) return onFailed(conflictError(keySpace));
-        this.#trust.onKeysDrawn(appliedIndex());
+        this.#onKeysDrawn(appliedIndex());
         const endKey = reply.form === 'short' ? reply.first + reply.count : -1;
         const deadlineMs = clock.now() + limits.backupKeysWaitMs;
         const held = {
@@ -261,18 +265,29 @@ export class KeyGuard {
     };
   }
 
+  #onKeysDrawn(index: number): void {
+    if (this.#lastDrawIndex <= this.#backedUpIndex)
+      this.#drawUploadDueAtMs = this.#deps.clock.now() + limits.backupKeysUploadMs;
+    this.#lastDrawIndex = index;
+    this.#trust.onCurrentEntry(index);
+    this.#trust.onRequest();
+  }
+
   expire(nowMs: number): void {
-    const [oldest] = this.#heldReplies;
-    if (oldest !== undefined && oldest.deadlineMs <= nowMs) {
-      this.#trust.onWaitExpired();
-      this.#releaseSafeReplies();
-    }
+    const { appliedIndex, isInCurrentTerm } = this.#deps;
+    if (isInCurrentTerm()) this.#trust.onCurrentEntry(appliedIndex());
+    if (this.#heldReplies.length > 0) this.#releaseSafeReplies();
     const due = this.#heldReplies.findIndex(({ deadlineMs }) => deadlineMs > nowMs);
     const expired = this.#heldReplies.splice(0, due < 0 ? this.#heldReplies.length : due);
     for (const { onFailed: failed, isApplied, keySpace } of expired) {
       failed(notBackedUp(keySpace, isApplied ? ' (the keys of this request are skipped)' : ''));
     }
-    const needsUpload = this.#awaitingBackupSinceMs !== null || this.#trust.needsUpload;
+    const isDrawOverdue =
+      this.#lastDrawIndex > this.#backedUpIndex && nowMs >= this.#drawUploadDueAtMs;
+    const needsUpload =
+      this.#awaitingBackupSinceMs !== null ||
+      this.#heldReplies.length > 0 ||
+      (isDrawOverdue && !this.#trust.hasConflict);
     if (needsUpload && nowMs - this.#uploadRequestedAtMs >= expediteEveryMs) this.#requestUpload();
   }
 
@@ -282,7 +297,10 @@ export class KeyGuard {
 
   #isSafe({ endKey, requiredBackupIndex: index, keySpace }: HeldReply): boolean {
     if (index <= this.#backedUpIndex) return true;
-    return this.#trust.mayIssue && endKey <= (this.#spaces.get(keySpace)?.safeKeyCeiling ?? -1);
+    return (
+      this.#trust.mayIssue(this.#backedUpIndex) &&
+      endKey <= (this.#spaces.get(keySpace)?.safeKeyCeiling ?? -1)
+    );
   }
 
   #refreshSafeCeiling(name: string, space: GuardedSpace): void {
@@ -313,6 +331,8 @@ export class KeyGuard {
 
   #requestUpload(): void {
     this.#uploadRequestedAtMs = this.#deps.clock.now();
+    // Repeating that request would defeat the copier's backoff while the store fails.
+    this.#drawUploadDueAtMs = Number.POSITIVE_INFINITY;
     this.#deps.requestUpload();
   }
 }

@@ -134,6 +134,7 @@ test('a maintenance process verifies the backup and stores a full copy', async (
   const { signal } = new AbortController();
   const done = await forkMaintenance(orders, turn, { signal, logger: silentLogger });
   expect(done).toEqual({
+    isDeletionDenied: false,
     atMs: expect.any(Number),
     tookMs: expect.any(Number),
     failedMs: null,
