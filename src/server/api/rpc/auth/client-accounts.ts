@@ -12,7 +12,7 @@ import {
   type Path,
   seenDirectory,
 } from '../../../../core/paths/index.ts';
-import { authorsVersion, children, type File, type View } from '../../../../core/tree/index.ts';
+import { authorsVersion, children, type File } from '../../../../core/tree/index.ts';
 import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type AccessEntry,
@@ -58,8 +58,6 @@ export class ClientAccounts {
   /** Caches the permissions of each secret that was presented and may still be valid. */
   readonly #permissionsCache = new Map<string, AccountPermissions>();
   readonly #entryByFile = new WeakMap<File, AccessEntry | null>();
-  #lastCheckedDirectories: View['directories'] | null = null;
-  #hasAccessDirectory = false;
   /** The latest time at which this node is known to have had contact with a leader. */
   #leaderContactAtMs = Number.NEGATIVE_INFINITY;
 
@@ -70,13 +68,7 @@ export class ClientAccounts {
   /** True if at least one account exists. Anonymous clients then have no permissions. */
   get hasAccounts(): boolean {
     const { behaviourVersion, directories } = this.#deps.node.view();
-    // Cached because this runs on every anonymous request, and few writes create or remove a
-    // directory.
-    if (directories !== this.#lastCheckedDirectories) {
-      this.#lastCheckedDirectories = directories;
-      this.#hasAccessDirectory = directories.has(accessDirectory);
-    }
-    return this.#hasAccessDirectory && behaviourVersion >= authorsVersion;
+    return directories.has(accessDirectory) && behaviourVersion >= authorsVersion;
   }
 
   /**
