@@ -119,10 +119,10 @@ export const dataLimits = {
    */
   pinDetachWritesMax: 4096,
   /**
-   * Cached positions for listings by offset, across all clients. At the limit, the oldest listing
-   * is evicted and must rescan.
+   * Cached positions for listings by offset, across all clients. A small node has less. At the
+   * limit, the oldest listing is evicted and must rescan.
    */
-  cursorPositionsMax: 262_144,
+  cursorBytesMax: 16 * mib,
   /** The default and maximum number of readable revisions (`--history`). */
   historyRevisions: 2000,
   historyRevisionsMax: 1_000_000,

@@ -7,10 +7,8 @@ const checkpointsMax = 4096;
 const firstStride = 32;
 /** Maximum number of cached page ends. Each reader that pages through the listing uses one. */
 const recentMax = 64;
-/**
- * For the cache size limit, this many characters of a listing's key count as one cached position.
- */
-const keyCharactersPerPosition = 32;
+/** Estimated memory, without the key and the paths. */
+const [cursorBytes, checkpointBytes, markBytes] = [1280, 48, 160];
 
 /**
  * The state of a scan that has examined every path up to and including `after`, and has found
@@ -28,6 +26,8 @@ export class ListingCursor {
   /** The positions of the offsets 0, stride, 2 * stride, and so on. */
   #checkpoints: (Path | null)[] = [null];
   #checkpointInterval = firstStride;
+  #checkpointsBytes = 0;
+  #longestMark = 0;
   /** The positions where recent pages ended, by offset, oldest first. */
   readonly #pageEndsByOffset = new Map<number, SharedPosition>();
   /**
@@ -45,10 +45,13 @@ export class ListingCursor {
     this.listingKey = listingKey;
   }
 
-  get positionCount(): number {
-    const key = Math.floor(this.listingKey.length / keyCharactersPerPosition);
+  get bytes(): number {
+    const markCount = this.#pageEndsByOffset.size + 2 * this.#emptyRanges.size;
     return (
-      key + this.#checkpoints.length + this.#pageEndsByOffset.size + 2 * this.#emptyRanges.size
+      cursorBytes +
+      this.listingKey.length +
+      this.#checkpointsBytes +
+      markCount * (markBytes + this.#longestMark)
     );
   }
 
@@ -76,15 +79,18 @@ export class ListingCursor {
   checkpointIfDue(offset: number, after: Path): void {
     if (offset !== this.#checkpoints.length * this.#checkpointInterval) return;
     this.#checkpoints.push(after);
+    this.#checkpointsBytes += checkpointBytes + after.length;
     if (this.#checkpoints.length < checkpointsMax) return;
     this.#checkpoints = this.#checkpoints.filter((_, index) => index % 2 === 0);
     this.#checkpointInterval *= 2;
+    this.#checkpointsBytes >>= 1;
   }
 
   /** Records where a page ended, replacing the position where it started. */
   recordPageEnd(from: ScanPosition, { itemOffset, lastExaminedPath }: ScanPosition): void {
     if (lastExaminedPath === null) return;
     if (from.itemOffset !== itemOffset) releaseMark(this.#pageEndsByOffset, from.itemOffset);
+    this.#longestMark = Math.max(this.#longestMark, lastExaminedPath.length);
     addMark(this.#pageEndsByOffset, itemOffset, lastExaminedPath);
   }
 
@@ -99,6 +105,7 @@ export class ListingCursor {
    */
   recordGap(from: Path | null, last: Path, end: Path): void {
     if (from !== null && from !== last) releaseMark(this.#emptyRanges, from);
+    this.#longestMark = Math.max(this.#longestMark, last.length, end.length);
     if (comparePaths(end, last) > 0) addMark(this.#emptyRanges, last, end);
   }
 }
@@ -129,11 +136,11 @@ function releaseMark<K>(marks: Map<K, SharedPosition>, key: K): void {
  * Caches positions in listings, so that reading a page scans only that page, regardless of the size
  * of the listing and the number of interleaved readers. The cache never retains a view.
  *
- * Above `positionsMax` positions in total, the least recently used listing is evicted, and its
- * readers must rescan it once.
+ * Above `bytesMax`, the least recently used listings are evicted, and their readers must rescan
+ * them once.
  */
 export class CursorCache {
-  readonly #positionsMax: number;
+  readonly #bytesMax: number;
   /**
    * Keyed by the view's file map rather than by the view, because a log entry that changes no file
    * creates a new view with the same file map.
@@ -141,16 +148,16 @@ export class CursorCache {
   readonly #cursorsByFileMap = new WeakMap<object, Map<string, ListingCursor>>();
   /** The accounted size of each cursor, least recently used first. */
   readonly #sizesByCursor = new Map<ListingCursor, number>();
-  #positionCount = 0;
+  #bytes = 0;
 
-  constructor(positionsMax: number) {
-    assert(positionsMax > 0, 'positionsMax must be positive');
-    this.#positionsMax = positionsMax;
+  constructor(bytesMax: number) {
+    assert(bytesMax > 0, 'bytesMax must be positive');
+    this.#bytesMax = bytesMax;
   }
 
-  /** The number of cached positions. */
-  get positionCount(): number {
-    return this.#positionCount;
+  /** The estimated size of the cached listings. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /** Returns the cursor of the listing `key` in `files`. Call `close` after using it. */
@@ -176,14 +183,16 @@ export class CursorCache {
     // reader's progress.
     if (!cursor.owningMap.has(cursor.listingKey)) cursor.owningMap.set(cursor.listingKey, cursor);
     if (cursor.owningMap.get(cursor.listingKey) !== cursor) return;
-    this.#positionCount += cursor.positionCount - (this.#sizesByCursor.get(cursor) ?? 0);
+    this.#bytes += cursor.bytes - (this.#sizesByCursor.get(cursor) ?? 0);
     this.#sizesByCursor.delete(cursor);
-    this.#sizesByCursor.set(cursor, cursor.positionCount);
+    this.#sizesByCursor.set(cursor, cursor.bytes);
+    if (this.#bytes <= this.#bytesMax) return;
+    // Evict in bulk, because finding the first key of a `Map` scans past all deleted keys.
     for (const [oldest, size] of this.#sizesByCursor) {
-      if (this.#positionCount <= this.#positionsMax || oldest === cursor) return;
+      if (this.#bytes <= 0.99 * this.#bytesMax || oldest === cursor) return;
       this.#sizesByCursor.delete(oldest);
       oldest.owningMap.delete(oldest.listingKey);
-      this.#positionCount -= size;
+      this.#bytes -= size;
     }
   }
 }

@@ -58,7 +58,7 @@ describe('listing and walking by offset', () => {
     const names = [...children(view, directory)];
     const patterns = ['/**', '/d/*', '/d/**/x', '/d/00001*', '/c', '/none/**'].map(glob);
     const walks = patterns.map((one) => [...walk(view, one)].map(({ path }) => path));
-    const cursors = new CursorCache(50);
+    const cursors = new CursorCache(5000);
     fc.assert(
       fc.property(
         fc.nat({ max: patterns.length }),
@@ -82,7 +82,7 @@ describe('listing and walking by offset', () => {
   test('does not mistake a file whose name equals a result kind for a result of that kind', () => {
     const driver = new Driver();
     driver.set('/range');
-    const cursors = new CursorCache(10);
+    const cursors = new CursorCache(1000);
     expect(childAt(driver.state, path('/'), 0, cursors)).toEqual({ kind: 'name', name: 'range' });
     expect(childAt(driver.state, path('/range'), 0, cursors)).toEqual({ kind: 'notDirectory' });
     expect(childAt(driver.state, path('/x'), 0, cursors)).toEqual({ kind: 'noEntry' });
@@ -99,7 +99,7 @@ describe('listing and walking by offset', () => {
     test(`takes constant steps per item through ${what} of 100,000 names`, () => {
       const count = 100_000;
       const { view, steps } = counted(buildTree(count));
-      const cursors = new CursorCache(10_000);
+      const cursors = new CursorCache(1_000_000);
       for (let offset = 0; offset < count; offset++) {
         if (!hasItemAt(view, offset, cursors)) expect.fail(`no item at offset ${offset}`);
       }
@@ -107,13 +107,13 @@ describe('listing and walking by offset', () => {
       expect(hasItemAt(view, count, cursors)).toBe(false);
       // Allow two steps per item: the previous position and the item itself.
       expect(steps()).toBeLessThan(2.1 * count);
-      expect(cursors.positionCount).toBeLessThanOrEqual(10_000);
+      expect(cursors.bytes).toBeLessThanOrEqual(1_000_000);
     });
 
     test(`takes constant steps per item through ${what} with interleaved readers and near cached positions`, () => {
       const count = 3000;
       const { view, steps } = counted(buildTree(count));
-      const cursors = new CursorCache(10_000);
+      const cursors = new CursorCache(1_000_000);
       const starts = [0, 1, 700, 1500, 2900];
       for (const start of starts) expect(hasItemAt(view, start, cursors)).toBe(true);
       const before = steps();
@@ -130,25 +130,25 @@ describe('listing and walking by offset', () => {
 
   test('bounds the total cached positions across many listings, including empty ones', () => {
     const view = buildTree(1000);
-    const cursors = new CursorCache(100);
+    const cursors = new CursorCache(10_000);
     for (let i = 0; i < 500; i++) {
       matchAt(view, glob(`/d/**${i}*`), 0, cursors);
       matchAt(view, glob(`/none/${i}*`), 0, cursors);
-      expect(cursors.positionCount).toBeLessThanOrEqual(100);
+      expect(cursors.bytes).toBeLessThanOrEqual(10_000);
     }
     for (let offset = 0; offset < 1000; offset++) matchAt(view, glob('/**'), offset, cursors);
-    expect(cursors.positionCount).toBeLessThanOrEqual(100);
+    expect(cursors.bytes).toBeLessThanOrEqual(10_000);
   });
 
   test('bounds the positions of one listing and stays correct after dropping checkpoints', () => {
     const view = buildTree(140_000);
-    const cursors = new CursorCache(1_000_000);
+    const cursors = new CursorCache(100_000_000);
     const names = [...children(view, directory)];
     expect(childAt(view, directory, 139_999, cursors)).toEqual({
       kind: 'name',
       name: names[139_999],
     });
-    expect(cursors.positionCount).toBeLessThan(4200);
+    expect(cursors.bytes).toBeLessThan(252_000);
     for (const offset of [0, 63, 64, 65, 131_072, 131_071, 139_000, 139_998]) {
       expect(childAt(view, directory, offset, cursors)).toEqual({
         kind: 'name',
@@ -160,7 +160,7 @@ describe('listing and walking by offset', () => {
   test('does not share cursors between views', () => {
     const driver = new Driver();
     for (const name of 'abc') driver.set(`/${name}`);
-    const [cursors, before] = [new CursorCache(100), driver.state];
+    const [cursors, before] = [new CursorCache(10_000), driver.state];
     expect(matchAt(before, glob('/*'), 1, cursors)?.path).toBe('/b');
     driver.delete('/a');
     expect(matchAt(driver.state, glob('/*'), 1, cursors)?.path).toBe('/c');

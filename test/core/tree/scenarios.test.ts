@@ -32,7 +32,7 @@ function described({ reply, events }: ApplyResult): string {
 describeScenarios(new URL('../../scenarios/tree/', import.meta.url), () => {
   const driver = new Driver();
   const views: View[] = [driver.state];
-  const cursors = new CursorCache(1000);
+  const cursors = new CursorCache(100_000);
   const done = (applied: ApplyResult): string => {
     views[applied.state.revision] = applied.state;
     return described(applied);

@@ -117,7 +117,7 @@ test('repeated reads of a revision return the same view, so cursors stay valid',
   };
   for (let i = 0; i < 100; i++) write(`/n/${i}`);
   for (let i = 0; i < 30; i++) write('/n/7');
-  const cursors = new CursorCache(1000);
+  const cursors = new CursorCache(100_000);
   for (let offset = 0; offset < 100; offset++) {
     const view = history.viewAt(120) as View;
     expect(view).toBe(history.viewAt(120));

@@ -120,7 +120,7 @@ export class Server {
   /** The listeners that accept clients. */
   readonly clientPorts = new Set<ClientPort>();
   /** Caches the positions of offset-based listings for all clients. */
-  readonly #cursors = new CursorCache(limits.cursorPositionsMax);
+  readonly #cursors: CursorCache;
 
   constructor(deps: ServerDeps) {
     this.#deps = deps;
@@ -129,6 +129,7 @@ export class Server {
     this.errors = new InternalErrors(deps);
     const budget = { ...unlimitedBudget.clients, ...deps.clientBudget };
     this.memory = new MemoryAccount({ ...deps, budget, errors: this.errors });
+    this.#cursors = new CursorCache(Math.min(limits.cursorBytesMax, budget.results));
     this.accountUsages = new AccountUsages({
       ...deps,
       // The writes of other clients need the same memory.

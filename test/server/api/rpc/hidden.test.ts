@@ -92,7 +92,7 @@ test('a scoped view contains exactly the matching files, for every query and sta
       );
       expect(seen.files.has(target), context).toBe(expected.state.files.has(target));
       const { kind, ...details } = stat(expected.state, target);
-      for (const cursors of [null, new CursorCache(10)]) {
+      for (const cursors of [null, new CursorCache(1000)]) {
         expect(finish(scanStat(seen, target, cursors)), `${target}: ${context}`).toMatchObject(
           kind === 'directory' ? { kind, ...details } : { kind },
         );
