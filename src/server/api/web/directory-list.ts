@@ -21,7 +21,7 @@ export class DirectoryList {
   readonly #firstRows: RowWindow;
   /** The names that changed since the last update, each with its latest revision. */
   readonly #changeRevisionByName = new Map<string, number>();
-  /** The revision of the latest change under each listed subdirectory. */
+  /** The revision of the latest change under each listed subdirectory, which outlasts a reload. */
   readonly #changeRevisionBySubdirectory = new Map<string, number>();
   /** The list needs a full read, because it is new or too many names changed. */
   #needsReload = true;
@@ -77,6 +77,8 @@ export class DirectoryList {
     this.#firstRows.trim();
     yield* this.#fillRows(view);
     this.#isUpdating = false;
+    for (const name of this.#changeRevisionBySubdirectory.keys())
+      if (this.#firstRows.get(name) === undefined) this.#changeRevisionBySubdirectory.delete(name);
     const changes = this.#firstRows.takeChanges(
       this.id,
       view.revision,
@@ -101,10 +103,7 @@ export class DirectoryList {
 
   *#refreshRow(view: View, name: string, revision: number): Scan<void> {
     this.#changeRevisionBySubdirectory.set(name, revision);
-    if (!(yield* this.#putRow(view, name))) {
-      this.#firstRows.remove(name);
-      this.#changeRevisionBySubdirectory.delete(name);
-    }
+    if (!(yield* this.#putRow(view, name))) this.#firstRows.remove(name);
   }
 
   /** Adds the names after the last row, until the rows are full. */
