@@ -28,7 +28,7 @@ const omittedTests = [
  */
 const isolatedTests = findTests(
   (source, file) =>
-    /\/(estimates|range-reader|put-calls)\.test\.ts$/.test(file) ||
+    /\/(estimates|range-reader|put-calls|ageing\/table|forgotten-views)\.test\.ts$/.test(file) ||
     source.includes('useFakeTimers'),
 );
 /** These start no processes or real clusters, and do not need the bundles. */

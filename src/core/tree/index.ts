@@ -160,6 +160,7 @@ export { defaultTreeLimits, emptyTree } from './state.ts';
 export { runSteps, type Steps } from './steps.ts';
 export { FileMap } from './storage/file-map.ts';
 export { isLargeValue, isResidentPath, largePartBytes } from './storage/large-values.ts';
+export type { PathMap } from './storage/path-map.ts';
 export { SlabAllocator } from './storage/slabs.ts';
 export type { CompactEvent, ValueLocation, ValueSource } from './storage/stored.ts';
 export {

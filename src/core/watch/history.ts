@@ -18,6 +18,7 @@ import {
   type File,
   StoredEvent,
   type TreeState,
+  type UnfilteredView,
   type View,
 } from '../tree/index.ts';
 import type { BusyGap, SourcedEvent } from './busy-gaps.ts';
@@ -315,7 +316,7 @@ export class History {
   }
 
   /** Returns the view at a revision. A revision below 1 is treated as 1. */
-  viewAt(revision: number): View | 'compacted' | 'future' {
+  viewAt(revision: number): (View & UnfilteredView) | 'compacted' | 'future' {
     const requested = Math.max(1, revision);
     if (requested > this.current.revision) return 'future';
     if (requested >= this.#currentStateFirstRevision && requested >= this.#oldestRevision)

@@ -51,6 +51,8 @@ export type Host = {
   readonly sustainedSyncMs: () => number;
   /** Returns the wall-clock time in Unix milliseconds. For display only. */
   readonly wallClockMs: () => number;
+  /** Returns the number of full garbage collections. The simulator omits it, to stay deterministic. */
+  readonly countCollections?: () => number;
   /** Returns the backup status, or `null` if this node does not write backups. */
   readonly backupStatus: () => BackupHealth | null;
   /** Returns the number of log lines that could not be written. */

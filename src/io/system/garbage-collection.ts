@@ -61,6 +61,20 @@ function observeCollections(): void {
   }).observe({ entryTypes: ['gc'] });
 }
 
+let fullCollectionCount = 0;
+let counter: PerformanceObserver | undefined;
+
+/** Returns the number of this thread's full collections since the first call. */
+export function countFullCollections(): number {
+  if (counter === undefined) {
+    counter = new PerformanceObserver((list) => {
+      fullCollectionCount += list.getEntries().filter(isFullCollection).length;
+    });
+    counter.observe({ entryTypes: ['gc'] });
+  }
+  return fullCollectionCount;
+}
+
 const isFullCollection = (entry: object): boolean =>
   (entry as { detail: { kind: number } }).detail.kind === constants.NODE_PERFORMANCE_GC_MAJOR;
 

@@ -24,7 +24,7 @@ export { systemClock } from './clock.ts';
 export { openDisk } from './disk.ts';
 export { systemErrorCode } from './failure.ts';
 export { createFreeSpaceReader, readDiskSize } from './free-space.ts';
-export { tuneGarbageCollection } from './garbage-collection.ts';
+export { countFullCollections, tuneGarbageCollection } from './garbage-collection.ts';
 export { fitHeapToHiddenLimit } from './hidden-limit.ts';
 export { readWhileUnlocked } from './lock.ts';
 export { LogOutput } from './log-output.ts';

@@ -2,7 +2,11 @@ import { resolve } from 'node:path';
 import { getAdvice, type ServerProgram } from '../../base/index.ts';
 import { Alarms } from '../../core/health/index.ts';
 import type { Clock, Host, Timer } from '../../io/interfaces/index.ts';
-import { createFreeSpaceReader, type ProcessLogger } from '../../io/system/index.ts';
+import {
+  countFullCollections,
+  createFreeSpaceReader,
+  type ProcessLogger,
+} from '../../io/system/index.ts';
 import type { BackupHealth } from '../../protocol/native/index.ts';
 import { measureDataDirectory } from './directory-sizes.ts';
 import { LogWriteTimes } from './timed-log.ts';
@@ -99,6 +103,7 @@ export class ProcessHost implements Host {
   readonly meanSyncMs = () => this.logWriteTimes.recentMeanMs();
   readonly sustainedSyncMs = () => this.logWriteTimes.sustainedWriteMs();
   readonly wallClockMs = () => Date.now();
+  readonly countCollections = countFullCollections;
   readonly backupStatus = () => this.backupHealth;
   readonly logLevel = () => this.#deps.logger.level;
   readonly setLogLevel: Host['setLogLevel'] = (level) => this.#deps.logger.setLevel(level);

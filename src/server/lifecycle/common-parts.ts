@@ -35,6 +35,7 @@ export const createNodeDeps = (
   ...loaded,
   ...createDiskSearches(store),
   ...(env.host && { wallMs: env.host.wallClockMs }),
+  countCollections: env.host?.countCollections,
 });
 
 /** Returns the searches of the data directory for copies of damaged values. */

@@ -29,6 +29,7 @@ import type { DigestExchange } from './integrity/digest-exchange.ts';
 import { digestEveryEntries } from './integrity/digest-exchange.ts';
 import type { LeaderLeases } from './leases/leases.ts';
 import { areEventsForUndo } from './options.ts';
+import type { ForgottenViews } from './reads/forgotten-views.ts';
 import type { EntryValues } from './values/entry-values.ts';
 import type { KeyGuard } from './writes/key-guard.ts';
 import type { Writes } from './writes/writes.ts';
@@ -39,6 +40,7 @@ export type ApplierDeps = CommonDeps & {
   readonly digestExchange: DigestExchange;
   readonly keyGuard: KeyGuard;
   readonly wallMs: (() => number) | null;
+  readonly forgottenViews: ForgottenViews | null;
   readonly snapshotWriter: { readonly rewrite: () => void };
   readonly values: Values;
   readonly entryValues: EntryValues;
@@ -55,6 +57,7 @@ export class Applier {
   readonly watchHub: WatchHub;
   readonly #runner: EntryRunner;
   #state: TreeState;
+  #isStateTracked = false;
   #membership: Membership;
   #membershipAt: Position;
   #applied: Position;
@@ -97,6 +100,8 @@ export class Applier {
   }
 
   get state(): TreeState {
+    if (!this.#isStateTracked) this.#deps.forgottenViews?.trackState(this.#state);
+    this.#isStateTracked = true;
     return this.#state;
   }
 
@@ -252,6 +257,7 @@ export class Applier {
   #setState(state: TreeState): void {
     const hasAuthChanged = getEtcdAuth(state) !== getEtcdAuth(this.#state);
     this.#state = state;
+    this.#isStateTracked = false;
     if (hasAuthChanged) for (const listener of this.authListeners) listener();
   }
 
@@ -262,7 +268,9 @@ export class Applier {
   }
 
   viewAt(revision: Revision): View | 'compacted' | 'future' {
-    return this.history.viewAt(revision);
+    const view = this.history.viewAt(revision);
+    if (view !== this.state && typeof view !== 'string') this.#deps.forgottenViews?.trackView(view);
+    return view;
   }
 
   pin(revision: Revision, step: PinStep): void {
@@ -272,6 +280,7 @@ export class Applier {
   /** Evicts history that is past its retention. Call once a second. */
   evictExpiredHistory(): void {
     this.history.sweep(Math.floor((this.#deps.wallMs?.() ?? 0) / 1000));
+    this.#deps.forgottenViews?.sweep(this.history.oldestRevision);
   }
 
   #evictViewsIfBacklogged(): void {

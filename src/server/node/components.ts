@@ -45,6 +45,7 @@ import { PeerLiveness } from './peers/liveness.ts';
 import { Outbox } from './peers/outbox.ts';
 import { Peers } from './peers/peers.ts';
 import { Feed } from './reads/feed.ts';
+import { ForgottenViews } from './reads/forgotten-views.ts';
 import { Reads } from './reads/reads.ts';
 import { RevisionWaiters } from './reads/revision-waiters.ts';
 import { StateAge } from './reads/state-age.ts';
@@ -121,6 +122,7 @@ export class Components implements CommonDeps {
   readonly peerCopies: PeerCopies;
   readonly valueMaintenance: ValueMaintenance = new ValueMaintenance(this);
   readonly wallMs: (() => number) | null;
+  readonly forgottenViews: ForgottenViews | null;
   readonly feed: Feed = new Feed(this);
   readonly snapshotReaders: SnapshotReaders = new SnapshotReaders(this);
   readonly diskSpace: DiskSpaceMonitor;
@@ -146,6 +148,9 @@ export class Components implements CommonDeps {
     this.clock = clock;
     this.logger = deps.logger;
     this.wallMs = deps.wallMs ?? null;
+    this.forgottenViews = deps.countCollections
+      ? new ForgottenViews(this, deps.countCollections)
+      : null;
     this.links = links;
     this.log = deps.log;
     this.snapshotStore = deps.snapshotStore;

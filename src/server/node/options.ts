@@ -117,6 +117,8 @@ export type NodeDeps = {
    * depends on it.
    */
   readonly wallMs?: () => number;
+  /** See `Host.countCollections`. */
+  readonly countCollections?: (() => number) | undefined;
   /** Omitted if this node was started without a backup. */
   readonly backupCopier?: LocalCopier;
   /** Searches the log and the data in `aside/`. Omitted on a node without a disk. */

@@ -51,6 +51,29 @@ describe('a persistent map', () => {
     );
   });
 
+  test('an old version is exact at any point of detaching, and retains only the paths that differ', () => {
+    const paths = [0, 1, 2, 3, 4].map(numbered);
+    const round = fc.tuple(step, fc.constantFrom(...paths), fc.nat({ max: 2 }));
+    fc.assert(
+      fc.property(fc.array(round, { maxLength: 60, size: 'max' }), (rounds) => {
+        const old = PathMap.empty<number>(() => 100_000)
+          .with(paths[0], 0)
+          .with(paths[1], 1);
+        let map = old;
+        for (const [i, [one, path, writes]] of rounds.entries()) {
+          map = run(map, new Map(), { ...one, path });
+          if (i % 3 === 0) old.detachFromUndoLog(writes);
+          expect(paths.map((at) => old.get(at) ?? null)).toEqual([0, 1, null, null, null]);
+        }
+        expect([...old.entries()].map(([, value]) => value)).toEqual([0, 1]);
+        for (const path of paths) map = map.without(path);
+        old.detachFromUndoLog(Number.POSITIVE_INFINITY);
+        expect([...old.scanReplacedValues()].sort()).toEqual([0, 1]);
+      }),
+      { numRuns: scale(1000) },
+    );
+  });
+
   test('can be written again after derived versions were discarded', () => {
     const [a, b, c] = [path('/a'), path('/b'), path('/c')];
     const map = PathMap.empty<number>().with(a, 1);

@@ -92,7 +92,8 @@ class LatestVersion<V> {
       values.delete(path);
       sortedPaths.delete(path);
     }
-    this.lastUndoChunk = this.lastUndoChunk.recordWrite(path, old, this.estimateRetainedBytes(old));
+    const bytes = this.estimateRetainedBytes(old);
+    this.lastUndoChunk = this.lastUndoChunk.recordWrite(path, old, bytes, value === undefined);
     this.writeCount++;
   }
 
@@ -123,17 +124,20 @@ class VersionDifferences<V> {
 
   /**
    * Records the next write from the undo log. Only the first write to a path holds the old
-   * version's value.
+   * version's value. A path that was created and deleted since leaves no trace.
    */
-  recordWrite(path: Path, was: V | undefined, latest: LatestVersion<V>): void {
+  recordWrite(path: Path, was: V | undefined, isDeletion: boolean, latest: LatestVersion<V>): void {
     this.writeCount++;
     if (!this.oldValues.has(path)) {
       this.oldValues.set(path, was);
       this.bytes += differenceBytes + path.length;
       if (was !== undefined) this.bytes += oldValueBytes + latest.estimateRetainedBytes(was);
     }
-    if (latest.unpackedValues.has(path) || this.oldValues.get(path) === undefined) return;
-    this.deletedPaths.add(path);
+    if (!isDeletion) return;
+    if (this.oldValues.get(path) === undefined) {
+      this.oldValues.delete(path);
+      this.bytes -= differenceBytes + path.length;
+    } else if (!latest.unpackedValues.has(path)) this.deletedPaths.add(path);
   }
 }
 
@@ -148,6 +152,8 @@ class VersionDifferences<V> {
  */
 export class PathMap<V> {
   readonly size: number;
+  /** The revision at which a node first handed this version out, or -1. See `ForgottenViews`. */
+  trackedAtRevision = -1;
   readonly #latest: LatestVersion<V>;
   /** The total number of writes when this version was the latest. */
   #writeCountAtVersion: number;
@@ -473,12 +479,13 @@ export class PathMap<V> {
     differences.advanceCount++;
     this.#latest.advanceCount++;
     for (let left = writesMax; ; ) {
-      const { paths, previousValues, next } = this.#undoChunk;
+      const { deletionFlags, paths, previousValues, next } = this.#undoChunk;
       for (; this.#undoOffset < paths.length; this.#undoOffset++) {
         if (left-- === 0) return differences;
         differences.recordWrite(
           paths[this.#undoOffset] as Path,
           previousValues[this.#undoOffset],
+          deletionFlags?.[this.#undoOffset] === true,
           this.#latest,
         );
       }

@@ -23,9 +23,15 @@ export class UndoChunk<V> {
   next: UndoChunk<V> | null = null;
   replacedValueBytes = 0;
   #originalValues: Map<Path, V | undefined> | null = null;
+  /** True at the offset of each write that deleted its path. */
+  deletionFlags: (true | undefined)[] | null = null;
 
   /** Records a write and returns the chunk for the next one. */
-  recordWrite(path: Path, was: V | undefined, bytes: number): UndoChunk<V> {
+  recordWrite(path: Path, was: V | undefined, bytes: number, isDeletion: boolean): UndoChunk<V> {
+    if (isDeletion) {
+      this.deletionFlags ??= [];
+      this.deletionFlags[this.paths.length] = true;
+    }
     this.paths.push(path);
     this.previousValues.push(was);
     this.replacedValueBytes += bytes;
@@ -38,6 +44,7 @@ export class UndoChunk<V> {
   truncate(length: number, replacedValueBytes: number): void {
     this.paths.length = length;
     this.previousValues.length = length;
+    this.deletionFlags?.splice(length);
     this.replacedValueBytes = replacedValueBytes;
     this.next = null;
     this.#originalValues = null;
