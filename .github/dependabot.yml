@@ -3,7 +3,7 @@ version: 2
 # The cooldown leaves time for a compromised release to be withdrawn. It does not delay security updates.
 updates:
   - package-ecosystem: npm
-    directories: [/, /test/package/runtimes]
+    directories: [/, /test/package/frameworks, /test/package/runtimes]
     schedule:
       interval: weekly
     cooldown:
