@@ -37,7 +37,7 @@ function describeCopies(programs: readonly ConfigProgram[]): string[] {
     // Since 0.9.0, the library starts an id with the pid and the start time of its process.
     const process = /^\d+\.\w+\./.exec(program.id)?.[0];
     if (process === undefined) continue;
-    const key = `${process} ${program.address} ${program.path}`;
+    const key = `${process} ${program.address} ${program.path} ${program.name}`;
     if (copiesByKey.get(key)?.push(program) === undefined) copiesByKey.set(key, [program]);
   }
   return [...copiesByKey]
