@@ -9,7 +9,7 @@ let server: FakeServer;
 beforeEach(async () => {
   cluster = new FakeCluster();
   server = await serve(cluster);
-  cluster.set('/service/web/a', '{"address":"10.0.0.1:80"}');
+  cluster.set('/service/web/a', '{"address":"10.0.0.1:80","static":true,"tags":["blue"]}');
 });
 
 async function run(line: string) {
@@ -25,7 +25,7 @@ it('adds, changes, lists and removes routes', async () => {
   });
   const { errors, output } = await run('--tag blue shop.example/api/ api');
   expect(output).toBe('shop.example/api/  api (blue)\n');
-  expect(errors).toContain('no instance of "api" is registered yet');
+  expect(errors).toContain('has no usable instance: no instance is registered');
   expect((await run('shop.example web2')).output).toBe('shop.example/  web2, was web\n');
   await run('- web');
   await run('bücher.example/é web');
@@ -85,4 +85,23 @@ it('sets options and wildcard hosts', async () => {
 `);
   expect((await run('--strip shop.example web')).errors).toContain('needs a path prefix');
   expect((await run('a.*.example web')).errors).toContain('must be the first label');
+});
+
+it('counts the usable instances, in a column only on a terminal', async () => {
+  await run('--tag blue shop.example web');
+  expect(JSON.parse((await run('--json')).output).usable).toBe(1);
+  const terminal = new FakeTerminal('', { DOOZER_URI: `doozer:?ca=${server.address}` });
+  await doozer(['route'], Object.assign(terminal, { isOutputTty: true }));
+  expect(terminal.output).toMatch(/TAG +USABLE\n.* blue +1\n$/);
+});
+
+it.each([
+  ['a.weight', '0', 'a has a weight of 0'],
+  ['a', '{"address":"10.0.0.1:80","static":true,"state":"failing"}', 'a is failing'],
+  ['a', '{"address":"10.0.0.1:80","static":true,"portTaken":true}', 'has the port of a'],
+  ['a', '{', 'a is ignored: it is not valid JSON'],
+])('warns if /service/web/%s is %s', async (file, body, reason) => {
+  cluster.set(`/service/web/${file}`, body);
+  for (const line of ['shop.example web', ''])
+    expect(await run(line)).toMatchObject({ status: 0, errors: expect.stringContaining(reason) });
 });

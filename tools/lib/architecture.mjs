@@ -63,7 +63,7 @@ export const modules = {
   'agent/run-state':        { kind: 'pure',   may: ['base'], npm: [] },
   'agent/run-loop':         { kind: 'ported', may: ['base', 'agent/run-state'], npm: [] },
   'agent/registration':     { kind: 'system', may: ['base', 'core/services', 'agent/run-state', 'agent/run-loop', 'io/async', 'io/system', 'io/tls', 'client', 'client/discovery', 'client/connect'], npm: [] },
-  'agent/supervisor':       { kind: 'system', may: ['base', 'io/interfaces', 'io/async', 'io/directories', 'agent/run-state', 'agent/run-loop'], npm: [] },
+  'agent/supervisor':       { kind: 'system', may: ['base', 'core/services', 'io/interfaces', 'io/async', 'io/directories', 'agent/run-state', 'agent/run-loop'], npm: [] },
   'agent/gateway/dns-wire': { kind: 'pure',   may: ['base'], npm: [] },
   'agent/gateway':          { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/catalog', 'core/health', 'io/interfaces', 'io/catalog', 'io/async', 'io/directories', 'io/system', 'io/tls', 'client', 'client/connect', 'agent/registration', 'agent/gateway/dns-wire'], npm: ['prom-client'] },
   cli:                      { kind: 'system', may: ['base', 'core/paths', 'core/services', 'core/locks', 'core/health', 'core/secrets', 'core/documents', 'core/tree', 'core/roster', 'core/undo', 'protocol', 'io/interfaces', 'io/directories', 'io/system', 'io/tls', 'io/x509', 'io/object-store', 'client', 'client/discovery', 'client/connect', 'server/backup', 'server/daemon', 'agent/run-state', 'agent/run-loop', 'agent/registration', 'agent/supervisor', 'agent/gateway'], npm: ['chrono-node', 'commander', 'diff', 'dotenv', 'jsonc-parser', 'properties-file', 'toml-eslint-parser', 'yaml', 'pino', 'koffi'] },

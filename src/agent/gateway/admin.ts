@@ -8,12 +8,18 @@ import { getBoundAddress, listenOn, sendText, systemClock } from '../../io/syste
 import { hopName } from './proxy/head.ts';
 import type { GatewayTable } from './table.ts';
 
+/** A load balancer checks at least twice in this time. */
+const pollWindowMs = 60_000;
+
 /** The admin port, which serves health checks, metrics, the service table and the catalog. */
 export class AdminPort {
   readonly #server: Server;
   readonly #table: GatewayTable;
   readonly #registry: Registry;
   readonly #catalog: CatalogServer;
+  /** The times of the last two successful responses to `/readyz`. */
+  #readyAtMs: readonly number[] = [];
+  #isStopping = false;
 
   constructor(table: GatewayTable, registry: Registry, errors: InternalErrors) {
     this.#table = table;
@@ -44,6 +50,15 @@ export class AdminPort {
     return getBoundAddress(this.#server);
   }
 
+  /** True if `/readyz` is checked repeatedly, unlike by a script that waits for the start. */
+  get isReadinessPolled(): boolean {
+    return this.#readyAtMs.filter((atMs) => performance.now() - atMs < pollWindowMs).length > 1;
+  }
+
+  failReadiness(): void {
+    this.#isStopping = true;
+  }
+
   close(): void {
     this.#server.close();
     this.#server.closeAllConnections();
@@ -72,9 +87,7 @@ export class AdminPort {
       case '/livez':
         return sendText(response, 200, 'live\n');
       case '/readyz':
-        return this.#table.isLoaded
-          ? sendText(response, 200, 'ready\n')
-          : sendText(response, 503, 'no table yet\n');
+        return this.#sendReadiness(response);
       case '/metrics':
         return sendText(response, 200, await this.#registry.metrics(), this.#registry.contentType);
       case '/services':
@@ -84,6 +97,13 @@ export class AdminPort {
       default:
         return sendText(response, 404, 'Not found. Try /services, /metrics, /livez or /readyz.\n');
     }
+  }
+
+  #sendReadiness(response: ServerResponse): void {
+    if (this.#isStopping) return sendText(response, 503, 'stopping\n');
+    if (!this.#table.isLoaded) return sendText(response, 503, 'no table yet\n');
+    this.#readyAtMs = [...this.#readyAtMs.slice(-1), performance.now()];
+    sendText(response, 200, 'ready\n');
   }
 
   async #sendCatalog(

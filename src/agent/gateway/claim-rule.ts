@@ -21,9 +21,11 @@ export type Claim = {
   contestedAtClusterMs: number | null;
   /** `null` while its file exists. Between the two times, the instance is *held*. */
   gone: { readonly graceEndMs: number; readonly holdEndMs: number } | null;
-  /** True if it is gone, and requests would find no registered instance. */
+  /** When its port last refused a connection since it was written as passing, or `null`. */
+  refusedAtClusterMs: number | null;
+  /** True if it is gone, and its service or a route's tag has no registered instance. */
   isNeeded: boolean;
-  /** Consecutive failed probes. A refusal counts as `missedProbesMax`. */
+  /** Consecutive failed probes. */
   missedProbeCount: number;
   /** The previous result of `findObjection`. */
   objection: Objection | null;
@@ -82,9 +84,17 @@ export function findObjection(
   );
   if (rival !== undefined) return { kind: 'displaced', by: rival.service };
   if (isStale && missedProbeCount > 0) return { kind: 'unreachable' };
+  if (gone !== null && hasProgramEnded(claim)) return { kind: 'unreachable' };
   if (gone === null || !isHeld(claim, nowMs)) return null;
   if (missedProbeCount >= missedProbesMax) return { kind: 'unreachable' };
   return claim.isNeeded && nowMs < gone.holdEndMs ? null : { kind: 'expired' };
+}
+
+/** Returns true if the port may have refused a connection since the lease was last renewed. */
+function hasProgramEnded(claim: Claim): boolean {
+  const { doubtedAtClusterMs, refusedAtClusterMs } = claim;
+  if (doubtedAtClusterMs === null || refusedAtClusterMs === null) return false;
+  return refusedAtClusterMs >= doubtedAtClusterMs - detectionMs(claim);
 }
 
 /** A lost address alone is no objection, because a floating IP moves between the machines of one service. */

@@ -1,11 +1,5 @@
 import { limits } from '../../base/index.ts';
-import {
-  excludesAddress,
-  type Instance,
-  instanceFile,
-  listedState,
-  type ServiceTable,
-} from '../../core/services/index.ts';
+import type { Instance, ServiceTable } from '../../core/services/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import {
   type Claim,
@@ -22,6 +16,7 @@ type ClaimsDeps = {
   readonly table: ServiceTable;
   readonly logger: Logger;
   readonly getContext: () => ClaimContext;
+  readonly isRouted: (service: string, tag: string) => boolean;
 };
 
 export const noHold = Number.NEGATIVE_INFINITY;
@@ -77,7 +72,7 @@ export class AddressClaims {
       this.#endHold(claim, 'it is registered again');
     } else if (claim.gone === null) {
       // A cluster that records no authors gives no time for a write, and its deletions all look alike.
-      const mayHold = !instance.isStatic && file.atMs !== null;
+      const mayHold = !instance.isStatic && file.atMs !== null && instance.state === 'passing';
       claim.gone = { graceEndMs: fallbackEndMs, holdEndMs: mayHold ? holdEndMs : noHold };
       table.setFallbackEnd(service, id, Math.max(fallbackEndMs, claim.gone.holdEndMs));
       claim.isNeeded = true;
@@ -92,12 +87,19 @@ export class AddressClaims {
     this.#decide(neighbours.includes(claim) ? neighbours : [claim], context);
   }
 
+  /** Records that the address has refused a connection. The next `review` applies that. */
+  recordRefusal(address: string): void {
+    const { clusterMs } = this.#deps.getContext();
+    for (const claim of this.#claimsByAddress.get(address) ?? [])
+      claim.refusedAtClusterMs = clusterMs;
+  }
+
   /** Returns the addresses whose use depends on a probe. */
   listAddressesToProbe(includesAll: boolean): ReadonlySet<string> {
     const claims = includesAll
       ? [...this.all]
       : [...this.#unsettled].filter(
-          ({ gone, isNeeded }) => isNeeded && gone !== null && gone.holdEndMs > gone.graceEndMs,
+          ({ gone }) => gone !== null && gone.holdEndMs > gone.graceEndMs,
         );
     return new Set(claims.map(({ instance }) => instance.address));
   }
@@ -117,36 +119,25 @@ export class AddressClaims {
       // Another program may be the next to open a port, so a gone instance gets no second chance.
       const isGivenUp = claim.gone !== null && claim.missedProbeCount >= missedProbesMax;
       if (probe === 'open' && !isGivenUp) claim.missedProbeCount = 0;
-      else if (probe !== undefined)
-        claim.missedProbeCount += probe === 'silent' ? 1 : missedProbesMax;
+      else if (probe !== undefined) claim.missedProbeCount++;
+      if (probe === 'closed') claim.refusedAtClusterMs = context.clusterMs;
       claim.isNeeded = neededIds.get(claim.service)?.has(claim.id) === true;
     }
     return this.#decide(claims, context);
   }
 
-  /**
-   * Returns the gone instances that some route or name would use. Asking the table for each tag would
-   * take quadratic time if every instance has its own.
-   */
+  /** Returns the gone instances that no registered one replaces, even one that is restarting. */
   #findNeededIds(service: string, nowMs: number): ReadonlySet<string> {
-    const { table } = this.#deps;
-    const all = [...table.eachInstance(service, nowMs)];
-    const excluded = new Set(
-      all
-        .filter((one) => excludesAddress(listedState(one)))
-        .map(({ instance }) => instance?.address),
+    const { isRouted, table } = this.#deps;
+    const all = [...table.eachInstance(service, nowMs)].filter(
+      ({ instance, trouble, weight }) => weight > 0 && trouble === null && !instance?.portTaken,
     );
-    const goneIds = new Set(all.filter(({ isGone }) => isGone).map(({ id }) => id));
-    const registered = (table.usableEndpoints(service, nowMs, null) ?? []).filter(
-      ({ id }) => !goneIds.has(id),
-    );
-    const servedTags = new Set(registered.flatMap(({ tags }) => tags));
+    const registered = all.filter(({ isGone }) => !isGone);
+    const servedTags = new Set(registered.flatMap(({ instance }) => instance?.tags ?? []));
+    const isUnserved = (tag: string): boolean => !servedTags.has(tag) && isRouted(service, tag);
     const needed = all.filter(
-      ({ instance, isGone, weight }) =>
-        isGone &&
-        weight > 0 &&
-        !excluded.has(instance?.address) &&
-        (registered.length === 0 || instance?.tags.some((tag) => !servedTags.has(tag))),
+      ({ instance, isGone }) =>
+        isGone && (registered.length === 0 || instance?.tags.some(isUnserved)),
     );
     return new Set(needed.map(({ id }) => id));
   }
@@ -163,7 +154,8 @@ export class AddressClaims {
       const reason = objection && describeObjection(objection);
       if (objection?.kind !== claim.objection?.kind) {
         hasChanged = true;
-        if (objection?.kind === 'displaced')
+        // A process that serves two names restarts with one of them passing before the other.
+        if (objection?.kind === 'displaced' && claim.doubtedAtClusterMs === null)
           logger.error({ ...toLogFields(claim), reason }, 'the instance gets no requests');
       }
       claim.objection = objection;
@@ -176,7 +168,7 @@ export class AddressClaims {
         const seconds = Math.round(((gone?.holdEndMs ?? 0) - context.nowMs) / 1000);
         logger.error(
           { ...toLogFields(claim), secondsMax: seconds },
-          `the service has lost its last registration, so the gateway uses this instance while it accepts connections; check its registrar, or take the instance out, even after it registers again and until you delete that file: echo 0 | doozer set ${instanceFile(service, id)}.weight -1`,
+          'the service has lost its last registration, so the gateway uses this instance while it accepts connections; check its registrar, or stop the program at this address',
         );
       } else if (gone === null && objection === null) this.#unsettled.delete(claim);
     }
@@ -189,7 +181,13 @@ export class AddressClaims {
 
   #startClaim({ clusterMs }: ClaimContext) {
     const order = this.#nextOrder++;
-    return { claimedAtClusterMs: clusterMs, order, contestedAtClusterMs: null, objection: null };
+    return {
+      claimedAtClusterMs: clusterMs,
+      order,
+      contestedAtClusterMs: null,
+      refusedAtClusterMs: null,
+      objection: null,
+    };
   }
 
   #add(service: string, id: string, instance: Instance, context: ClaimContext): Claim {

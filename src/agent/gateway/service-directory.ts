@@ -1,6 +1,6 @@
-import type { Endpoint, Route } from '../../core/services/index.ts';
+import type { Endpoint, ListedInstance, Route } from '../../core/services/index.ts';
 
-/** A read-only view of the services and routes that a gateway knows. */
+/** A view of the services and routes that a gateway knows. */
 export type ServiceDirectory = {
   /** False until a table has been loaded from the cluster or from disk. */
   readonly isLoaded: boolean;
@@ -14,6 +14,12 @@ export type ServiceDirectory = {
    * instances that have it.
    */
   readonly usableEndpoints: (service: string, tag: string | null) => readonly Endpoint[] | null;
+  /** Returns the service's instances in any state. */
+  readonly instances: (service: string) => readonly ListedInstance[];
+  /** Returns true if a configured route has exactly this service and tag. */
+  readonly isRouted: (service: string, tag: string | null) => boolean;
+  /** Reports a refused connection, which suggests that the program at the address has ended. */
+  readonly reportRefusal: (address: string) => void;
   /** Returns the IP:PORT of an instance in any state, or `null` if the instance does not exist. */
   readonly instanceAddress: (service: string, instance: string) => string | null;
   /**

@@ -1,4 +1,5 @@
-import { ClusterError, InternalErrors } from '../../base/index.ts';
+import { ClusterError, InternalErrors, limits } from '../../base/index.ts';
+import { pause } from '../../io/async/index.ts';
 import type { Logger } from '../../io/interfaces/index.ts';
 import { listReachableAddresses, pinoLogger, systemClock } from '../../io/system/index.ts';
 import type { ClusterOptions } from '../registration/index.ts';
@@ -45,6 +46,8 @@ export type GatewayOptions = {
   readonly adminAddress: string;
   /** Use a free port on the same host if `admin` is in use. */
   readonly allowsAdminPortFallback?: boolean;
+  /** How long a stop fails `/readyz` first. Default: `limits.proxyUnreadyMs` if that is polled. */
+  readonly drainMs?: number | null;
   /** The DOMAIN in NAME.service.DOMAIN, in lower case. */
   readonly domain: string;
   readonly logFormat: 'json' | 'pretty';
@@ -57,8 +60,8 @@ export type Gateway = {
   readonly boundAddresses: readonly string[];
   /** Reloads the certificate files immediately, and reopens the access log. */
   readonly reloadCertificatesAndLog: () => void;
-  /** Resolves when everything is closed. */
-  readonly stop: () => Promise<void>;
+  /** Resolves when everything is closed. `hurry` ends the time of `drainMs`. */
+  readonly stop: (hurry?: AbortSignal) => Promise<void>;
 };
 
 /** @throws ERR_ADDRESS_IN_USE or ERR_BAD_ARGUMENT if an address cannot be used. */
@@ -133,7 +136,13 @@ export async function startGateway(options: GatewayOptions): Promise<Gateway> {
       certificates?.reload();
       accessLog?.reopen();
     },
-    stop: async () => {
+    stop: async (hurry = stopped.signal) => {
+      admin.failReadiness();
+      const ms = options.drainMs ?? (admin.isReadinessPolled ? limits.proxyUnreadyMs : 0);
+      if (ms > 0) {
+        logger.info({ ms }, 'failing /readyz before the ports close');
+        await pause(clock, ms, hurry);
+      }
       await stop();
       await following;
       logger.info({}, 'gateway stopped');

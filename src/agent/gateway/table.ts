@@ -55,11 +55,13 @@ export class GatewayTable implements ServiceDirectory {
   #services: ServiceTable;
   #claims: AddressClaims;
   readonly #inherited = new InheritedFiles();
-  /** True if the services in the table come from a cluster with another name than the current one. */
-  #isFromOtherCluster = false;
+  /** True if the table has followed another cluster or epoch before. */
+  #hasSwitched = false;
   /** A clock that runs only while the cluster confirms the table. */
   #clusterMs = 0;
   readonly #routeFileByHost = new Map<string, HostFile>();
+  /** The tags of the routes to each service, or `null` if they must be collected again. */
+  #routeTagsByService: Map<string, Set<string | null>> | null = null;
   readonly #listeners = new Set<() => void>();
   readonly #lossListenersByService = new Map<string, Set<(address: string) => void>>();
   /** The sections that the current cluster has not sent yet. */
@@ -88,7 +90,8 @@ export class GatewayTable implements ServiceDirectory {
       clusterMs: this.#clusterMs,
       isStale: this.#isProbed,
     });
-    return [table, new AddressClaims({ table, logger, getContext })];
+    const isRouted = (service: string, tag: string): boolean => this.isRouted(service, tag);
+    return [table, new AddressClaims({ table, logger, getContext, isRouted })];
   }
 
   get isLoaded(): boolean {
@@ -145,6 +148,15 @@ export class GatewayTable implements ServiceDirectory {
     return others === undefined ? null : matchRoute(others.routes, path);
   }
 
+  isRouted(service: string, tag: string | null): boolean {
+    this.#routeTagsByService ??= collectRouteTags(this.#routeFileByHost.values());
+    return this.#routeTagsByService.get(service)?.has(tag) === true;
+  }
+
+  reportRefusal(address: string): void {
+    this.#claims.recordRefusal(address);
+  }
+
   onChange(call: () => void): () => void {
     this.#listeners.add(call);
     return () => this.#listeners.delete(call);
@@ -185,8 +197,10 @@ export class GatewayTable implements ServiceDirectory {
     this.#confirmedAtMs = confirmedAt;
     for (const file of [...services, ...lapsing]) this.#services.set(file);
     for (const { path } of lapsing) this.#services.delete(path, confirmedAt);
+    // No probe has checked the held ports since, so a hold survives only a quick restart.
+    const holdMsMax = atMs - confirmedAtMs > limits.tableRewriteMs ? noHold : limits.serviceHoldMs;
     for (const { path } of sortByTime([...services, ...lapsing]))
-      this.#observe(path, confirmedAt + (holdMsByPath[path] ?? noHold));
+      this.#observe(path, confirmedAt + Math.min(holdMsByPath[path] ?? noHold, holdMsMax));
     for (const file of routes) this.#setHostRoutes(file);
     const inherited = new Set(saved.inherited);
     this.#inherited.add([...services, ...routes].filter(({ path }) => inherited.has(path)));
@@ -256,7 +270,7 @@ export class GatewayTable implements ServiceDirectory {
         { cluster: name, id, epoch },
         'switching the table to another cluster',
       );
-      this.#isFromOtherCluster ||= before.name !== name;
+      this.#hasSwitched = true;
       const statics = listStaticFiles(this.#services, this.#claims);
       this.#inherited.switchCluster(before, cluster, [...statics, ...this.#listRouteFiles()]);
     }
@@ -289,13 +303,11 @@ export class GatewayTable implements ServiceDirectory {
     // deleted ones.
     if (this.isStale) [this.#services, this.#claims] = this.#createEmpty();
     const files = this.#inherited.complete(listed, '/service/');
-    const seenAtMs = this.#isFromOtherCluster ? null : this.#confirmedAtMs;
-    const holdEndMs = seenAtMs === null ? noHold : seenAtMs + limits.serviceHoldMs;
-    this.#isFromOtherCluster = false;
-    this.#services.replace(files, nowMs);
+    // An instance that left while the gateway was down may have left long ago, and on purpose.
+    const hasGrace = this.#isLoaded || this.#hasSwitched;
+    this.#services.replace(files, hasGrace ? nowMs : Number.NEGATIVE_INFINITY);
     for (const { path } of sortByTime(files)) this.#observe(path);
-    for (const { id, service } of [...this.#claims.all])
-      this.#claims.observe(service, id, holdEndMs);
+    for (const { id, service } of [...this.#claims.all]) this.#claims.observe(service, id);
   }
 
   #observe(file: string, holdEndMs = noHold): void {
@@ -309,6 +321,7 @@ export class GatewayTable implements ServiceDirectory {
   }
 
   applyRoutes(change: ListingOrEvent): void {
+    this.#routeTagsByService = null;
     if (change.kind === 'all') {
       this.#routeFileByHost.clear();
       for (const file of this.#inherited.complete(change.files.map(toRouteFile), '/route/'))
@@ -404,6 +417,15 @@ export class GatewayTable implements ServiceDirectory {
     // default routes.
     if (!isTooMany) this.#routeFileByHost.set(host, { file, routes: isValid ? read : new Map() });
   }
+}
+
+function collectRouteTags(hosts: Iterable<HostFile>): Map<string, Set<string | null>> {
+  const tags = new Map<string, Set<string | null>>();
+  for (const { routes } of hosts) {
+    for (const { service, tag } of routes.values())
+      tags.set(service, (tags.get(service) ?? new Set()).add(tag));
+  }
+  return tags;
 }
 
 const sortByTime = (files: readonly ServiceFile[]): readonly ServiceFile[] =>

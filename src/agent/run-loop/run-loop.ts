@@ -25,6 +25,8 @@ export type ProgramControl = {
   /** Takes over the program that a predecessor started. */
   readonly adopt: () => void;
   readonly watch: (signal: AbortSignal, report: (event: ProgramEvent) => void) => void;
+  /** Resolves when no gateway has a request in flight, or `signal` aborts. */
+  readonly awaitRequests: (signal: AbortSignal) => Promise<void>;
   /** Resolves when no process is left. */
   readonly stop: (graceMs: number, death: ProgramExit | null) => Promise<void>;
   /** Ends the grace period of the current `stop`. */
@@ -153,6 +155,11 @@ export class RunLoop {
           this.dispatch(event.kind === 'died' ? { ...event, random: this.#deps.random() } : event);
         });
       }
+      case 'awaitRequests':
+        return this.#run('phase', async (signal) => {
+          await program.awaitRequests(signal);
+          return { kind: 'drained' };
+        });
       case 'awaitVariables':
         return this.#run('phase', async (signal) =>
           (await program.awaitVariables(action.delayMs, signal))

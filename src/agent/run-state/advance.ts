@@ -22,6 +22,8 @@ type PhaseOf<Kind extends Phase['kind']> = Extract<Phase, { readonly kind: Kind 
 
 /** The run is reported as standby only after waiting this long for the lock. */
 const announceStandbyMs = 1000;
+/** The time for clients to learn that the program is draining. */
+const announceDrainMs = 1000;
 /** A machine that cannot load holds the lock at least this long, so that turns cost little. */
 const turnMsMin = 5000;
 
@@ -41,10 +43,7 @@ export function advance(run: Draft): void {
     case 'running':
       return advanceRunning(run, phase);
     case 'draining':
-      if (nowMs >= phase.untilMs || run.isExpedited || !holds(run, 'stop')) {
-        stop(run, phase.goal, config.stopGraceMs);
-      }
-      return;
+      return advanceDraining(run, phase);
     case 'stopping':
       if (phase.isKilling || (holds(run, 'kill') && !run.isExpedited)) return;
       run.actions.push({ kind: 'killProgram' });
@@ -174,6 +173,24 @@ function advanceRunning(run: Draft, { healthySinceMs }: PhaseOf<'running'>): voi
   if (tenure !== null && tenure.unhealthySinceMs !== null)
     run.tenure = { ...tenure, unhealthySinceMs: null };
 }
+
+function advanceDraining(run: Draft, phase: PhaseOf<'draining'>): void {
+  const { drainMs, name, stopGraceMs, stopMs } = run.config;
+  if (run.isExpedited || !holds(run, 'stop')) return stop(run, phase.goal, stopGraceMs);
+  const elapsedMs = run.nowMs - phase.sinceMs;
+  if (elapsedMs < announceDrainMs) return;
+  if (elapsedMs >= Math.min(drainMs, getDrainMsMax(run.stop?.stopMs ?? stopMs, stopGraceMs))) {
+    if (phase.isAnnounced)
+      log(run, `${name} stops with requests in flight; a longer --drain gives them more time`);
+    return stop(run, phase.goal, stopGraceMs);
+  }
+  if (phase.isAnnounced) return;
+  run.phase = { ...phase, isAnnounced: true };
+  run.actions.push({ kind: 'awaitRequests' });
+}
+
+/** The other half of the time is left for the final save or the next start. */
+export const getDrainMsMax = (stopMs: number, graceMs: number): number => (stopMs - graceMs) / 2;
 
 function advanceSaving(run: Draft, phase: PhaseOf<'saving'>): void {
   const { config, nowMs, saves, stop: request } = run;

@@ -3,6 +3,8 @@
 //
 // Nothing starts without the lock, or before the data has been checked against the record of the
 // last run. After a start, the lock is given up voluntarily only through the final save (ADR 45).
+
+export { getDrainMsMax } from './advance.ts';
 export type { Choice, OperatorAnswers, Question } from './choices.ts';
 export { ChoiceNeeded, choiceNames, StoreEmpty } from './choices.ts';
 export type { SaveNumber } from './holder-saves.ts';

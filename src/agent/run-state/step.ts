@@ -112,6 +112,9 @@ function apply(run: Draft, event: RunEvent): void {
       return;
     case 'died':
       return onDied(run, event);
+    case 'drained':
+      if (phase.kind === 'draining') stop(run, phase.goal, config.stopGraceMs);
+      return;
     case 'terminated':
       if (phase.kind === 'stopping') pursue(run, phase.goal);
       return;

@@ -3,8 +3,6 @@ import { backoffMs, limits } from '../../base/index.ts';
 import { cancelSave, markEnd, updateSaves } from './saves.ts';
 import type { Departure, Draft, Goal, ProgramExit } from './types.ts';
 
-/** The delay between reporting `draining` and sending the stop signal. */
-const drainMs = 1000;
 /** How long a machine that leaves waits for the cluster to record that. */
 export const leaveMs = 3000;
 
@@ -65,7 +63,7 @@ export function drain(run: Draft, goal: Goal): void {
   markUnhealthy(run);
   run.actions.push({ kind: 'cancel', lane: 'phase' });
   run.instance = { state: 'draining', reason: '' };
-  run.phase = { kind: 'draining', goal, untilMs: run.nowMs + drainMs };
+  run.phase = { kind: 'draining', goal, sinceMs: run.nowMs, isAnnounced: false };
 }
 
 export function stop(

@@ -15,6 +15,8 @@ export type RunConfig = {
    */
   readonly data: 'none' | 'fenced' | 'unfenced';
   readonly hasVariables: boolean;
+  /** The longest wait for requests in flight before the stop signal. */
+  readonly drainMs: number;
   /** The time between the stop signal and SIGKILL. */
   readonly stopGraceMs: number;
   /** How long a stop may take, including the final save. */
@@ -81,7 +83,13 @@ export type Phase =
     }
   | { readonly kind: 'starting' }
   | { readonly kind: 'running'; readonly healthySinceMs: number | null }
-  | { readonly kind: 'draining'; readonly goal: Goal; readonly untilMs: number }
+  | {
+      readonly kind: 'draining';
+      readonly goal: Goal;
+      readonly sinceMs: number;
+      /** True once the clients have had time to learn of the stop. */
+      readonly isAnnounced: boolean;
+    }
   | { readonly kind: 'stopping'; readonly goal: Goal; readonly isKilling: boolean }
   /** `untilMs` is `null` if only new variables can help. */
   | { readonly kind: 'backingOff'; readonly untilMs: number | null }
@@ -227,6 +235,7 @@ export type RunEvent =
       /** A random number from 0 to 1. */
       readonly random: number;
     }
+  | { readonly kind: 'drained' }
   | { readonly kind: 'terminated' }
   /** The final save has nothing to add, and the record says so. */
   | { readonly kind: 'unchanged' }
@@ -251,6 +260,7 @@ export type RunAction =
   | { readonly kind: 'prepare'; readonly token: number; readonly plan: DataPlan }
   | { readonly kind: 'startProgram'; readonly token: number }
   | { readonly kind: 'watchProgram' }
+  | { readonly kind: 'awaitRequests' }
   | { readonly kind: 'awaitVariables'; readonly delayMs: number | null }
   | {
       readonly kind: 'stopProgram';

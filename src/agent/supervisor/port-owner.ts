@@ -1,10 +1,9 @@
 import { execFile } from 'node:child_process';
-import { createReadStream } from 'node:fs';
 import { readdir, readFile, readlink } from 'node:fs/promises';
 import { connect } from 'node:net';
-import { createInterface } from 'node:readline';
 import { limits, truncateForMessage } from '../../base/index.ts';
 import { allProcesses, hasProcFileSystem, isAlive, type ProcessInfo } from './processes.ts';
+import { tcpListeners, unixListeners } from './sockets.ts';
 
 type ListeningProcess = {
   readonly pid: number;
@@ -149,42 +148,6 @@ const readProcessName = async (pid: number): Promise<string> =>
 
 const pidNamespace = (pid: number | 'self'): Promise<string> =>
   readlink(`/proc/${pid}/ns/pid`).catch(() => '');
-
-/** Returns the listening sockets on `port`, or on any port if it is `null`. */
-async function tcpListeners(port: number | null): Promise<readonly string[]> {
-  const select = ([, local = '', , state, , , , , , inode]: readonly string[]) => {
-    const isOnPort = port === null || Number.parseInt(local.split(':')[1] ?? '', 16) === port;
-    return state === '0A' && isOnPort ? inode : undefined;
-  };
-  return [...(await socketsIn('tcp', select)), ...(await socketsIn('tcp6', select))];
-}
-
-/**
- * Lists listening Unix sockets, except abstract ones: every supervised program inherits one as its
- * single-instance lock.
- */
-const unixListeners = (): Promise<readonly string[]> =>
-  socketsIn('unix', ([, , , flags, , , inode, path = '@']) =>
-    flags === '00010000' && !path.startsWith('@') ? inode : undefined,
-  );
-
-/** Returns the sockets whose inode `select` returns, as /proc/PID/fd names them. */
-async function socketsIn(
-  table: string,
-  select: (fields: readonly string[]) => string | undefined,
-): Promise<readonly string[]> {
-  const sockets: string[] = [];
-  const input = createReadStream(`/proc/net/${table}`);
-  try {
-    for await (const line of createInterface({ input })) {
-      const inode = select(line.trim().split(/\s+/));
-      if (inode !== undefined) sockets.push(`socket:[${inode}]`);
-    }
-  } catch {
-    // A kernel without IPv6 has no such table.
-  }
-  return sockets;
-}
 
 function listenersFromLsof(filter: string): Promise<readonly ListeningProcess[]> {
   const args = ['-nP', filter, '-sTCP:LISTEN', '-Fpc'];

@@ -13,6 +13,7 @@ import { findProgramProcesses, type ProcessInfo, processAgeMs, terminateRun } fr
 import { adoptProgram, markExitRecorded, type SupervisedProgram, startProgram } from './program.ts';
 import type { RecordFile } from './record.ts';
 import type { RunDirectory } from './run-directory.ts';
+import { hasDrainMarker } from './sockets.ts';
 import type { StallDetector } from './stall-detector.ts';
 import { clearVariablesDigest, type ProgramVariables } from './variables.ts';
 import { supervisorVariables } from './watchdog.ts';
@@ -38,6 +39,7 @@ type ProgramDeps = {
   readonly inheritedShell: ProcessInfo | null;
 };
 
+const drainPollMs = 150;
 const rejectedVariables = 'the program rejects its configuration';
 
 /** Starts, watches and stops the processes of a program. */
@@ -104,6 +106,16 @@ export class ProgramProcesses implements ProgramControl {
       void hang.then((sign) =>
         report({ kind: 'died', exit: { status: null, reason: `hung: ${sign}` }, isHung: true }),
       );
+    }
+  }
+
+  async awaitRequests(signal: AbortSignal): Promise<void> {
+    const { port } = this.#options;
+    // A read of a changing table can skip a row, and a gateway may be opening its marker again.
+    for (let missCount = 0, delayMs = 0; port !== null && missCount < 2 && !signal.aborted; ) {
+      await sleep(delayMs);
+      if (await hasDrainMarker(port)) [missCount, delayMs] = [0, drainPollMs];
+      else missCount++;
     }
   }
 

@@ -30,7 +30,10 @@ import { ProgramVariables, type VariableSource } from './variables.ts';
 import { crashSupervisor, Watchdog } from './watchdog.ts';
 
 export type RunPlan = ProgramOptions &
-  Pick<RunConfig, 'stopGraceMs' | 'stopMs' | 'unhealthyHandoverMs' | 'unsavedWaitMs'> & {
+  Pick<
+    RunConfig,
+    'drainMs' | 'stopGraceMs' | 'stopMs' | 'unhealthyHandoverMs' | 'unsavedWaitMs'
+  > & {
     /**
      * The command line and the systemd unit that started the run, so that the status can show how to
      * start it again.
@@ -187,6 +190,7 @@ export class Supervisor {
       isRegistered: this.#cluster !== null,
       data: data === null ? 'none' : data.commands === null ? 'fenced' : 'unfenced',
       hasVariables: this.#variables !== null,
+      drainMs: this.#plan.drainMs,
       stopGraceMs,
       stopMs,
       unhealthyHandoverMs,

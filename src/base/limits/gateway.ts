@@ -54,7 +54,7 @@ export const gatewayLimits = {
    * How long a gateway uses the last instances of a service after their leases have expired, if they
    * keep accepting connections.
    */
-  serviceHoldMs: 3_600_000,
+  serviceHoldMs: 600_000,
   /** Instances at one address among which a gateway looks for conflicts. It ignores further ones. */
   serviceRivalsMax: 32,
   /** Connections to a gateway's admin port. Further ones are closed. */
@@ -174,6 +174,8 @@ export const gatewayLimits = {
   proxyHopsMax: 8,
   /** How long a stopping gateway lets requests finish before it closes their connections. */
   proxyStopMs: 10_000,
+  /** How long a stopping gateway fails `/readyz` before it closes its ports, if that path is polled. */
+  proxyUnreadyMs: 5000,
   /**
    * Services and failed instances that are named in metrics. Further services are aggregated as
    * "-", and further instances are omitted.

@@ -45,6 +45,8 @@ export const supervisorLimits = {
   runRecordSettleMs: 10_000,
   /** How often a machine whose options differ from those of the last start compares them again. */
   runOptionsCheckMs: 10_000,
+  /** The default of `--drain`: how long a stop waits for the requests that gateways have in flight. */
+  runDrainMs: 15_000,
   /** How long the leftover processes of a dead program have to exit before SIGKILL. */
   runLeftoverGraceMs: 2000,
   /** The size of a program's output file, and how much of its tail is kept when it is truncated. */

@@ -2,6 +2,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError, limits } from '../../base/index.ts';
 import { checkServiceName } from '../../core/services/index.ts';
+import { getDurationFlag } from '../arguments/durations.ts';
 import type { Flag } from '../arguments/flags.ts';
 import { adminFlag } from '../arguments/shared-flags.ts';
 import { CliError, status } from '../output/cli-error.ts';
@@ -78,6 +79,12 @@ const flagTable = [
     valuePlaceholder: 'name',
     description: 'the domain in service names, NAME.service.DOMAIN (default doozer)',
   },
+  {
+    name: 'drain',
+    valuePlaceholder: 'duration',
+    description:
+      'how long a stopping gateway keeps serving while /readyz fails (default 5s if /readyz is being polled, otherwise 0)',
+  },
   adminFlag,
 ] as const satisfies Flag[];
 
@@ -110,6 +117,7 @@ TCP load balancer or NAT, where all clients look private, use --implicit none.`,
       tableFile: flags.table ?? defaultTableFile(terminal.env),
       adminAddress,
       allowsAdminPortFallback: flags.admin === null,
+      drainMs: getDurationFlag(flags, 'drain', { minMs: 0, maxMs: 3_600_000 }),
       domain: parseDomain(flags.domain ?? 'doozer'),
       logFormat: process.stderr.isTTY ? 'pretty' : 'json',
     }).catch((error: unknown) => {
@@ -117,13 +125,16 @@ TCP load balancer or NAT, where all clients look private, use --implicit none.`,
       if (!(error instanceof ClusterError)) throw error;
       throw new CliError(`Error: ${error.message}`);
     });
+    const hurry = new AbortController();
     await new Promise<void>((resolve) => {
+      let stopCount = 0;
       terminal.interceptSignals((signal) => {
         if (signal === 'SIGHUP') running.reloadCertificatesAndLog();
-        else resolve();
+        else if (stopCount++ === 0) resolve();
+        else hurry.abort();
       });
     });
-    await running.stop();
+    await running.stop(hurry.signal);
     return status.done;
   },
 });

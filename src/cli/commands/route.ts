@@ -24,10 +24,10 @@ import {
   routeFile,
   routeOptions,
   routesDirectory,
-  serviceDirectory,
   wildcardLabel,
 } from '../../core/services/index.ts';
 import { messageFlag, tagFlag } from '../arguments/shared-flags.ts';
+import { createRouteInspector } from '../operators/route-instances.ts';
 import { formatTable } from '../operators/table.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import { jsonLine } from '../output/output.ts';
@@ -74,7 +74,8 @@ shop.example that has no routes, and "-" matches all remaining hosts.
 Setting a route replaces its tag and options. Changes apply immediately to new requests. For private clients,
 NAME.localhost and NAME.service.doozer reach the service NAME without a route.
 
-Without arguments, lists all routes. With --json, each line is {"host", "path", "service", "tag"}, and has
+Without arguments, lists all routes, and warns about those without a usable instance: one that is passing and in rotation.
+A terminal also shows their number. With --json, each line is {"host", "path", "service", "tag", "usable"}, and has
 "sticky", "https", "strip" or "close" if that option is set.`,
   run: async (context, [hostAndPath, service]) => {
     if (hostAndPath === undefined) return print(context);
@@ -110,9 +111,8 @@ Without arguments, lists all routes. With --json, each line is {"host", "path", 
     const was = existed ? formatTarget(before) : null;
     const text = now === null ? `removed, was ${was}` : was === null ? now : `${now}, was ${was}`;
     await context.print(`${host}${prefix}  ${text}\n`, { host, path: prefix, ...routeToJson(to) });
-    if (to !== null && !(await isRegistered(client, to.service))) {
-      context.printNotice(`doozer: no instance of "${to.service}" is registered yet`);
-    }
+    const found = to && (await createRouteInspector(client)(to));
+    if (found?.reason) warnUnserved(context, host + prefix, found.reason);
     return status.done;
   },
 });
@@ -208,14 +208,14 @@ function parseRoutesOrThrow(path: string, body: Uint8Array): HostRoutes {
   );
 }
 
-async function isRegistered(client: Client, service: string): Promise<boolean> {
-  for await (const _ of client.walk(`${serviceDirectory(service)}/*`)) return true;
-  return false;
+function warnUnserved(context: CommandContext, route: string, reason: string): void {
+  context.printNotice(`doozer: ${route} has no usable instance: ${reason}`);
 }
 
 async function print(context: CommandContext): Promise<number> {
   const client = await context.connect();
   const rows: string[][] = [];
+  const inspect = createRouteInspector(client);
   for await (const { body, path } of client.walk(`${routesDirectory}/*`)) {
     const known = parsePath(path);
     const name = known === null ? path : baseName(known);
@@ -226,16 +226,21 @@ async function print(context: CommandContext): Promise<number> {
       continue;
     }
     for (const [prefix, to] of [...routes].sort(([a], [b]) => (a < b ? -1 : 1))) {
-      rows.push([host, prefix, to.service, to.tag ?? '', enabledRouteOptions(to).join(',')]);
-      const json = jsonLine({ host, path: prefix, ...routeToJson(to) });
+      const { reason = null, usableCount: usable = null } = (await inspect(to)) ?? {};
+      if (reason !== null) warnUnserved(context, host + prefix, reason);
+      const options = enabledRouteOptions(to).join(',');
+      rows.push([host, prefix, to.service, to.tag ?? '', options, String(usable ?? '?')]);
+      const json = jsonLine({ host, path: prefix, ...routeToJson(to), usable });
       if (context.isJson) await context.terminal.write(json);
     }
   }
   if (rows.length === 0) context.printNotice('there are no routes; see "doozer help route"');
   else if (!context.isJson) {
-    const columns = rows.some((row) => row[4] !== '') ? 5 : 4;
-    const table = [['HOST', 'PATH', 'SERVICE', 'TAG', 'OPTIONS'], ...rows];
-    await context.terminal.write(formatTable(table.map((row) => row.slice(0, columns))));
+    const hasOptions = rows.some((row) => row[4] !== '');
+    // A script would take a column after an empty one for the tag.
+    const isShown = [true, true, true, true, hasOptions, context.terminal.isOutputTty];
+    const table = [['HOST', 'PATH', 'SERVICE', 'TAG', 'OPTIONS', 'USABLE'], ...rows];
+    await context.terminal.write(formatTable(table.map((row) => row.filter((_, i) => isShown[i]))));
   }
   return status.done;
 }

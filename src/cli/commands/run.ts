@@ -37,7 +37,7 @@ import { checkProgram } from '../run/program-file.ts';
 import { restartAll } from '../run/restarts.ts';
 import { formatRunState, formatRunStatus } from '../run/screen.ts';
 import { parseSignal, parseStopSignal } from '../run/signal-names.ts';
-import { parseStopTimes, sendRunRequest } from '../run/stop.ts';
+import { parseDrainTime, parseStopTimes, sendRunRequest } from '../run/stop.ts';
 import { containsSecret, formatUnit, omittedVariables, removeUnitFlag } from '../run/unit.ts';
 import { runUsageError } from '../run/usage-error.ts';
 import { type CommandContext, defineCommand } from '../subcommand.ts';
@@ -84,7 +84,8 @@ $DOOZER_ALIVE at least that often. Either check can also be a command, as in --c
 --check-header apply to both.
 
 With a cluster, the program is registered as by "doozer register", with --advertise, --tag, --meta, and --port NAME=PORT for
-additional ports. It starts even if the cluster is unreachable. Clients are notified one second before it is stopped.
+additional ports. It starts even if the cluster is unreachable. Clients are notified one second before it is stopped, and
+requests through a gateway have --drain to finish.
 
 With --one, the program runs under the lock /run/NAME/lock, and its environment contains DOOZER_LOCK_TOKEN, DOOZER_LOCK_PATH
 and DOOZER_URI, as with "doozer lock". If its machine dies, another one starts it after --length (15s). If the cluster does
@@ -200,6 +201,7 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
   }
   const times = parseStopTimes(context);
   const { graceMs: stopGraceMs } = times;
+  const drainMs = parseDrainTime(context);
   const stopSignal = parseStopSignal(flags);
   const programEnv = parseEnvOption(context);
   const cluster = flags.local ? localOnly : await createClusterPlan(context, runDirectory, times);
@@ -243,6 +245,7 @@ async function start(context: RunContext, runDirectory: RunDirectory, words: rea
       program,
       launchedBy: { line: maskArguments(process.argv.slice(2)), unit: unitName() },
       cwd,
+      drainMs,
       stopGraceMs,
       stopSignal,
       ...checks,
@@ -397,7 +400,7 @@ async function showRemoteRun(
   const text = `${name} is not supervised on ${hostname()}, but on other machines\n\n`;
   const problem = findClusterProblem(others);
   const rows = [
-    ...clusterRunRows(others),
+    ...clusterRunRows(name, others),
     ...choiceRows(others),
     ...(problem === null ? [] : [['problem', problem] as const]),
     next,

@@ -57,6 +57,7 @@ in that state.
   doozer services --weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
 
 If the cluster does not respond, the command queries the local gateway at --admin and reports the age of its data.
+With --admin, it also reports whether that gateway holds a service that is no longer registered.
 
 With --json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
 Exit status 1 if the service or instance does not exist.`,
@@ -70,6 +71,7 @@ Exit status 1 if the service or instance does not exist.`,
     if (weight !== null) return setWeight(context, weight, service, instance);
     const all = await loadServices(context, service);
     if (service === undefined) return printAll(context, all);
+    if (!all.has(service)) context.printNotice(`doozer: ${await describeHolds(context, service)}`);
     return printOne(context, service, selectInstances(all, service, instance), all);
   },
 });
@@ -91,6 +93,20 @@ async function loadServices(context: Context, service: string | undefined): Prom
     );
     return answer.services;
   }
+}
+
+/** The cluster does not know which instances the gateways hold. */
+async function describeHolds({ flags: { admin } }: Context, service: string): Promise<string> {
+  if (admin === null)
+    return `a gateway may still use an instance whose registration has expired; on its machine, run: doozer services --admin 127.0.0.1:8047 ${service}`;
+  const table = await fetchGatewayTable(admin);
+  if (table === null) return `the gateway at ${admin} does not respond`;
+  const held = (table.services.get(service) ?? []).flatMap(
+    ({ instance }) => instance?.address ?? [],
+  );
+  return held.length === 0
+    ? `the gateway at ${admin} holds no instance of "${service}"`
+    : `"${service}" is not registered, but the gateway at ${admin} still sends its requests to ${truncateForMessage(held.join(', '))}; check its registrar, or stop the program there`;
 }
 
 async function readServices(client: Client, service: string | undefined): Promise<Services> {

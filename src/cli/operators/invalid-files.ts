@@ -1,4 +1,5 @@
-// Finds the access and route files that nodes and gateways ignore, for `doozer status`.
+// Finds the access and route files that nodes and gateways ignore, and the routes without an
+// instance, for `doozer status`.
 import {
   ClusterError,
   decodeText,
@@ -8,19 +9,31 @@ import {
 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
 import { accessDirectory } from '../../core/paths/index.ts';
-import { parseRouteFile, routesDirectory, servicesDirectory } from '../../core/services/index.ts';
+import {
+  formatRouteHost,
+  parseRouteFile,
+  type Route,
+  routesDirectory,
+  servicesDirectory,
+} from '../../core/services/index.ts';
 import { isAccessName } from '../../protocol/index.ts';
 import { listNamedClients, type NamedClient } from '../access/clients.ts';
 import type { CommandContext } from '../subcommand.ts';
 import type { StatusProblem } from './cluster-status.ts';
+import { createRouteInspector } from './route-instances.ts';
 
 const timeoutMs = 2000;
 const reportedMax = 10;
+/** `doozer route` checks all routes. */
+const inspectedRoutesMax = 100;
+
+type NamedRoute = readonly [name: string, route: Route];
 
 export type FileCheck = {
   readonly clients: readonly NamedClient[];
   readonly invalidCount: number;
   readonly problems: readonly StatusProblem[];
+  readonly warnings: readonly StatusProblem[];
 };
 
 /** Checks the files that the caller may read. */
@@ -37,15 +50,18 @@ export async function checkFiles({ connect }: CommandContext): Promise<FileCheck
       return [];
     }
   };
+  const valid: NamedRoute[] = [];
   const [clients, routes] = await Promise.all([
     read(accessDirectory, (client) => listNamedClients(client, timeoutMs)),
-    read(routesDirectory, invalidRoutes),
+    read(routesDirectory, (client) => invalidRoutes(client, valid)),
   ]);
+  const unserved = await read(servicesDirectory, (client) => findUnservedRoutes(client, valid));
   const access = clients.flatMap(invalidAccess);
   return {
     clients,
     invalidCount: access.length + routes.length,
     problems: [...access.slice(0, reportedMax), ...routes.slice(0, reportedMax), ...unchecked],
+    warnings: unserved.slice(0, reportedMax),
   };
 }
 
@@ -66,7 +82,21 @@ function invalidAccess({ name, invalidReason }: NamedClient): StatusProblem[] {
   return [toProblem('invalid-access', cause, next)];
 }
 
-async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
+async function findUnservedRoutes(
+  client: Client,
+  routes: readonly NamedRoute[],
+): Promise<StatusProblem[]> {
+  const inspect = createRouteInspector(client, { timeoutMs });
+  const found = await Promise.all(routes.map(([, route]) => inspect(route)));
+  return routes.flatMap(([name, { service }], i) => {
+    const reason = found[i]?.reason;
+    const cause = `the route ${truncateForMessage(name)} has no usable instance: ${reason}`;
+    return reason ? [toProblem('route-unserved', cause, `see \`doozer services ${service}\``)] : [];
+  });
+}
+
+/** Also adds the first valid routes to `valid`. */
+async function invalidRoutes(client: Client, valid: NamedRoute[]): Promise<StatusProblem[]> {
   const problems: StatusProblem[] = [];
   let usesRoutes = false;
   let count = 0;
@@ -76,12 +106,16 @@ async function invalidRoutes(client: Client): Promise<StatusProblem[]> {
       problems.unshift(toProblem('invalid-routes', cause, 'delete the routes of unused hosts'));
       break;
     }
-    const routes = parseRouteFile(path.slice(routesDirectory.length + 1), body);
+    const host = path.slice(routesDirectory.length + 1);
+    const routes = parseRouteFile(host, body);
     usesRoutes ||= /^\s*\{\s*\W?\//.test(decodeText(body.subarray(0, 64)) ?? '');
     if (typeof routes === 'string') {
       const cause = `${truncateForMessage(path)} is invalid, so gateways have no routes for this host: ${routes}`;
       const next = 'correct the file, or delete it and add the routes again with `doozer route`';
       problems.push(toProblem('invalid-routes', cause, next));
+    } else {
+      for (const [prefix, route] of routes)
+        if (valid.length < inspectedRoutesMax) valid.push([formatRouteHost(host) + prefix, route]);
     }
   }
   if (usesRoutes || problems.length === 0) return problems;

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describeUnsaved, holderProblems } from '../../agent/run-state/index.ts';
 import { ClusterError, decodeUtf8 } from '../../base/index.ts';
 import type { Client } from '../../client/index.ts';
-import { parseInstance, serviceDirectory } from '../../core/services/index.ts';
+import { parseInstance, parseWeight, serviceDirectory } from '../../core/services/index.ts';
 import type { CommandContext } from '../subcommand.ts';
 
 /** The state of a run across all machines, as stored in the cluster. */
@@ -14,6 +14,8 @@ export type ClusterRunState = {
     readonly address: string;
     readonly state: string;
     readonly reason: string;
+    /** Set if its weight is 0. */
+    readonly isOut?: true;
   }[];
   /** The problem that the holder of the lock reports, or `null`. */
   readonly problem?: string | null;
@@ -57,11 +59,21 @@ export async function readClusterRunState(client: Client, name: string): Promise
     ({ queue, status } = await readHolder());
   }
   const instances: ClusterRunState['instances'][number][] = [];
-  for await (const { body, path } of client.walk(`${serviceDirectory(name)}/*`)) {
+  const files = await client.walk(`${serviceDirectory(name)}/*`).toArray();
+  const zeroPaths = new Set(
+    files.filter(({ body }) => parseWeight(body) === 0).map(({ path }) => path),
+  );
+  for (const { body, path } of files) {
     const instance = parseInstance(body);
     if (path.endsWith('.weight') || typeof instance === 'string') continue;
     const { address, reason, state } = instance;
-    instances.push({ id: path.slice(path.lastIndexOf('/') + 1), address, state, reason });
+    instances.push({
+      id: path.slice(path.lastIndexOf('/') + 1),
+      address,
+      state,
+      reason,
+      ...(zeroPaths.has(`${path}.weight`) && { isOut: true }),
+    });
   }
   if (status !== null) {
     const problem = decodeUtf8(status.body).trimEnd() || null;
@@ -107,10 +119,10 @@ export const isEmpty = ({ instances, queue }: ClusterRunState): boolean =>
   queue.length + instances.length === 0;
 
 /** Returns the titled status rows that describe the run across machines. */
-export function clusterRunRows({
-  instances,
-  queue,
-}: ClusterRunState): readonly (readonly [string, string])[] {
+export function clusterRunRows(
+  name: string,
+  { instances, queue }: ClusterRunState,
+): readonly (readonly [string, string])[] {
   const [first, ...waiting] = queue.map((holder) => holder.replace(' ', ', process '));
   const shown = instances.map(
     ({ address, reason, state }) => `${address} ${state}${reason && `: ${reason}`}`,
@@ -119,5 +131,14 @@ export function clusterRunRows({
     ...(first === undefined ? [] : [['runs on', first] as const]),
     ...(waiting.length === 0 ? [] : [['standing by', waiting.join('; ')] as const]),
     ...(shown.length === 0 ? [] : [['service', shown.join('; ')] as const]),
+    ...instances
+      .filter(({ isOut }) => isOut)
+      .map(
+        ({ id }) =>
+          [
+            'weight',
+            `${id} has a weight of 0, so it gets no requests: \`doozer services --weight 100 ${name} ${id}\``,
+          ] as const,
+      ),
   ];
 }

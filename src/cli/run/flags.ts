@@ -98,6 +98,12 @@ export const runFlags = [
       'the signal that asks the main process to exit, such as INT or QUIT (default TERM)',
   },
   {
+    name: 'drain',
+    valuePlaceholder: 'duration',
+    description:
+      'how long a stop or restart waits for the requests that gateways have in flight (default 15s)',
+  },
+  {
     name: 'stop-time',
     valuePlaceholder: 'duration',
     description: 'how long a stop may take, including retries of the final save (default 90s)',

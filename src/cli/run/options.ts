@@ -7,6 +7,7 @@ const startOptions = [
   ...[
     'advertise',
     'before-save',
+    'drain',
     'env',
     'env-allow',
     'env-from',
@@ -22,7 +23,7 @@ const startOptions = [
   ...[...checkFlags, ...aliveFlags].map(({ name }) => name),
 ];
 /** The start options that apply only with a cluster. */
-const clusterOptions = ['advertise', 'id', 'length', 'meta', 'tag'];
+const clusterOptions = ['advertise', 'drain', 'id', 'length', 'meta', 'tag'];
 
 /** The options that act on an existing run. */
 const orders = ['stop', 'restart', 'logs', 'signal', 'forget'] as const;

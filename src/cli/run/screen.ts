@@ -32,7 +32,7 @@ export function formatRunStatus(
     if (record.health !== null) rows.push(['health', formatHealth(record.health)]);
   }
   if (typeof others === 'string') rows.push(['cluster', others]);
-  else if (others !== null) rows.push(...clusterRunRows(others));
+  else if (others !== null) rows.push(...clusterRunRows(name, others));
   if (record?.envProblem && keepers.length > 0) rows.push(['variables', record.envProblem]);
   rows.push(['last exit', last === null ? 'none' : formatLastExit(last, record?.deaths ?? 0)]);
   if (last !== null) rows.push(['reason', `it ${last.why}`]);

@@ -1,6 +1,7 @@
 // Implements `--stop`, and `--restart` on this machine.
-import { findUnsaved, type KeptView } from '../../agent/run-state/index.ts';
+import { findUnsaved, getDrainMsMax, type KeptView } from '../../agent/run-state/index.ts';
 import type { RunDirectory, RunView } from '../../agent/supervisor/index.ts';
+import { limits } from '../../base/index.ts';
 import { durationText, getDurationFlag } from '../arguments/durations.ts';
 import { CliError, status } from '../output/cli-error.ts';
 import type { RunContext } from './flags.ts';
@@ -16,6 +17,17 @@ export function parseStopTimes({ flags, graceMs: grace }: RunContext, fallbackMs
   if (graceMs >= 0 && graceMs < stopMs) return { graceMs, stopMs };
   throw runUsageError(
     `--grace ${durationText(graceMs)}: must be less than --stop-time, ${durationText(stopMs)}`,
+  );
+}
+
+/** Returns `--drain`, or its default. @throws CliError */
+export function parseDrainTime(context: RunContext): number {
+  const { graceMs, stopMs } = parseStopTimes(context);
+  const drainMs = getDurationFlag(context.flags, 'drain', { ...runDurationRule, minMs: 0 });
+  if (drainMs === null) return limits.runDrainMs;
+  if (drainMs <= getDrainMsMax(stopMs, graceMs)) return drainMs;
+  throw runUsageError(
+    `--drain ${durationText(drainMs)}: must be at most half of the time that --stop-time (${durationText(stopMs)}) leaves after --grace (${durationText(graceMs)}); raise --stop-time`,
   );
 }
 

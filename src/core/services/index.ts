@@ -5,6 +5,8 @@
 // `parseRoutes` validate single files. The module does no I/O, so clients, gateways and the web
 // view all apply the same rules. Any client may write these files, so an invalid file is ignored
 // with a reason and never throws.
+
+export { drainMarkerPorts } from './drain-marker.ts';
 export type { Instance, InstanceState } from './instance.ts';
 export {
   defaultWeight,
@@ -20,6 +22,7 @@ export type { ListedState } from './listed.ts';
 export {
   excludesAddress,
   explainInstance,
+  explainUnserved,
   listedFromJson,
   listedState,
   listedToJson,

@@ -1,4 +1,4 @@
-import { utf8 } from '../../base/index.ts';
+import { truncateForMessage, utf8 } from '../../base/index.ts';
 import { formatInstance, type InstanceState, parseInstance } from './instance.ts';
 import type { ListedInstance } from './table.ts';
 
@@ -68,4 +68,31 @@ export function explainInstance(
   const shadow = isShadowed && 'gets no requests: another instance drains this address';
   const taken = instance?.portTaken === true && 'another program has its port';
   return trouble ?? [shadow, taken, instance?.reason, weightError].filter(Boolean).join('; ');
+}
+
+/** Returns why a route with this tag has no passing instance in rotation, or `null` if it has one. */
+export function explainUnserved(all: readonly ListedInstance[], tag: string | null): string | null {
+  if (all.length === 0) return 'no instance is registered';
+  const tagged = all.filter(({ instance }) => tag === null || instance?.tags.includes(tag));
+  if (tagged.length === 0) {
+    const tags = [...new Set(all.flatMap(({ instance }) => instance?.tags ?? []))];
+    const others = truncateForMessage(tags.sort().join(', ')) || 'none';
+    return `no instance has the tag "${truncateForMessage(tag ?? '')}" (registered tags: ${others})`;
+  }
+  const excluded = new Set(
+    all.filter((one) => excludesAddress(listedState(one))).map(({ instance }) => instance?.address),
+  );
+  const reasons = tagged.map((listed) => {
+    const { id, instance, trouble } = listed;
+    const state = listedState(listed);
+    if (trouble !== null) return `${id} is ignored: ${trouble}`;
+    if (state === 'out') return `${id} has a weight of 0`;
+    if (instance?.portTaken) return `another program has the port of ${id}`;
+    if (state !== 'passing') return `${id} is ${state}`;
+    return excluded.has(instance?.address) ? `another instance drains the address of ${id}` : null;
+  });
+  if (reasons.includes(null)) return null;
+  return (
+    reasons.slice(0, 3).join('; ') + (reasons.length > 3 ? `; and ${reasons.length - 3} more` : '')
+  );
 }

@@ -65,6 +65,7 @@ export class SupervisedRun extends Simulation {
         isRegistered: true,
         data: this.#pick(['fenced', 'fenced', 'fenced', 'unfenced', 'unfenced', 'none'] as const),
         hasVariables: this.#prng.below(2) === 0,
+        drainMs: limits.runDrainMs,
         stopGraceMs: 10_000,
         stopMs: 90_000,
         unhealthyHandoverMs: limits.runUnhealthyMs,

@@ -219,6 +219,7 @@ export class SupervisorModel {
       },
       adopt: () => this.#log('adopts the program'),
       watch: (_signal, report) => this.#watchProgram(report),
+      awaitRequests: () => this.#wait(prng.below(4) === 0 ? prng.below(30_000) : 1),
       stop: async (graceMs) => {
         const { program } = host;
         // Some programs ignore the stop signal.

@@ -48,20 +48,38 @@ test('a hold does not resume when the port opens again', async () => {
   expect(count('web')).toBe(0);
 });
 
-test('a weight of 0 ends a hold, as the log advises', async () => {
+test('a hold ends if the gateway was down for long', async () => {
   const { count, run, site } = await startHolding();
-  expect(site.lines.join()).toContain(
-    'until you delete that file: echo 0 | doozer set /service/web/a.weight -1',
-  );
+  site.startGateway(site.saveTable(), 2 * limits.tableRewriteMs);
+  await run(3);
+  expect(count('web')).toBe(0);
+});
+
+test.each([
+  ['just before the expiry prevents', 0, 0],
+  ['long before the last renewal does not prevent', 30, 1],
+])('a refusal %s a hold', async (_, seconds, expected) => {
+  const web = new Program('web', 'a', 1);
+  const { count, run, site } = await startSite(web);
+  site.table.reportRefusal(web.address);
+  await run(seconds);
+  web.hasRegistrarLink = false;
+  await run(30);
+  expect(count('web')).toBe(expected);
+});
+
+test('a weight of 0 ends a hold', async () => {
+  const { count, run, site } = await startHolding();
   await run(2, () => site.write('/service/web/a.weight', 0));
   expect([count('web'), site.table.heldCount]).toEqual([0, 0]);
 });
 
-test('holds the last instance with a tag, with a number of lookups that does not grow with the tags', async () => {
+test('holds the last instance with the tag of a route, with a number of lookups that does not grow with the tags', async () => {
   const tagged = (id, ip, ...tags) => new Program('web', id, ip, { tags });
   const own = Array.from({ length: 50 }, (_, i) => `t${i}`);
   const programs = [tagged('a', 1, 'blue'), tagged('b', 2, 'blue'), tagged('c', 3, ...own)];
   const { run, site } = await startSite(...programs);
+  site.write('/route/t7.example', { '/': { service: 'web', tag: 't7' } });
   for (const program of programs.slice(1)) program.hasRegistrarLink = false;
   await run(30);
   const lookup = vi.spyOn(ServiceTable.prototype, 'usableEndpoints');
@@ -90,6 +108,7 @@ test('two services of one program keep their fallbacks', async () => {
   await run(30, register('passing'));
   await run(30, register('failing'));
   expect([count('web'), count('api')]).toEqual([1, 1]);
+  await run(30, register('passing'));
   web.hasRegistrarLink = false;
   await run(60);
   expect([count('web'), count('api')]).toEqual([1, 1]);

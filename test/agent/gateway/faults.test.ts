@@ -75,6 +75,8 @@ class Observer {
   #known = new Map();
   /** The programs that the gateway cannot be expected to use while their registrars are away. */
   #givenUp = new Set();
+  /** The programs that were registered or could be held when the gateway last followed the cluster. */
+  #wasUsable = new Set();
   #outageSeconds = 0;
 
   check(site) {
@@ -83,6 +85,10 @@ class Observer {
     this.lastOutage = site.outage;
     for (const program of site.programs) this.#track(site, program);
     if (!table.isLoaded) return;
+    assert(
+      site.outage !== null || table.heldCount <= site.seenExpired.size,
+      'only an instance that was seen to expire is held',
+    );
     for (const service of ['web', 'api', 'shop', 'payroll']) this.#checkService(site, service);
     assert.equal(table.findRoute('shop.example', '/')?.service, 'web', 'the route works');
     if (site.outage !== null && this.#outageSeconds > 12 && site.lines.length > 0) {
@@ -98,6 +104,10 @@ class Observer {
       this.#known.set(program, address);
       this.#givenUp.delete(program);
     }
+    if (site.outage === null)
+      this.#wasUsable[
+        site.files.has(program.path) || site.seenExpired.has(program.path) ? 'add' : 'delete'
+      ](program);
     const rivals = site.programs.filter((one) => one !== program && one.address === address);
     if (
       site.reach(address) !== program ||
@@ -123,6 +133,7 @@ class Observer {
         one.service === service &&
         this.#known.get(one) === one.address &&
         !this.#givenUp.has(one) &&
+        this.#wasUsable.has(one) &&
         (!one.extra.single || site.files.has(one.path)),
     );
     const isReplaced = site.programs.some(

@@ -9,6 +9,7 @@ const config = {
   isRegistered: false,
   data: 'fenced',
   hasVariables: false,
+  drainMs: 15_000,
   stopGraceMs: 10_000,
   stopMs: 90_000,
   unhealthyHandoverMs: 60_000,
@@ -248,4 +249,16 @@ it("waits for another machine's longer lease after the cluster is replaced, also
     'standby',
     'loading',
   ]);
+});
+
+it.each([
+  ['--drain', {}, null, 15_000],
+  ['the announcement, with --drain 0', { drainMs: 0 }, null, 1000],
+  ['its share of a shorter --stop-time', {}, 20_000, 5000],
+])('waits for requests at most for %s', (_, changes, stopMs, ms) => {
+  const { pass, send, start } = supervise({}, { isRegistered: true, ...changes });
+  pass(0);
+  start();
+  send('order', { order: 'stop', options: { ...options, stopMs } });
+  expect([pass(ms - 1), pass(1)]).toEqual(['draining', 'stopping']);
 });

@@ -11,6 +11,7 @@ export function createPlan() {
     cwd: state,
     env: {},
     stopSignal: 'SIGTERM',
+    drainMs: 0,
     stopGraceMs: 0,
     restartCommand: null,
     print: async (bytes) => bytes.length,

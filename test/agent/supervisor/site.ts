@@ -172,9 +172,19 @@ class Machine {
     const copy = this.#site.machine(name);
     // The process ids would mean nothing on another boot.
     for (const file of processFiles) copy.folder.writeFirstLine(file, '');
+    // On a real machine, the same path leads to that machine's own directory.
+    for (const file of ['kept', 'options']) {
+      const line = copy.folder.readFirstLine(file);
+      if (line)
+        copy.folder.writeFirstLine(file, line.replaceAll(`${this.path()}/`, `${copy.path()}/`));
+    }
     fs.rmSync(copy.path('pid'), { force: true });
     return copy;
   }
+
+  /** Starts a command of doozer, or any other program, until the end of the test. */
+  spawnDoozer = (...words) => this.#launch(words);
+  spawn = (argv, env = {}) => launch(argv, { cwd: this.path(), env: { ...process.env, ...env } });
 
   #launch(words) {
     const script = this.path('doozer/bin/doozer.js');
@@ -255,6 +265,11 @@ class Site {
   mountSmallDisk(path) {
     fs.mkdirSync(path, { recursive: true });
     execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=2m', 'none', path], { stdio: 'ignore' });
+    this.#mounts.push(path);
+  }
+
+  mountImage(image, path) {
+    execFileSync('mount', ['-o', 'loop', image, path]);
     this.#mounts.push(path);
   }
 

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { type InternalErrors, limits } from '../../../base/index.ts';
+import { getErrorCode, type InternalErrors, limits } from '../../../base/index.ts';
 import { pause } from '../../../io/async/index.ts';
 import type { Clock } from '../../../io/interfaces/index.ts';
 import { RequestBody } from './body.ts';
@@ -61,6 +61,8 @@ export class Exchange implements ConnectionUser {
   #requestProgress: 'nothing' | 'head' | 'all' = 'nothing';
   #responseProgress: 'nothing' | 'head' | 'all' = 'nothing';
   #awaitingInstanceSinceMs: number | null = null;
+  /** The part of that wait during which a restart had not yet begun. */
+  #drainWaitMs = 0;
   #cancelInstanceWait: (() => void) | null = null;
   #connectOrResponseTimer: NodeJS.Timeout | undefined;
   /** An instance has already received the request, so the current attempt is the last retry. */
@@ -134,14 +136,20 @@ export class Exchange implements ConnectionUser {
     const { clock, service, timeouts } = this.#deps;
     const nowMs = clock.now();
     this.#awaitingInstanceSinceMs ??= nowMs;
-    const passedMs = nowMs - this.#awaitingInstanceSinceMs;
+    const waitedMs = nowMs - this.#awaitingInstanceSinceMs;
+    if (service.isDraining) this.#drainWaitMs = Math.min(waitedMs, limits.runDrainMs);
+    const passedMs = waitedMs - this.#drainWaitMs;
     this.#triedInstances.clear();
     // Back off, so that waiting requests do not keep the gateway busy.
-    const ms = Math.min(Math.max(20, passedMs / 2), timeouts.waitMs - passedMs);
+    const ms = Math.min(
+      Math.max(service.isDraining ? 250 : 20, passedMs / 2),
+      timeouts.waitMs - passedMs,
+    );
     this.#cancelInstanceWait =
       ms <= 0 ? null : service.waitingRequests.wait(ms, () => this.start());
-    if (this.#cancelInstanceWait === null)
-      this.#reject(503, 'No instance of the service is available.');
+    if (this.#cancelInstanceWait !== null) return;
+    service.reportUnserved();
+    this.#reject(503, 'No instance of the service is available.');
   }
 
   #connectionNeed(): ConnectionNeed {
@@ -273,6 +281,7 @@ export class Exchange implements ConnectionUser {
     // The instance may just have closed an idle pooled connection, which is not a fault.
     if (wasReused) this.#triedInstances.delete(instance);
     else if (!instance.isDeregistered) service.recordFailure(instance, !wasSent, error.message);
+    if (getErrorCode(error) === 'ECONNREFUSED') service.reportRefusal(instance);
     if (!wasSent) return this.#tryNextInstance();
     if (!this.#canRetry() || !service.tryChargeRetry()) {
       const problem = error instanceof InvalidResponse ? invalidResponseText : 'did not respond';

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net';
 import {
+  fieldValue,
   type InstanceResponse,
   InvalidResponse,
   type ResponseListener,
@@ -76,6 +77,12 @@ export class InstanceConnection {
     socket.on('end', () => this.#runCatching(() => this.#onEndOfInput()));
     socket.on('error', (error) => this.#runCatching(() => this.#fail(error)));
     socket.on('close', () => owner.onClose(this));
+  }
+
+  /** True during a request that ends by itself, unlike an upgraded connection or an event stream. */
+  get hasFiniteRequest(): boolean {
+    const type = fieldValue(this.#response?.rawHeaders ?? [], 'content-type') ?? '';
+    return this.#user !== null && !/^text\/event-stream/i.test(type);
   }
 
   /** Reserves the connection. Until `startRequest`, any input fails it. */

@@ -53,6 +53,11 @@ export class InstancePool {
     return this.#connections.size;
   }
 
+  get hasFiniteRequests(): boolean {
+    for (const connection of this.#connections) if (connection.hasFiniteRequest) return true;
+    return false;
+  }
+
   /** Returns an idle connection, or a new one that replaces the oldest idle one. */
   acquire(need: ConnectionNeed): InstanceConnection {
     const latest = this.#idleConnections.at(-1);

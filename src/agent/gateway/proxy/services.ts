@@ -3,8 +3,10 @@ import type { Endpoint, Route } from '../../../core/services/index.ts';
 import type { Clock, Logger } from '../../../io/interfaces/index.ts';
 import { probePort } from '../probe-port.ts';
 import type { ServiceDirectory } from '../service-directory.ts';
+import { markWhileBusy } from './drain-marker.ts';
 import { ProxiedInstance } from './instance.ts';
 import type { ProxyTimeouts } from './times.ts';
+import { UnservedLog } from './unserved-log.ts';
 import { WaitSet } from './wait-set.ts';
 
 export type ServicesDeps = {
@@ -36,6 +38,9 @@ export class ProxiedService {
   #instances = new Map<string, ProxiedInstance>();
   /** Deregistered instances that may still have requests in flight. */
   readonly #leavingInstances = new Set<ProxiedInstance>();
+  /** The leaving instances whose supervisors are asked to wait for their requests. */
+  readonly #markedInstances = new Set<ProxiedInstance>();
+  readonly #unservedLog: UnservedLog;
   /** `null` if the instances must be rebuilt. */
   #endpoints: readonly Endpoint[] | null = noEndpoints;
   readonly #unsubscribe: () => void;
@@ -44,11 +49,12 @@ export class ProxiedService {
    */
   #retryBudget: number = retryBudgetMax;
 
-  constructor(route: Route, deps: ServicesDeps) {
+  constructor(route: Route, deps: ServicesDeps, unservedLog: UnservedLog) {
     const { service, tag } = route;
     this.name = service;
     this.nameAndTagKey = serviceKey(route);
     this.#tag = tag;
+    this.#unservedLog = unservedLog;
     this.#deps = deps;
     this.#unsubscribe = deps.directory.onAddressLost(service, (address) => this.#onLost(address));
   }
@@ -60,6 +66,11 @@ export class ProxiedService {
   /** Whether the service is registered. */
   get isRegistered(): boolean {
     return this.#deps.directory.usableEndpoints(this.name, null) !== null;
+  }
+
+  /** Whether the restart of an instance waits for requests of this gateway. */
+  get isDraining(): boolean {
+    return this.#markedInstances.size > 0;
   }
 
   /** Whether this state can be evicted. */
@@ -93,8 +104,29 @@ export class ProxiedService {
         ({ address, state }) => state === 'passing' && address !== leaving.endpoint.address,
       );
       leaving.disconnectIfDead();
+      this.#markIfDraining(leaving);
     }
     return true;
+  }
+
+  #markIfDraining(leaving: ProxiedInstance): void {
+    const { address } = leaving.endpoint;
+    const isBusy = (): boolean => leaving.connections.hasFiniteRequests;
+    if (this.#markedInstances.has(leaving) || !isBusy()) return;
+    const isDraining = this.#deps.directory
+      .instances(this.name)
+      .some(({ instance }) => instance?.address === address && instance.state === 'draining');
+    if (!isDraining) return;
+    this.#markedInstances.add(leaving);
+    void markWhileBusy(address, isBusy).then(() => this.#markedInstances.delete(leaving));
+  }
+
+  reportUnserved(): void {
+    this.#unservedLog.report(this.nameAndTagKey, { service: this.name, tag: this.#tag });
+  }
+
+  reportRefusal({ endpoint }: ProxiedInstance): void {
+    this.#deps.directory.reportRefusal(endpoint.address);
   }
 
   close(): void {
@@ -212,9 +244,11 @@ const serviceKey = ({ service, tag }: Route): string =>
 export class ProxiedServices {
   readonly #deps: ServicesDeps;
   readonly #services = new Map<string, ProxiedService>();
+  readonly #unservedLog: UnservedLog;
 
   constructor(deps: ServicesDeps) {
     this.#deps = deps;
+    this.#unservedLog = new UnservedLog(deps.directory, deps.logger);
   }
 
   get all(): Iterable<ProxiedService> {
@@ -223,7 +257,9 @@ export class ProxiedServices {
 
   /** Returns the service for a route and retains it until `release`. */
   acquire(route: Route): ProxiedService {
-    const service = this.#services.get(serviceKey(route)) ?? new ProxiedService(route, this.#deps);
+    const service =
+      this.#services.get(serviceKey(route)) ??
+      new ProxiedService(route, this.#deps, this.#unservedLog);
     this.#services.set(service.nameAndTagKey, service);
     service.inFlightCount++;
     return service;
@@ -234,6 +270,7 @@ export class ProxiedServices {
    * waiting requests.
    */
   refresh(): void {
+    this.#unservedLog.refresh();
     for (const service of this.all) {
       if (service.refresh()) service.waitingRequests.wake();
       this.#evictIfIdle(service);

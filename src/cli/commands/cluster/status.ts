@@ -41,7 +41,7 @@ committed, how many more voters can fail, and what to do next. Tables of the mem
 The last lines show how much of each quota the data uses. During a secret rotation, the summary also lists the
 clients that still use the old secret. It also counts the programs that reject their stored configuration, says what
 clients without a secret may do, and names replicas that have disappeared without a clean stop. These do not affect the
-exit status, unless such a replica is seen running. Nor do warnings, which are alarms that concern single applications.
+exit status, unless such a replica is seen running. Nor do warnings, which concern single applications or routes.
 
 Exit status 0: healthy. 1: working, but needs attention, because a member is unresponsive or lagging, a slot is empty,
 there are too few voters, a disk is slow, an alarm is raised, a member or replica is not ready, an access or route
@@ -89,6 +89,7 @@ function addFileProblems(nodes: ClusterStatus, files: FileCheck): ClusterStatus 
     ...nodes,
     ...(count > 0 && { verdict: 'degraded', why: [...nodes.why, invalid] }),
     problems: [...nodes.problems, ...problems],
+    warnings: [...nodes.warnings, ...files.warnings],
     oldSecrets: [...nodes.oldSecrets, ...oldSecretsOfClients(clients)],
   };
 }
@@ -138,7 +139,7 @@ function formatStatus(status: ClusterStatus, showsDirectories: boolean): string 
     ]);
   }
   for (const { at, cause, next } of groupProblems(status.warnings))
-    rows.push(['warning', `${at.join(', ')}: ${cause}; ${next}`]);
+    rows.push(['warning', `${at.length === 0 ? '' : `${at.join(', ')}: `}${cause}; ${next}`]);
   if (status.configRejections > 0) {
     const programs = formatCount(status.configRejections, 'program');
     rows.push(['config', `rejected by ${programs}; run "doozer config status"`]);

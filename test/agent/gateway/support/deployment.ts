@@ -49,6 +49,8 @@ export class Deployment {
   /** The gateway has started with a wrong clock, and so has discarded its table as too old. */
   isClockAhead = false;
   table;
+  /** The files whose expiry the gateway has received while they were passing. Only they may be held. */
+  seenExpired = new Set();
   #seconds = 0;
   #stop = new AbortController();
   /** The events that the gateway has not received, or `null` if it needs a listing. */
@@ -141,7 +143,12 @@ export class Deployment {
     for (const [path, stored] of this.files) {
       if (stored.leftSeconds-- > 0) continue;
       this.files.delete(path);
-      this.#backlog?.push({ ...stored.file, kind: 'delete', by: null });
+      this.#backlog?.push({
+        ...stored.file,
+        kind: 'delete',
+        by: null,
+        wasPassing: stored.text.includes('passing'),
+      });
     }
   }
 
@@ -155,11 +162,13 @@ export class Deployment {
     for (const change of this.#backlog ?? []) {
       if (change.path.startsWith('/route/')) table.applyRoutes(change);
       else table.applyServices(change);
+      if (change.kind === 'delete' && change.wasPassing) this.seenExpired.add(change.path);
     }
     if (this.#backlog === null) {
       table.applyServices(list('/service/'));
       table.applyRoutes(list('/route/'));
     }
+    for (const path of this.files.keys()) this.seenExpired.delete(path);
     this.#backlog = [];
     table.markCurrentAt(this.clock.now());
   }

@@ -23,6 +23,9 @@ export class FakeServiceDirectory implements ServiceDirectory {
   };
 
   readonly instanceAddress = () => null;
+  readonly instances = () => [];
+  readonly isRouted = () => false;
+  readonly reportRefusal = () => {};
 
   readonly findRoute = (host: string, path: string, allowsImplicit: () => boolean) => {
     const routes = this.#routes.get(host);
