@@ -138,6 +138,7 @@ const floorsWithSupervisor: CoverageCounts = {
   stopsUnsaved: 10,
   choices: 20,
   refusals: 200,
+  optionChanges: 200,
   unchangedStops: 10,
   waitsLimited: 20,
 };

@@ -19,6 +19,7 @@ import type {
   SaveResult,
 } from './kept-data.ts';
 import { OptionsCheck, type OptionsCheckDeps } from './options-check.ts';
+import { PreviousOptions, type PreviousOptionsDeps } from './previous-options.ts';
 import { RunRecords, type RunRecordsDeps } from './run-records.ts';
 import { SerialQueue } from './serial-queue.ts';
 
@@ -26,6 +27,7 @@ export type DataSyncDeps = DataViewsDeps &
   OptionsCheckDeps & {
     /** `null` if the run has no lock. */
     readonly records: RunRecordsDeps | null;
+    readonly previousOptions: PreviousOptionsDeps;
     readonly readAnswers: () => OperatorAnswers;
     readonly clearAnswers: () => void;
     readonly wallMs: () => number;
@@ -53,6 +55,7 @@ export class DataSync {
   readonly #views: DataViews;
   readonly #records: RunRecords | null;
   readonly #options: OptionsCheck;
+  readonly #previous: PreviousOptions;
   /** A cancelled operation may still be using the data, so the next one waits for it. */
   readonly #queue = new SerialQueue();
   /** The data that this process has prepared or resumed. */
@@ -70,8 +73,9 @@ export class DataSync {
   constructor(deps: DataSyncDeps) {
     this.#deps = deps;
     this.#views = new DataViews(deps, deps.data);
-    this.#records = deps.records && new RunRecords(deps.records, deps.data);
-    this.#options = new OptionsCheck(deps);
+    this.#previous = new PreviousOptions(deps.previousOptions, deps.data);
+    this.#records = deps.records && new RunRecords(deps.records, deps.data, this.#previous);
+    this.#options = new OptionsCheck(deps, this.#previous);
   }
 
   get hasQuestion(): boolean {
@@ -116,6 +120,7 @@ export class DataSync {
           connectedMs: this.#records?.connectedMs ?? 0,
           known: this.#records?.known ?? null,
           copies: data.map((one) => one.readCopy()),
+          change: this.#previous.findChange(this.#records?.known ?? null),
           answers: this.#takeAnswers(),
           wallMs: wallMs(),
         };
@@ -186,6 +191,7 @@ export class DataSync {
     const refusal = await this.findRefusal();
     if (refusal !== null) return { kind: 'compared', refusal };
     if (this.#records?.known) await this.#recordNoStores(token);
+    await this.#previous.settle();
     return { kind: 'prepared', isLoaded: false };
   }
 
@@ -236,13 +242,16 @@ export class DataSync {
     const loaded: KeptData[] = [];
     for (const [i, data] of all.entries()) {
       const isResumed = plan.isCurrent[i] === true && (await this.#resume(data, signal));
-      if (!isResumed && (await this.#load(data, request))) loaded.push(data);
+      const isNewOption = plan.isNew?.[i] === true;
+      if (!isResumed && (await this.#load(data, { ...request, isNewOption }))) loaded.push(data);
     }
     await this.#loadNewerSaves(loaded, request);
     signal.throwIfAborted();
     this.#views.logLosses(loaded);
-    await this.#records?.recordStart(last, loaded.length === 0, token);
+    const isChange = all.some((data, i) => plan.isNew?.[i] === true && !this.#replaced.has(data));
+    await this.#records?.recordStart(last, { isCurrent: loaded.length === 0, isChange }, token);
     for (const data of loaded) await forData(data, () => data.recordStart());
+    await this.#previous.settle();
     for (const data of all) this.#ready.add(data);
     this.#views.clearProblems(loaded);
     this.#views.update(all, { isFinal: false, question: null });
@@ -376,6 +385,8 @@ export class DataSync {
     // A retry needs the answers, so they stay until every save has succeeded.
     clearAnswers();
     this.#records?.recordSaves(saves, startedAtMs, isFinal);
+    // A supervisor with new options may have adopted the program.
+    if (!isFinal) await this.#previous.settle();
     return { kind: 'saved', isConsistent: isAllConsistent };
   }
 

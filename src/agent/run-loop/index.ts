@@ -15,6 +15,8 @@ export type {
   SaveRequest,
   SaveResult,
 } from './kept-data.ts';
+export type { StoredOptions } from './previous-options.ts';
+export { toDataSource } from './previous-options.ts';
 export type { ProgramControl, ProgramEvent } from './run-loop.ts';
 export { RunLoop } from './run-loop.ts';
 export type { ClusterSnapshot } from './run-records.ts';

@@ -21,6 +21,8 @@ export type LoadRequest = DataRequest & {
   readonly last: LastRun | null;
   /** True if another machine ran the program last. */
   readonly ranElsewhere: boolean;
+  /** True if the program ran here without this option, so the store may lack its latest data. */
+  readonly isNewOption?: boolean;
 };
 
 export type LoadResult = {

@@ -6,14 +6,12 @@ import {
   isLatestCopy,
   isStoreOf,
   type LastRun,
-  type LocalCopy,
 } from '../run-state/index.ts';
 import { type KeptData, toAddress } from './kept-data.ts';
+import type { PreviousOptions } from './previous-options.ts';
 
 export type OptionsCheckDeps = {
   readonly data: readonly KeptData[];
-  /** Returns the copies of the data that the previous command on this machine had. */
-  readonly readEarlierCopies: () => readonly (LocalCopy | null)[];
   readonly log: (line: string) => void;
   /** Resolves early if `signal` aborts. */
   readonly sleep: (ms: number, signal: AbortSignal) => Promise<void>;
@@ -22,22 +20,23 @@ export type OptionsCheckDeps = {
 /** Keeps a machine whose options differ from those of the last start from running the program. */
 export class OptionsCheck {
   readonly #deps: OptionsCheckDeps;
+  readonly #previous: PreviousOptions;
   /** The ids of the stores that have matched, so that an outage does not end the standby. */
   readonly #ids = new Map<KeptData, GivenStore['ids']>();
   #refusedId: string | null = null;
   #warnedId: string | null = null;
 
-  constructor(deps: OptionsCheckDeps) {
+  constructor(deps: OptionsCheckDeps, previous: PreviousOptions) {
     this.#deps = deps;
+    this.#previous = previous;
   }
 
   /** Returns true if this machine has the latest data, which entitles it to change the options. */
   hasData(last: LastRun): boolean {
-    const { data, readEarlierCopies } = this.#deps;
-    const readers = [...data.map((one) => () => [one.readCopy()]), readEarlierCopies];
-    return readers.some((read) => {
+    if (this.#previous.hasLatest(last)) return true;
+    return this.#deps.data.some((data) => {
       try {
-        return read().some((copy) => isLatestCopy(copy, last));
+        return isLatestCopy(data.readCopy(), last);
       } catch {
         // The load reports a directory that cannot be read.
         return false;

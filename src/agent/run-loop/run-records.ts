@@ -7,6 +7,7 @@ import {
   type LastRun,
 } from '../run-state/index.ts';
 import { type KeptData, type SaveName, toAddress } from './kept-data.ts';
+import type { PreviousOptions } from './previous-options.ts';
 import { SerialQueue } from './serial-queue.ts';
 
 /** The run's files in the cluster at one moment. */
@@ -33,12 +34,20 @@ export type RunRecordsDeps = {
   readonly createId: () => string;
 };
 
+type StartKind = {
+  /** True if no data was loaded or checked against its store. */
+  readonly isCurrent: boolean;
+  /** True if local data continues under a new option, whose store may not have it yet. */
+  readonly isChange?: boolean;
+};
+
 /** A write whose response was lost may take effect after later attempts have begun. */
 const startIdsMax = 16;
 
 export class RunRecords {
   readonly #deps: RunRecordsDeps;
   readonly #data: readonly KeptData[];
+  readonly #previous: PreviousOptions;
   readonly #queue = new SerialQueue();
   #known: LastRun | null;
   #note: string | null = null;
@@ -51,9 +60,10 @@ export class RunRecords {
    */
   #needsNewId = false;
 
-  constructor(deps: RunRecordsDeps, data: readonly KeptData[]) {
+  constructor(deps: RunRecordsDeps, data: readonly KeptData[], previous: PreviousOptions) {
     this.#deps = deps;
     this.#data = data;
+    this.#previous = previous;
     this.#known = deps.known.read();
   }
 
@@ -89,7 +99,11 @@ export class RunRecords {
     const { damage, note } = await this.read();
     const last = this.#known;
     const copies = this.#data.map((data) => data.readCopy());
-    if (last !== null) return !copies.some((copy) => isLatestCopy(copy, last));
+    if (last !== null)
+      return (
+        !copies.some((copy) => isLatestCopy(copy, last)) &&
+        !(copies.length > 0 && this.#previous.hasLatest(last))
+      );
     return note !== null && damage === undefined && !copies.some((copy) => copy?.note === note);
   }
 
@@ -97,15 +111,15 @@ export class RunRecords {
    * Records a start, first beside the data and then in the cluster, so that the machine that the
    * cluster names always recognises its data. `planned` is the record that the start was planned with.
    */
-  recordStart(planned: LastRun | null, isCurrent: boolean, token: number): Promise<void> {
+  recordStart(planned: LastRun | null, kind: StartKind, token: number): Promise<void> {
     return this.#queue.run(async () => {
       const cluster = await this.#read();
       const last = this.#known;
-      if (!isCurrent && last?.end === 'unsaved' && planned?.end !== 'unsaved') {
+      if (!kind.isCurrent && last?.end === 'unsaved' && planned?.end !== 'unsaved') {
         throw new Error(`${last.host} has reported changes that it could not save`);
       }
       this.#progress = {};
-      await this.#begin(cluster, isCurrent, token);
+      await this.#begin(cluster, kind, token);
     });
   }
 
@@ -172,7 +186,7 @@ export class RunRecords {
       if (run === null) {
         // An earlier release started the program, or the operator has deleted the record.
         const hasCopies = this.#data.every((data) => data.readCopy() !== null);
-        if (hasLock() && hasCopies) await this.#begin(cluster, true, token);
+        if (hasLock() && hasCopies) await this.#begin(cluster, { isCurrent: true }, token);
         return;
       }
       if (!this.#mayUpdate(run)) return;
@@ -180,7 +194,7 @@ export class RunRecords {
       if (!hasLock()) {
         if (last?.id === run.id && last.version < run.version) await cluster.write(run, null);
       } else if (this.#needsNewId) {
-        await this.#begin(cluster, true, token);
+        await this.#begin(cluster, { isCurrent: true }, token);
       } else if (last?.id !== run.id || last.version < run.version || last.lineage !== lineage) {
         const current = {
           ...run,
@@ -207,10 +221,16 @@ export class RunRecords {
     return cluster;
   }
 
-  async #begin(cluster: ClusterSnapshot, isCurrent: boolean, token: number): Promise<void> {
+  async #begin(
+    cluster: ClusterSnapshot,
+    { isChange = false, isCurrent }: StartKind,
+    token: number,
+  ): Promise<void> {
     const { boot, createId, host } = this.#deps;
     const last = this.#known;
     let id = createId();
+    const isOwn = last !== null && this.#isOwn(last);
+    if (isChange && !isOwn) await this.#previous.beginChange(id, last);
     try {
       for (const data of this.#data) {
         const earlier = data.readCopy()?.starts ?? [];
@@ -220,7 +240,7 @@ export class RunRecords {
     } catch (error) {
       // A full disk must not keep the only copy of the data from being used, so the record that
       // names it stays valid.
-      if (!isCurrent) throw error;
+      if (!isCurrent || (isChange && !isOwn)) throw error;
       if (last === null) return;
       id = last.id;
     }
@@ -235,7 +255,7 @@ export class RunRecords {
       saves: last?.saves ?? {},
       stores: this.#data.map(toAddress),
       savedAtMs: last?.savedAtMs ?? null,
-      end: isCurrent && last?.end === 'unsaved' ? 'unsaved' : 'open',
+      end: isChange || (isCurrent && last?.end === 'unsaved') ? 'unsaved' : 'open',
       ...this.#progress,
     };
     await cluster.write(run, token);

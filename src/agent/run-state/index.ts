@@ -14,7 +14,7 @@ export { describeAge, findLastRun, findRestore, formatSpan, parseLastRun } from 
 export { isLeaseAbove, leaseFractions, mayResumeLock } from './lease.ts';
 export type { GivenStore } from './options.ts';
 export { commandStore, findOptionMismatch, isStoreOf } from './options.ts';
-export type { DataPlan, LocalCopy, StartFacts } from './plan-start.ts';
+export type { DataPlan, LocalCopy, OptionsChange, StartFacts } from './plan-start.ts';
 export { describeUnsaved, isLatestCopy } from './plan-start.ts';
 export type { Inheritance } from './recover.ts';
 export { recover, toStoredPhase } from './recover.ts';

@@ -19,6 +19,14 @@ export type LocalCopy = {
   readonly save: { readonly store: string; readonly name: string } | null;
 };
 
+/** How the options differ from those with which the program last ran on this machine. */
+export type OptionsChange = {
+  /** For each copy, whether the program ran without its option. */
+  readonly isNew: readonly boolean[];
+  /** True if the previous options have the data of the latest start. */
+  readonly hasLatest: boolean;
+};
+
 export type StartFacts = {
   /** `null` if the run has no lock. `waiters` identifies the processes that wait for it. */
   readonly cluster: (ClusterRecord & { readonly waiters: readonly string[] }) | null;
@@ -28,6 +36,7 @@ export type StartFacts = {
   readonly known: LastRun | null;
   /** One entry for each kept directory or for the commands; `null` if there is no usable copy. */
   readonly copies: readonly (LocalCopy | null)[];
+  readonly change?: OptionsChange | null;
   readonly answers: OperatorAnswers;
   /** The time in Unix milliseconds, for messages. */
   readonly wallMs: number;
@@ -41,6 +50,8 @@ export type DataPlan =
       readonly isCurrent: readonly boolean[];
       /** True if another machine ran the program last, so an empty store cannot be right. */
       readonly ranElsewhere: boolean;
+      /** Set if this machine ran the program last, or may have, with other options. */
+      readonly isNew?: OptionsChange['isNew'];
     }
   /** Other machines may know a later start than the cluster does. */
   | { readonly kind: 'wait'; readonly problem: string }
@@ -66,16 +77,21 @@ export function planStart(
   facts: StartFacts,
   context: StartContext,
 ): DataPlan | { readonly kind: 'giveWay'; readonly offer: Offer } {
-  const { cluster, copies, known } = facts;
+  const { change, cluster, copies, known } = facts;
   const none = copies.map(() => false);
   if (cluster === null) return { kind: 'start', last: null, isCurrent: none, ranElsewhere: false };
   const last = findLastRun(cluster, known);
   if (last === null) return planWithoutRecord(facts, cluster, context);
-  const isCurrent = copies.map((copy) => isLatestCopy(copy, last));
-  const isOwn = isCurrent.includes(true);
-  const start = { kind: 'start', last, isCurrent, ranElsewhere: !isOwn } as const;
+  // Commands continue with the data of any option, whereas a new directory needs its store.
+  const isCarriedOver = change?.hasLatest === true && !context.isFenced;
+  const isCurrent = copies.map((copy) => isCarriedOver || isLatestCopy(copy, last));
+  const isOwn = isCurrent.includes(true) || change?.hasLatest === true;
+  // A directory that was only renamed has its records with it.
+  const isNew = change?.isNew.map((one, i) => one && !(context.isFenced && isCurrent[i])) ?? [];
+  const changed = isOwn && isNew.includes(true) && { isNew };
+  const start = { kind: 'start', last, isCurrent, ranElsewhere: !isOwn, ...changed } as const;
   if (last.lineage !== cluster.lineage) {
-    if (isOwn && last.end === 'final') return { ...start, isCurrent: none };
+    if (isOwn && last.end === 'final' && !changed) return { ...start, isCurrent: none };
     if (facts.connectedMs < limits.runRecordSettleMs) {
       const problem = `the cluster was replaced or has lost its record of ${context.name}, so the machines are comparing theirs`;
       return { kind: 'wait', problem };
@@ -115,6 +131,13 @@ function planWithoutRecord(
   const isCurrent = facts.copies.map((copy) => note !== null && copy?.note === note);
   const ranElsewhere = note !== null && !isCurrent.includes(true);
   const start = { kind: 'start', last: null, isCurrent, ranElsewhere } as const;
+  if (facts.change && note === null) {
+    const changed = { ...start, isNew: facts.change.isNew };
+    const problem = `${context.name} has run here with other options, so --load may replace later data`;
+    return context.isFenced
+      ? changed
+      : askWhichIsLater(facts, context, 'options', changed, problem);
+  }
   const ownNote = facts.copies[0]?.note ?? null;
   const isNoteLost = note === null && ownNote !== null && !ownNote.startsWith(`${lineage} `);
   const isAtRisk = isNoteLost || (context.owesSave && (note === null || damage !== undefined));
@@ -150,6 +173,7 @@ function askWhichIsLater(
   { name }: StartContext,
   id: string,
   start: DataPlan & { readonly kind: 'start' },
+  problem = `the cluster has lost its record of ${name}, and no machine knows whether it ran elsewhere after it ran here`,
 ): DataPlan {
   const question = {
     id: `replaced ${id}`,
@@ -157,6 +181,5 @@ function askWhichIsLater(
   } as const;
   const choice = findChoice(question, answers);
   if (choice !== null) return { ...start, isCurrent: copies.map(() => choice === 'local') };
-  const problem = `the cluster has lost its record of ${name}, and no machine knows whether it ran elsewhere after it ran here`;
   return { kind: 'ask', problem, question };
 }

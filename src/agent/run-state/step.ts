@@ -223,7 +223,9 @@ function onInspected(run: Draft, facts: StartFacts): void {
   if (plan.kind === 'start' && !isCurrent && config.data === 'unfenced') {
     updateSaves(run, { isOwed: false, token: null });
   }
-  run.phase = { ...phase, keepsLock: isCurrent || plan.kind === 'wait' };
+  // Without a record, the next machine would load, and so supersede the data that is in question.
+  const isFirstChange = Boolean(facts.change) && facts.cluster?.note === null;
+  run.phase = { ...phase, keepsLock: isCurrent || isFirstChange || plan.kind === 'wait' };
   run.actions.push({ kind: 'prepare', token: tenure.token, plan });
   // Take turns quickly, since the machine that has the data may be waiting.
   if (plan.kind !== 'start') run.loadFailureCount = 0;

@@ -32,7 +32,7 @@ export function stateDirectory(env: Readonly<Record<string, string | undefined>>
 const fileBytes = 8192;
 const files = [
   ...['keeper', 'second', 'order', 'status', 'signal', 'lock', 'run.json', 'kept', 'data'],
-  ...['stop', 'lease-watchdog', 'last-run', 'progress', 'choices', 'env'],
+  ...['stop', 'lease-watchdog', 'last-run', 'progress', 'choices', 'env', 'options'],
 ];
 
 /**
@@ -48,6 +48,7 @@ const files = [
  * - `run.json`, `kept`: the status and phase of the run, and the status of its data
  * - `env`: a hash of the variables that the program got from `--env-from`
  * - `last-run`: the latest record of a start that this machine has seen
+ * - `options`: the `--keep` and `--save` options with which the program last ran here
  * - `progress`: the starts and saves of the data of `--save`; releases up to 0.6.0 used `data`
  */
 export class RunDirectory {

@@ -16,6 +16,7 @@ import type { ClusterListener, RunCluster } from './cluster.ts';
 import { originalEnvironment } from './environment.ts';
 import { isSuccessor, toInheritedPhase } from './inheritance.ts';
 import { createDataSync, type DataOptions, noData } from './keep/create-data-sync.ts';
+import { recordRunWithoutData } from './keep/stored-options.ts';
 import { readKeptViews } from './keep/views.ts';
 import { LeaseWatchdog } from './lease-watchdog.ts';
 import { defaultStopOptions, readOrder, readStopOptions, writeOrder } from './orders.ts';
@@ -209,7 +210,7 @@ export class Supervisor {
         createEnv: (token) => ({ ...clusterEnv, ...lock?.createEnv(token) }),
         readCluster: lock?.readCluster ?? null,
       });
-    }
+    } else recordRunWithoutData(runDirectory);
     const loop = new RunLoop(config, found, {
       nowMs: sinceBootMs,
       random: Math.random,

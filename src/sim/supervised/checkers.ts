@@ -12,6 +12,8 @@ type Turn = {
   readonly host: Machine;
   readonly boot: string | undefined;
   readonly token: number;
+  /** The id of the store to which this start owes its saves. */
+  readonly store: string;
   contents: Contents;
   /** The machine gave up the lock by itself, while it could reach the cluster. */
   isPlannedEnd: boolean;
@@ -37,6 +39,7 @@ export class RunCheckers implements Observer {
     'stopsUnsaved',
     'choices',
     'refusals',
+    'optionChanges',
     'unchangedStops',
     'waitsLimited',
     'excused',
@@ -84,6 +87,16 @@ export class RunCheckers implements Observer {
   /** True from a failed save of the running program until one succeeds. */
   get hasSaveFailed(): boolean {
     return this.#hasSaveFailed;
+  }
+
+  /** The machine that ran the program last. */
+  get lastHost(): Machine | undefined {
+    return this.#turn?.host;
+  }
+
+  onOptionsChanged(): void {
+    this.counts.optionChanges++;
+    this.#savesByName.clear();
   }
 
   onDamage(damage: Damage): void {
@@ -241,6 +254,7 @@ export class RunCheckers implements Observer {
       host,
       boot: host.boot?.id,
       token,
+      store: store.id,
       contents,
       isPlannedEnd: false,
       isLossReported: false,
@@ -290,7 +304,7 @@ export class RunCheckers implements Observer {
     if (run.end === 'unsaved') this.#unsavedAtMs ??= this.#site().world.nowMs;
     if (turn !== null && run.host !== turn.host.name && run.isSelfReported === undefined)
       turn.successors.add(run.host);
-    const contents = this.#savesByName.get(run.saves['store'] ?? '');
+    const contents = this.#savesByName.get(run.saves[this.#site().store.id] ?? '');
     if (
       contents === undefined ||
       !contains(this.#saved, contents) ||
@@ -316,7 +330,7 @@ export class RunCheckers implements Observer {
     this.counts[isSaved ? 'stopsReported' : 'stopsUnsaved']++;
     host.trace(isSaved ? 'is stopped' : 'is stopped, NOT SAVED');
     if (host.config.data === 'none' || turn?.host !== host || turn.boot !== host.boot?.id) return;
-    if (this.#damage.size > 0) return;
+    if (this.#damage.size > 0 || turn.store !== store.id) return;
     if (!isSaved && turn.isPlannedEnd && !this.#isForced && usedFraction < 0.6) {
       throw this.#violate(
         'handover',

@@ -14,6 +14,7 @@ import {
   type LastRun,
   type LocalCopy,
   type OperatorAnswers,
+  type SaveNumber,
 } from '../../agent/run-state/index.ts';
 import { ClusterError } from '../../base/index.ts';
 import { tornContents } from './contents.ts';
@@ -42,9 +43,9 @@ export type DataEffects = {
   readonly onStored: (save: Save) => void;
 };
 
-const view = { folder: 'data', store: 'store', isCopy: false };
-const toSaveName = (save: Save): SaveResult['save'] => ({
-  store: 'store',
+const view = { folder: 'data', isCopy: false };
+const toSaveName = ({ id }: StoreModel, save: SaveNumber): SaveResult['save'] => ({
+  store: id,
   name: formatSaveName(save),
 });
 const superseded = (message: string): ClusterError => new ClusterError('ERR_SUPERSEDED', message);
@@ -68,7 +69,7 @@ export class DirectoryModel implements KeptData {
   #counts: Directory['counts'] = {};
 
   constructor(effects: DataEffects) {
-    this.view = effects.isMistyped ? { ...view, store: 'mistyped' } : view;
+    this.view = { ...view, store: effects.isMistyped ? 'mistyped' : effects.store.id };
     this.#effects = effects;
   }
 
@@ -78,7 +79,7 @@ export class DirectoryModel implements KeptData {
     return {
       starts,
       note: null,
-      save: { store: 'store', name: formatSaveName(this.#attempted()) },
+      save: toSaveName(this.#effects.store, this.#attempted()),
     };
   }
 
@@ -91,7 +92,7 @@ export class DirectoryModel implements KeptData {
   }
 
   readStoreIds(): Promise<readonly string[]> {
-    return this.#effects.call(() => ['store']);
+    return this.#effects.call(() => [this.#effects.store.id]);
   }
 
   async findEqualSave(): Promise<SaveResult['save'] | null> {
@@ -99,7 +100,7 @@ export class DirectoryModel implements KeptData {
     if (save?.contents !== this.#effects.directory().contents || !this.isIntact()) return null;
     const attempted = this.#attempted();
     const isLatest = attempted.count === 0 || formatSaveName(attempted) === formatSaveName(save);
-    return isLatest ? toSaveName(save) : null;
+    return isLatest ? toSaveName(this.#effects.store, save) : null;
   }
 
   async isBehindStore(): Promise<boolean> {
@@ -126,7 +127,13 @@ export class DirectoryModel implements KeptData {
     return this.#effects.write({ isUnchecked: true });
   }
 
-  async load({ answers, last, ranElsewhere, signal }: LoadRequest): Promise<LoadResult> {
+  async load({
+    answers,
+    isNewOption,
+    last,
+    ranElsewhere,
+    signal,
+  }: LoadRequest): Promise<LoadResult> {
     const { allocate, boot, call, directory, store, transfer, write } = this.#effects;
     this.#loaded = null;
     this.#effects.onLoadBegun();
@@ -143,9 +150,10 @@ export class DirectoryModel implements KeptData {
     const isOutdated = own !== null && isBehind(own, latestNumber);
     const available = own !== null && !isOutdated ? own : latest;
     const isInConflict =
+      (isNewOption === true && latest !== null && (own === null || isOutdated)) ||
       (mark?.state === 'held' && mark.holder > latestNumber.holder) ||
       (isOutdated && directory().isUnchecked) ||
-      (available === null ? '' : formatSaveName(available)) < (last?.saves['store'] ?? '');
+      (available === null ? '' : formatSaveName(available)) < (last?.saves[store.id] ?? '');
     const choice = isInConflict ? ask('the store differs', ['local', 'store'], answers) : null;
     const isNewest = own !== null && !isOutdated && choice === null;
     if (mark !== null && isNewest && lastClaim === mark.holder) {
@@ -153,7 +161,7 @@ export class DirectoryModel implements KeptData {
       return { line: null };
     }
     allocate();
-    const used = Math.max(mark?.holder ?? 0, Number(last?.saves['store']?.split(/[/-]/)[1] ?? 0));
+    const used = Math.max(mark?.holder ?? 0, Number(last?.saves[store.id]?.split(/[/-]/)[1] ?? 0));
     if (isNewest || choice === 'local' || latest === null) {
       this.#prepared = { holder: await call(() => store.claim(null, used)), state: 'held', boot };
       await this.#upload(this.#prepared.holder, false);
@@ -171,7 +179,7 @@ export class DirectoryModel implements KeptData {
     const isFinal = latest.isFinal && latest.holder === latestNumber.holder;
     return {
       line: 'loaded',
-      loaded: { save: toSaveName(latest), savedAtMs: latest.atMs, isFinal },
+      loaded: { save: toSaveName(store, latest), savedAtMs: latest.atMs, isFinal },
     };
   }
 
@@ -229,7 +237,7 @@ export class DirectoryModel implements KeptData {
       throw superseded('another machine has taken over');
     if (isFinal && !hasLock() && (await call(() => store.lastClaim > held.holder)))
       throw superseded('another machine has started to load');
-    return { save: toSaveName(save), isConsistent: true };
+    return { save: toSaveName(store, save), isConsistent: true };
   }
 
   readonly verify = async (): Promise<null> => null;
@@ -293,7 +301,7 @@ export class DirectoryModel implements KeptData {
 }
 
 export class CommandsModel implements KeptData {
-  readonly view = { ...view, isCommand: true };
+  readonly view = { ...view, store: 'save', isCommand: true };
   readonly #effects: DataEffects;
 
   constructor(effects: DataEffects) {
@@ -303,12 +311,12 @@ export class CommandsModel implements KeptData {
   readCopy(): LocalCopy {
     const { counts, starts } = this.#effects.directory();
     const name = formatSaveName({ holder: 0, count: counts[0] ?? 0 });
-    return { starts, note: null, save: { store: 'store', name } };
+    return { starts, note: null, save: { store: this.#effects.store.id, name } };
   }
 
   writeStarts(starts: readonly string[], last: LastRun | null): Promise<void> {
-    const { directory, write } = this.#effects;
-    const recorded = Number(last?.saves['store']?.split('-')[1] ?? 0);
+    const { directory, store, write } = this.#effects;
+    const recorded = Number(last?.saves[store.id]?.split('-')[1] ?? 0);
     return write({ starts, counts: { 0: Math.max(directory().counts[0] ?? 0, recorded) } });
   }
 
@@ -337,7 +345,7 @@ export class CommandsModel implements KeptData {
       onStored(save);
     });
     await write({ counts: { 0: save.count } });
-    return { save: toSaveName(save), isConsistent: true };
+    return { save: toSaveName(store, save), isConsistent: true };
   }
 
   readonly isIntact = (): boolean => true;

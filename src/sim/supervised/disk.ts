@@ -1,6 +1,8 @@
+import type { StoredOptions } from '../../agent/run-loop/index.ts';
 import type {
   KeptView,
   LastRun,
+  LocalCopy,
   OperatorAnswers,
   RunOrder,
   ShownState,
@@ -27,6 +29,7 @@ export type RunFiles = {
   readonly known: LastRun | null;
   readonly views: readonly KeptView[];
   readonly answers: OperatorAnswers;
+  readonly options: StoredOptions;
 };
 
 export type Mark = {
@@ -45,6 +48,8 @@ export type Directory = {
   /** The latest attempted save of each holder. Commands count theirs under holder 0. */
   readonly counts: Readonly<Record<number, number>>;
   readonly isUnchecked: boolean;
+  /** The records of the option that the operator has replaced. */
+  readonly formerCopy?: LocalCopy | null;
 };
 
 /** Immutable, so that a disk image is a reference. */
@@ -61,6 +66,7 @@ export const emptyDisk: Disk = {
     known: null,
     views: [],
     answers: {},
+    options: { sources: [], ranWithout: false, starts: [] },
   },
   directory: {
     inode: 0,

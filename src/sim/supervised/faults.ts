@@ -178,10 +178,10 @@ export class Faults {
   }
 
   /** Injects the fault, usually on the machine that has the lock. Returns the function that ends it. */
-  inject(name: string): () => void {
+  inject(name: string, victim?: Host): () => void {
     const { cluster, prng, world } = this.#site;
     const holder = this.#hosts.find((host) => host.name === cluster.queue[0]?.host);
-    const host = (prng.below(4) > 0 && holder) || this.#pick(this.#hosts);
+    const host = victim ?? ((prng.below(4) > 0 && holder) || this.#pick(this.#hosts));
     world.trace(() => `-- ${name} ${host.name}`);
     const faults: Record<string, Fault> = this.#faults;
     const end = faults[name]?.(host);

@@ -139,8 +139,8 @@ export class Host implements Machine {
     this.#flushed = { run: disk.run, atMs: this.#site.world.nowMs };
   }
 
-  flushKnown(): void {
-    this.#flushed.run = { ...this.#flushed.run, known: this.disk.run.known };
+  flush(file: 'known' | 'options'): void {
+    this.#flushed.run = { ...this.#flushed.run, [file]: this.disk.run[file] };
   }
 
   startProgram(token: number): void {

@@ -3,6 +3,7 @@ import type { CoverageCounts } from '../coverage.ts';
 import { Simulation, type SimulationOptions } from '../simulation.ts';
 import { sleep } from '../until.ts';
 import { Violation } from '../witness.ts';
+import { changeOptions } from './change-options.ts';
 import { RunCheckers } from './checkers.ts';
 import { ClusterModel } from './cluster-model.ts';
 import { contains, noContents } from './contents.ts';
@@ -113,6 +114,10 @@ export class SupervisedRun extends Simulation {
     // A run uses few kinds of fault, so that each combination gets many attempts.
     const names = Array.from({ length: 3 + below(4) }, () => this.#pick(this.#faults.names));
     await this.#recover();
+    if (below(3) === 0) {
+      await changeOptions(this.#site, this.#hosts, this.#checkers, this.#faults);
+      await this.#recover();
+    }
     for (let round = 2 + below(2); round > 0; round--) {
       this.#faults.takeSnapshot();
       await sleep(this.world, below(90_000));

@@ -54,7 +54,7 @@ export type Machine = {
   trace(text: string): void;
   writeRun(changes: Partial<RunFiles>): void;
   writeDirectory(changes: Partial<Directory>): void;
-  flushKnown(): void;
+  flush(file: 'known' | 'options'): void;
   startProgram(token: number): void;
   killProgram(): void;
   watchLease(endMs: number): void;
@@ -85,7 +85,7 @@ export type Site = {
   readonly world: World;
   readonly prng: Prng;
   /** The options that the operator means to use. */
-  readonly config: RunConfig;
+  config: RunConfig;
   readonly leaseMs: number;
   /** The longest transfer of a save or a load. */
   readonly transferMsMax: number;

@@ -21,6 +21,8 @@ export const formatSaveName = ({ count, holder }: SaveNumber): string =>
 
 /** The store of a kept directory, by the rules in docs/internals/backup-format.md. */
 export class StoreModel {
+  /** Its id and address, which change with the options. */
+  id = 'store';
   objects: StoreObjects = { claims: {}, started: [], saves: {} };
 
   get latestHolder(): number {

@@ -254,17 +254,26 @@ export class SupervisorModel {
     const effects = this.#createDataEffects();
     const model =
       config.data === 'fenced' ? new DirectoryModel(effects) : new CommandsModel(effects);
-    const hadData = host.disk.run.views.length > 0;
     return new DataSync({
       data: host.config.data === 'none' ? [] : [model],
-      readEarlierCopies: () => (hadData ? [model.readCopy()] : []),
+      previousOptions: {
+        read: () => host.disk.run.options,
+        write: async (options) => {
+          if (this.#write({ options })) host.flush('options');
+          await this.#wait(1);
+        },
+        readCopy: (source) =>
+          'command' in source === model instanceof CommandsModel
+            ? model.readCopy()
+            : (host.disk.directory.formerCopy ?? null),
+      },
       records: {
         readCluster: () => this.#readCluster(),
         known: {
           read: () => host.disk.run.known,
           write: (known) => this.#write({ known }),
           flush: async () => {
-            if (this.#effect()) host.flushKnown();
+            if (this.#effect()) host.flush('known');
             await this.#wait(1);
           },
         },

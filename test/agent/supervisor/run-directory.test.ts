@@ -20,7 +20,7 @@ it('preallocates all state files', () => {
     new Map([
       ...[
         ...['choices', 'data', 'env', 'keeper', 'kept', 'last-run', 'lease-watchdog', 'lock'],
-        ...['order', 'progress', 'run.json', 'second', 'signal', 'status', 'stop'],
+        ...['options', 'order', 'progress', 'run.json', 'second', 'signal', 'status', 'stop'],
       ].map((name) => [name, 8192] as const),
       ['output', 0],
     ]),

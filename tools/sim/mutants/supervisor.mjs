@@ -87,6 +87,12 @@ const bugs = [
     edits: [['!isSameKind || recorded.length !== given.length', 'false']],
   },
   {
+    id: 'new-option-loads',
+    bug: 'a change to --load replaces the latest data with an earlier save',
+    file: state('plan-start'),
+    edits: [['isCarriedOver || ', '']],
+  },
+  {
     id: 'unsaved-wait-ignored',
     bug: 'a standby with --unsaved-wait does not wait at all',
     file: state('step'),

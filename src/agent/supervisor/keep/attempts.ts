@@ -4,7 +4,7 @@ import { isRecord } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import type { SaveNumber } from '../../run-state/index.ts';
 import { readLineFile, writeLineFile } from '../line-file.ts';
-import { type DirectoryMark, metadataPath, removeMetadata } from './metadata.ts';
+import { type DirectoryMark, metadataPath, removeMetadataAsync } from './metadata.ts';
 import { countMax, parseSaveNumber, startedName } from './names.ts';
 import { readSaveName } from './save-record.ts';
 import { objectExists } from './verify.ts';
@@ -44,9 +44,9 @@ export function readAttempts(root: string, { holder, state, store }: Holder): At
 }
 
 /** Removes the records of saves, so that the directory counts as current. Returns false on failure. */
-export function forgetAttempts(root: string): boolean {
+export async function forgetAttempts(root: string): Promise<boolean> {
   try {
-    for (const file of ['saved', 'attempts']) removeMetadata(root, file);
+    for (const file of ['saved', 'attempts']) await removeMetadataAsync(root, file);
     return true;
   } catch {
     return false;

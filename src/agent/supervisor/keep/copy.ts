@@ -1,19 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import {
-  closeSync,
-  constants,
-  copyFileSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readSync,
-  rmSync,
-} from 'node:fs';
+import { constants, createReadStream, readdirSync, readFileSync } from 'node:fs';
+import { copyFile, mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { limits } from '../../../base/index.ts';
-import { createDirectories, writeFully } from '../../../io/directories/index.ts';
+import { getErrorCode, limits } from '../../../base/index.ts';
 import type { ProcessInfo } from '../processes.ts';
-import { hasProcFileSystem, signalIfAlive } from '../processes.ts';
+import { hasProcFileSystem, isAlive, signalIfAlive } from '../processes.ts';
+import { createMetadataDirectory } from './metadata.ts';
 import { joinRawPath, metadataDirectory, type ScannedFile, walkFiles } from './scan.ts';
 
 /** A point-in-time snapshot of a directory. */
@@ -27,60 +19,72 @@ export const copiesDirectory = (root: string): string => join(root, metadataDire
 
 /**
  * Copies the files that `isWanted` selects while the program is paused. Returns `null` if the pause
- * would be too long.
+ * would be too long. Every write is asynchronous, because a frozen volume blocks it, and the
+ * supervisor must keep renewing its lock.
  */
-export function copyWhilePaused(
+export async function copyWhilePaused(
   root: string,
   excluded: readonly string[],
   processes: () => readonly ProcessInfo[],
   isWanted: (file: ScannedFile) => boolean,
-): DirectorySnapshot | null {
+): Promise<DirectorySnapshot | null> {
   const directory = copiesDirectory(root);
-  rmSync(directory, { recursive: true, force: true });
-  createDirectories(directory, 0o700);
-  return whilePaused(processes, (endMs) => {
+  await rm(directory, { recursive: true, force: true });
+  createMetadataDirectory(root);
+  await mkdir(directory, 0o700);
+  return whilePaused(processes, async (endMs) => {
     const scannedFiles: ScannedFile[] = [];
     for (const file of walkFiles(root, excluded)) {
       if (scannedFiles.push(file) % 256 === 0 && performance.now() >= endMs) return null;
     }
     const copyByPath = new Map<string, string>();
-    for (const file of scannedFiles) {
-      if (file.kind !== 'file' || !isWanted(file)) continue;
-      const copy = join(directory, String(copyByPath.size));
-      if (!copyFile(joinRawPath(root, file.path), copy, endMs)) return null;
-      copyByPath.set(file.path, copy);
-    }
+    const wanted = scannedFiles.filter((file) => file.kind === 'file' && isWanted(file));
+    const small = wanted.filter(({ bytes }) => bytes <= limits.keptChunkBytes).values();
+    const large = wanted.filter(({ bytes }) => bytes > limits.keptChunkBytes);
+    const copyRemaining = async (files: Iterable<ScannedFile>): Promise<void> => {
+      for (const { bytes, path } of files) {
+        if (performance.now() >= endMs) return;
+        const copy = join(directory, String(copyByPath.size));
+        copyByPath.set(path, copy);
+        await copyUntil(joinRawPath(root, path), copy, bytes, endMs);
+      }
+    };
+    const copiers = [large, ...Array.from({ length: smallCopiesMax }, () => small)].map(
+      copyRemaining,
+    );
+    // The caller removes the directory, so no copier may still be writing to it.
+    await Promise.allSettled(copiers);
+    await Promise.all(copiers);
     return { scannedFiles, copyByPath };
   });
 }
 
-const buffer = Buffer.allocUnsafeSlow(limits.keptChunkBytes);
+/** Small copies are queued together, because each round trip to a thread is slow on a busy machine. */
+const smallCopiesMax = 64;
+/** A single system call copies a file up to this size. It is faster, but cannot be interrupted. */
+const singleCopyBytesMax = 256 * limits.keptChunkBytes;
 
-/** Returns false if the copy did not finish by `endMs`. */
-function copyFile(from: string | Buffer, to: string, endMs: number): boolean {
+/** Copies a file, with a reflink if possible. The copy may be incomplete if `endMs` has passed. */
+async function copyUntil(
+  from: string | Buffer,
+  to: string,
+  bytes: number,
+  endMs: number,
+): Promise<void> {
+  if (bytes <= singleCopyBytesMax) return copyFile(from, to, constants.COPYFILE_FICLONE);
   try {
-    // Try a reflink first, which is nearly instant.
-    copyFileSync(from, to, constants.COPYFILE_FICLONE_FORCE);
-    return true;
+    return await copyFile(from, to, constants.COPYFILE_FICLONE_FORCE);
   } catch {
     // Most file systems do not support reflinks.
   }
-  const source = openSync(from, 'r');
+  const target = await open(to, 'w', 0o600);
   try {
-    const target = openSync(to, 'w', 0o600);
-    try {
-      for (let position = 0; ; ) {
-        if (performance.now() >= endMs) return false;
-        const bytesRead = readSync(source, buffer, 0, buffer.length, position);
-        if (bytesRead === 0) return true;
-        writeFully(target, buffer.subarray(0, bytesRead), position);
-        position += bytesRead;
-      }
-    } finally {
-      closeSync(target);
+    for await (const chunk of createReadStream(from, { highWaterMark: limits.keptPackBytes })) {
+      if (performance.now() >= endMs) return;
+      await target.writeFile(chunk as Buffer);
     }
   } finally {
-    closeSync(source);
+    await target.close();
   }
 }
 
@@ -92,18 +96,22 @@ const resumeScript = 'sleep 0.4 2>/dev/null || sleep 1; kill -CONT "$@"';
 
 /**
  * Runs `work` while all processes that `find` returns are paused, so that their files are from one
- * point in time. `work` must finish by `endMs` (a `performance.now()` time) or return `null`.
- * Returns `null` if the pause would exceed its limit.
+ * point in time. Returns `null` if `work` does not finish by `endMs` (a `performance.now()` time), at
+ * which the processes resume in any case.
  */
-export function whilePaused<T>(
+export async function whilePaused<T>(
   find: () => readonly ProcessInfo[],
-  work: (endMs: number) => T | null,
-): T | null {
+  work: (endMs: number) => Promise<T | null>,
+): Promise<T | null> {
   const stopped = new Map<number, ProcessInfo>();
   const resumers: ChildProcess[] = [];
   // Repeat the search below, to catch children that are forked before the pause takes effect.
   let found = find();
   const endMs = performance.now() + limits.runPauseMsMax;
+  const resume = (): void => {
+    for (const one of stopped.values()) signalIfAlive(one, 'SIGCONT');
+  };
+  const timer = setTimeout(resume, limits.runPauseMsMax);
   try {
     while (found.length > 0) {
       const pids = found.map(({ pid }) => String(pid));
@@ -126,10 +134,19 @@ export function whilePaused<T>(
       }
       found = find().filter(({ pid }) => !stopped.has(pid));
     }
-    const done = work(endMs);
-    return performance.now() < endMs ? done : null;
+    const paused = [...stopped.values()].filter(isAlive);
+    // A stop of the program also resumes it.
+    const isValid = (): boolean =>
+      performance.now() < endMs && paused.every((one) => isAlive(one) && isPaused(one.pid));
+    const done = await work(endMs).catch((error: unknown) => {
+      // A program that has resumed may have deleted the file.
+      if (isValid() || getErrorCode(error) !== 'ENOENT') throw error;
+      return null;
+    });
+    return isValid() ? done : null;
   } finally {
-    for (const one of stopped.values()) signalIfAlive(one, 'SIGCONT');
+    clearTimeout(timer);
+    resume();
     // Kill the helper scripts, or they would resume the processes during the next pause.
     for (const one of resumers) one.kill('SIGKILL');
   }

@@ -13,6 +13,7 @@ import { CommandSyncedData, readCommandCopy, type SaveCommands } from './command
 import { CopiedDirectory } from './copied-directory.ts';
 import { DirectoryData, type DirectoryDataDeps, readDirectoryCopy } from './directory-data.ts';
 import type { KeptLocation } from './saver.ts';
+import { openStoredOptions, writeStoredOptions } from './stored-options.ts';
 import { choiceCommands, readKeptViews, writeKeptViews } from './views.ts';
 
 /** `isCopy` is true for a directory that is only loaded and never saved. */
@@ -68,13 +69,14 @@ export function createDataSync(options: DataOptions, context: DataSyncContext): 
     );
   if (options.commands !== null)
     data.push(new CommandSyncedData(run, options.commands, runUserCommand));
-  const earlierViews = readKeptViews(run);
   return new DataSync({
     data,
-    readEarlierCopies: () =>
-      earlierViews.map(({ folder, isCommand }) =>
-        isCommand === true ? readCommandCopy(run) : readDirectoryCopy(folder),
-      ),
+    previousOptions: {
+      read: () => openStoredOptions(run),
+      write: (stored) => writeStoredOptions(run, stored),
+      readCopy: (source) =>
+        'command' in source ? readCommandCopy(run) : readDirectoryCopy(source.directory),
+    },
     records: readCluster && {
       readCluster,
       known: {

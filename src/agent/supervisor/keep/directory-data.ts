@@ -110,7 +110,7 @@ export class DirectoryData implements KeptData {
   }
 
   async load(request: LoadRequest): Promise<LoadResult> {
-    const { answers, last, ranElsewhere, signal, token } = request;
+    const { answers, isNewOption = false, last, ranElsewhere, signal, token } = request;
     if (this.#loadToken !== token) this.#reset(token);
     // A retry because of another directory need not download this one again.
     const earlier = this.#directory.loaded;
@@ -118,7 +118,7 @@ export class DirectoryData implements KeptData {
     if (isLoaded && (await this.findNewerSave()) === null) return { line: null, loaded: earlier };
     const beforeSave = (): Promise<void> => this.#beforeFirstSave(request);
     const line = await this.#retryWithSpace(() =>
-      this.#directory.prepare(signal, ranElsewhere, answers, { beforeSave, last }),
+      this.#directory.prepare(signal, ranElsewhere, answers, { beforeSave, isNewOption, last }),
     );
     const { loaded } = this.#directory;
     return loaded === null ? { line } : { line, loaded };

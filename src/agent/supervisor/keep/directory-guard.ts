@@ -48,7 +48,7 @@ export class DirectoryGuard {
   async recordCount(holder: number, count: number): Promise<void> {
     if (await this.record({ counts: { ...this.#attempts.counts, [holder]: count } })) return;
     // With an outdated record, the directory would pass for an older copy of itself.
-    if (forgetAttempts(this.#root)) this.#written = null;
+    if (await forgetAttempts(this.#root)) this.#written = null;
   }
 
   /**

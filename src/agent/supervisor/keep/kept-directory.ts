@@ -27,6 +27,7 @@ import {
   readMark,
   swapContents,
   writeMark,
+  writeMarkAsync,
 } from './metadata.ts';
 import { countMax, parseHolder, parseSaveNumber, saveName } from './names.ts';
 import { pruneSaves } from './prune.ts';
@@ -49,6 +50,7 @@ type Holder = Omit<DirectoryMark, 'state'>;
 type PrepareOptions = {
   /** Called if the directory has to be saved before the program starts. */
   readonly beforeSave?: () => Promise<void>;
+  readonly isNewOption?: boolean;
   readonly last?: LastRun | null;
 };
 type SaveKind = Pick<SaveRequest, 'findProcesses' | 'isFinal' | 'log'>;
@@ -119,7 +121,7 @@ export class KeptDirectory {
     signal: AbortSignal,
     lastRanElsewhere: boolean,
     answers: OperatorAnswers = {},
-    { beforeSave, last = null }: PrepareOptions = {},
+    { beforeSave, isNewOption = false, last = null }: PrepareOptions = {},
   ): Promise<string | null> {
     this.#loaded = null;
     this.#newestSaveAtLoad = null;
@@ -131,6 +133,7 @@ export class KeptDirectory {
     const state = await inspectStore(this.#location, this.#runName, {
       mark,
       lastRanElsewhere,
+      isNewOption,
       last,
       answers,
     });
@@ -176,7 +179,7 @@ export class KeptDirectory {
     this.#latestSave = null;
     const { line, record } = await replaceContents(this.#location, selected, marks, signal);
     this.#latestSave = record;
-    this.#verifier.markVerified();
+    await this.#verifier.markVerified();
     this.#setPrepared(next, false);
     this.#newestSaveAtLoad = baseSave;
     const { isFinal = null, savedAt } = selected.manifest;
@@ -213,7 +216,7 @@ export class KeptDirectory {
     }
     // A restart must also work on a full disk.
     if (!isStarted || stored?.state !== 'held') writeMark(root, held);
-    else if (!isDeepStrictEqual(stored, held)) this.#updateMark(held);
+    else if (!isDeepStrictEqual(stored, held)) await this.#updateMark(held);
     this.#setPrepared(mark, true);
     this.tryResume();
   }
@@ -291,7 +294,7 @@ export class KeptDirectory {
       this.#isStoreConfirmed = true;
       if (held !== own || held.address !== store.name) {
         guard.assertNotReplaced();
-        this.#updateMark({ ...held, address: store.name });
+        await this.#updateMark({ ...held, address: store.name });
       }
       saved = await this.#save(held, guard, request);
     }
@@ -344,7 +347,7 @@ export class KeptDirectory {
       const options = [useLocal(this.#location)];
       new ChoiceNeeded(message, { id, options }).getChoiceOrThrow(answers);
     }
-    this.#updateMark(held);
+    await this.#updateMark(held);
     this.#guard = new DirectoryGuard(root, guard.attempts);
     await this.#guard.record({});
     return state === 'replaced';
@@ -410,7 +413,7 @@ export class KeptDirectory {
     // Another machine may have chosen its save before this one became visible.
     const isContested = await hasLaterClaim(store, holder);
     guard.assertNotReplaced();
-    this.#updateMark(next);
+    await this.#updateMark(next);
     const counts = { [holder]: parseSaveNumber(saved.name).count };
     await guard.record({ store: next.store, counts, isUnchecked: false });
     this.#isBehind = false;
@@ -419,10 +422,10 @@ export class KeptDirectory {
   }
 
   /** A full disk must not prevent a save. `catchUp` finds a holder number that was not written. */
-  #updateMark(mark: Holder): void {
+  async #updateMark(mark: Holder): Promise<void> {
     this.#ownHolderMark = mark;
     try {
-      writeMark(this.#location.root, { ...mark, state: 'held' });
+      await writeMarkAsync(this.#location.root, { ...mark, state: 'held' });
     } catch (error) {
       if (getErrorCode(error) !== 'ENOSPC') throw error;
     }

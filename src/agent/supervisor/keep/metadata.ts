@@ -1,6 +1,7 @@
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { getErrorCode } from '../../../base/index.ts';
+import { getErrorCode, utf8 } from '../../../base/index.ts';
 import { createDirectories, replaceFile, replaceFileSync } from '../../../io/directories/index.ts';
 import { hasProcFileSystem } from '../processes.ts';
 import { applyPermissions, makeWritable, type PathPermissions } from './permissions.ts';
@@ -74,8 +75,8 @@ export function writeMetadata(root: string, file: string, value: unknown): void 
 }
 
 /**
- * Like `writeMetadata`, but asynchronous, for large files that are written while the program keeps
- * the disk busy.
+ * Like `writeMetadata`, but asynchronous, for files that are written while the program runs. Its
+ * disk may be busy or frozen.
  */
 export async function writeMetadataAsync(
   root: string,
@@ -102,6 +103,9 @@ export function createMetadataDirectory(root: string): void {
 export const removeMetadata = (root: string, file: string): void =>
   rmSync(metadataPath(root, file), { force: true });
 
+export const removeMetadataAsync = (root: string, file: string): Promise<void> =>
+  rm(metadataPath(root, file), { force: true });
+
 export const modifiedAt = (root: string, file: string): string =>
   statSync(metadataPath(root, file)).mtime.toISOString();
 
@@ -109,6 +113,8 @@ export const readMark = (root: string): DirectoryMark | null =>
   readMetadata<DirectoryMark>(root, 'mark');
 export const writeMark = (root: string, mark: DirectoryMark): void =>
   writeMetadata(root, 'mark', mark);
+export const writeMarkAsync = (root: string, mark: DirectoryMark): Promise<void> =>
+  writeMetadataAsync(root, 'mark', utf8(JSON.stringify(mark)));
 
 /** Returns the ids of the stores from which the directory's contents were moved to another store. */
 export const readFormerStores = (root: string): string[] =>

@@ -6,7 +6,7 @@ import {
   metadataPath,
   modifiedAt,
   readMetadata,
-  removeMetadata,
+  removeMetadataAsync,
   writeMetadataAsync,
 } from './metadata.ts';
 import { packsPrefix } from './names.ts';
@@ -70,6 +70,6 @@ export async function writeSaveRecord(root: string, { known, ...head }: SaveReco
     await writeMetadataAsync(root, 'saved', await encodeInSlices(head, 'known', known));
   } catch {
     // An outdated record would be mistaken for the latest save.
-    removeMetadata(root, 'saved');
+    await removeMetadataAsync(root, 'saved');
   }
 }

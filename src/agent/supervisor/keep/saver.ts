@@ -1,4 +1,5 @@
-import { closeSync, lstatSync, openSync, rmSync } from 'node:fs';
+import { closeSync, lstatSync, openSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { setImmediate as turn } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { ClusterError, getErrorCode, limits } from '../../../base/index.ts';
@@ -229,7 +230,7 @@ async function upload(
     for (let tries = 0; processes !== null && tries < pauseAttemptsMax && !isConsistent; tries++) {
       if (estimateCost(scannedFiles.filter(isWanted)) > preUploadCostMin)
         knownFiles = await uploadFiles(scannedFiles, copyByPath);
-      const copied = copyWhilePaused(root, excludedPaths, processes, isWanted);
+      const copied = await copyWhilePaused(root, excludedPaths, processes, isWanted);
       isConsistent = copied !== null;
       if (copied === null) {
         scannedFiles = await scanDirectory(root, excludedPaths);
@@ -242,7 +243,7 @@ async function upload(
     knownFiles = await uploadFiles(scannedFiles, copyByPath);
     await packs.end();
   } finally {
-    rmSync(copiesDirectory(root), { recursive: true, force: true });
+    await rm(copiesDirectory(root), { recursive: true, force: true });
   }
   // If no file has changed since it was read, the save is consistent without pausing the program.
   isConsistent ||= matches(await scanDirectory(root, excludedPaths), knownFiles);

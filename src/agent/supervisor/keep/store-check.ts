@@ -19,7 +19,7 @@ import {
   listContents,
   readFormerStores,
   readMark,
-  writeMark,
+  writeMarkAsync,
 } from './metadata.ts';
 import { parseSaveNumber, saveName } from './names.ts';
 import { readSaveRecord, referencedPacks, type SaveRecord } from './save-record.ts';
@@ -45,6 +45,8 @@ type InspectOptions = {
   readonly mark: DirectoryMark | null;
   /** The cluster says that another machine ran the program last. */
   readonly lastRanElsewhere: boolean;
+  /** The program ran on this machine without keeping the directory. */
+  readonly isNewOption: boolean;
   readonly last: LastRun | null;
   readonly answers: OperatorAnswers;
 };
@@ -118,6 +120,8 @@ export async function inspectStore(
     problem = `${last?.host} ran the program last, but did not save to ${store.name}; compare the --keep options`;
   } else if (mark?.state === 'held' && (isReturning || (hasOtherSaves && mark.store in saves))) {
     problem = `"${root}" was last saved to ${mark.address ?? 'another store'}, and ${store.name} has other saves`;
+  } else if (start.isNewOption && baseSave !== null && !isNewest && mayLoseChanges(root, last)) {
+    problem = `${run} has run here without keeping "${root}", so the saves in ${store.name} may be older than its data`;
   }
   if (problem === null) return { id, latestHolder, baseSave, matchesLocalMetadata, isNewest };
   if (lastRanElsewhere && last !== null)
@@ -133,6 +137,10 @@ export async function inspectStore(
     isNewest: false,
   };
 }
+
+/** An empty directory has nothing to lose, but the one that it succeeds may have unsaved changes. */
+const mayLoseChanges = (root: string, last: LastRun | null): boolean =>
+  listContents(root).length > 0 || (last !== null && last.end !== 'final');
 
 /** The times let the operator pick the newer data. An empty directory never replaces a save. */
 async function listChoices(
@@ -208,7 +216,7 @@ export async function assertNotReplaced(
   mark: DirectoryMark,
 ): Promise<void> {
   if (!(await isReplaced(store, mark.holder))) return;
-  if (readMark(root) !== null) writeMark(root, { ...mark, state: 'left' });
+  if (readMark(root) !== null) await writeMarkAsync(root, { ...mark, state: 'left' });
   const message = `another machine has taken over the data of "${root}", so local changes are no longer saved`;
   throw new ClusterError('ERR_SUPERSEDED', message);
 }

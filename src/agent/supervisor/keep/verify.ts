@@ -1,8 +1,8 @@
 // Checks that a store still has the objects that a save needs.
-import { ClusterError, limits } from '../../../base/index.ts';
+import { ClusterError, limits, utf8 } from '../../../base/index.ts';
 import type { ObjectStore } from '../../../io/interfaces/index.ts';
 import { readObject, type SaveSource } from './load.ts';
-import { readMetadata, writeMetadata } from './metadata.ts';
+import { readMetadata, writeMetadataAsync } from './metadata.ts';
 import { packsPrefix } from './names.ts';
 import { referencedObjects, type SaveRecord } from './save-record.ts';
 
@@ -61,11 +61,11 @@ export class SaveVerifier {
     }
     // Record the verification as complete only once the damage is repaired, so that it is repeated
     // if this process exits before then.
-    if (![...this.damagedObjects].some((name) => needed.has(name))) this.markVerified();
+    if (![...this.damagedObjects].some((name) => needed.has(name))) await this.markVerified();
     return found;
   }
 
-  markVerified(): void {
-    writeMetadata(this.#root, 'verified', Date.now());
+  markVerified(): Promise<void> {
+    return writeMetadataAsync(this.#root, 'verified', utf8(String(Date.now())));
   }
 }

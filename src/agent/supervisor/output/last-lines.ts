@@ -21,6 +21,12 @@ const fatalLine = /^(?:fatal error|fatal python error|panic):|OutOfMemoryError|o
 export const lastLines = (runDirectory: RunDirectory): readonly string[] =>
   readLines(runDirectory).slice(-limits.runLinesKept).map(sanitize);
 
+/** Returns true if the recent output shows that the program has run. */
+export const showsStart = (runDirectory: RunDirectory): boolean =>
+  readLines(runDirectory).some(
+    (line) => !line.startsWith(notePrefix) || line === notePrefix + startMessage(runDirectory.name),
+  );
+
 /** The last lines of the program's latest start, shortened so that the cause of a crash stays visible. */
 export function linesSinceStart(runDirectory: RunDirectory): readonly string[] {
   const all = readLines(runDirectory);

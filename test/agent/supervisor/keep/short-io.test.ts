@@ -1,7 +1,9 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import promises from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { copiesDirectory } from '../../../../src/agent/supervisor/keep/copy.ts';
 import { loadSave, readSaveManifest } from '../../../../src/agent/supervisor/keep/load.ts';
 import { classifyContents } from '../../../../src/agent/supervisor/keep/replaced.ts';
@@ -10,12 +12,7 @@ import {
   writeSaveRecord,
 } from '../../../../src/agent/supervisor/keep/save-record.ts';
 import { walkFiles } from '../../../../src/agent/supervisor/keep/scan.ts';
-import {
-  limitFileHandleReads,
-  limitFreeSpace,
-  limitReads,
-  limitWrites,
-} from '../../../support/short-io.ts';
+import { limitFileHandleReads, limitReads, limitWrites } from '../../../support/short-io.ts';
 import { until } from '../runs.ts';
 import { machines, never, sealing } from './machines.ts';
 
@@ -44,7 +41,19 @@ async function changedDirectory() {
 
 it('fails a save if the disk has space for only a part of the last copy', async () => {
   const { expectIntact, saveFromCopies } = await changedDirectory();
-  const freeSpace = limitFreeSpace(2 * contents.length - 1);
+  const { copyFile } = promises;
+  const spy = vi.spyOn(promises, 'copyFile').mockImplementation(async (from, to) => {
+    await copyFile(from, to);
+    if (!to.endsWith('1')) return;
+    truncateSync(to, contents.length - 1);
+    throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+  });
+  const freeSpace = () => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  };
+  syncBuiltinESMExports();
+  onTestFinished(freeSpace);
   await expect(saveFromCopies()).rejects.toMatchObject({ code: 'ENOSPC' });
   freeSpace();
   await expectIntact((await saveFromCopies()).name);

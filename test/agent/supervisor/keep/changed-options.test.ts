@@ -1,0 +1,63 @@
+// Every sequence of data options on the machine that runs the program.
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { machines } from './machines.ts';
+import { Cluster, stateOf, supervisor } from './supervisors.ts';
+
+const kinds = ['nothing', 'keep', 'other-store', 'commands'];
+const sequences = kinds
+  .flatMap((a) => kinds.flatMap((b) => kinds.slice(1).map((c) => [a, b, c])))
+  .filter(([a, b, c]) => a !== b && b !== c);
+
+/** The stores of `keep` and `commands` start with an earlier save. */
+async function createStores() {
+  const { folder, store } = machines();
+  const other = Object.assign(machines().store, { name: 'other' });
+  const cluster = new Cluster();
+  const db = (name) => join(folder(name).root, 'db');
+  for (const name of ['a', 'b', 'earlier', 'manual']) mkdirSync(folder(name).root);
+  for (const name of ['earlier', 'manual']) writeFileSync(db(name), 'earlier');
+  await folder('earlier').start();
+  const on = (name, kind) => {
+    const { root } = folder(name);
+    const options = {
+      keep: { directories: [{ root, store }] },
+      'other-store': { directories: [{ root, store: other }] },
+      commands: { commands: { save: 'cp db ../manual', load: 'cp ../manual/db .', cwd: root } },
+    };
+    return supervisor(stateOf(root), { cluster, ...options[kind] });
+  };
+  return {
+    on,
+    write: (text) => writeFileSync(db('a'), text),
+    read: (name) => readFileSync(db(name), 'utf8'),
+  };
+}
+
+it.each(sequences)('keeps the data, or asks, from %s to %s to %s @slow', async (...sequence) => {
+  const { on, read, write } = await createStores();
+  for (const [i, kind] of sequence.entries()) {
+    let a = on('a', kind);
+    if (!(await a.start())) {
+      // The question outlasts its supervisor.
+      a = on('a', kind);
+      expect(await a.start()).toBe(false);
+      a.choose('local');
+      expect(await a.start(), a.lines.join()).toBe(true);
+    }
+    if (i > 0) expect(read('a')).toBe(`${i - 1}`);
+    write(`${i}`);
+    if (kind !== 'nothing') expect(await a.saveFinal()).toBe(true);
+  }
+  expect([await on('b', sequence[2]).start(), read('b')]).toEqual([true, '2']);
+});
+
+it('lets no standby load before the first save with the new options', async () => {
+  const { on } = await createStores();
+  const before = on('a', 'keep');
+  expect([await before.start(), await before.saveFinal()]).toEqual([true, true]);
+  const b = on('b', 'commands');
+  expect([await on('a', 'commands').start(), await b.start()]).toEqual([true, false]);
+  expect(b.view().problem).toContain('could not save');
+});

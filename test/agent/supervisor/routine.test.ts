@@ -1,0 +1,74 @@
+// @slow
+// Changes of the data options and snapshots of a volume, with real processes.
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFileSync, existsSync, rmSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { canRun, hasPrograms } from '../../support/programs.ts';
+import { createSite, dataOptions } from './site.ts';
+
+const options = { ...dataOptions, nothing: [] };
+const hasProc = existsSync('/proc/self');
+
+it.runIf(hasProc).concurrent.for([
+  ['keep', 'commands'],
+  ['nothing', 'commands'],
+  ['commands', 'keep'],
+])('a change from %s to %s loses no order', async ([from, to], context) => {
+  const site = await createSite(context);
+  const a = await site
+    .machine('a')
+    .start(...options[from])
+    .running();
+  await a.order('first');
+  copyFileSync(a.path('data/orders'), site.path('mount/store/orders'));
+  await a.order('second');
+  await a.stop();
+  // Releases up to 0.8.0 do not write this file.
+  rmSync(a.path('state/run/shop/options'));
+  a.start(...options[to]);
+  await (from === 'nothing' ? a.logs('--choose local') : a.running());
+  const b = await site
+    .machine('b')
+    .start(...options[to])
+    .standingBy();
+  if (from === 'nothing') await a.run('--choose', 'local');
+  expect((await a.running()).orders).toEqual(['first', 'second']);
+  await a.stop();
+  expect((await b.running()).orders).toEqual(['first', 'second']);
+});
+
+const canFreeze =
+  process.getuid?.() === 0 &&
+  canRun('unshare', '-m', 'losetup', '-f') &&
+  hasPrograms('mkfs.ext4', 'fsfreeze');
+
+it.runIf(canFreeze).concurrent(
+  'a frozen volume delays the save, but not the renewals of the lock',
+  async (context) => {
+    const site = await createSite(context, '--length', '1m', ...options.keep);
+    const a = site.machine('a');
+    execFileSync('mkfs.ext4', ['-q', site.path('volume'), '16M'], { stdio: 'ignore' });
+    site.mountImage(site.path('volume'), a.path('data'));
+    await (await a.start().serving()).order('first');
+    // A process cannot exit during a write to a frozen volume, and this one follows the first save.
+    await a.until(() => existsSync(a.path('data/.doozer/verified')));
+    const frozenAtMs = Date.now();
+    // The volume also thaws if this process dies.
+    const script =
+      'mountpoint -q "$0" && fsfreeze -f "$0" && echo frozen && { cat; fsfreeze -u "$0"; }';
+    const freezer = spawn('sh', ['-c', script, a.path('data')], { detached: true });
+    try {
+      await once(freezer.stdout, 'data');
+      // A successor saves at once.
+      await a.kill('keeper');
+      await a.logs('now supervises');
+      const { endMs } = a.lock;
+      await a.until(() => a.lock.endMs > endMs + 15_000);
+    } finally {
+      freezer.stdin.end();
+    }
+    await a.saved(frozenAtMs);
+    expect(site.startCount).toBe(1);
+  },
+);
