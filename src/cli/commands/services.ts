@@ -71,7 +71,9 @@ Exit status 1 if the service or instance does not exist.`,
     if (weight !== null) return setWeight(context, weight, service, instance);
     const all = await loadServices(context, service);
     if (service === undefined) return printAll(context, all);
-    if (!all.has(service)) context.printNotice(`doozer: ${await describeHolds(context, service)}`);
+    // A script may parse standard error as the one JSON line of the failure.
+    if (!all.has(service) && !context.isJson)
+      context.printNotice(`doozer: ${await describeHolds(context, service)}`);
     return printOne(context, service, selectInstances(all, service, instance), all);
   },
 });
