@@ -2,6 +2,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { pickShare } from '../../../support/scale.ts';
 import { machines } from './machines.ts';
 import { Cluster, stateOf, supervisor } from './supervisors.ts';
 
@@ -35,23 +36,26 @@ async function createStores() {
   };
 }
 
-it.each(sequences)('keeps the data, or asks, from %s to %s to %s @slow', async (...sequence) => {
-  const { on, read, write } = await createStores();
-  for (const [i, kind] of sequence.entries()) {
-    let a = on('a', kind);
-    if (!(await a.start())) {
-      // The question outlasts its supervisor.
-      a = on('a', kind);
-      expect(await a.start()).toBe(false);
-      a.choose('local');
-      expect(await a.start(), a.lines.join()).toBe(true);
+it.each(pickShare(sequences, 4))(
+  'keeps the data, or asks, from %s to %s to %s @slow',
+  async (...sequence) => {
+    const { on, read, write } = await createStores();
+    for (const [i, kind] of sequence.entries()) {
+      let a = on('a', kind);
+      if (!(await a.start())) {
+        // The question outlasts its supervisor.
+        a = on('a', kind);
+        expect(await a.start()).toBe(false);
+        a.choose('local');
+        expect(await a.start(), a.lines.join()).toBe(true);
+      }
+      if (i > 0) expect(read('a')).toBe(`${i - 1}`);
+      write(`${i}`);
+      if (kind !== 'nothing') expect(await a.saveFinal()).toBe(true);
     }
-    if (i > 0) expect(read('a')).toBe(`${i - 1}`);
-    write(`${i}`);
-    if (kind !== 'nothing') expect(await a.saveFinal()).toBe(true);
-  }
-  expect([await on('b', sequence[2]).start(), read('b')]).toEqual([true, '2']);
-});
+    expect([await on('b', sequence[2]).start(), read('b')]).toEqual([true, '2']);
+  },
+);
 
 it('lets no standby load before the first save with the new options', async () => {
   const { on } = await createStores();
