@@ -96,6 +96,7 @@ export class ConnectionManager {
   #leaderSwitch: Promise<void> | null = null;
   #failedDialRounds = 0;
   #slowDialRounds = 0;
+  #refreshTimer: Timer | null = null;
   readonly #closeController = new AbortController();
   /** The failure that was last reported while the client had never been connected. */
   #reportedFirstFailure: ErrorCode | 'connected' | null = null;
@@ -231,6 +232,7 @@ export class ConnectionManager {
   async close(last: readonly NativeRequest[]): Promise<void> {
     this.#closeController.abort();
     this.outage.end();
+    this.#refreshTimer?.cancel();
     this.#scheduledRedial?.timer.cancel();
     for (const connection of this.#retiredConnections) connection.close(closed());
     this.#rejectAll(closed());
@@ -417,7 +419,8 @@ export class ConnectionManager {
    * Refreshes the member list periodically, because addresses become obsolete as members change.
    */
   #scheduleMemberRefresh(connection: Connection): void {
-    this.#deps.clock.after(refreshMs, () => {
+    this.#refreshTimer?.cancel();
+    this.#refreshTimer = this.#deps.clock.after(refreshMs, () => {
       if (this.#connection !== connection) return;
       // No caller waits for this response, so a delay is not treated as a sign of a dead
       // connection.
