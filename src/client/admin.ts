@@ -128,9 +128,17 @@ export class Admin {
     query: ConfigQuery & { readonly hopsLeft?: number },
     options: CallOptions = {},
   ): Promise<ConfigSurvey> {
-    const { hopsLeft = null, isOffer, revision, waitMs } = query;
+    const { hopsLeft = null, isForLeases, isOffer, revision, waitMs } = query;
     const files = query.files.map(({ body, path }) => ({ path, body: body && copyBody(body) }));
-    const request = { kind: 'surveyConfig', files, isOffer, revision, waitMs, hopsLeft } as const;
+    const request = {
+      kind: 'surveyConfig',
+      files,
+      isOffer,
+      revision,
+      waitMs,
+      hopsLeft,
+      isForLeases,
+    } as const;
     const { programs, replicas, unchecked } = await this.#requests.send(
       'Cannot query the programs',
       request,

@@ -60,6 +60,7 @@ export function createComponents(deps: ClientDeps, options: ClientOptions): Clie
       lineage: options.lineage ?? null,
       secret: options.secret ?? '',
       programName: options.client ?? 'doozer',
+      processName: deps.processName,
       connectTimeoutMs: checkDuration(
         options.connectTimeoutMs ?? connectTimeoutMs,
         'connectTimeoutMs',

@@ -36,6 +36,8 @@ export type ClientDeps = {
   readonly privateFiles?: PrivateFiles;
   /** `PID.START`, of up to 18 characters. It shows which calls of `config` are in one process. */
   readonly processId?: string;
+  /** The host name and the pid, which `doozer locks` shows. */
+  readonly processName?: string;
 };
 
 /** Local files that only this user may read. */

@@ -23,6 +23,13 @@ describe.runIf(hasBrowser)('in a browser', () => {
     await site.client.lock('/private/lock', { lengthMs });
   });
 
+  test('names the process that holds a lock of the library', async () => {
+    const page = await site.open('/$locks?search=private');
+    await page.waitForSelector(`[data-label=holder]:has-text(", pid ${process.pid}")`);
+    await page.click('.rows th a');
+    await page.waitForSelector(`[data-label="requested by"]:has-text(", pid ${process.pid}")`);
+  });
+
   test('releases the confirmed holder of a lock, and never its successor', async () => {
     const lock = (body: string) => site.client.lock('/lock/deploy', { body, lengthMs });
     const first = await lock('<b>first</b>');

@@ -29,12 +29,20 @@ describe('native hellos', () => {
   };
 
   test("decodes a newer client's hello, so that the node can reply with its own version", () => {
-    const later = packed(['doozer', nativeProtocol.newest + 1, 'local', '', 'x', 'more']);
+    const later = packed([
+      'doozer',
+      nativeProtocol.newest + 1,
+      'local',
+      '',
+      'x',
+      'web-1 41',
+      'more',
+    ]);
     expect(decodeClientHello(later)).toMatchObject({
       version: nativeProtocol.newest + 1,
       clusterName: 'local',
     });
-    const present = packed(['doozer', nativeProtocol.newest, 'local', '', 'x', 'more']);
+    const present = packed(['doozer', nativeProtocol.newest, 'local', '', 'x', 'web-1 41', 'more']);
     expect(captureError(() => decodeClientHello(present))).toContain('a list has 1 extra values');
   });
 

@@ -32,6 +32,8 @@ export const configLimits = {
   configSurveyMsMax: 120_000,
   /** The surveys that a node runs at once for its clients. A further one waits for its client's retry. */
   configSurveysMax: 32,
+  /** A node's records of the process behind each lease. A small node has less. Further locks show only an address. */
+  leaseHolderBytesMax: 8 * mib,
   /** The programs that one node probes in a survey, and the size of the result. The rest is reported as not checked. */
   configSurveyProgramsMax: 20_000,
   configSurveyBytesMax: 4 * mib,

@@ -1,12 +1,19 @@
 import {
   ClusterError,
   decodeUtf8,
+  limits,
   sanitiseProgramName,
   truncateForMessage,
 } from '../../base/index.ts';
-import type { WalkedFile } from '../../client/index.ts';
+import type { Client, WalkedFile } from '../../client/index.ts';
 import { compileGlob, pathSyntaxHint } from '../../core/paths/index.ts';
-import { formatClient, writtenByField } from '../../protocol/native/index.ts';
+import {
+  type ConfigSurvey,
+  describeHolders,
+  formatClient,
+  toHolderQuery,
+  writtenByField,
+} from '../../protocol/native/index.ts';
 import { findLocks } from '../operators/find-locks.ts';
 import { formatElapsed, formatTable } from '../operators/table.ts';
 import { status } from '../output/cli-error.ts';
@@ -25,33 +32,69 @@ the whole tree. Plain locks named DIR/read and DIR/write cannot be told from a r
 
   FOR      how long ago the lock was requested
   PROCESS  the contents of the lock file; "doozer lock" writes the host name and process id
+  PROGRAM  on a terminal: the name, host and process id of the program that renews the lease, if its node knows them
 
 To take a lock from a holder, delete its file: doozer del PATH -1
 
 Exit status 1 if no lock is held.
 
 With --json, each line is {"path": PATH, "held": BOOLEAN, "value": TEXT}; a value that is not UTF-8 is in "valueBase64".
-"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known.`,
-  run: async ({ connect, isJson, printNotice, print }, [name]) => {
+"by": {"name": NAME, "address": ADDRESS, "time": TIME} is added if the requesting client is known, and "program": TEXT
+if its program is.`,
+  run: async ({ connect, isJson, printNotice, print, terminal }, [name]) => {
     const directory = name === undefined ? '/lock' : parseSelection(name);
-    const entries = await findLocks(await connect(), directory);
-    const rows: string[][] = [];
+    const client = await connect();
+    const entries = await findLocks(client, directory);
+    // Scripts parse the columns of a piped table.
+    const programByPath =
+      isJson || terminal.isOutputTty ? await findPrograms(client, entries) : null;
+    const rows = [['PATH', 'STATE', 'FOR', 'PROCESS', 'BY', ...(programByPath ? ['PROGRAM'] : [])]];
     for (const { file, isHeld } of entries) {
+      const program = programByPath?.get(file.path);
       if (isJson) {
         const value = bytesField('value', file.body);
-        await print('', { path: file.path, held: isHeld, ...value, ...writtenByField(file.by) });
-      } else rows.push(toRow(file, isHeld));
+        await print('', {
+          path: file.path,
+          held: isHeld,
+          ...value,
+          ...writtenByField(file.by),
+          ...(program && { program }),
+        });
+      } else rows.push([...toRow(file, isHeld), ...(programByPath ? [program ?? '-'] : [])]);
     }
     if (entries.length === 0) {
       const advice = directory === '/' ? '' : '; "doozer locks /" lists all locks and elections';
       printNotice(`doozer: no locks are held below ${directory}${advice}`);
       return status.not;
     }
-    if (!isJson)
-      await print(formatTable([['PATH', 'STATE', 'FOR', 'PROCESS', 'BY'], ...rows]), null);
+    if (!isJson) await print(formatTable(rows), null);
     return status.done;
   },
 };
+
+/** They run at once, so that an unresponsive node delays the command only once. */
+const surveysMax = 8;
+/** Applies only if the command's own node stalls, because that waits much less for the others. */
+const surveyTimeoutMs = 4000;
+
+/** Returns the programs that the nodes name in time, holders first. The list is useful without them. */
+async function findPrograms(
+  { admin }: Client,
+  entries: Awaited<ReturnType<typeof findLocks>>,
+): Promise<Map<string, string>> {
+  const paths = [...entries]
+    .sort((a, b) => Number(b.isHeld) - Number(a.isHeld))
+    .map(({ file }) => file.path);
+  const surveys: Promise<ConfigSurvey>[] = [];
+  while (paths.length > 0 && surveys.length < surveysMax) {
+    const query = toHolderQuery(paths.splice(0, limits.transactionOperationsMax));
+    surveys.push(admin.surveyConfig(query, { timeoutMs: surveyTimeoutMs }));
+  }
+  const results = await Promise.allSettled(surveys);
+  return new Map(
+    results.flatMap((one) => (one.status === 'fulfilled' ? [...describeHolders(one.value)] : [])),
+  );
+}
 
 /** Returns the path or glob that a name selects. @throws ERR_BAD_GLOB */
 function parseSelection(name: string): string {

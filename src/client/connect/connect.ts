@@ -2,9 +2,9 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomBytes } from 'node:crypto';
 import { channel, tracingChannel } from 'node:diagnostics_channel';
 import { getEventListeners } from 'node:events';
-import { uptime } from 'node:os';
+import { hostname, uptime } from 'node:os';
 import { performance } from 'node:perf_hooks';
-import { ClusterError, createPrng, createSuspendAwareClock } from '../../base/index.ts';
+import { ClusterError, createPrng, createSuspendAwareClock, limits } from '../../base/index.ts';
 import {
   followOwnAddress,
   identifyMachineAt,
@@ -259,6 +259,8 @@ function createClient(options: ClientOptions, dial: Dial): Client {
     hasAbortListener,
     secretAdvice: adviseOnSecret(process.env),
     privateFiles,
+    // A node truncates a long name, which must not cost the pid.
+    processName: `${hostname().slice(0, limits.programNameMax - 11)} ${process.pid}`,
     // The start distinguishes containers that have the same pid and address.
     processId: `${process.pid}.${Math.round(performance.timeOrigin * 1000)
       .toString(36)

@@ -60,6 +60,7 @@ type ConnectionManagerOptions = {
   readonly secret: string;
   /** The program's name and version, for display. */
   readonly programName: string;
+  readonly processName: string | undefined;
   /** The timeout of one attempt at one address. */
   readonly connectTimeoutMs: number;
   /** Connects at once and keeps a connection, even if no request needs one. */
@@ -308,9 +309,15 @@ export class ConnectionManager {
     excludedNode: NodeId | null = null,
   ): Promise<DialOutcome<Connection>> {
     const { clock } = this.#deps;
-    const { programName, clusterName, secret, secretAdvice } = this.#options;
+    const { processName, programName, clusterName, secret, secretAdvice } = this.#options;
     const { signal } = this.#closeController;
-    const hello = { version: nativeProtocol.newest, clusterName, secret, client: programName };
+    const hello = {
+      version: nativeProtocol.newest,
+      clusterName,
+      secret,
+      client: programName,
+      process: processName,
+    };
     return dialFirst(addresses, headStartMs, {
       clock,
       connect: async (address) => {

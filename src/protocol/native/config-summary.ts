@@ -1,6 +1,6 @@
 // Puts the result of a survey into words, for the command line and the web view.
 import { escapeControls, formatCount } from '../../base/index.ts';
-import type { ConfigProgram, ConfigSurvey } from './config.ts';
+import type { ConfigProgram, ConfigQuery, ConfigSurvey } from './config.ts';
 
 const listedAddressesMax = 5;
 const listedLinesMax = 20;
@@ -121,4 +121,32 @@ export function findObjection({ programs }: ConfigSurvey): string | null {
   const total = formatCount(programs.length, 'program');
   if (rejecting > 0) return `${rejecting} of ${total} ${rejecting === 1 ? 'rejects' : 'reject'} it`;
   return silent > 0 ? `${silent} of ${total} did not respond` : null;
+}
+
+/** Returns the query for the holders of the leases of up to `limits.transactionOperationsMax` files. */
+export const toHolderQuery = (paths: readonly string[]): ConfigQuery => ({
+  files: paths.map((path) => ({ path, body: null })),
+  isOffer: false,
+  revision: 0,
+  waitMs: 0,
+  isForLeases: true,
+});
+
+/** Returns text such as "shop on web-1, pid 41" for each path in the response to that query. */
+export function describeHolders({ programs }: ConfigSurvey): Map<string, string> {
+  // After `resumeLock`, another node may still know the process that has exited.
+  const connected = new Set(
+    programs.filter(({ verdict }) => verdict !== 'silent').map(({ path }) => path),
+  );
+  const textByPath = new Map<string, string>();
+  for (const { id, name, path, verdict } of programs) {
+    // A node of 0.8.0 lists the programs that follow the path instead, whose ids have no space.
+    const [, host, pid] = /^(.*) (\d+)$/.exec(id) ?? [];
+    if (pid === undefined || (verdict === 'silent' && connected.has(path))) continue;
+    const doubt = verdict === 'silent' ? ' (last known)' : '';
+    const text = escapeControls(`${name || 'a program'} on ${host}, pid ${pid}${doubt}`);
+    const other = textByPath.get(path);
+    textByPath.set(path, other === undefined ? text : `${other} or ${text}`);
+  }
+  return textByPath;
 }

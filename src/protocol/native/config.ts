@@ -23,6 +23,11 @@ export type ConfigQuery = {
   readonly revision: number;
   /** How long the programs may take. */
   readonly waitMs: number;
+  /**
+   * Lists the holders of the files' leases instead, as `doozer locks` does. Each `id` is then a host name
+   * and a pid, and a holder that has left its node is `silent`.
+   */
+  readonly isForLeases?: boolean | undefined;
 };
 
 /** A setting that a program's schema does not declare, and the declared one that it may be a misspelling of. */

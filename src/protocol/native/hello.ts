@@ -45,7 +45,8 @@ import { memberAddress } from './values.ts';
  *   the purposes of changes; `quotas`; limits on accounts, and `disconnectAccount`; `revoke` can check
  *   that a file is gone; implies support for behaviour version 8.
  * - 16: programs report the settings that they do not read.
- * - 17: `health` has a warning about the backup's set-up.
+ * - 17: `health` has a warning about the backup's set-up;
+ *   the hello names the client's process, and a survey can ask for the holders of leases.
  */
 export const nativeProtocol = { newest: 17, oldest: 4 } as const;
 
@@ -77,6 +78,8 @@ const clientHello = fields({
   secret: text,
   /** The client's name and version, for display. */
   client: text,
+  /** The client's host name and pid, with a space between them. */
+  process: optionalSince(17, text),
 });
 export type ClientHello = ReturnType<typeof clientHello.read>;
 

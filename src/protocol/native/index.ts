@@ -15,11 +15,13 @@ export type {
 } from './config.ts';
 export { measureUnread, sizeOfConfigFiles, sizeOfConfigProgram } from './config.ts';
 export {
+  describeHolders,
   describeUnread,
   findObjection,
   formatPrograms,
   listProblems,
   listSurveyFindings,
+  toHolderQuery,
 } from './config-summary.ts';
 export { encodeReplies } from './encode-replies.ts';
 export type { ClientHello, ServerHello } from './hello.ts';

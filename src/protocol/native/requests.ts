@@ -307,6 +307,7 @@ const requests = {
     revision: whole,
     waitMs: whole,
     hopsLeft: orNull(whole),
+    isForLeases: optionalSince(17, flag),
   }),
   /** Returns the quotas of the directories that the client may read in full. */
   quotas: kind(48, { tag }),

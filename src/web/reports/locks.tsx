@@ -7,6 +7,7 @@ import { formatNumber } from '../format.ts';
 import { baseName, toUrl } from '../paths.ts';
 import { canWrite } from '../session.ts';
 import { lockLists, renderTimeLeft } from './leases.tsx';
+import { LockProgram } from './lock-program.tsx';
 import {
   type Column,
   formatAge,
@@ -37,6 +38,8 @@ const formatLockName = (path: string): string => formatEtcdKey(path)?.replace(/\
 export const formatHolder = ({ value, by, path }: LockEntry): string =>
   value || by || baseName(path);
 
+const renderProgram = ({ path, token }: LockEntry) => <LockProgram key={token} path={path} />;
+
 const renderHolder = (entry: LockEntry) => (
   <>
     <bdi>{formatHolder(entry)}</bdi>
@@ -46,6 +49,7 @@ const renderHolder = (entry: LockEntry) => (
         <span class="reason">{entry.by}</span>
       </>
     )}
+    {renderProgram(entry)}
   </>
 );
 
@@ -176,7 +180,7 @@ export function renderLock(context: PageContext, report: ReportOf<'lock'> | null
         },
         { title: 'state', cell: ({ status }) => renderStatus(status) },
         lock?.kind === 'read-write' && { title: 'mode', cell: ({ mode }) => mode },
-        { title: 'requested by', style: 'fill', cell: ({ by }) => by },
+        { title: 'requested by', style: 'fill', cell: (entry) => [entry.by, renderProgram(entry)] },
         ...entryColumns(context, (entry: LockEntry) => entry),
         report?.page.rows.some(({ path }) => canWrite(path)) === true && {
           title: 'actions',

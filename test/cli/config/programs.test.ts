@@ -1,11 +1,13 @@
 // `doozer config` with programs on three members and a replica, each with its own account.
+import { hostname } from 'node:os';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { z } from 'zod';
 import { limits } from '../../../src/base/index.ts';
 import { doozer } from '../../../src/cli/doozer.ts';
+import { toHolderQuery } from '../../../src/protocol/native/index.ts';
 import { TestNodes } from '../../server/daemon/support/test-nodes.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
-import { until } from '../../support/until.ts';
+import { eventually, until } from '../../support/until.ts';
 import { FakeTerminal } from '../fake-terminal.ts';
 
 const nodes = new TestNodes();
@@ -40,6 +42,52 @@ const listPrograms = async (path) =>
       waitMs: 60_000,
     })
   ).programs;
+
+test('doozer locks names the process of each entry, on any node, and leaves its body alone', async () => {
+  const secret = await addAccount('locker --write /lock/shared/**');
+  const connectTo = async (node, client) => {
+    const options = { addresses: [daemons[node].address], onlyThese: true, client, secret };
+    const opened = await eventually(() => nodes.clientWith(options));
+    onTestFinished(opened.close);
+    return opened;
+  };
+  const [shop, billing, heir] = await Promise.all([
+    connectTo(1, 'shop'),
+    connectTo(3, 'billing'),
+    connectTo(1, 'heir\u001b\n'),
+  ]);
+  const lock = await shop.lock('/lock/shared', { lengthMs: 600_000 });
+  billing
+    .lock('/lock/shared', { body: 'mine', lease: await billing.grant(600_000) })
+    .catch(() => {});
+  const place = `on ${hostname().slice(0, 53)}, pid ${process.pid}`;
+  const expectHolder = (name) =>
+    eventually(async () => {
+      const lines = (await run('locks shared --json', { secret })).output.trim().split('\n');
+      expect(lines.map((line) => JSON.parse(line))).toMatchObject([
+        { held: true, value: '', program: `${name} ${place}` },
+        { held: false, value: 'mine', program: `billing ${place}` },
+      ]);
+    });
+  await heir.lease(lock.lease.id);
+  await expectHolder('shop');
+  await eventually(async () =>
+    expect((await run('locks', { isOutputTty: true })).output).toContain(`shop ${place}\n`),
+  );
+  expect((await run('locks')).output).toMatch(/^PATH +STATE +FOR +PROCESS +BY\n(?!.*pid)/s);
+  await heir.renew(lock.lease.id);
+  await expectHolder('heir??');
+
+  const stranger = await nodes.clientWith({
+    addresses: [daemons[0].address],
+    secret: await addAccount('outsider --write /lock/shared/*/x'),
+  });
+  onTestFinished(stranger.close);
+  expect((await stranger.admin.surveyConfig(toHolderQuery([lock.path]))).programs).toEqual([]);
+  await expect(stranger.admin.surveyConfig(toHolderQuery(['/lock/other']))).rejects.toMatchObject({
+    code: 'ERR_ACCESS_DENIED',
+  });
+});
 
 const workers = z.object({ workers: z.number('expected a number') });
 

@@ -46,6 +46,7 @@ import { type ClientPort, disconnectAccount } from './common/open-connections.ts
 import { listExpectedReplicas } from './common/replica-records.ts';
 import { RequestCounts } from './common/request-counts.ts';
 import { ConfigFollowers } from './config/followers.ts';
+import { LeaseHolders } from './config/lease-holders.ts';
 import { ConfigSurveyor } from './config/surveyor.ts';
 import { LegacySession, type LegacySink } from './legacy/session.ts';
 import { type ClientMemory, MemoryAccount } from './memory/account.ts';
@@ -115,6 +116,7 @@ export class Server {
   readonly waitCounter: WaitCounter = { waitCount: 0, refusedCount: 0 };
   readonly #replicas: ReplicaByConnection = new Map();
   readonly #configFollowers: ConfigFollowers;
+  readonly #leaseHolders: LeaseHolders;
   readonly configSurveyor: ConfigSurveyor;
   readonly #auditedGlobs: readonly Glob[];
   /** The listeners that accept clients. */
@@ -147,7 +149,13 @@ export class Server {
     this.scheduler = new Scheduler(deps.clock, this.limits.scanSliceSteps);
     const followers = new ConfigFollowers(deps.clock, deps.node);
     this.#configFollowers = followers;
-    this.configSurveyor = new ConfigSurveyor({ ...deps, replicas: this.#replicas, followers });
+    this.#leaseHolders = new LeaseHolders(deps.node, budget.results);
+    this.configSurveyor = new ConfigSurveyor({
+      ...deps,
+      replicas: this.#replicas,
+      followers,
+      leaseHolders: this.#leaseHolders,
+    });
   }
 
   /** The process that hosts the node, or `null` if there is none. */
@@ -378,6 +386,8 @@ export class Server {
         configFollowers: this.#configFollowers,
         configSurveyor: this.configSurveyor,
         programName: sanitiseProgramName(hello.client),
+        processName: sanitiseProgramName(hello.process ?? ''),
+        leaseHolders: this.#leaseHolders,
         cursors: this.#cursors,
         requestCounts: this.requestCounts,
         clientPorts: this.clientPorts,

@@ -2,6 +2,7 @@
 // client's node checks its permissions, and passes the query on as an operator.
 import { ClusterError, limits, truncateForMessage } from '../../../../base/index.ts';
 import { type Path, parsePath, pathSyntaxHint } from '../../../../core/paths/index.ts';
+import type { Clock } from '../../../../io/interfaces/index.ts';
 import {
   type ConfigProgram,
   type ConfigQuery,
@@ -16,16 +17,21 @@ import type { ReplicaByConnection } from '../common/feed-readers.ts';
 import { listExpectedReplicas } from '../common/replica-records.ts';
 import type { NodeInfo } from '../native/answers.ts';
 import { type ConfigFollowers, maySee, tooManyPrograms } from './followers.ts';
+import type { LeaseHolders } from './lease-holders.ts';
 
 type SurveyorDeps = {
+  readonly clock: Clock;
   readonly node: NodeHandle;
   readonly nodeInfo: NodeInfo;
   readonly replicas: ReplicaByConnection;
   readonly followers: ConfigFollowers;
+  readonly leaseHolders: LeaseHolders;
 };
 
 /** A node needs time beyond that of its own replicas, so that it can report their silence. */
 const hopMs = 500;
+/** Includes connecting. A list of locks is most needed in an outage, and is useful without the names. */
+const leaseHopMs = 150;
 
 const missingReplica =
   'this replica is not connected; "doozer status" shows how to dismiss it if it is gone';
@@ -54,10 +60,11 @@ export class ConfigSurveyor {
     const refusal =
       client.getRefusal(hopsLeft === null ? 'read' : 'operate') ?? checkQuery(client, given);
     if (refusal !== null) throw refusal;
-    const { isOffer, revision } = given;
+    const { isForLeases, isOffer, revision } = given;
     const files = isOffer ? given.files : given.files.map(({ path }) => ({ path, body: null }));
     const query = {
       files,
+      isForLeases,
       isOffer,
       revision,
       waitMs: Math.min(given.waitMs, limits.configSurveyMsMax),
@@ -74,7 +81,12 @@ export class ConfigSurveyor {
     this.#openCount++;
     try {
       const { programs, unchecked } = await this.#surveyCluster(query);
-      return { programs: programs.flatMap((program) => redact(program, client.scope)), unchecked };
+      const { scope } = client;
+      // Like its author, the holder of a file is only for those who may read the file itself.
+      const visible = programs.filter(
+        ({ path }) => !isForLeases || scope === null || scope.mayRead(path as Path),
+      );
+      return { programs: visible.flatMap((program) => redact(program, scope)), unchecked };
     } finally {
       this.#openCount--;
     }
@@ -103,10 +115,12 @@ export class ConfigSurveyor {
   }
 
   async #surveyBranch(query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey[]> {
-    const { followers, replicas } = this.#deps;
+    const { followers, leaseHolders, replicas } = this.#deps;
     const addresses = new Set(Array.from(replicas.values(), ({ address }) => address));
     const surveys = await Promise.all([
-      followers.probe(query, this.#address),
+      query.isForLeases
+        ? leaseHolders.survey(query, this.#address)
+        : followers.probe(query, this.#address),
       ...Array.from(addresses, async (address) =>
         hopsLeft === 0
           ? skip(address, 'its chain of replicas is too long')
@@ -117,10 +131,18 @@ export class ConfigSurveyor {
   }
 
   async #passOn(address: string, query: ConfigQuery, hopsLeft: number): Promise<ConfigSurvey> {
-    const { surveyNode } = this.#deps.nodeInfo;
+    const { clock, node, nodeInfo } = this.#deps;
+    const { surveyNode } = nodeInfo;
     if (surveyNode === undefined) return skip(address, 'this node cannot connect to others');
     try {
-      return await surveyNode(address, query, hopsLeft, query.waitMs + (hopsLeft + 1) * hopMs);
+      const response = surveyNode(address, query, hopsLeft, query.waitMs + (hopsLeft + 1) * hopMs);
+      if (!query.isForLeases) return await response;
+      return await new Promise((resolve, reject) => {
+        const timer = clock.after((hopsLeft + 1) * leaseHopMs * node.timeoutScale, () =>
+          resolve(skip(address, 'it does not respond')),
+        );
+        response.finally(() => timer.cancel()).then(resolve, reject);
+      });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       return skip(address, describeFailure(error));

@@ -1,4 +1,4 @@
-import { ClusterError, type ErrorBoundary, limits } from '../../../../base/index.ts';
+import { ClusterError, type ErrorBoundary, type LeaseId, limits } from '../../../../base/index.ts';
 import type { NativeReply, NativeRequest } from '../../../../protocol/native/index.ts';
 import type { LeaseWaiter } from '../../../node/index.ts';
 import type { Responder } from '../common/client-connection.ts';
@@ -8,9 +8,15 @@ import { PendingRequest } from '../common/pending-requests.ts';
 export class KeepAliveHandler {
   readonly #responder: Responder<NativeRequest>;
   readonly #sendReply: (reply: NativeReply) => void;
+  readonly #onRenewed: (lease: LeaseId) => void;
   readonly #pendingRequests = new Set<PendingRequest<NativeRequest>>();
 
-  constructor(responder: Responder<NativeRequest>, sendReply: (reply: NativeReply) => void) {
+  constructor(
+    responder: Responder<NativeRequest>,
+    sendReply: (reply: NativeReply) => void,
+    onRenewed: (lease: LeaseId) => void,
+  ) {
+    this.#onRenewed = onRenewed;
     this.#responder = responder;
     this.#sendReply = sendReply;
   }
@@ -41,6 +47,8 @@ export class KeepAliveHandler {
         takePending().finish(() => {
           // Round down, so that the remaining time is never overstated.
           const whole = leftMs.map((left) => Math.max(0, Math.floor(left)));
+          if (renew)
+            for (const [i, lease] of leases.entries()) if (whole[i]) this.#onRenewed(lease);
           this.#sendReply({ kind: 'leases', tag, leftMs: whole });
         }),
       onFailed: (error) => takePending().onFailed(error),

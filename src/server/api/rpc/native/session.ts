@@ -1,4 +1,10 @@
-import { assert, ClusterError, type Effect, internalError } from '../../../../base/index.ts';
+import {
+  assert,
+  ClusterError,
+  type Effect,
+  internalError,
+  type LeaseId,
+} from '../../../../base/index.ts';
 import { compileGlob, type Glob, type Path, parsePath } from '../../../../core/paths/index.ts';
 import {
   type CursorCache,
@@ -34,6 +40,7 @@ import {
 import { proposeRelayedWrite, type RelayDeps, serveReadBarrier } from '../common/relay.ts';
 import type { RequestCounts } from '../common/request-counts.ts';
 import { checkGlob, checkPath } from '../common/validation.ts';
+import type { LeaseHolder, LeaseHolders } from '../config/lease-holders.ts';
 import { ResponseGate } from '../flow/response-gate.ts';
 import {
   compactedReply,
@@ -70,6 +77,9 @@ export type NativeSessionDeps = RelayDeps &
     readonly client: ClientConnection;
     /** The latest protocol version that the client supports. */
     readonly protocolVersion: number;
+    /** Empty if the client has not named its process. */
+    readonly processName: string;
+    readonly leaseHolders: LeaseHolders;
     readonly cursors: CursorCache;
     readonly nodeAdmission: NodeAdmission;
     readonly requestCounts: RequestCounts;
@@ -101,6 +111,7 @@ function getReadRoot(request: ReadRequest): Path | null {
 export class NativeSession implements Responder<NativeRequest> {
   readonly client: ClientConnection;
   readonly responseGate: ResponseGate;
+  #leaseHolder: LeaseHolder | null = null;
   readonly #keepAlives: KeepAliveHandler;
   readonly #clientProtocolVersionMax: number;
   readonly #readQueue: NativeReadQueue;
@@ -118,7 +129,9 @@ export class NativeSession implements Responder<NativeRequest> {
   constructor(deps: NativeSessionDeps) {
     this.client = deps.client;
     this.responseGate = new ResponseGate(deps.client, deps.sink.hasCapacity);
-    this.#keepAlives = new KeepAliveHandler(this, deps.sink.sendReply);
+    this.#keepAlives = new KeepAliveHandler(this, deps.sink.sendReply, (lease) =>
+      this.#recordLease(lease),
+    );
     this.#clientProtocolVersionMax = deps.protocolVersion;
     this.#readQueue = new NativeReadQueue(this, deps, (reply) => this.#respond(reply));
     this.#deps = deps;
@@ -295,6 +308,7 @@ export class NativeSession implements Responder<NativeRequest> {
 
   /** Releases the session, its waits and its watches after the connection has closed. */
   close(): void {
+    if (this.#leaseHolder !== null) this.#leaseHolder.isConnected = false;
     this.#unsubscribeDiverged();
     this.#unsubscribeMembers();
     this.#progressNotifier.stop();
@@ -507,10 +521,20 @@ export class NativeSession implements Responder<NativeRequest> {
   onWrite(request: NativeRequest, reply: Reply): void {
     assert('session' in request, 'only write requests may be proposed');
     const response = toWriteReply(request, reply);
+    if (response.kind === 'lease' || response.kind === 'enqueued')
+      this.#recordLease(response.lease);
     if (response.kind === 'decided') this.#respondWhenMemoryAllows(response);
     else if (response.kind === 'revision' && this.#isFileGone(request, response.revision))
       this.#respond({ kind: 'revision', tag: request.tag, revision: reply.revision, isGone: true });
     else this.#respond(this.#withKnownCode(response));
+  }
+
+  #recordLease(lease: LeaseId): void {
+    const { client, leaseHolders, processName: process, programName: name } = this.#deps;
+    if (client.isClosed) return;
+    if (process !== '')
+      this.#leaseHolder ??= { name, process, address: client.author.address, isConnected: true };
+    leaseHolders.record(lease, this.#leaseHolder);
   }
 
   /** Returns true if a local read after a `revoke` would find no file at the request's path. */

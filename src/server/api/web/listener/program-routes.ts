@@ -3,14 +3,21 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { ClusterError, decodeUtf8, isRecord, limits, parseRecord } from '../../../../base/index.ts';
 import { rootPath } from '../../../../core/paths/index.ts';
 import { sendText } from '../../../../io/system/index.ts';
-import type { ConfigQuery } from '../../../../protocol/native/index.ts';
+import {
+  type ConfigQuery,
+  describeHolders,
+  toHolderQuery,
+} from '../../../../protocol/native/index.ts';
 import { getRequestMemory, Problem, parseTarget, readBody, sendProblem } from '../../http/index.ts';
 import type { ClientConnection, ClientPermissions, Server } from '../../rpc/index.ts';
 import { toProgramReport } from '../index.ts';
 import { isConsoleRequest } from './console-api.ts';
 import { readPath, readRevision } from './json-route.ts';
 
-/** `GET ?path&revision` returns what the programs have made of the stored file, as of that revision. */
+/**
+ * `GET ?path&revision` returns what the programs have made of the stored file, as of that revision.
+ * `GET ?leased&leased` returns the holder of the lease of each of those paths.
+ */
 export const programsPath = '/$programs';
 /**
  * `POST ?path` has them validate the request's body as the file's next value. Without a path, the body is
@@ -25,6 +32,7 @@ async function readQuery(client: ClientConnection, response: ServerResponse): Pr
   const target = parseTarget(request);
   const parameters = new URLSearchParams(target.query);
   if (target.path === programsPath) {
+    if (parameters.has('leased')) return toHolderQuery(parameters.getAll('leased'));
     const [path, revision] = [readPath(parameters), readRevision(parameters, 'revision')];
     return { files: [{ path, body: null }], isOffer: false, revision, waitMs };
   }
@@ -73,7 +81,10 @@ async function respond(
   const query = await readQuery(client, response);
   const survey = await server.configSurveyor.survey(client, query);
   if (client.isClosed) return;
-  const text = `${JSON.stringify(toProgramReport(survey, query.files[0]?.path ?? ''))}\n`;
+  const report = query.isForLeases
+    ? Object.fromEntries(describeHolders(survey))
+    : toProgramReport(survey, query.files[0]?.path ?? '');
+  const text = `${JSON.stringify(report)}\n`;
   await memory.reserveOutput(text.length);
   sendText(response, 200, text, 'application/json');
 }
