@@ -72,3 +72,16 @@ test('leaves a view alone until it has been out of the history for a whole colle
   await collect(revision + 1);
   expect(files.native.laterWriteCount).toBe(0);
 });
+
+test('detaches every view in turn when there are too many for one scan', async () => {
+  const { collect, driver, set } = createTree();
+  const maps = Array.from({ length: 100 }, () => {
+    set('/a');
+    return driver.state.files.native;
+  });
+  for (let round = 0; round < 5; round++) {
+    for (let i = 0; i < 1100; i++) driver.set('/b');
+    await collect();
+  }
+  expect(Math.max(...maps.map((map) => map.laterWriteCount))).toBeLessThanOrEqual(1100);
+});

@@ -82,7 +82,7 @@ function* detach(map: AnyMap): Scan<void> {
 const survivorsMax = 64;
 
 class TrackedMaps<Map extends AnyMap> {
-  /** Oldest first. */
+  /** A detached map moves to the end, so that each gets its turn. */
   #earlier: WeakRef<Map>[] = [];
   #sinceScan: WeakRef<Map>[] = [];
 
@@ -102,12 +102,13 @@ class TrackedMaps<Map extends AnyMap> {
         yield 1;
         const map = reference.deref();
         if (map === undefined) continue;
-        this.#earlier.push(reference);
         const isOld = references === earlier && map.trackedAtRevision < beforeRevision;
         if (isOld && map.laterWriteCount >= laterWritesMin && survivors.length < survivorsMax)
           survivors.push(map);
+        else this.#earlier.push(reference);
       }
     }
+    for (const map of survivors) this.#earlier.push(new WeakRef(map));
     return survivors;
   }
 }
