@@ -44,6 +44,11 @@ export async function rollBack(
         throw new CliError(
           `Error: cannot roll back ${skipped.file.path}: it ${skipReasons[skipped.reason]}; nothing was written`,
         );
+      if (context.flags.to === null && plan.changes.length === 0)
+        throw new CliError(
+          `Error: the last write of ${path} left it as it was, so nothing was rolled back; name a version from "doozer history" with --to`,
+          status.not,
+        );
       if (target.format === null) await checkDirectoryPlan(context, given, request, plan);
       await beginUndo(undo, request, revision, plan);
       return await (target.format === null

@@ -56,6 +56,15 @@ export async function setSetting(
       ({ kind, text }) => kind !== 'quoted' || !text.includes('.'),
     );
     if (text === null && found.missing.length > 0) throw noSuchSetting(path, setting, found);
+    const isRespelt =
+      found.missing.length === 0 && findSetting(document, parts, () => false).missing.length > 0;
+    const spelling = formatSettingName(found.keys);
+    // Otherwise a repeated removal of `1.1` would also remove `1.10`.
+    if (isRespelt && text === null)
+      throw new CliError(
+        `Error: ${path} has no setting ${setting}; did you mean ${spelling}?`,
+        status.not,
+      );
     const { edit, warnings }: PlannedEdit =
       text === null
         ? { edit: { kind: 'remove', keys: found.keys }, warnings: [] }
@@ -77,7 +86,12 @@ export async function setSetting(
     return {
       body: encodeEdit(body, edited),
       document: await parse(edited),
-      warnings,
+      warnings: isRespelt
+        ? [
+            `${setting} names the unquoted key ${spelling}; to have both, quote it in the document`,
+            ...warnings,
+          ]
+        : warnings,
     };
   });
 }

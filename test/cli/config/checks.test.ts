@@ -362,3 +362,21 @@ test.each(['/previous.yaml', '/previous/'])(
     expect(await rollBack(given)).toEqual({ a: 'z', b: 'z' });
   },
 );
+
+test('a rollback fails if the last write changed nothing', async () => {
+  for (const text of ['a: good', 'a: bad', 'a: bad']) await client().set('/twice.yaml', text);
+  expect(await run('config rollback /twice.yaml')).toMatchObject({
+    status: 1,
+    errors: expect.stringContaining('nothing was rolled back'),
+  });
+});
+
+test('the key 1.10 is not removed as 1.1, and is not changed without a warning', async () => {
+  await client().set('/versions.yaml', 'v:\n  1.1: a\n  1.10: b\n');
+  for (const status of [0, 1])
+    expect((await run('config set /versions.yaml v.1.1 --remove')).status).toBe(status);
+  expect((await run('config set /versions.yaml v.1.1 c')).errors).toContain(
+    'v.1.1 names the unquoted key v["1.10"]',
+  );
+  expect(await readText('/versions.yaml')).toBe('v:\n  1.10: c\n');
+});
