@@ -3,11 +3,11 @@ import { utf8 } from '../../../src/base/index.ts';
 import { path } from '../../../src/core/paths/index.ts';
 import { countFullCollections } from '../../../src/io/system/index.ts';
 import { ForgottenViews } from '../../../src/server/node/reads/forgotten-views.ts';
-import { Driver } from '../tree/driver.ts';
+import { componentsWith } from '../../server/node/support.ts';
 import { FakeClock } from '../../support/fake-clock.ts';
 import { measureMemory } from '../../support/heap.ts';
 import { until } from '../../support/until.ts';
-import { componentsWith } from '../../server/node/support.ts';
+import { Driver } from '../tree/driver.ts';
 
 const fileCount = 4000;
 
