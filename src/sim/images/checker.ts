@@ -1,11 +1,14 @@
 // Compares the store and the copiers' reports with what the sites really did.
 import { ClusterError, type Lineage, must, sameLineage } from '../../base/index.ts';
 import type { TreeState } from '../../core/tree/index.ts';
+import { decodeLogLink } from '../../protocol/index.ts';
 import {
   type CopyReport,
+  linkName,
   type RestoredState,
   type RestoreTarget,
   restoreCluster,
+  unseal,
 } from '../../server/backup/index.ts';
 import { SimProcess } from '../process.ts';
 import type { SimStore } from '../store.ts';
@@ -26,6 +29,15 @@ const listWrites = ({ files }: TreeState): (readonly [string, number])[] =>
     .sort(([, a], [, b]) => a - b);
 
 const getLineage = ({ lineage }: TreeState): Lineage => must(lineage, 'a state must have an epoch');
+
+/** Returns true if the original claimed entries from after the site's images, but their upload is lost. */
+function hasLinkOfOriginal({ imageIndex, state, store }: Site, stored: TreeState): boolean {
+  const name = linkName(getLineage(stored), stored.appliedIndex + 1);
+  const object = store.memoryStore.objects.get(name);
+  if (imageIndex === null || object === undefined) return false;
+  const { last } = decodeLogLink(unseal(name, object.bytes, null));
+  return last.index > imageIndex && last.term < state.appliedTerm;
+}
 
 export class HistoryChecker {
   readonly #world: World;
@@ -87,7 +99,8 @@ export class HistoryChecker {
     if (!hasOwnWrite && stored.appliedIndex > (site.imageIndex ?? Number.POSITIVE_INFINITY))
       return 'diverged';
     const sinceMs = this.#world.nowMs - storedWithinMs;
-    return later.every((path) => this.#getWrittenAtMs(path) > sinceMs) ? 'healthy' : 'behind';
+    if (later.every((path) => this.#getWrittenAtMs(path) > sinceMs)) return 'healthy';
+    return !hasOwnWrite && hasLinkOfOriginal(site, stored) ? 'diverged' : 'behind';
   }
 
   /** Returns the site's writes after `state`, or `null` if its history does not contain that state. */
