@@ -166,18 +166,21 @@ test('a confirmation ends the conflict only once the other cluster has stopped',
   expect([sideOf(first), await note()]).toEqual([null, null]);
 });
 
-test('the cluster that has lost repeats a note that a rollback of the store takes back', async () => {
-  const { clock, copy, store, busy, note, startCopier } = await withImage();
-  await busy(1);
-  const before = new Set(store.objects.keys());
-  startCopier(copy);
-  await clock.advance(5000);
-  for (const name of store.objects.keys())
-    if (name.includes('/epochs/') && !before.has(name)) store.objects.delete(name);
-  expect(await note()).toBe(null);
-  await clock.advance(limits.backupRetryMsMax);
-  expect(await note()).toBe('fork');
-});
+test.each(['/epochs/', '/claim'])(
+  'the cluster that has lost repeats a note that a rollback of the store takes back (%s)',
+  async (part) => {
+    const { clock, copy, store, busy, note, startCopier } = await withImage();
+    await busy(1);
+    const before = new Set(store.objects.keys());
+    startCopier(copy);
+    await clock.advance(5000);
+    for (const name of store.objects.keys())
+      if (name.includes(part) && !before.has(name)) store.objects.delete(name);
+    expect(await note()).toBe(null);
+    await clock.advance(limits.backupRetryMsMax);
+    expect(await note()).toBe('fork');
+  },
+);
 
 test('a standby copier of the stored cluster reports its side, and returns to standby', async () => {
   const { clock, original, copy, busy, startCopier } = await withImage();

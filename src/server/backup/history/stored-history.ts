@@ -2,9 +2,10 @@
 import { ClusterError, type Lineage } from '../../../base/index.ts';
 import type { Position } from '../../../core/raft/index.ts';
 import type { LogLink } from '../../../protocol/index.ts';
-import { type BackupStore, readEpochState } from '../catalogue.ts';
+import type { BackupStore } from '../catalogue.ts';
 import { noHash } from '../entries.ts';
 import { addNote, type SettledEpochs } from '../epochs.ts';
+import { claimName } from '../names.ts';
 import type { NodeResponse, NodeView } from '../node-view.ts';
 import type { StoredLogEnd } from '../stored-end.ts';
 import type { HistoryConflict } from '../types.ts';
@@ -82,9 +83,10 @@ export class StoredHistory {
   /** Returns true, and forgets the claims, if a rollback of the store has taken back the open note. */
   async forgetLostNote(): Promise<boolean> {
     const { throughEpoch: epoch, openNote } = this.settledEpochs;
-    const { lineage } = this.#deps;
+    const { lineage, store } = this.#deps;
     if (openNote === null || epoch === lineage.epoch) return false;
-    if ((await readEpochState(this.#deps, { ...lineage, epoch })) === 'given up') return false;
+    // The outcome is no evidence, because a member may have written it again after the rollback.
+    if ((await store.read(claimName(lineage.clusterId, epoch))) !== null) return false;
     this.forgetClaims();
     return true;
   }
