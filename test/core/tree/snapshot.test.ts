@@ -69,6 +69,16 @@ function fullState(behaviourVersion = 1): TreeState {
 const hexOf = (bytes: Uint8Array): string =>
   [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join('');
 
+test("an account's file is the same object at each read of a loaded snapshot", () => {
+  const driver = new Driver(fullState(authorsVersion));
+  driver.set('/ctl/access/app', '{}');
+  const loaded = load(encodeWhole(driver.state));
+  const file = fileAt(loaded, path('/ctl/access/app'));
+  expect(decodeUtf8(file.body)).toBe('{}');
+  expect(fileAt(loaded, path('/ctl/access/app'))).toBe(file);
+  expect(encodeWhole(loaded)).toEqual(encodeWhole(driver.state));
+});
+
 // Expected values are literals, so that no snapshot-update flag can change a format that is already
 // on disk.
 describe('the format', () => {

@@ -17,9 +17,13 @@ import {
   term,
 } from '../../../base/index.ts';
 import {
+  accessDirectory,
+  comparePathBytes,
   decodePathBytes,
   etcdPathBytesToKey,
   isInEtcd,
+  type Path,
+  type PathBytes,
   parsePath,
   rootPath,
 } from '../../paths/index.ts';
@@ -340,8 +344,13 @@ class TreeSnapshotDecoder {
     const digest = storedDigest ?? mixEncodedFile(path, bodyAt, end, record);
     this.#filesDigestSum.addDigest(digest);
     this.#fileBytes += overheadBytes.file + length + bodyBytes;
+    // A packed file is a new object at each read, which would look like a change of the permissions.
+    const isAccount = startsWithPath(path, accessDirectory);
     const needsName =
-      header.etcd !== null || this.#diskValues !== null || largePartBytes(bodyBytes) > 0;
+      isAccount ||
+      header.etcd !== null ||
+      this.#diskValues !== null ||
+      largePartBytes(bodyBytes) > 0;
     const name = needsName ? decodePathBytes(path) : rootPath;
     this.#largeValueBytes += fileLargePartBytes(name, bodyBytes);
     this.#fileCount++;
@@ -357,7 +366,7 @@ class TreeSnapshotDecoder {
     if (key !== null) this.#etcdKeyUsage += etcdKeyUsage(header.state.behaviourVersion, key);
     const isAdopted = reference === null && this.#diskValues?.shouldAdopt(name, bodyBytes) === true;
     const isSmall = key === null ? bodyBytes <= packedBytesMax : isShortValue(bodyBytes);
-    if (isSmall && reference === null && !isAdopted) {
+    if (isSmall && reference === null && !isAdopted && !isAccount) {
       if (key === null) this.#namespace.add(path, record, end, null);
       else this.#addEtcdFile(createShortEtcdFile(key, path.bytes, bodyAt, end, record));
       return null;
@@ -542,3 +551,6 @@ function readMembership(reader: ByteReader): Membership {
   for (let left = reader.varint(); left > 0; left--) addresses.set(readId(reader), reader.text());
   return { voters, outgoing, learners, learnersNext, parked, addresses };
 }
+
+const startsWithPath = ({ bytes, length, offset }: PathBytes, prefix: Path): boolean =>
+  comparePathBytes(bytes, offset, Math.min(length, prefix.length), prefix) === 0;
