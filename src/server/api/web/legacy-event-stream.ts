@@ -120,7 +120,11 @@ export class LegacyEventStream {
   }
 
   #schedule(ms: number, then: () => void): void {
-    this.#timer = this.#deps.clock.after(ms, () => this.#runGuarded(then));
+    this.#timer = this.#deps.clock.after(ms, () => {
+      // The timer would retain `then`, and with it the view of the first listing.
+      this.#timer = null;
+      this.#runGuarded(then);
+    });
   }
 
   #runGuarded(task: () => void): void {
