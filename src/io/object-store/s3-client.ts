@@ -234,6 +234,8 @@ export class S3Client {
       .digest('hex');
     if (body !== undefined)
       headers['content-md5'] = createHash('md5').update(body).digest('base64');
+    // Each day and each renewal of the credentials add a key.
+    if (this.#signingKeys.size > 1) this.#signingKeys.clear();
     const signed = await new AwsV4Signer({
       method,
       url: url.href,
