@@ -1,18 +1,16 @@
 import { randomInt } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Drill } from '../run.ts';
 import { Network } from '../support/network.ts';
 import { parseIntegerOptions, takeOption, UsageError } from '../support/options.ts';
 import { type DrillPlan, minuteMs, readCount } from '../support/plan.ts';
-import { type Scratch, top } from '../support/processes.ts';
-import { Program } from '../support/programs.ts';
-import { installArchive, installRelease, type Release, releases } from '../support/released.ts';
+import type { Scratch } from '../support/processes.ts';
 import type { Reporter } from '../support/reporter.ts';
-import { exitWithParent, runInside } from '../support/run-inside.ts';
+import { runInside } from '../support/run-inside.ts';
 import { nowMs } from '../support/wait.ts';
 import { Player } from './episodes.ts';
-import { Lan, portCount, productionSubnet } from './lan.ts';
+import { portCount, productionSubnet } from './lan.ts';
 import {
   dealSchedule,
   faultNames,
@@ -21,7 +19,8 @@ import {
   type Schedule,
   shortenSchedule,
 } from './schedule.ts';
-import { type Packages, Site } from './site.ts';
+import { createSite, installPackages } from './set-up.ts';
+import type { Packages } from './site.ts';
 
 export const drillPlan: DrillPlan = {
   needs: ['root', 'ip', 'nft', 'unshare', 'mkfs.ext4', 'perl', 'faketime', 'sqlite3', 'minio'],
@@ -108,41 +107,8 @@ export const drill: Drill = async (scratch, reporter, argv) => {
   );
 };
 
-/** `name` is the version of a release or a file from `npm pack`. Without it, this repository is packed. */
-async function installPackages(scratch: Scratch, name: string | null): Promise<Packages> {
-  const [tested, other] = [join(scratch.folder, 'tested'), join(scratch.folder, 'other')];
-  const installOwn = async (directory: string): Promise<string> => {
-    mkdirSync(directory);
-    await new Program(
-      scratch,
-      'pack',
-      ['npm', 'pack', '--ignore-scripts', '--pack-destination', directory],
-      { cwd: top },
-    ).finish();
-    return installArchive(top, directory, join(directory, readdirSync(directory)[0] ?? ''));
-  };
-  const release = releases.find(({ version }) => version === name);
-  if (release !== undefined)
-    return { tested: installRelease(top, tested, release), other: await installOwn(other) };
-  if (name !== null && !(name.endsWith('.tgz') && existsSync(name)))
-    throw new UsageError(
-      `--package ${name}: must be one of ${releases.map(({ version }) => version).join(', ')}, or a .tgz file from "npm pack"`,
-    );
-  return {
-    tested: name === null ? await installOwn(tested) : installArchive(top, tested, name),
-    other: installRelease(top, other, releases.at(-1) as Release),
-  };
-}
-
 async function playSchedule(scratch: Scratch, reporter: Reporter, job: Job): Promise<void> {
-  exitWithParent();
-  const lan = new Lan(new Network(job.network, portCount, productionSubnet));
-  const site = new Site(scratch, lan, job.packages);
-  scratch.atEnd(
-    async () =>
-      void (await Promise.allSettled([...site.hosts.values()].map((host) => host.halt()))),
-  );
-  await lan.start(scratch, (name, from) => site.resolve(name, from));
+  const site = await createSite(scratch, job.network, job.packages);
   await site.deploy();
   reporter.log(`deployed in ${scratch.folder}`);
   const player = new Player(scratch, reporter, site);

@@ -1,7 +1,7 @@
 // A machine with its own processes, network, clock and disk, and an init that restarts its units.
 // The disk is an image that is mounted only in the machine's namespace, so it disappears with it.
 import { randomUUID } from 'node:crypto';
-import { appendFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { getOnlyChild } from '../support/machine.ts';
 import type { Scratch } from '../support/processes.ts';
@@ -95,7 +95,9 @@ export class Host {
   }
 
   setClock(offsetDays: number): void {
-    this.write('clock', `${offsetDays < 0 ? '' : '+'}${offsetDays}d\n`);
+    // A process that read a partial file would see the true time for a moment.
+    this.write('next-clock', `${offsetDays < 0 ? '' : '+'}${offsetDays}d\n`);
+    renameSync(join(this.#directory, 'root', 'next-clock'), join(this.#directory, 'root', 'clock'));
   }
 
   async boot({ hasNetwork = true, hasDisk = true } = {}): Promise<void> {

@@ -50,6 +50,8 @@ export class Site {
   /** True if the operator has moved the servers' data aside in this episode. */
   wasEmptied = false;
   store = 's3://bucket/prod-0';
+  /** Changes a machine's units or variables whenever it is configured. */
+  customise: (host: Host) => void = () => {};
   readonly #around: Surroundings;
   #operatorFile = '';
   #storeCount = 0;
@@ -171,6 +173,7 @@ export class Site {
     host.env = account === undefined ? {} : { DOOZER_URI: this.uris.get(account) ?? '' };
     host.write('prod.yaml', this.config);
     host.write('prod.env', this.#operatorFile);
+    this.customise(host);
   }
 
   /** Puts a new, empty machine with another address in the place of one that is off. */
