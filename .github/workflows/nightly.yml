@@ -16,7 +16,20 @@ jobs:
       fail-fast: false
       matrix:
         part:
-          [tests, nodes, install, drills, combined, ageing, operations, artefacts, kubeadm, simulator, mutants, etcd]
+          [
+            tests,
+            nodes,
+            install,
+            drills,
+            combined,
+            ageing,
+            operations,
+            artefacts,
+            kubeadm,
+            simulator,
+            mutants,
+            etcd,
+          ]
     # .ci/nightly installs Debian packages. The drills create network namespaces and mounts, which needs
     # privileges, and the supervisor's tests need an init process that reaps orphans.
     # The image has the oldest supported Node, and the script installs the later ones.
