@@ -34,6 +34,10 @@ export const notesTestedElsewhere: readonly (readonly [
   needs: string,
   test: string,
 ])[] = [
+  ['[ends after ten minutes]', 'a simulated clock', 'agent/gateway/claims'],
+  ['that gateways have in flight', 'a release that drains', 'agent/gateway/deployments'],
+  ['has run without saves waits', 'several supervisors', 'agent/supervisor/keep/changed-options'],
+  ['instead of adding a second key', 'a release that finds it', 'cli/config/checks'],
   ["[holds a service's last instances]", 'a simulated clock', 'agent/gateway/claims'],
   ['[whose address another service has claimed]', 'two machines', 'agent/gateway/faults'],
   ['[keeps its routes]', 'a replaced cluster', 'agent/gateway/claims'],
