@@ -69,10 +69,8 @@ export function listHealthyServices(episode: Episode): Service[] {
   const isConnected = (shop: string): boolean => reaches(shop, [...servers, 'gateway']);
   const isDown = (shop: string): boolean =>
     episode.some((fault) => takeoverFaults.includes(fault.name) && touches([fault], [shop]));
-  // The gateway holds only what it saw expire, and these faults can also lock the registrars out.
-  const keepsRegistrations = !episode.some(
-    (fault) => hasTrait(fault, 'founds') || hasTrait(fault, 'rewinds'),
-  );
+  // The gateway holds only what it saw expire, and a new cluster lacks the registrars' accounts.
+  const keepsRegistrations = !episode.some((fault) => hasTrait(fault, 'founds'));
   const isHealthy = {
     cluster: hasQuorum && clients.some((client) => reaches(client, servers)),
     web: hasGateway && keepsRegistrations && webs.some((web) => reaches(web, ['gateway'])),

@@ -57,7 +57,7 @@ in that state.
   doozer services --weight 10 web i-7   gives it a tenth of the normal share; weights range from 0 to 1000
 
 If the cluster does not respond, the command queries the local gateway at --admin and reports the age of its data.
-With --admin, it also reports whether that gateway holds a service that is no longer registered.
+It also reports whether that gateway holds a service that is no longer registered.
 
 With --json, each instance is {"service", "id", "state", "instance", "weight", "sinceMs", "trouble", "gone"}.
 Exit status 1 if the service or instance does not exist.`,
@@ -78,6 +78,8 @@ Exit status 1 if the service or instance does not exist.`,
   },
 });
 
+const defaultAdminAddress = '127.0.0.1:8047';
+
 /**
  * Reads the services from the cluster, or from the local gateway if the cluster does not respond.
  */
@@ -86,7 +88,7 @@ async function loadServices(context: Context, service: string | undefined): Prom
     return await readServices(await context.connect(), service);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.retry === 'never') throw error;
-    const admin = context.flags.admin ?? '127.0.0.1:8047';
+    const admin = context.flags.admin ?? defaultAdminAddress;
     const answer = await fetchGatewayTable(admin);
     if (answer === null) throw error;
     const age = answer.ageMs === null ? 'before it started' : `${formatElapsed(answer.ageMs)} ago`;
@@ -98,10 +100,11 @@ async function loadServices(context: Context, service: string | undefined): Prom
 }
 
 /** The cluster does not know which instances the gateways hold. */
-async function describeHolds({ flags: { admin } }: Context, service: string): Promise<string> {
-  if (admin === null)
-    return `a gateway may still use an instance whose registration has expired; on its machine, run: doozer services --admin 127.0.0.1:8047 ${service}`;
+async function describeHolds({ flags }: Context, service: string): Promise<string> {
+  const admin = flags.admin ?? defaultAdminAddress;
   const table = await fetchGatewayTable(admin);
+  if (table === null && flags.admin === null)
+    return 'a gateway may still use an instance whose registration has expired; to check, run this command on its machine';
   if (table === null) return `the gateway at ${admin} does not respond`;
   const held = (table.services.get(service) ?? []).flatMap(
     ({ instance }) => instance?.address ?? [],

@@ -123,7 +123,7 @@ export class ProxiedInstance {
    * Resolves once the remaining connections have closed, and destroys them if the host is dead. They
    * would not report that, and their requests would hang for minutes.
    */
-  async onDeregistered(probe: typeof probePort): Promise<void> {
+  async onDeregistered(probe: typeof probePort, isDraining: () => boolean): Promise<void> {
     const { connectMs } = this.#timeouts;
     this.isDeregistered = true;
     this.connections.close();
@@ -135,7 +135,9 @@ export class ProxiedInstance {
         this.isLost = false;
       }
       this.disconnectIfDead();
-      await sleep(connectMs, null, { ref: false });
+      // Probes would fill the backlog of a busy server, whose lease shows that its host is alive.
+      do await sleep(connectMs, null, { ref: false });
+      while (this.#missedProbeCount === 0 && this.connections.hasFiniteRequests && isDraining());
     }
   }
 

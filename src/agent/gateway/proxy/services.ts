@@ -112,13 +112,15 @@ export class ProxiedService {
   #markIfDraining(leaving: ProxiedInstance): void {
     const { address } = leaving.endpoint;
     const isBusy = (): boolean => leaving.connections.hasFiniteRequests;
-    if (this.#markedInstances.has(leaving) || !isBusy()) return;
-    const isDraining = this.#deps.directory
-      .instances(this.name)
-      .some(({ instance }) => instance?.address === address && instance.state === 'draining');
-    if (!isDraining) return;
+    if (this.#markedInstances.has(leaving) || !isBusy() || !this.#isDrainingAt(address)) return;
     this.#markedInstances.add(leaving);
     void markWhileBusy(address, isBusy).then(() => this.#markedInstances.delete(leaving));
+  }
+
+  #isDrainingAt(address: string): boolean {
+    return this.#deps.directory
+      .instances(this.name)
+      .some(({ instance }) => instance?.address === address && instance.state === 'draining');
   }
 
   reportUnserved(): void {
@@ -149,7 +151,9 @@ export class ProxiedService {
 
   #retire(instance: ProxiedInstance): void {
     this.#leavingInstances.add(instance);
-    const closed = instance.onDeregistered(this.#deps.probePort ?? probePort);
+    const closed = instance.onDeregistered(this.#deps.probePort ?? probePort, () =>
+      this.#isDrainingAt(instance.endpoint.address),
+    );
     void closed.then(() => this.#leavingInstances.delete(instance));
   }
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { connect } from 'node:net';
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { probePort } from '../../../../src/agent/gateway/probe-port.ts';
 import { InstancePool } from '../../../../src/agent/gateway/proxy/instance-pool.ts';
 import { proxyTimeouts } from '../../../../src/agent/gateway/proxy/times.ts';
@@ -55,6 +55,8 @@ async function startFailover(fields: object = {}, connectMs = 600_000, overdueMs
     old,
     held,
     received,
+    probes,
+    table,
     drain: () => set('a', old.port, { state: 'draining' }),
     expire: () => remove(null),
     deregister: () => remove(by),
@@ -129,6 +131,19 @@ it.each(departures)('lets an instance miss a probe if %s', async (_, fields, lea
   await failover.endProbe('silent');
   failover.held[0]?.end('old');
   expect((await response).body).toBe('old');
+});
+
+it('pauses the probes of a responsive instance while it is registered as draining', async () => {
+  const failover = await startFailover({}, 500);
+  const { response } = await failover.send('POST');
+  failover.drain();
+  await failover.endProbe('open');
+  const lookup = vi.spyOn(failover.table, 'instances');
+  await until(() => lookup.mock.calls.length > 0 || failover.probes.length > 0);
+  expect(failover.probes).toEqual([]);
+  failover.expire();
+  for (let i = 0; i < 3; i++) await failover.endProbe('silent');
+  expect((await response).status).toBe(502);
 });
 
 it('retries without another probe when the successor becomes healthy', async () => {
