@@ -1,5 +1,5 @@
 // The files in the cluster that record which machine ran a program last, and how that ended.
-import { decodeUtf8 } from '../../base/index.ts';
+import { decodeUtf8, getErrorCode } from '../../base/index.ts';
 import { type Client, type Compare, put, when } from '../../client/index.ts';
 import type { ClusterSnapshot } from '../run-loop/index.ts';
 import { type LastRun, parseLastRun } from '../run-state/index.ts';
@@ -17,6 +17,8 @@ export const runPaths = (name: string) =>
     data: `/run/${name}/data`,
     /** The record of the last run. It is outdated if `data` was written later. */
     last: `/run/${name}/last`,
+    /** The last start without `--keep` or `--save`. It is outdated if `data` was written later. */
+    unkept: `/run/${name}/unkept`,
   }) as const;
 
 type SnapshotOptions = {
@@ -67,15 +69,22 @@ export async function readUnsavedRun(
   return { last, giveUp };
 }
 
+/** An account may be limited to the files that earlier releases used. */
+function ignoreDenial(error: unknown): null {
+  if (getErrorCode(error) !== 'ERR_ACCESS_DENIED') throw error;
+  return null;
+}
+
 export async function readRunFiles(
   client: Client,
   options: SnapshotOptions,
 ): Promise<ClusterSnapshot> {
   const paths = runPaths(options.name);
-  const [{ lineage: ids }, queue, first] = await Promise.all([
+  const [{ lineage: ids }, queue, first, unkept] = await Promise.all([
     client.members(bounds),
     client.walk(`${paths.lock}/*`, bounds).toArray(),
     client.get(paths.data, bounds),
+    client.get(paths.unkept, bounds).catch(ignoreDenial),
   ]);
   // Read second, so that a start in between does not make the record look outdated.
   const record = await client.get(paths.last, bounds);
@@ -94,6 +103,15 @@ export async function readRunFiles(
     ...(record !== null && data === null && { damage: 'discarded' }),
     ...(isValid && last === null && { damage: 'unreadable' }),
     waiters: queue.slice(1).map(({ body }) => decodeUtf8(body)),
+    unkept:
+      unkept && unkept.revision > ((data ?? record)?.revision ?? 0)
+        ? decodeUtf8(unkept.body)
+        : null,
+    writeUnkept: (start, token) =>
+      client.transact(
+        { compares: [options.guard(token)], ifTrue: [put(paths.unkept, start)] },
+        bounds,
+      ),
     write: async (run, token) => {
       const compares = [
         unchanged(paths.data, data?.revision),

@@ -182,15 +182,15 @@ export class DataSync {
   }
 
   async #inspectWithoutData(token: number): Promise<RunEvent> {
-    try {
-      await this.#records?.read();
-    } catch (error) {
+    const cluster = await this.#records?.read().catch((error: unknown) => {
       // An account that may use only the lock cannot have run a program with data.
       if (getErrorCode(error) !== 'ERR_ACCESS_DENIED') throw error;
-    }
+    });
     const refusal = await this.findRefusal();
     if (refusal !== null) return { kind: 'compared', refusal };
     if (this.#records?.known) await this.#recordNoStores(token);
+    // Most such programs have no data, so a full disk or a quota must not keep them from starting.
+    if (cluster) await this.#records?.recordUnkept(cluster, token).catch(() => undefined);
     await this.#previous.settle();
     return { kind: 'prepared', isLoaded: false };
   }

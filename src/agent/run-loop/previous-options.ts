@@ -17,6 +17,8 @@ export type StoredOptions = {
   readonly ranWithout: boolean;
   /** The ids of starts that began to change the options, and were interrupted. */
   readonly starts: readonly string[];
+  /** The value that this machine last gave to `ClusterRecord.unkept`. */
+  readonly unkept?: string;
 };
 
 export type PreviousOptionsDeps = {
@@ -47,6 +49,14 @@ export class PreviousOptions {
     this.#stored = deps.read();
   }
 
+  get unkept(): string | undefined {
+    return this.#stored.unkept;
+  }
+
+  recordUnkept(unkept: string): Promise<void> {
+    return this.#write({ ...this.#stored, ranWithout: true, unkept });
+  }
+
   /** Returns true if this machine has the data of that start under its previous options. */
   hasLatest(last: LastRun): boolean {
     const { sources, starts } = this.#stored;
@@ -67,7 +77,7 @@ export class PreviousOptions {
       (source) => ranWithout || (sources.length > 0 && !sources.some((one) => isSame(one, source))),
     );
     return isNew.includes(true)
-      ? { isNew, hasLatest: last !== null && this.hasLatest(last) }
+      ? { isNew, hasLatest: last !== null && this.hasLatest(last), unkept: this.unkept }
       : null;
   }
 

@@ -13,6 +13,8 @@ import { SerialQueue } from './serial-queue.ts';
 /** The run's files in the cluster at one moment. */
 export type ClusterSnapshot = ClusterRecord & {
   readonly waiters: readonly string[];
+  /** Sets `unkept`, unless the lock with `token` was lost. */
+  readonly writeUnkept: (start: string, token: number) => Promise<unknown>;
   /**
    * Replaces the record. Fails if it has changed since the snapshot, or if the lock with `token`
    * was lost. A new `id` also changes the note, for machines with earlier releases.
@@ -170,6 +172,14 @@ export class RunRecords {
       await cluster.write(run, token);
       this.#setKnown(run);
     });
+  }
+
+  /** Records a start without data options, so that no other machine is the first to add one. */
+  async recordUnkept(cluster: ClusterSnapshot, token: number): Promise<void> {
+    if (cluster.unkept === this.#previous.unkept) return;
+    const start = `${this.#deps.host} ${this.#deps.createId()}`;
+    await this.#previous.recordUnkept(start);
+    await cluster.writeUnkept(start, token);
   }
 
   markEnd(end: LastRun['end']): void {

@@ -36,6 +36,8 @@ export type ClusterRecord = {
   readonly note: string | null;
   /** `null` if there is none, or if a release up to 0.6.0 has started the program since. */
   readonly last: LastRun | null;
+  /** `HOST ID` of the latest start, if that had neither `--keep` nor `--save`. */
+  readonly unkept?: string | null;
   /** Set if `last` is `null` although its file exists: the operator has deleted `data`, or it is malformed. */
   readonly damage?: 'discarded' | 'unreadable' | undefined;
 };

@@ -1,5 +1,5 @@
 // Decides which data a program starts with.
-import { limits } from '../../base/index.ts';
+import { limits, truncateForMessage } from '../../base/index.ts';
 import { findChoice, type OperatorAnswers, type Question } from './choices.ts';
 import {
   type ClusterRecord,
@@ -25,6 +25,8 @@ export type OptionsChange = {
   readonly isNew: readonly boolean[];
   /** True if the previous options have the data of the latest start. */
   readonly hasLatest: boolean;
+  /** This machine's last start without any, as in `ClusterRecord.unkept`. */
+  readonly unkept?: string | undefined;
 };
 
 export type StartFacts = {
@@ -81,11 +83,18 @@ export function planStart(
   const none = copies.map(() => false);
   if (cluster === null) return { kind: 'start', last: null, isCurrent: none, ranElsewhere: false };
   const last = findLastRun(cluster, known);
-  if (last === null) return planWithoutRecord(facts, cluster, context);
+  // A start without the options of the record was a mistake, and had none of its data.
+  const unkept = last === null || last.stores?.length === 0 ? (cluster.unkept ?? null) : null;
+  const isUnkeptHere = unkept === change?.unkept;
+  const asking = unkept === null || isUnkeptHere ? null : askAboutUnkept(facts, context, unkept);
+  if (last === null) return asking ?? planWithoutRecord(facts, cluster, context);
   // Commands continue with the data of any option, whereas a new directory needs its store.
   const isCarriedOver = change?.hasLatest === true && !context.isFenced;
   const isCurrent = copies.map((copy) => isCarriedOver || isLatestCopy(copy, last));
-  const isOwn = isCurrent.includes(true) || change?.hasLatest === true;
+  const isOwn =
+    isCurrent.includes(true) || change?.hasLatest === true || (isUnkeptHere && context.isFenced);
+  // Any other machine waits below, because that record is unsaved.
+  if (isOwn && asking !== null) return asking;
   // A directory that was only renamed has its records with it.
   const isNew = change?.isNew.map((one, i) => one && !(context.isFenced && isCurrent[i])) ?? [];
   const changed = isOwn && isNew.includes(true) && { isNew };
@@ -164,6 +173,19 @@ function askAboutUnsaved(
   const choice = findChoice(question, answers);
   if (choice !== null) return { ...start, isCurrent: copies.map(() => choice === 'local') };
   return { kind: 'ask', problem, question };
+}
+
+/** Returns `null` once the operator has agreed. */
+function askAboutUnkept(
+  { answers }: StartFacts,
+  { name }: StartContext,
+  unkept: string,
+): DataPlan | null {
+  const host = truncateForMessage(unkept.split(' ', 1)[0] ?? '');
+  const option = { choice: 'newest', effect: `start here, without any data on ${host}` } as const;
+  const question = { id: `unkept ${unkept}`, options: [option] };
+  const problem = `${name} ran last on ${host}, without --keep or --save; start it there with the new options, or make a choice`;
+  return findChoice(question, answers) === null ? { kind: 'ask', problem, question } : null;
 }
 
 const useLocal = { choice: 'local', effect: 'continue with the data on this machine' } as const;

@@ -224,7 +224,9 @@ function onInspected(run: Draft, facts: StartFacts): void {
     updateSaves(run, { isOwed: false, token: null });
   }
   // Without a record, the next machine would load, and so supersede the data that is in question.
-  const isFirstChange = Boolean(facts.change) && facts.cluster?.note === null;
+  const { change, cluster } = facts;
+  const isFirstChange =
+    !!change && cluster?.note === null && (!cluster.unkept || cluster.unkept === change.unkept);
   run.phase = { ...phase, keepsLock: isCurrent || isFirstChange || plan.kind === 'wait' };
   run.actions.push({ kind: 'prepare', token: tenure.token, plan });
   // Take turns quickly, since the machine that has the data may be waiting.

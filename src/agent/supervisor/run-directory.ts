@@ -15,6 +15,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { getErrorCode } from '../../base/index.ts';
 import { createDirectories, writeFully } from '../../io/directories/index.ts';
+import { StateWriter } from './state-writer.ts';
 
 /**
  * Returns this user's directory for persistent, machine-local state.
@@ -54,6 +55,7 @@ const files = [
 export class RunDirectory {
   readonly name: string;
   readonly path: string;
+  readonly writer = new StateWriter();
 
   constructor(state: string, name: string) {
     this.name = name;
@@ -98,19 +100,17 @@ export class RunDirectory {
     }
   }
 
-  /** Overwrites the first line of a file. Returns false on failure. */
+  /** Overwrites the first line of a file. Returns false if that has failed or is deferred. */
   writeFirstLine(file: string, line: string): boolean {
     try {
-      this.#overwrite(file, line);
-      return true;
+      return this.#overwrite(file, line);
     } catch (error) {
       if (getErrorCode(error) !== 'ENOENT') return false;
     }
     try {
       this.create();
       this.#preallocate(file);
-      this.#overwrite(file, line);
-      return true;
+      return this.#overwrite(file, line);
     } catch {
       return false;
     }
@@ -138,17 +138,13 @@ export class RunDirectory {
     }
   }
 
-  #overwrite(file: string, line: string): void {
-    const fd = openSync(join(this.path, file), 'r+');
-    try {
-      const bytes = Buffer.from(`${line}\n`);
-      const { size } = fstatSync(fd);
-      // Extend the file first, so that a full disk leaves the previous line intact.
-      if (bytes.length > size) writeFully(fd, Buffer.alloc(bytes.length - size, '\n'), size);
-      writeFully(fd, bytes, 0);
-    } finally {
-      closeSync(fd);
-    }
+  #overwrite(file: string, line: string): boolean {
+    const path = join(this.path, file);
+    const bytes = Buffer.from(`${line}\n`);
+    const missing = bytes.length - statSync(path).size;
+    // Extend the file first, so that a full disk leaves the previous line intact.
+    if (missing > 0) this.writer.call('appendFileSync', path, Buffer.alloc(missing, '\n'));
+    return this.writer.call('writeFileSync', path, bytes, { flag: 'r+' });
   }
 }
 

@@ -264,6 +264,10 @@ export class Supervisor {
   #show(state: RunState): void {
     const { phase } = state;
     const shown = toShownState(state);
+    // Any other phase must be on the disk before its actions, for a successor.
+    this.#plan.runDirectory.writer.allowDeferral(
+      state.config.needsLock && phase.kind === 'running',
+    );
     this.#record.update({
       state: shown,
       phase: toStoredPhase(state, this.#boot),

@@ -45,6 +45,8 @@ export const supervisorLimits = {
   runRecordSettleMs: 10_000,
   /** How often a machine whose options differ from those of the last start compares them again. */
   runOptionsCheckMs: 10_000,
+  /** How long a running program retains its lock while its state directory accepts no write. */
+  runFrozenMsMax: 60_000,
   /** The default of `--drain`: how long a stop waits for the requests that gateways have in flight. */
   runDrainMs: 15_000,
   /** How long the leftover processes of a dead program have to exit before SIGKILL. */

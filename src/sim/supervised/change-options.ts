@@ -39,6 +39,7 @@ export async function changeOptions(
     while (host.isSupervised || host.program !== null) await sleep(world, tickMs);
   }
   await sleep(world, 2 * tickMs);
+  checkers.onOptionsChanged();
   const isFenced =
     site.config.data === 'none' ? prng.below(2) === 0 : site.config.data !== 'fenced';
   site.config = { ...site.config, data: isFenced ? 'fenced' : 'unfenced' };
@@ -47,7 +48,11 @@ export async function changeOptions(
   Object.assign(store, new StoreModel(), { id: `${store.id}2` });
   // The operator made the first save by hand, while the program was still running.
   if (!isFenced) store.add({ holder: 0, count: 0, contents, isFinal: true, atMs: 0 });
-  checkers.onOptionsChanged();
+  if (prng.below(2) === 0) {
+    // The operator begins on the wrong machine.
+    hosts.find((host) => host !== active)?.startRun();
+    await sleep(world, prng.below(30_000));
+  }
   active.startRun();
   await sleep(world, prng.below(2000));
   const endFault = faults.inject(interruptions[prng.below(interruptions.length)] ?? '', active);

@@ -12,8 +12,8 @@ type Turn = {
   readonly host: Machine;
   readonly boot: string | undefined;
   readonly token: number;
-  /** The id of the store to which this start owes its saves. */
-  readonly store: string;
+  /** If the options have changed since, all that the earlier ones saved, or did not promise to save. */
+  formerlySaved: Contents | null;
   contents: Contents;
   /** The machine gave up the lock by itself, while it could reach the cluster. */
   isPlannedEnd: boolean;
@@ -94,7 +94,13 @@ export class RunCheckers implements Observer {
     return this.#turn?.host;
   }
 
+  /** Call while the site still has the earlier options. */
   onOptionsChanged(): void {
+    const { config, store } = this.#site();
+    const turn = this.#turn;
+    if (turn !== null)
+      turn.formerlySaved =
+        config.data === 'none' ? turn.contents : (store.latest?.contents ?? noContents);
     this.counts.optionChanges++;
     this.#savesByName.clear();
   }
@@ -254,7 +260,7 @@ export class RunCheckers implements Observer {
       host,
       boot: host.boot?.id,
       token,
-      store: store.id,
+      formerlySaved: null,
       contents,
       isPlannedEnd: false,
       isLossReported: false,
@@ -330,14 +336,15 @@ export class RunCheckers implements Observer {
     this.counts[isSaved ? 'stopsReported' : 'stopsUnsaved']++;
     host.trace(isSaved ? 'is stopped' : 'is stopped, NOT SAVED');
     if (host.config.data === 'none' || turn?.host !== host || turn.boot !== host.boot?.id) return;
-    if (this.#damage.size > 0 || turn.store !== store.id) return;
+    if (this.#damage.size > 0) return;
     if (!isSaved && turn.isPlannedEnd && !this.#isForced && usedFraction < 0.6) {
       throw this.#violate(
         'handover',
         `--stop on ${host.name} gives up saving although it has time`,
       );
     }
-    if (!isSaved || contains(store.latest?.contents ?? noContents, turn.contents)) return;
+    const saved = turn.formerlySaved ?? store.latest?.contents ?? noContents;
+    if (!isSaved || contains(saved, turn.contents)) return;
     // The loss belongs to an earlier takeover, not to this stop.
     if (turn.isLossReported && turn.successors.size > 0) return;
     throw this.#violate(

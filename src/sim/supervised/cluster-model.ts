@@ -22,14 +22,15 @@ export class ClusterModel {
   id = 1;
   isUp = true;
   last: LastRun | null = null;
+  unkept: string | null = null;
   /** The revision of `last`. */
   revision = 0;
   queue: QueueEntry[] = [];
   #nextToken = 1;
 
   get record(): ClusterRecord {
-    const { id, last } = this;
-    return { lineage: `cluster ${id}`, note: last && `cluster ${id} ${last.id}`, last };
+    const { id, last, unkept } = this;
+    return { lineage: `cluster ${id}`, note: last && `cluster ${id} ${last.id}`, last, unkept };
   }
 
   get status(): ClusterStatus {
@@ -55,6 +56,7 @@ export class ClusterModel {
   }
 
   write(run: LastRun | null): void {
+    if (run?.id !== this.last?.id) this.unkept = null;
     this.last = run;
     this.revision++;
   }
@@ -71,6 +73,7 @@ export class ClusterModel {
   replace(last: LastRun | null): void {
     this.id++;
     this.last = last;
+    this.unkept = null;
     this.revision++;
     this.queue = [];
   }

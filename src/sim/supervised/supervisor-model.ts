@@ -309,7 +309,11 @@ export class SupervisorModel {
         this.#host.trace(`records ${JSON.stringify(run)}`);
         checkers.onRecorded(run);
       });
-    return { ...record, write };
+    const writeUnkept: ClusterSnapshot['writeUnkept'] = (start, token) =>
+      this.#request(() => {
+        if (cluster.queue[0]?.token === token) cluster.unkept = start;
+      });
+    return { ...record, write, writeUnkept };
   }
 
   async #request<T>(work: () => T): Promise<T> {

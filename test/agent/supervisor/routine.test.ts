@@ -2,8 +2,9 @@
 // Changes of the data options and snapshots of a volume, with real processes.
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, existsSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
+import { connect } from '../../../src/client/connect/index.ts';
 import { canRun, hasPrograms } from '../../support/programs.ts';
 import { createSite, dataOptions } from './site.ts';
 
@@ -24,7 +25,8 @@ it.runIf(hasProc).concurrent.for([
   copyFileSync(a.path('data/orders'), site.path('mount/store/orders'));
   await a.order('second');
   await a.stop();
-  // Releases up to 0.8.0 do not write this file.
+  // Releases up to 0.8.0 do not write these files.
+  await a.doozer('del', '/run/shop/unkept', '-1');
   rmSync(a.path('state/run/shop/options'));
   a.start(...options[to]);
   await (from === 'nothing' ? a.logs('--choose local') : a.running());
@@ -37,6 +39,38 @@ it.runIf(hasProc).concurrent.for([
   await a.stop();
   expect((await b.running()).orders).toEqual(['first', 'second']);
 });
+
+it.runIf(hasProc).concurrent.for(['keep', 'commands'])(
+  'a standby that gets %s first waits for the machine that ran without',
+  async (to, context) => {
+    const site = await createSite(context);
+    const a = await site.machine('a').start().running();
+    await a.order('first');
+    const b = await site
+      .machine('b')
+      .start(...options[to])
+      .standingBy();
+    await a.stop();
+    await b.logs('start it there with the new options');
+    a.start(...options[to]);
+    if (to === 'commands') await (await a.logs('--choose local')).run('--choose', 'local');
+    await (await a.running()).stop();
+    expect((await b.running()).orders).toEqual(['first']);
+  },
+);
+
+async function whileFrozen(path, work) {
+  // The volume also thaws if this process dies.
+  const script =
+    'mountpoint -q "$0" && fsfreeze -f "$0" && echo frozen && { cat; fsfreeze -u "$0"; }';
+  const freezer = spawn('sh', ['-c', script, path], { detached: true });
+  try {
+    await once(freezer.stdout, 'data');
+    await work();
+  } finally {
+    freezer.stdin.end();
+  }
+}
 
 const canFreeze =
   process.getuid?.() === 0 &&
@@ -54,21 +88,38 @@ it.runIf(canFreeze).concurrent(
     // A process cannot exit during a write to a frozen volume, and this one follows the first save.
     await a.until(() => existsSync(a.path('data/.doozer/verified')));
     const frozenAtMs = Date.now();
-    // The volume also thaws if this process dies.
-    const script =
-      'mountpoint -q "$0" && fsfreeze -f "$0" && echo frozen && { cat; fsfreeze -u "$0"; }';
-    const freezer = spawn('sh', ['-c', script, a.path('data')], { detached: true });
-    try {
-      await once(freezer.stdout, 'data');
+    await whileFrozen(a.path('data'), async () => {
       // A successor saves at once.
       await a.kill('keeper');
       await a.logs('now supervises');
       const { endMs } = a.lock;
       await a.until(() => a.lock.endMs > endMs + 15_000);
-    } finally {
-      freezer.stdin.end();
-    }
+    });
     await a.saved(frozenAtMs);
     expect(site.startCount).toBe(1);
+  },
+);
+
+it.runIf(canFreeze).concurrent(
+  'a frozen state directory does not stop the renewals',
+  async (context) => {
+    const site = await createSite(context, '--length', '1m', ...options.keep);
+    const a = site.machine('a');
+    execFileSync('mkfs.ext4', ['-q', site.path('volume'), '32M'], { stdio: 'ignore' });
+    mkdirSync(a.path('state'));
+    site.mountImage(site.path('volume'), a.path('state'));
+    writeFileSync(a.path('hook'), 'while sleep 0.1; do echo tick; done &');
+    await a.start().serving();
+    const client = await connect({ addresses: [site.address] });
+    context.onTestFinished(() => client.close());
+    const { endMs, lease } = a.lock;
+    await a.until(() => a.log.split('tick').length > 30);
+    await whileFrozen(a.path('state'), async () => {
+      const readLeftMs = async () => (await client.lease(lease)).leftMs;
+      await a.until(async () => (await readLeftMs()) < 45_000);
+      await a.until(async () => (await readLeftMs()) > 50_000);
+    });
+    await a.until(() => a.lock.endMs > endMs);
+    expect([site.startCount, (await a.stop()).code]).toEqual([1, 0]);
   },
 );

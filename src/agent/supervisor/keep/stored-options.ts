@@ -10,12 +10,13 @@ const file = 'options';
 
 /** Reads the file, or creates it from the traces of a release up to 0.8.0, before those change. */
 export function openStoredOptions(run: RunDirectory): StoredOptions {
-  const { ranWithout, sources, starts } = parseRecord(run.readFirstLine(file) ?? '') ?? {};
+  const { ranWithout, sources, starts, unkept } = parseRecord(run.readFirstLine(file) ?? '') ?? {};
   if (Array.isArray(sources) && sources.every(isRecord)) {
     return {
       sources: sources as StoredOptions['sources'][number][],
       ranWithout: ranWithout === true,
       starts: toStrings(starts),
+      ...(typeof unkept === 'string' && { unkept }),
     };
   }
   const views = readKeptViews(run);

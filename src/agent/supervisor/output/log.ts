@@ -1,16 +1,8 @@
-import {
-  appendFileSync,
-  closeSync,
-  fstatSync,
-  openSync,
-  readFileSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
-import { readFully, replaceFileSync } from '../../../io/directories/index.ts';
+import { readFully } from '../../../io/directories/index.ts';
+import { StateWriter } from '../state-writer.ts';
 import type { Chunk } from './line-reader.ts';
 import type { Stream } from './spool.ts';
 
@@ -20,10 +12,12 @@ import type { Stream } from './spool.ts';
  */
 export class OutputLog {
   readonly path: string;
+  readonly #writer: StateWriter;
   /** The stream whose line is unfinished at the end of the file. */
   #unfinishedLineStream: Stream | null = null;
 
-  constructor(directory: string) {
+  constructor(directory: string, writer = new StateWriter()) {
+    this.#writer = writer;
     this.path = join(directory, 'output');
   }
 
@@ -32,16 +26,18 @@ export class OutputLog {
     const isInterrupted =
       this.#unfinishedLineStream !== null && this.#unfinishedLineStream !== stream;
     this.#unfinishedLineStream = bytes.at(-1) === 0x0a ? null : stream;
+    const writer = this.#writer;
     try {
-      if (isInterrupted) appendFileSync(this.path, '\n', { mode: 0o600 });
-      appendFileSync(this.path, bytes, { mode: 0o600 });
+      if (isInterrupted) writer.call('appendFileSync', this.path, '\n', { mode: 0o600 });
+      if (!writer.call('appendFileSync', this.path, bytes, { mode: 0o600 })) return false;
       const { size } = statSync(this.path);
       if (size <= limits.runOutputBytesMax) return false;
       const start = this.startOffset() + size;
       const tail = readTail(this.path);
-      truncateSync(this.path);
-      writeFileSync(`${this.path}.old`, tail, { mode: 0o600 });
-      replaceFileSync(`${this.path}.start`, String(start), { suffix: '.next', isSynced: false });
+      writer.call('truncateSync', this.path);
+      writer.call('writeFileSync', `${this.path}.old`, tail, { mode: 0o600 });
+      writer.call('writeFileSync', `${this.path}.start.next`, String(start), { mode: 0o600 });
+      writer.call('renameSync', `${this.path}.start.next`, `${this.path}.start`);
       return true;
     } catch {
       // The disk is full or the directory was removed. Printing does not depend on this file.

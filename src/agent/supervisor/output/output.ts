@@ -57,12 +57,12 @@ export class ProgramOutput {
     this.#runDirectory = runDirectory;
     this.#relayTitlePrefix = `relay-${runDirectory.processMarker().slice(-32)}`;
     this.#saveCheckpoint = saveCheckpoint;
-    this.#log = new OutputLog(runDirectory.path);
+    this.#log = new OutputLog(runDirectory.path, runDirectory.writer);
     const stored = readCheckpoint(runDirectory);
     const checkpoint = typeof stored === 'number' ? this.#convertLegacyLogToSpool(stored) : stored;
     const [stdout, stderr] = [
-      new Spool(runDirectory.path, 'stdout'),
-      new Spool(runDirectory.path, 'stderr'),
+      new Spool(runDirectory.path, 'stdout', runDirectory.writer),
+      new Spool(runDirectory.path, 'stderr', runDirectory.writer),
     ];
     this.#spools = { stdout, stderr };
     const ends = { stdout: stdout.endOffset, stderr: stderr.endOffset };

@@ -1,17 +1,8 @@
-import {
-  closeSync,
-  fstatSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs';
+import { closeSync, fstatSync, openSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { limits } from '../../../base/index.ts';
 import { readFully } from '../../../io/directories/index.ts';
+import { StateWriter } from '../state-writer.ts';
 import { relayBytesMax } from './relay.ts';
 
 export const streams = ['stdout', 'stderr'] as const;
@@ -35,9 +26,11 @@ type Segment = {
  */
 export class Spool {
   readonly path: string;
+  readonly #writer: StateWriter;
   readonly #segments: Segment[] = [];
 
-  constructor(directory: string, stream: Stream) {
+  constructor(directory: string, stream: Stream, writer = new StateWriter()) {
+    this.#writer = writer;
     this.path = join(directory, stream);
     const starts = readdirSync(directory)
       .filter((name) => new RegExp(`^${stream}\\.\\d+$`).test(name))
@@ -100,11 +93,12 @@ export class Spool {
         if (first.size === 0 && next.sizeAtRotation === null) return;
         // An empty file records the offset of the current one for the next supervisor.
         if (next.sizeAtRotation === null)
-          writeFileSync(this.#pathAt(next.startOffset), '', { mode: 0o600 });
-        if (first.sizeAtRotation !== null && first.startOffset !== next.startOffset)
-          rmSync(first.path, { force: true });
+          this.#writer.call('writeFileSync', this.#pathAt(next.startOffset), '', { mode: 0o600 });
+        // Close it first, because closing a deleted file is a write.
         closeSync(first.fd);
         this.#segments.shift();
+        if (first.sizeAtRotation !== null && first.startOffset !== next.startOffset)
+          this.#writer.call('rmSync', first.path, { force: true });
       }
     } catch {
       // The disk is full or the directory was removed. The next call retries.
@@ -139,7 +133,7 @@ export class Spool {
 
   #renameToStartOffset(segment: Segment): void {
     const path = this.#pathAt(segment.startOffset);
-    renameSync(segment.path, path);
+    this.#writer.call('renameSync', segment.path, path);
     segment.path = path;
   }
 

@@ -65,3 +65,32 @@ it('lets no standby load before the first save with the new options', async () =
   expect([await on('a', 'commands').start(), await b.start()]).toEqual([true, false]);
   expect(b.view().problem).toContain('could not save');
 });
+
+it.each([
+  [['nothing'], 'other-store'],
+  [['keep', 'nothing'], 'keep'],
+  [['commands', 'nothing'], 'commands'],
+])('after %j on another machine, the last one decides on %s', async (earlier, kind) => {
+  const { on, read, write } = await createStores();
+  for (const one of earlier) {
+    const b = on('b', one);
+    expect((await b.start()) && (one === 'nothing' || (await b.saveFinal()))).toBe(true);
+  }
+  expect(await on('a', 'nothing').start()).toBe(true);
+  write('latest');
+  const [a, b] = [on('a', kind), on('b', kind)];
+  expect([await b.start(), b.view().problem]).toEqual([false, expect.stringContaining('ran last')]);
+  if (!(await a.start())) {
+    a.choose('local');
+    expect(await a.start(), a.lines.join()).toBe(true);
+  }
+  expect([await a.saveFinal(), await b.start(), read('b')]).toEqual([true, true, 'latest']);
+});
+
+it('lets the operator give up a machine that ran without options', async () => {
+  const { on, read } = await createStores();
+  const b = on('b', 'commands');
+  expect([await on('a', 'nothing').start(), await b.start()]).toEqual([true, false]);
+  b.choose('newest');
+  expect([await b.start(), read('b')]).toEqual([true, 'earlier']);
+});

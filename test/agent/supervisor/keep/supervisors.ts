@@ -16,19 +16,21 @@ export class Cluster {
   token = 0;
   note: string | null = null;
   last: LastRun | null = null;
+  unkept: string | null = null;
 
   /** `gate` runs before each request. */
   async read(gate = async () => {}): Promise<ClusterSnapshot> {
     await gate();
-    const { last, note } = this;
+    const { last, note, unkept } = this;
     const write = async (run, token) => {
       await gate();
       if (this.last !== last || (token ?? this.token) !== this.token)
         throw new Error('the lock was lost');
-      if (last?.id !== run.id) this.note = `cluster ${run.id}`;
+      if (last?.id !== run.id) [this.note, this.unkept] = [`cluster ${run.id}`, null];
       this.last = run;
     };
-    return { lineage: 'cluster', note, last, waiters: [], write };
+    const writeUnkept = async (start) => (this.unkept = start);
+    return { lineage: 'cluster', note, last, unkept, waiters: [], write, writeUnkept };
   }
 }
 
