@@ -35,3 +35,9 @@ export const isRunning = (pid: number): boolean => readProcess(pid) !== null;
 
 /** Polls slowly, because most conditions here read the whole process table. */
 export const until = (done: () => boolean, what: string): Promise<void> => poll(done, what, 100);
+
+/** Rejects the pid 0 of a missing process, which would signal the whole test run. */
+export function kill(pid: number, signal: NodeJS.Signals): void {
+  if (pid === 0) throw new Error(`there is no process to send ${signal} to`);
+  process.kill(pid, signal);
+}

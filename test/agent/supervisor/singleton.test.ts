@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { FakeCluster } from '../../client/fake-cluster.ts';
 import { connected, type FakeServer, serve } from '../../client/fake-server.ts';
 import { withEnoughTime } from '../../support/enough-time.ts';
-import { createTestRun, isRunning, until } from './runs.ts';
+import { createTestRun, isRunning, kill, until } from './runs.ts';
 
 let cluster: FakeCluster;
 let server: FakeServer;
@@ -28,7 +28,7 @@ const instance = (id: string) => JSON.parse(cluster.textAt(`/service/shop/${id}`
 /** Kills all processes of a machine at once, like a power failure. */
 function destroy(of: Machine): void {
   const all = [...(of.now()?.keepers ?? []), of.pid()];
-  for (const pid of all) process.kill(pid, 'SIGKILL');
+  for (const pid of all) kill(pid, 'SIGKILL');
 }
 
 describe('a program that one of several machines runs', () => {
@@ -38,12 +38,13 @@ describe('a program that one of several machines runs', () => {
     start(one, program, '-one', ...service);
     await until(() => instance('one') !== null && one.now()?.keepers.length === 2, 'the program');
     expect(instance('one')).toMatchObject({ address: '127.0.0.1:8080', single: true });
+    await until(() => one.now()?.record?.state === 'running', 'its start');
     start(other, program, '-one', ...service);
     await until(() => other.now()?.record?.state === 'standby', 'the standby');
     const pid = one.pid();
     const { token } = readStoredLock(one);
     const [supervisor = 0] = one.now()?.keepers ?? [];
-    process.kill(supervisor, 'SIGKILL');
+    kill(supervisor, 'SIGKILL');
     const isReplaced = () =>
       one.now()?.keepers.length === 2 && !one.now()?.keepers.includes(supervisor);
     await until(isReplaced, 'a new supervisor');
@@ -65,7 +66,7 @@ describe('a program that one of several machines runs', () => {
     const { said } = start(one, program, '-one');
     const waits = () => said.output.split('is on standby').length - 1;
     await until(() => waits() === 1 && one.now()?.keepers.length === 2, 'the standby state');
-    process.kill(one.now()?.keepers[0] ?? 0, 'SIGKILL');
+    kill(one.now()?.keepers[0] ?? 0, 'SIGKILL');
     await until(() => waits() === 2, 'a new supervisor');
     expect(one.now()?.record).toMatchObject({ deaths: 0, lastDeath: null });
   });

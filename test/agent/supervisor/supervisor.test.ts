@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { sendOrder } from '../../../src/agent/supervisor/index.ts';
 import { readProcess } from '../../../src/agent/supervisor/processes.ts';
 import { pickShare } from '../../support/scale.ts';
-import { createTestRun, isRunning, until } from './runs.ts';
+import { createTestRun, isRunning, kill, until } from './runs.ts';
 
 const sleeper = ['sleep', '1000'];
 
@@ -17,7 +17,7 @@ describe('a supervised program', () => {
     const starts = () => said.output.match(/here I am/g)?.length;
     await until(() => starts() === 1 && run.now()?.keepers.length === 2, 'the program');
     const first = run.pid();
-    process.kill(first, 'SIGKILL');
+    kill(first, 'SIGKILL');
     await until(() => starts() === 2 && ![0, first].includes(run.pid()), 'a restart');
     expect(run.now()?.record).toMatchObject({
       deaths: 1,
@@ -26,7 +26,7 @@ describe('a supervised program', () => {
     const second = run.pid();
     for (const which of [0, 1, 0]) {
       const killed = run.now()?.keepers[which] ?? 0;
-      process.kill(killed, 'SIGKILL');
+      kill(killed, 'SIGKILL');
       const isReplaced = () => {
         const keepers = run.now()?.keepers ?? [];
         return keepers.length === 2 && !keepers.includes(killed);
@@ -51,8 +51,8 @@ describe('a supervised program', () => {
     run.start(sleeper);
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
     const pid = run.pid();
-    for (const supervisor of run.now()?.keepers ?? []) process.kill(supervisor, 'SIGSTOP');
-    for (const supervisor of run.now()?.keepers ?? []) process.kill(supervisor, 'SIGKILL');
+    for (const supervisor of run.now()?.keepers ?? []) kill(supervisor, 'SIGSTOP');
+    for (const supervisor of run.now()?.keepers ?? []) kill(supervisor, 'SIGKILL');
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(run.pid()).toBe(pid);
     const { said } = run.start(sleeper);
@@ -71,13 +71,13 @@ describe('a supervised program', () => {
     await until(() => run.now()?.keepers.length === 2 && run.pid() > 0, 'the program');
     const first = run.pid();
     const shell = readProcess(first)?.parent ?? 0;
-    for (const one of [...(run.now()?.keepers ?? []), shell]) process.kill(one, 'SIGKILL');
+    for (const one of [...(run.now()?.keepers ?? []), shell]) kill(one, 'SIGKILL');
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect([isRunning(first), run.pid()]).toEqual([true, first]);
     run.start(hidden);
     await until(() => ![0, first].includes(run.pid()), 'a new program');
     expect(isRunning(first)).toBe(false);
-    for (const one of run.now()?.keepers ?? []) process.kill(one, 'SIGKILL');
+    for (const one of run.now()?.keepers ?? []) kill(one, 'SIGKILL');
     await until(() => run.now()?.keepers.length === 0, 'the supervisor and watchdog to exit');
     expect(await sendOrder(run.folder, 'stop', { graceMs: 0, stopMs: 90_000 })).toBe(null);
     expect(run.now()).toMatchObject({ program: null, record: { state: 'ended' } });
