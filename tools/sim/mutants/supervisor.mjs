@@ -42,7 +42,7 @@ const bugs = [
     id: 'new-cluster-loads',
     bug: 'a machine loads over its own data in a cluster that has lost the record',
     file: state('last-run'),
-    edits: [['last === null && (note !== null || damage !== undefined)', 'last === null']],
+    edits: [["note === null && damage === undefined ? 'missing' : 'void'", "'void'"]],
   },
   {
     id: 'new-cluster-starts-at-once',
