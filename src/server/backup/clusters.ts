@@ -24,7 +24,7 @@ import {
   TooEarlyError,
 } from './restore.ts';
 import { isCorrupt } from './seal.ts';
-import { readStoreTime, redateFullCopies } from './store-clock.ts';
+import { isAhead, readStoreTime, redateFullCopies } from './store-clock.ts';
 import { findLatestIncrement } from './stored-end.ts';
 import { listEpochs } from './stored-epochs.ts';
 
@@ -154,7 +154,47 @@ export async function restoreCluster(
   const cluster = await requireCluster(deps, name);
   const epoch = await findEpoch(deps, cluster, wanted);
   if (epoch === null) throw await clusterNotFoundError(deps, name);
-  return { cluster, restored: await restoreFromEpoch(deps, cluster, epoch, wanted) };
+  const restored = await restoreFromEpoch(deps, cluster, epoch, wanted);
+  if (wanted.kind !== 'time') return { cluster, restored };
+  const earlier = { ...cluster, epochs: cluster.epochs.slice(0, cluster.epochs.indexOf(epoch)) };
+  try {
+    return { cluster, restored: await resolveOverlap(deps, earlier, wanted, restored) };
+  } catch (error) {
+    await restored.values.close();
+    throw error;
+  }
+}
+
+/**
+ * An epoch that started while the clock was behind repeats times of the `earlier` ones. For such a
+ * time, this returns the state that is dated closer to it, with a warning.
+ */
+async function resolveOverlap(
+  deps: RestoreDeps,
+  earlier: StoredCluster,
+  target: Extract<RestoreTarget, { readonly kind: 'time' }>,
+  restored: RestoredState,
+): Promise<RestoredState> {
+  const epoch = await findEpoch(deps, earlier, target);
+  const endMs = (epoch && (await readTail(deps, epoch)))?.lastWallMs ?? 0;
+  if (epoch === null || !isAhead(endMs, restored.wallMs)) return restored;
+  // An end in the future shows that the earlier epoch had the wrong clock.
+  if (isAhead(endMs, await readStoreTime(deps.store, target.wallMs))) return restored;
+  const rival = await restore(deps, epoch.claim.lineage, target).catch((error: unknown) => {
+    const isPruned = error instanceof ClusterError && error.code === 'ERR_BAD_ARGUMENT';
+    if (isPruned || isArchived(error) || isCorrupt(error)) return null;
+    throw error;
+  });
+  const overlap = 'two epochs have that time, because a clock was wrong';
+  if (rival === null)
+    return { ...restored, clockWarning: `${overlap}; only the later one can be restored` };
+  // After the earlier epoch's end, the later one may have started at any time.
+  const isCloser = !rival.isEndOfEpoch && rival.wallMs > restored.wallMs;
+  const [chosen, other] = isCloser ? [rival, restored] : [restored, rival];
+  await other.values.close();
+  if (rival.isEndOfEpoch && !isAhead(rival.wallMs, restored.wallMs)) return chosen;
+  const clockWarning = `${overlap}; this is revision ${chosen.state.revision}, and --at ${other.state.revision} selects the other state`;
+  return { ...chosen, clockWarning };
 }
 
 /** Only a state reveals its etcd revision, so that target may turn out to be in an earlier epoch. */

@@ -143,3 +143,19 @@ test("a store's clock that is behind changes no restore by time", async () => {
   for (const { revision, wallMs } of await write(3))
     expect((await at({ wallMs: wallMs + dayMs })).revision).toBe(revision);
 });
+
+test('a restore while both clocks are behind does not hide the earlier epoch', async () => {
+  const { backupStore, beginEpoch, clock, one, restored, stepClock, write } =
+    await createClockFixture();
+  const [, { revision, wallMs }] = await write(4);
+  await one.stop();
+  const found = await restored();
+  await stepClock(-21 * dayMs);
+  const claimant = { epochId: 'E', isForced: true };
+  await beginEpoch(await findCluster(backupStore, 'prod'), claimant, found, firstFrom(found.state));
+  await stepClock(21 * dayMs);
+  const read = restoreCluster({ ...backupStore, clock }, 'prod', { kind: 'time', wallMs });
+  await clock.quiet();
+  const { clockWarning, state } = (await read).restored;
+  expect([state.revision, clockWarning]).toEqual([revision, expect.stringContaining('two epochs')]);
+});
