@@ -331,7 +331,11 @@ export class Machine {
       onReport: (report) => {
         if (knowsSuccessor(report))
           this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(report.progress, lacksOwnHistory(report));
+        this.#instance?.node.onCopierReport(
+          report.progress,
+          lacksOwnHistory(report),
+          report.isStoreAway,
+        );
         onCopyReport(report);
       },
     });

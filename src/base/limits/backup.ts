@@ -140,6 +140,8 @@ export const backupLimits = {
    */
   backupKeysWaitMs: 3000,
   backupKeysAlarmMs: 2000,
+  /** How long after its first contact with a leader a restarted node holds keys for copiers that are still starting. */
+  backupFirstComparisonMs: 20_000,
   /** How long issued `number` and `short` keys may wait for an upload, whatever the interval. */
   backupKeysUploadMs: 2000,
   /** How often an idle copier checks whether another cluster has continued its log. */

@@ -68,6 +68,8 @@ export class Copier {
   #nextPeerCheckAtMs = 0;
   #nextNoteCheckAtMs = 0;
   #storedIndexAtLastListing = -1;
+  /** When the pending read of the store's marker started. */
+  #markerRequestedAtMs = Number.POSITIVE_INFINITY;
   #onFlushed: (() => void) | null = null;
 
   constructor(deps: CopierDeps) {
@@ -175,6 +177,7 @@ export class Copier {
       successor,
       conflict: successor === null ? (this.#log?.history.conflict ?? null) : null,
       ...(this.#end && this.#peerCopiers.hasSeparateStore && { warning: separateStoresWarning }),
+      ...(this.#isStoreAway && { isStoreAway: true }),
       progress: this.#log && this.#toProgress(this.#log),
     };
   }
@@ -184,6 +187,11 @@ export class Copier {
     if (this.#state.failure !== null) return 'failing';
     if (this.#log === null) return 'starting';
     return this.#isActive ? 'copying' : 'standby';
+  }
+
+  get #isStoreAway(): boolean {
+    if (this.#state.failure?.error.code.startsWith('ERR_STORE_')) return true;
+    return this.#deps.clock.now() - this.#markerRequestedAtMs >= limits.backupKeysWaitMs;
   }
 
   #describeError(): string | null {
@@ -414,8 +422,11 @@ export class Copier {
     { clusterName, leads, lineage }: NodeResponse,
     known: EpochLog | null,
   ): Promise<EpochLog> {
-    const { address, node } = this.#deps;
-    const { holdsClaims } = await checkStore(this.#deps);
+    const { address, clock, node } = this.#deps;
+    this.#markerRequestedAtMs = clock.now();
+    const { holdsClaims } = await checkStore(this.#deps).finally(() => {
+      this.#markerRequestedAtMs = Number.POSITIVE_INFINITY;
+    });
     if (known?.refusal === null && (await readEpochState(this.#deps, lineage)) === 'begun')
       return known;
     const { signal } = this.#interruptAnyWaitController;

@@ -64,6 +64,8 @@ export type CopyReport = {
     readonly why: string;
   } | null;
   readonly conflict: HistoryConflict | null;
+  /** Set if the store fails, or does not respond to the first request. */
+  readonly isStoreAway?: true;
   /** Set if the backup works, but its set-up cannot survive some failure. */
   readonly warning?: string;
   /**

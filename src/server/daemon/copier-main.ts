@@ -32,7 +32,12 @@ export function runCopier(): void {
       failingSinceMs ??= Date.now();
       sendToNode({
         kind: 'report',
-        report: { ...initialReport, behindMs: Date.now() - failingSinceMs, trouble: error.message },
+        report: {
+          ...initialReport,
+          behindMs: Date.now() - failingSinceMs,
+          trouble: error.message,
+          isStoreAway: true,
+        },
         store: '',
         keyFingerprint: null,
       });

@@ -419,7 +419,11 @@ class RunningDaemon implements Daemon {
         const { report } = message;
         if (knowsSuccessor(report))
           this.#instance?.node.setSuperseded(report.successor?.why ?? null);
-        this.#instance?.node.onCopierReport(report.progress, lacksOwnHistory(report));
+        this.#instance?.node.onCopierReport(
+          report.progress,
+          lacksOwnHistory(report),
+          report.isStoreAway,
+        );
         this.#host.backupHealth = toBackupHealth(message, this.#host.backupHealth);
       },
     });

@@ -184,6 +184,7 @@ export class Components implements CommonDeps {
       clock,
       appliedIndex: () => this.applier.applied.index,
       heldRepliesMax: this.memory.pendingRequestsMax,
+      hasRestarted: bootNumber > 1,
       isInCurrentTerm: () =>
         this.raft.leader !== null && this.applier.applied.term === this.raft.term,
       requestUpload: () => this.backupRelay.requestUpload(),

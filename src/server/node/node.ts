@@ -184,9 +184,9 @@ export class Node {
    * Passes the progress reported by this node's backup copier to `KeyGuard` and to the other
    * members.
    */
-  onCopierReport(progress: BackupProgress | null, hasConflict = false): void {
+  onCopierReport(progress: BackupProgress | null, hasConflict = false, isStoreAway = false): void {
     if (this.#shutdownPhase === 'stopped') return;
-    this.#components.backupRelay.onCopierReport(progress, hasConflict);
+    this.#components.backupRelay.onCopierReport(progress, hasConflict, isStoreAway);
   }
 
   /**

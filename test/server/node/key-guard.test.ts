@@ -135,7 +135,7 @@ test('after startup, a request consumes no keys until the progress of the backup
   cluster.start('B');
   await cluster.converge();
   const early = await take('B', 1);
-  await cluster.run(limits.backupKeysWaitMs);
+  await cluster.run(limits.backupFirstComparisonMs);
   expect(early.error).toMatchObject({ code: 'ERR_STORE_UNREACHABLE' });
   await cluster.kill('B');
   cluster.start('B');
@@ -221,6 +221,29 @@ test('if uploads are slow or fail from the start, requests wait once and none is
   await cluster.run(limits.backupKeysWaitMs - 300);
   requests.push(await takeNumber());
   expect(requests.map(({ value }) => value?.kind)).toEqual(Array(6).fill('keys'));
+});
+
+test.each([
+  [
+    'a conflict',
+    'ERR_STORE_REFUSED',
+    ({ cluster }) => cluster.node('B').onCopierReport(null, true),
+  ],
+  ['a match', 'keys', ({ store }) => store({ storedIndex: 1 })],
+  ['an outage', 'keys', ({ cluster }) => cluster.node('B').onCopierReport(null, false, true)],
+  ['a timeout', 'keys', ({ cluster }) => cluster.run(limits.backupFirstComparisonMs)],
+])('K3: keys wait for copiers that start slowly, until %s', async (_name, expected, endWait) => {
+  const guarded = await storedSpace();
+  const { cluster, take } = guarded;
+  await cluster.kill('B');
+  cluster.start('B');
+  await cluster.converge();
+  const request = await take('B', 1, inForm('number'));
+  await cluster.run(2 * limits.backupKeysWaitMs);
+  expect([request.calls, cluster.status('B').keysAtRisk]).toEqual([0, null]);
+  await endWait(guarded);
+  await cluster.run(200);
+  expect(request.error?.code ?? request.value.kind).toBe(expected);
 });
 
 test('keys are never held back in a cluster without a backup', async () => {

@@ -45,8 +45,13 @@ export class BackupRelay {
    * Handles a progress report from this node's backup copier. `progress` is `null` if the copier
    * knows nothing about the backup store.
    */
-  onCopierReport(progress: BackupProgress | null, hasConflict: boolean): void {
+  onCopierReport(
+    progress: BackupProgress | null,
+    hasConflict: boolean,
+    isStoreAway: boolean,
+  ): void {
     const { keyGuard, raft } = this.#deps;
+    keyGuard.setStoreAway(isStoreAway);
     // The conflict comes first, because the progress releases keys.
     if (hasConflict) {
       keyGuard.onConflict();

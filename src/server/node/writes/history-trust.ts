@@ -10,22 +10,44 @@ export class HistoryTrust {
   #checkIndex = Number.POSITIVE_INFINITY;
   #waitUntilMs = Number.POSITIVE_INFINITY;
   #conflictUntilMs = Number.NEGATIVE_INFINITY;
+  #comparisonDeadlineMs: number;
+  #isStoreAway = false;
 
-  constructor(clock: Clock) {
+  /** @param hasRestarted  false at the first start of a data directory, which then cannot be an image. */
+  constructor(clock: Clock, hasRestarted: boolean) {
     this.#clock = clock;
+    this.#comparisonDeadlineMs = hasRestarted ? Number.POSITIVE_INFINITY : Number.NEGATIVE_INFINITY;
   }
 
   get hasConflict(): boolean {
     return this.#clock.now() < this.#conflictUntilMs;
   }
 
+  /**
+   * Returns true while the copiers are starting, and none has compared the stored log with its node's.
+   * A booting machine can need longer than the usual wait for that, although the store is healthy.
+   */
+  isComparing(storedIndex: number): boolean {
+    if (storedIndex > 0 || this.#isStoreAway) return false;
+    return this.#clock.now() < this.#comparisonDeadlineMs;
+  }
+
+  setStoreAway(isAway: boolean): void {
+    this.#isStoreAway = isAway;
+  }
+
   mayIssue(storedIndex: number): boolean {
+    if (this.isComparing(storedIndex)) return false;
     return storedIndex >= this.#checkIndex || this.#clock.now() >= this.#waitUntilMs;
   }
 
   /** Call it when the node has applied entry `index` of a live leader's term. */
   onCurrentEntry(index: number): void {
     this.#checkIndex = Math.min(this.#checkIndex, index);
+    this.#comparisonDeadlineMs = Math.min(
+      this.#comparisonDeadlineMs,
+      this.#clock.now() + limits.backupFirstComparisonMs,
+    );
   }
 
   /** Starts the only wait for the check, unless that cannot run yet for lack of a leader. */

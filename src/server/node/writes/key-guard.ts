@@ -48,6 +48,7 @@ export type KeyGuardDeps = {
   readonly clock: Clock;
   readonly appliedIndex: () => number;
   readonly heldRepliesMax: number;
+  readonly hasRestarted: boolean;
   /** Returns true if the last applied entry is of a live leader's term. */
   readonly isInCurrentTerm: () => boolean;
   /** Requests a backup upload now instead of at the next interval. */
@@ -90,7 +91,7 @@ export class KeyGuard {
 
   constructor(deps: KeyGuardDeps) {
     this.#deps = deps;
-    this.#trust = new HistoryTrust(deps.clock);
+    this.#trust = new HistoryTrust(deps.clock, deps.hasRestarted);
   }
 
   /**
@@ -101,6 +102,7 @@ export class KeyGuard {
     const [first] = this.#spacesRunningLow;
     // A conflict has its own alarm and remedy.
     if (this.#trust.hasConflict) return null;
+    if (this.#trust.isComparing(this.#backedUpIndex)) return null;
     if (first === undefined || this.#backupStalledMs < limits.backupKeysAlarmMs) return null;
     const [space, { safeKeyCeiling, nextKey }] = first;
     return { space, isExhausted: nextKey >= safeKeyCeiling };
@@ -167,6 +169,10 @@ export class KeyGuard {
     this.#releaseSafeReplies();
   }
 
+  setStoreAway(isAway: boolean): void {
+    this.#trust.setStoreAway(isAway);
+  }
+
   onConflict(): void {
     this.#trust.onConflict();
     for (const { keySpace, onFailed } of this.#heldReplies.splice(0))
@@ -195,7 +201,8 @@ export class KeyGuard {
     if (begin !== null || (space === undefined && form !== 'short')) return null;
     if (this.#trust.hasConflict) return conflictError(name);
     if (space !== undefined && space.nextKey + count <= space.safeKeyCeiling) return null;
-    if (this.#backupStalledMs >= limits.backupKeysWaitMs) return notBackedUp(name, '');
+    const isStalled = this.#backupStalledMs >= limits.backupKeysWaitMs;
+    if (isStalled && !this.#trust.isComparing(this.#backedUpIndex)) return notBackedUp(name, '');
     return this.#heldReplies.length >= heldRepliesMax
       ? overloadedError('requests for keys', heldRepliesMax)
       : null;
@@ -276,8 +283,9 @@ export class KeyGuard {
   expire(nowMs: number): void {
     const { appliedIndex, isInCurrentTerm } = this.#deps;
     if (isInCurrentTerm()) this.#trust.onCurrentEntry(appliedIndex());
+    const isComparing = isInCurrentTerm() && this.#trust.isComparing(this.#backedUpIndex);
     if (this.#heldReplies.length > 0) this.#releaseSafeReplies();
-    const due = this.#heldReplies.findIndex(({ deadlineMs }) => deadlineMs > nowMs);
+    const due = this.#heldReplies.findIndex(({ deadlineMs }) => isComparing || deadlineMs > nowMs);
     const expired = this.#heldReplies.splice(0, due < 0 ? this.#heldReplies.length : due);
     for (const { onFailed: failed, isApplied, keySpace } of expired) {
       failed(notBackedUp(keySpace, isApplied ? ' (the keys of this request are skipped)' : ''));
