@@ -28,6 +28,7 @@ export {
   type StoredCluster,
 } from './clusters.ts';
 export { Copier } from './copier.ts';
+export { restoreClusterWhenStored } from './deferred-revisions.ts';
 export { encryptObject, unencryptedObjects } from './encrypt.ts';
 export { type EpochEnds, readEpochEnds } from './epoch-ends.ts';
 export { addNote, claimEpoch, describeSuccessor, restoreCommand } from './epochs.ts';

@@ -256,6 +256,23 @@ async function loadStart(
 /** The target precedes the stored data of an epoch. */
 export class TooEarlyError extends ClusterError {}
 
+/** The target revision is after the last stored one. */
+export class TooLateError extends ClusterError {
+  readonly lineage: Lineage;
+  readonly appliedIndex: number;
+  readonly missingRevisionCount: number;
+
+  constructor(target: number, lineage: Lineage, { appliedIndex, revision }: TreeState) {
+    super(
+      'ERR_BAD_ARGUMENT',
+      `Cannot restore revision ${target}: the store has epoch ${lineage.epoch} up to revision ${revision}`,
+    );
+    this.lineage = lineage;
+    this.appliedIndex = appliedIndex;
+    this.missingRevisionCount = target - revision;
+  }
+}
+
 function tooEarlyError(
   stored: readonly { readonly wallMs: number }[],
   target: RestoreTarget,
@@ -368,10 +385,8 @@ class LogReplay {
     if (result.lastEntry.index === 0) throw tooEarlyError(this.#listing.increments, target);
     await this.#verifyResult(result);
     const { revision } = result.state;
-    if (target.kind === 'revision' && revision < target.revision) {
-      const message = `Cannot restore revision ${target.revision}: the store has epoch ${this.#lineage.epoch} up to revision ${revision}`;
-      throw new ClusterError('ERR_BAD_ARGUMENT', message);
-    }
+    if (target.kind === 'revision' && revision < target.revision)
+      throw new TooLateError(target.revision, this.#lineage, result.state);
     if (target.kind === 'etcdRevision' && getRevision(result.state, target) !== target.revision) {
       const message = `Cannot restore ${formatTarget(target)}: the closest one in the backup is ${getRevision(result.state, target)}`;
       throw new ClusterError('ERR_BAD_ARGUMENT', message);

@@ -22,7 +22,7 @@ import {
   type RestoredState,
   type RestoreTarget,
   replayWrites,
-  restoreCluster,
+  restoreClusterWhenStored,
   type StoredCluster,
   type WriteListener,
   type WriteQuery,
@@ -59,7 +59,11 @@ export async function readBackupState(
 }> {
   const backupStore = await openBackupStore(location, env, dataDirectory);
   const deps = { ...backupStore, clock: systemClock(), onProgress };
-  const found = await restoreCluster(deps, cluster, restoreTarget);
+  // The clock's timers do not keep the process alive.
+  const keepAlive = setInterval(() => {}, 60_000);
+  const found = await restoreClusterWhenStored(deps, cluster, restoreTarget).finally(() =>
+    clearInterval(keepAlive),
+  );
   const note = findOpenNote(found.cluster.epochs);
   const warnings = [found.restored.clockWarning, note && noteMeanings[note]];
   return { backupStore, ...found, warnings: warnings.filter((text) => text !== null) };

@@ -2,7 +2,11 @@
 // minimising them.
 import { expect, test } from 'vitest';
 import { utf8 } from '../../../src/base/index.ts';
-import { findCluster, initStore } from '../../../src/server/backup/index.ts';
+import {
+  findCluster,
+  initStore,
+  restoreClusterWhenStored,
+} from '../../../src/server/backup/index.ts';
 import { memoryStore } from '../../io/object-store/support/memory-store.ts';
 import { idOf } from '../../support/cluster.ts';
 import { createBackupFixture, incrementNames } from './fixture.ts';
@@ -104,6 +108,29 @@ test("the nodes' `applied` files are uploaded with the next write", async () => 
   for (const { one } of members) expect(one.report()).toMatchObject({ behindMs: 0, trouble: null });
 });
 
+test('a restore waits for a revision only if its upload may be deferred', async () => {
+  const { backupStore, clock, fakeCluster } = await threeCopiers();
+  const read = async (revision, withinMs) => {
+    const target = { kind: 'revision', revision };
+    const result = restoreClusterWhenStored({ ...backupStore, clock }, null, target).then(
+      ({ restored }) => restored.state.revision,
+      ({ code }) => code,
+    );
+    await clock.advance(withinMs);
+    return Promise.race([result, 'still waiting']);
+  };
+  const before = fakeCluster.state.revision;
+  fakeCluster.write({
+    kind: 'publish',
+    node: idOf('A'),
+    files: [{ name: 'applied', body: utf8('1') }],
+  });
+  expect(await read(before + 100, 500)).toBe('ERR_BAD_ARGUMENT');
+  expect(await read(before + 1, 60_000)).toBe(before + 1);
+  expect(await read(before + 2, 120_000)).toBe('ERR_BAD_ARGUMENT');
+  expect(await read(before + 2, 500)).toBe('ERR_BAD_ARGUMENT');
+});
+
 test('with a long interval, followers stay on standby and an expedited upload happens at once', async () => {
   const { clock, fakeCluster, members, restored, states, busy } = await threeCopiers({
     everyMs: 60_000,
@@ -144,7 +171,7 @@ test('every member finds out when a forced restore has replaced the cluster', as
 test("a follower's copier does not rely on the leader's if they write to different stores", async () => {
   const own = memoryStore(() => 0);
   await initStore({ store: own, key: null }, true);
-  const { busy, members } = await threeCopiers({
+  const { busy, clock, members } = await threeCopiers({
     storeOf: (i, shared) => (i === 2 ? own : shared),
   });
   await busy(5);
@@ -154,6 +181,10 @@ test("a follower's copier does not rely on the leader's if they write to differe
     undefined,
     expect.stringContaining('lost with that server'),
   ]);
+  members[2].leads = true;
+  for (const { one } of members.slice(0, 2)) await one.stop();
+  await clock.advance(35_000);
+  expect(members[2].one.report().warning).toBeUndefined();
 });
 
 test.each([[['create']], [['read', 'create']]])(
@@ -186,4 +217,15 @@ test('an idle cluster uploads its last entries again if they were deleted from t
   for (const name of incrementNames(store)) store.objects.delete(name);
   await clock.advance(32_000);
   expect((await restored()).lastEntry.index).toBe(fakeCluster.index);
+});
+
+test.each([
+  [1000, undefined],
+  [60_000, true],
+])('a store that needs %i ms per request at the start is away: %s', async (delayMs, isAway) => {
+  const { clock, copier, store } = await createBackupFixture();
+  store.chooseFault = () => new Promise((resolve) => clock.after(delayMs, resolve));
+  const { one } = copier();
+  await clock.advance(4000);
+  expect(one.report().isStoreAway).toBe(isAway);
 });

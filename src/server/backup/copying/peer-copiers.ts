@@ -50,8 +50,11 @@ export class PeerCopiers {
 
   /** True if a peer copies into another store. A single miss may be due to pruning or a rollback. */
   get hasSeparateStore(): boolean {
+    // A leader's copier does not probe, so it never drops a peer that has left.
+    const sinceMs = this.#clock.now() - limits.backupStoreCheckMs;
     return [...this.#peersByAddress.values()].some(
-      ({ missingSinceMs = Infinity, storeVerifiedAtMs }) =>
+      ({ missingSinceMs = Infinity, storeVerifiedAtMs, takeoverCheckedAtMs }) =>
+        takeoverCheckedAtMs > sinceMs &&
         storeVerifiedAtMs - missingSinceMs >= limits.backupStandbyPollMs,
     );
   }
