@@ -35,6 +35,7 @@ export const notesTestedElsewhere: readonly (readonly [
   test: string,
 ])[] = [
   ['[ends after ten minutes]', 'a simulated clock', 'agent/gateway/claims'],
+  ['no longer holds instances', 'a replaced cluster', 'agent/gateway/claims'],
   ['that gateways have in flight', 'a release that drains', 'agent/gateway/deployments'],
   ['has run without saves waits', 'several supervisors', 'agent/supervisor/keep/changed-options'],
   ['instead of adding a second key', 'a release that finds it', 'cli/config/checks'],
