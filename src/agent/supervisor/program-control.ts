@@ -9,7 +9,13 @@ import { detectHangs, type HangOptions } from './hang.ts';
 import { type HealthPlan, ProgramHealth } from './health.ts';
 import { linesSinceStart, startMessage } from './output/last-lines.ts';
 import type { OutputFds, ProgramOutput } from './output/output.ts';
-import { findProgramProcesses, type ProcessInfo, processAgeMs, terminateRun } from './processes.ts';
+import {
+  findProgramProcesses,
+  isAlive,
+  type ProcessInfo,
+  processAgeMs,
+  terminateRun,
+} from './processes.ts';
 import { adoptProgram, markExitRecorded, type SupervisedProgram, startProgram } from './program.ts';
 import type { RecordFile } from './record.ts';
 import type { RunDirectory } from './run-directory.ts';
@@ -71,6 +77,7 @@ export class ProgramProcesses implements ProgramControl {
     record.update({ health: null });
     const starting = this.#health
       .probePortBeforeStart()
+      .then(() => this.#untilWritable())
       .then(() =>
         output.startWithRelays((fds) => this.#claimAndStart(token, fds, signal, mayStart)),
       );
@@ -124,11 +131,15 @@ export class ProgramProcesses implements ProgramControl {
     await this.#pending;
     const shell = this.#program?.wrapperShell ?? null;
     this.#program = null;
+    // On a frozen volume, the program could not use its grace period.
+    if (shell !== null && isAlive(shell))
+      await this.#options.runDirectory.writer.untilIdle(this.#skipGrace.signal);
     if (death !== null) {
       this.#deps.variables?.unlockRestart();
       await this.#recordDeath(death, shell);
     }
     await this.#terminate(shell, graceMs);
+    await this.#untilWritable();
   }
 
   kill(): void {
@@ -147,6 +158,12 @@ export class ProgramProcesses implements ProgramControl {
   /** Records an exit that no supervisor has seen, before the next start. */
   inheritDeath(exit: ProgramExit, atMs: number): void {
     this.#pending = this.#recordDeath(exit, null, atMs);
+  }
+
+  /** Waits out a freeze, which only a write reveals. Call only while no program runs. */
+  #untilWritable(): Promise<void> {
+    markExitRecorded(this.#options.runDirectory);
+    return this.#options.runDirectory.writer.untilIdle();
   }
 
   async #recordDeath(
@@ -173,6 +190,7 @@ export class ProgramProcesses implements ProgramControl {
   ): Promise<void> {
     const name = await this.#acquireProgramLock(signal);
     try {
+      await this.#untilWritable();
       if (name !== null && mayStart()) this.#spawn(token, name, fds);
     } finally {
       name?.release();
@@ -182,6 +200,8 @@ export class ProgramProcesses implements ProgramControl {
   #spawn(token: number, name: NameClaim, fds: OutputFds): void {
     const { cwd, hangOptions, program, runDirectory } = this.#options;
     const { createLockEnv, output, variables } = this.#deps;
+    // The wrapper shell writes to the same files, so these writes must come first.
+    runDirectory.writer.allowDeferral(false);
     if (variables === null) clearVariablesDigest(runDirectory);
     const env: Record<string, string | undefined> = {
       ...originalEnvironment(),

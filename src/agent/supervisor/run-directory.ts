@@ -118,6 +118,7 @@ export class RunDirectory {
 
   /** Makes a file durable, if that is possible. */
   async flush(file: string): Promise<void> {
+    await this.writer.untilIdle();
     const handle = await open(join(this.path, file), 'r+').catch(() => null);
     await handle?.sync().catch(() => undefined);
     await handle?.close();

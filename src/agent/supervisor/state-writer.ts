@@ -1,6 +1,7 @@
 // Writes to the run directory. A snapshot freezes the volume, which blocks every write, and the
 // supervisor must keep renewing its lock meanwhile.
 import { appendFileSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { getSystemErrorName } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { limits } from '../../base/index.ts';
@@ -12,6 +13,7 @@ type Calls = typeof calls;
 const [pendingSlot, errnoSlot] = [0, 1];
 /** A write that takes longer continues in the background. */
 const waitMs = 500;
+const pollMs = 20;
 
 /** It is a string so that bundlers need no extra file. */
 const program = `
@@ -57,6 +59,12 @@ export class StateWriter {
     if (errno === 0) return true;
     const code = getSystemErrorName(errno);
     throw Object.assign(new Error(`cannot write ${String(args[0])}: ${code}`), { code });
+  }
+
+  /** Resolves when no call is deferred any more, or `signal` aborts. */
+  async untilIdle(signal?: AbortSignal): Promise<void> {
+    while (Atomics.load(this.#shared, pendingSlot) > 0 && signal?.aborted !== true)
+      await sleep(pollMs);
   }
 
   /** Blocks until all calls have finished. Returns false if one takes longer than `timeoutMs`. */

@@ -217,6 +217,8 @@ export class Supervisor {
       show: (state) => this.#show(state),
       log: this.#log,
       acknowledgeRestart: () => {
+        // The next poll must not read the same order again.
+        runDirectory.writer.allowDeferral(false);
         // The operator may have made a different request meanwhile.
         if (readOrder(runDirectory) === 'restart') runDirectory.writeFirstLine('order', 'run');
       },
@@ -262,11 +264,13 @@ export class Supervisor {
   }
 
   #show(state: RunState): void {
-    const { phase } = state;
+    const { phase, saves, tenure } = state;
     const shown = toShownState(state);
-    // Any other phase must be on the disk before its actions, for a successor.
+    // A blocked write would let the lock expire, and a standby start without the unsaved changes.
+    // `ProgramProcesses` delays a start or stop until its phase is stored, for a successor.
+    const isUnsaved = saves.isOwed && saves.token === tenure?.token && phase.kind !== 'ended';
     this.#plan.runDirectory.writer.allowDeferral(
-      state.config.needsLock && phase.kind === 'running',
+      state.config.needsLock && (phase.kind === 'running' || isUnsaved),
     );
     this.#record.update({
       state: shown,

@@ -72,6 +72,13 @@ async function whileFrozen(path, work) {
   }
 }
 
+/** Waits until the cluster shows a renewal of a lease of one minute. */
+async function untilRenewed(machine, client) {
+  const readLeftMs = async () => (await client.lease(machine.lock.lease)).leftMs;
+  await machine.until(async () => (await readLeftMs()) < 45_000);
+  await machine.until(async () => (await readLeftMs()) > 50_000);
+}
+
 const canFreeze =
   process.getuid?.() === 0 &&
   canRun('unshare', '-m', 'losetup', '-f') &&
@@ -112,14 +119,46 @@ it.runIf(canFreeze).concurrent(
     await a.start().serving();
     const client = await connect({ addresses: [site.address] });
     context.onTestFinished(() => client.close());
-    const { endMs, lease } = a.lock;
+    const { endMs } = a.lock;
     await a.until(() => a.log.split('tick').length > 30);
-    await whileFrozen(a.path('state'), async () => {
-      const readLeftMs = async () => (await client.lease(lease)).leftMs;
-      await a.until(async () => (await readLeftMs()) < 45_000);
-      await a.until(async () => (await readLeftMs()) > 50_000);
-    });
+    await whileFrozen(a.path('state'), () => untilRenewed(a, client));
     await a.until(() => a.lock.endMs > endMs);
     expect([site.startCount, (await a.stop()).code]).toEqual([1, 0]);
+  },
+);
+
+it.runIf(canFreeze).concurrent.for(['stop', 'restart'])(
+  'a %s on a frozen volume loses no order',
+  async (kind, context) => {
+    const site = await createSite(
+      context,
+      '--length',
+      '1m',
+      '--grace',
+      '5m',
+      '--stop-time',
+      '10m',
+      ...options.keep,
+    );
+    execFileSync('mkfs.ext4', ['-q', site.path('volume'), '32M'], { stdio: 'ignore' });
+    const a = site.machine('a');
+    site.mountImage(site.path('volume'), a.path());
+    mkdirSync(a.install('current').path('data'));
+    execFileSync('mkfifo', [a.path('inbox'), site.path('exit')]);
+    writeFileSync(a.path('hook'), "trap 'echo exiting; read line <../exit; exit' TERM");
+    await (await a.start().serving()).order('first');
+    rmSync(a.path('hook'));
+    const b = await site.machine('b').start().standingBy();
+    const client = await connect({ addresses: [site.address] });
+    context.onTestFinished(() => client.close());
+    const ordered = a.run(`--${kind}`);
+    await a.logs('exiting');
+    await whileFrozen(a.path(), async () => {
+      writeFileSync(site.path('exit'), '\n');
+      await untilRenewed(a, client);
+    });
+    expect((await ordered).code).toBe(0);
+    const { orders } = await (kind === 'stop' ? b : a).running();
+    expect([orders, site.startCount]).toEqual([['first'], 2]);
   },
 );

@@ -1,15 +1,7 @@
 // Captures a program's output. A relay process copies each stream from a pipe into a spool file on
 // disk, so capturing continues without the supervisor. The supervisor reads the spool files twice:
 // once to print them, and once to write the log.
-import {
-  appendFileSync,
-  closeSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statfsSync,
-} from 'node:fs';
+import { closeSync, openSync, readdirSync, renameSync, rmSync, statfsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { limits } from '../../../base/index.ts';
@@ -171,11 +163,12 @@ export class ProgramOutput {
 
   /** Terminates an unfinished last line, so that the next start does not continue it. */
   #finishLines(): void {
+    const { writer } = this.#runDirectory;
     for (const spool of Object.values(this.#spools)) {
       const [last = 0x0a] = spool.read(spool.endOffset - 1, spool.endOffset);
       try {
         // Even an empty append creates the next file, which allows deleting a rotated one.
-        appendFileSync(spool.path, last === 0x0a ? '' : '\n', { mode: 0o600 });
+        writer.call('appendFileSync', spool.path, last === 0x0a ? '' : '\n', { mode: 0o600 });
       } catch {
         // The disk is full.
       }
