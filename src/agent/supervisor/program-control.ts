@@ -191,13 +191,13 @@ export class ProgramProcesses implements ProgramControl {
     const name = await this.#acquireProgramLock(signal);
     try {
       await this.#untilWritable();
-      if (name !== null && mayStart()) this.#spawn(token, name, fds);
+      if (name !== null && mayStart()) this.#spawn(token, name, fds, mayStart);
     } finally {
       name?.release();
     }
   }
 
-  #spawn(token: number, name: NameClaim, fds: OutputFds): void {
+  #spawn(token: number, name: NameClaim, fds: OutputFds, mayStart: () => boolean): void {
     const { cwd, hangOptions, program, runDirectory } = this.#options;
     const { createLockEnv, output, variables } = this.#deps;
     // The wrapper shell writes to the same files, so these writes must come first.
@@ -216,7 +216,7 @@ export class ProgramProcesses implements ProgramControl {
     if (hangOptions.watchdogMs !== null) env['DOOZER_ALIVE'] = createAliveFile(runDirectory);
     const plan = { runDirectory, processMarker: this.#processMarker, argv: program, cwd, env };
     output.addSupervisorMessage(startMessage(runDirectory.name));
-    this.#program = startProgram(plan, name, fds);
+    this.#program = startProgram(plan, name, fds, mayStart);
   }
 
   /**

@@ -62,15 +62,22 @@ export type ProgramPlan = {
   readonly env: Readonly<Record<string, string | undefined>>;
 };
 
+/** Returns `null` if `mayStart` refuses at the last moment. */
 export function startProgram(
   plan: ProgramPlan,
   claim: NameClaim,
   output: OutputFds,
-): SupervisedProgram {
+  mayStart: () => boolean,
+): SupervisedProgram | null {
   const { cwd, runDirectory, processMarker, argv } = plan;
   const { env, launcher } = prepareShellExec(plan.env, argv);
   const signalFd = openSignalFile(runDirectory);
   runDirectory.writeFirstLine('status', statusRunning);
+  // A frozen volume may have blocked those writes until the lock expired.
+  if (!mayStart()) {
+    if (signalFd !== 'ignore') closeSync(signalFd);
+    return null;
+  }
   const args = [`${runDirectory.path}/status`, shellArgument(processMarker), ...argv];
   const options: SpawnOptions = {
     cwd,

@@ -13,14 +13,25 @@ it('reports why a program cannot start, whether Node throws or emits the error',
   const output = { stdout: 'ignore', stderr: 'ignore' } as const;
   for (const cwd of [join(state, 'gone'), file]) {
     const plan = { runDirectory, processMarker: 'none', argv: ['true'], cwd, env: {} };
-    expect(await startProgram(plan, claim, output).exited).toEqual({
+    expect(await startProgram(plan, claim, output, () => true).exited).toEqual({
       status: null,
       reason: `cannot start: its directory ${cwd} does not exist`,
     });
   }
   const argv = ['x'.repeat(1_000_000)];
   const plan = { runDirectory, processMarker: 'none', argv, cwd: state, env: {} };
-  expect((await startProgram(plan, claim, output).exited).reason).toBe('cannot start: spawn E2BIG');
+  expect((await startProgram(plan, claim, output, () => true).exited).reason).toBe(
+    'cannot start: spawn E2BIG',
+  );
+});
+
+it('does not start if the lock expires during its last write', () => {
+  const { folder: runDirectory, state } = createTestRun();
+  runDirectory.create();
+  const plan = { runDirectory, processMarker: 'none', argv: ['true'], cwd: state, env: {} };
+  const output = { stdout: 'ignore', stderr: 'ignore' };
+  const mayStart = () => runDirectory.readFirstLine('status') !== 'begun';
+  expect(startProgram(plan, { fd: null }, output, mayStart)).toBeNull();
 });
 
 it('runs without a watchdog under systemd, and stops gracefully', async () => {
