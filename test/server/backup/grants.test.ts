@@ -205,3 +205,13 @@ describe('new-epoch with the store', () => {
     expect(getNext(keySpaces[0])).toBeGreaterThan(nextBefore);
   });
 });
+
+test('an epoch is refused if a rollback of the store erases its claim and the objection', async () => {
+  const { clock, fakeCluster, startEpoch, store } = await withProduction();
+  clock.after(2500, () => {
+    for (const name of store.objects.keys())
+      if (name.includes('/epochs/00000002/')) store.objects.delete(name);
+  });
+  const copy = await startEpoch(fakeCluster.index);
+  expect(copy.report().conflict).toMatchObject({ kind: 'diverged' });
+});

@@ -61,8 +61,15 @@ export async function claimAfter(
   const owner = rival ?? (await claimEpoch(deps, claim));
   if (!sameLineage(owner.lineage, lineage))
     return `epoch ${owner.lineage.epoch} is already taken in the store${owner.address && `, by ${owner.address}`}`;
-  if (!owner.isForced && (await readEpochState(deps, lineage)) === 'claimed')
+  if (!owner.isForced && (await readEpochState(deps, lineage)) === 'claimed') {
     await waitForMembers(deps);
+    // A rollback of the store that erased the claim may have erased an objection too.
+    if ((await deps.store.read(claimName(lineage.clusterId, lineage.epoch))) === null) {
+      if (sameLineage((await claimEpoch(deps, claim)).lineage, lineage))
+        await recordEpochOutcome(deps, lineage, false);
+      return 'the store has lost the claim, and with it any objection of a running member';
+    }
+  }
   return (await readEpochState(deps, lineage)) === 'given up' ? abandonedReason : null;
 }
 
