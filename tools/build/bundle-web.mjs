@@ -1,4 +1,5 @@
 // Bundles the web view's page for the browser. Each `import()` in it becomes a file of its own.
+import { readFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { build } from 'esbuild';
 import { top } from '../lib/files.mjs';
@@ -25,7 +26,7 @@ export async function bundleWeb() {
     minify: true,
     sourcemap: true,
     metafile: true,
-    plugins: [withoutSideEffects],
+    plugins: [withoutSideEffects, withInlineLimits],
   });
   const files = outputFiles.flatMap(({ path, contents, text }) => {
     const name = basename(path);
@@ -42,6 +43,22 @@ export async function bundleWeb() {
     [webComponentsName, Buffer.from(JSON.stringify(listBundledComponents([metafile])))],
   ]);
 }
+
+/** Replaces each `limits.NAME` with its value, so that the page omits the hundreds of other limits. */
+const withInlineLimits = {
+  name: 'with-inline-limits',
+  async setup({ onLoad }) {
+    const { limits } = await import('../../dist/src/base/limits.js');
+    onLoad({ filter: /\.tsx?$/ }, ({ path }) => {
+      const source = readFileSync(path, 'utf8');
+      if (!/^import \{[^}]*\blimits\b/m.test(source)) return undefined;
+      const contents = source.replace(/(?<![\w.#/])limits\.(\w+)/g, (text, name) =>
+        typeof limits[name] === 'number' ? `(${limits[name]})` : text,
+      );
+      return { contents, loader: 'default' };
+    });
+  },
+};
 
 /** Lets esbuild omit the files behind a pure module's index.ts that the page does not use. */
 const withoutSideEffects = {

@@ -12,7 +12,7 @@ export type Row = {
   /** Leaves nothing behind. `name` never repeats, and `prepared` is the result of `prepare`. */
   readonly run: (visitor: Visitor, name: string, rig: Rig, prepared: any) => Promise<unknown>;
   readonly prepare?: (rig: Rig) => Promise<unknown>;
-  /** Runs before each measurement, to remove what the product retains until it is told otherwise. */
+  /** Runs before each measurement, to remove what the product retains by design, such as etcd's history. */
   readonly settle?: (rig: Rig, prepared: any) => Promise<unknown>;
   readonly leaderOptions?: (rig: Rig) => Promise<object>;
   readonly isOperator?: boolean;
